@@ -12,6 +12,7 @@ import { askToExport } from "./downloads.js";
 import { button, confirm, note, section } from "./forms.js";
 import { slot } from "./page.js";
 import { askToInvite, partnerList } from "./partners.js";
+import { receiverSection } from "./receivers.js";
 import { saleList } from "./sales.js";
 import { hasRole } from "./session.js";
 import { shareList } from "./shares.js";
@@ -47,6 +48,7 @@ export function showSite({ page, status }) {
       ],
       isOwner && section("Shared", null,
         page.list("shares", (all) => [shareList(all), resume("shares", all)])),
+      receiverSection(page),
       section("Alarms", null, page.list("alarms", (rules) => ruleList(rules)))),
     isOwner && credentialSection(page, status));
 }

@@ -44,6 +44,7 @@ static ASSETS: &[Asset] = &assets![
     "payment.js" SCRIPT,
     "quantities.js" SCRIPT,
     "received.js" SCRIPT,
+    "receivers.js" SCRIPT,
     "rights.js" SCRIPT,
     "sales.js" SCRIPT,
     "session.js" SCRIPT,

@@ -106,6 +106,7 @@ pub(crate) async fn end(
             Ok(())
         }),
         CredentialKind::Alarm => alarms::remove(site, key).await.map(drop),
+        CredentialKind::Receiver => alarms::receivers::remove(site, &key).map(drop),
         CredentialKind::Share => shares::end_with_grant(site, &key).await,
         CredentialKind::Reader | CredentialKind::Query => remove_token(site, kind, &key).await,
     }?;
@@ -252,6 +253,10 @@ async fn of_own_stores(site: &Site) -> Result<Vec<Credential>, Error> {
             let opens = format!("values of {}, to {}", listed.rule.stream, receivers.join(", "));
             all.push(Credential::new(CredentialKind::Alarm, &listed.rule.name, opens));
         }
+    }
+    for receiver in alarms::receivers::list(site) {
+        let opens = format!("the messages of its rules, as {}", receiver.description);
+        all.push(Credential::new(CredentialKind::Receiver, &receiver.name, opens));
     }
     let records = records(site).await?;
     all.extend(of_queries(site, &records).await?);

@@ -10,6 +10,7 @@
 //! last-backup      time of the last backup                 market/       records of the seller
 //! alarms.json      alarm rules and their reports           members.toml  cards of all sites
 //! rights.toml      the tokens and Grants that each device has inherited, or has not
+//! receivers.toml   named receivers of alarms, with their URLs and passwords
 //! backups.toml     public half of the backup key, and the schedule
 //! shared/          copies of the devices of partners       received.toml accepted shares
 //! values.toml      descriptions of values, and the time zone
@@ -98,7 +99,8 @@ impl Folder {
     /// A kill during a write leaves a draft, in which a secret would outlive its removal.
     fn remove_drafts(&self) -> io::Result<()> {
         // Only the holder of the lock writes these files.
-        let files = [self.alarms(), self.access(), self.members(), self.local_login()];
+        let files =
+            [self.alarms(), self.receivers(), self.access(), self.members(), self.local_login()];
         for entry in fs::read_dir(&self.0)? {
             let path = entry?.path();
             let extension = path.extension().unwrap_or_default().to_string_lossy();
@@ -277,6 +279,10 @@ impl Folder {
 
     pub(crate) fn alarms(&self) -> PathBuf {
         self.0.join(ALARMS)
+    }
+
+    pub(crate) fn receivers(&self) -> PathBuf {
+        self.0.join("receivers.toml")
     }
 
     pub(crate) fn backups(&self) -> PathBuf {

@@ -82,6 +82,11 @@ impl Site {
         Ok(urls.map(|url| format!("{url}{CONSOLE}#login={secret}")).into())
     }
 
+    /// The console for a browser on another machine that is logged in.
+    pub(crate) fn console_url(&self) -> Result<String, Error> {
+        Ok(format!("{}{CONSOLE}", self.remote_url(None)?))
+    }
+
     pub(crate) fn guest_link(&self, secret: &str) -> Result<String, Error> {
         Ok(format!("{}{GUEST}#{secret}", self.remote_url(None)?))
     }

@@ -34,7 +34,7 @@ use crate::{
         local::LocalNetwork,
         readers::{GatewayRules, RecentSignatures},
     },
-    alarms::{self, AlarmStore},
+    alarms::{self, AlarmStore, Receivers},
     api,
     backup::{self, Backups},
     counter::Counter,
@@ -100,6 +100,7 @@ pub struct Site {
     pub(crate) members: Arc<Members>,
     pub(crate) network: Arc<Network>,
     pub(crate) alarms: Arc<AlarmStore>,
+    pub(crate) receivers: Receivers,
     pub(crate) backups: Arc<Backups>,
     /// The client of the owner's account, with full access to the node.
     pub(crate) client: Client,
@@ -205,6 +206,7 @@ impl Site {
             signatures: RecentSignatures::default(),
             shop: OnceLock::new(),
             alarms: AlarmStore::open(&plan.folder)?,
+            receivers: Receivers::open(&plan.folder)?,
             backups: Backups::open(&plan.folder)?,
             counter: Arc::new(Counter::new(
                 client.clone(),

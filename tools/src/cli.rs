@@ -8,13 +8,13 @@ use clap::{Arg, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use weft_sdk::{advertise, devices::names::nearby_registry, files::contexts, site::finder};
 
 use crate::{
-    args::{environment, once::Once},
+    args::{environment, once::Once, receivers::SMTP_PASSWORD},
     commands::{
         address, agree, alarm, backup, balance, bench, clock, command, committee, completions,
         config, context, count, credentials, dev, device, doctor, export, faucet, firmware,
         forward, gateway, get, grant, history, import, init, invite, key, label, login, market,
-        network, node, org, peer, post, proof, read, recovery, renew, restore, rotate, send, share,
-        sql, statement, status, streams, tail, token, trace, up, value, verify, watch,
+        network, node, org, peer, post, proof, read, receiver, recovery, renew, restore, rotate,
+        send, share, sql, statement, status, streams, tail, token, trace, up, value, verify, watch,
     },
     failure::Failure,
     help,
@@ -120,6 +120,8 @@ pub(crate) enum Command {
     Watch(watch::Args),
     /// Let your site report limits, states and silent sensors by e-mail, chat or webhook
     Alarm(alarm::Args),
+    /// Set up the e-mail addresses, chats and webhooks that get the alarms of your site
+    Receiver(receiver::Args),
     /// Give the values of your site names, units and words for their states
     Value(value::Args),
     /// Show or set the time zone of your site's messages and reports
@@ -255,7 +257,7 @@ fn warn_about_unknown_variables(output: Output) {
         let is_setting = name.starts_with("WEFT_") && !name.contains("__");
         let without_flag = [
             WEBHOOK_SECRET,
-            alarm::SMTP_PASSWORD,
+            SMTP_PASSWORD,
             TARGET_PASSWORD,
             contexts::VARIABLE,
             advertise::VARIABLE,

@@ -146,6 +146,7 @@ async fn run(command: Command, output: Output) -> Result<(), Failure> {
         Command::Tail(args) => tail::run(args, output).await,
         Command::Value(args) => commands::value::run(args, output).await,
         Command::TimeZone(args) => commands::value::run_zone(args, output).await,
+        Command::Receiver(args) => commands::receiver::run(args, output).await,
         Command::Alarm(args) => commands::alarm::run(args, output).await,
         Command::Watch(args) => watch::run(args, output).await,
         Command::Get(args) => get::run(args, output).await,

@@ -145,17 +145,29 @@ pub(super) struct Transport {
     secure: Arc<OnceLock<Client>>,
     authorities: Authorities,
     is_local: bool,
+    connect_timeout: Duration,
 }
 
 impl Transport {
     /// Creates a transport to the node at `base`.
-    pub(super) fn new(base: &Url, mut authorities: Authorities) -> Result<Self, reqwest::Error> {
+    pub(super) fn new(base: &Url, authorities: Authorities) -> Result<Self, reqwest::Error> {
+        Self::with_connect_timeout(base, authorities, CONNECT_TIMEOUT)
+    }
+
+    /// For a server that no other one can replace, and that is worth a longer wait.
+    pub(super) fn with_connect_timeout(
+        base: &Url,
+        mut authorities: Authorities,
+        connect_timeout: Duration,
+    ) -> Result<Self, reqwest::Error> {
         if authorities.pin.as_ref().is_some_and(|pin| pin.server.origin() != base.origin()) {
             authorities.pin = None;
         }
         let is_local = is_local(base);
-        let plain = builder(is_local).tls_certs_only([]).build()?;
-        let transport = Self { plain, secure: Arc::default(), authorities, is_local };
+        let plain =
+            builder(is_local).connect_timeout(connect_timeout).tls_certs_only([]).build()?;
+        let transport =
+            Self { plain, secure: Arc::default(), authorities, is_local, connect_timeout };
         // Reports unusable certificates now and not with the first request.
         transport.client(base)?;
         Ok(transport)
@@ -208,7 +220,7 @@ impl Transport {
     }
 
     fn secure_builder(&self) -> ClientBuilder {
-        let builder = builder(self.is_local);
+        let builder = builder(self.is_local).connect_timeout(self.connect_timeout);
         match &self.authorities.pin {
             Some(pin) => builder.tls_backend_preconfigured(pin.config()),
             None => builder.tls_certs_merge(self.authorities.certificates.clone()),

@@ -2,7 +2,11 @@
 //!
 //! Invariant: a redirect is returned, never followed, so signed content reaches one server only.
 
-use std::{cmp::Reverse, str::FromStr, time::Duration};
+use std::{
+    cmp::Reverse,
+    str::FromStr,
+    time::{Duration, SystemTime},
+};
 
 use aws_lc_rs::hmac;
 use data_encoding::BASE64;
@@ -19,7 +23,8 @@ use super::{
     transport::{Transport, is_local},
 };
 
-/// Timeout of a request. Standard Webhooks recommends 15 to 30 s.
+/// Timeout of a request. Standard Webhooks recommends 15 to 30 s. The connection may take all of
+/// it, because a look-up waits 5 s for each name server that is down.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Bytes of a response that are read, so that the connection can be used again.
@@ -68,7 +73,7 @@ pub struct FailedAttempt {
 pub struct WebhookAnswer {
     /// HTTP status code.
     pub status: u16,
-    /// Time to wait before a retry, if the receiver states it in seconds.
+    /// Time to wait before a retry, if the receiver states it.
     pub retry_after: Option<Duration>,
 }
 
@@ -133,7 +138,8 @@ impl WebhookEndpoint {
         if !matches!(url.scheme(), "http" | "https") {
             return Err(WebhookError(format!("unsupported scheme {:?}", url.scheme())));
         }
-        let http = Transport::new(&url, authorities).map_err(failed)?;
+        let http = Transport::with_connect_timeout(&url, authorities, ANSWER_TIMEOUT);
+        let http = http.map_err(failed)?;
         Ok(Self { http, url, secret, masked: None })
     }
 
@@ -210,6 +216,18 @@ impl WebhookEndpoint {
         self.outcome(self.exchange(id, json).await)
     }
 
+    /// For a site: as [`Self::attempt`], with the response that has caused a failure.
+    #[doc(hidden)]
+    pub async fn attempt_with_answer(
+        &self,
+        id: &str,
+        json: &str,
+    ) -> Result<(), (FailedAttempt, Option<WebhookAnswer>)> {
+        let response = self.exchange(id, json).await;
+        let answer = response.as_ref().ok().map(|(answer, _)| *answer);
+        self.outcome(response).map_err(|failed| (failed, answer))
+    }
+
     fn outcome(
         &self,
         response: Result<(WebhookAnswer, Vec<u8>), WebhookError>,
@@ -254,7 +272,8 @@ impl WebhookEndpoint {
         let request = request.header(CONTENT_TYPE, "application/json").body(json.to_owned());
         let mut response = request.send().await.map_err(failed)?;
         let retry_after = response.headers().get(RETRY_AFTER).and_then(|it| it.to_str().ok());
-        let retry_after = retry_after.and_then(|text| text.trim().parse().ok());
+        let now = SystemTime::UNIX_EPOCH + Duration::from_millis(machine_time().as_millis());
+        let retry_after = retry_after.and_then(|text| parse_retry_after(text, now));
         let mut body = Vec::new();
         while body.len() < ANSWER_BYTES_MAX
             && let Ok(Some(chunk)) = response.chunk().await
@@ -262,7 +281,7 @@ impl WebhookEndpoint {
             body.extend_from_slice(&chunk);
         }
         let status = response.status().as_u16();
-        Ok((WebhookAnswer { status, retry_after: retry_after.map(Duration::from_secs) }, body))
+        Ok((WebhookAnswer { status, retry_after }, body))
     }
 }
 
@@ -272,6 +291,34 @@ pub fn is_exposed(url: &str) -> bool {
     Url::parse(url).is_ok_and(|url| url.scheme() == "http" && !is_local(&url))
 }
 
+/// Reads seconds, also with a fraction, or a date.
+fn parse_retry_after(text: &str, now: SystemTime) -> Option<Duration> {
+    match text.trim().parse() {
+        Ok(seconds) => Duration::try_from_secs_f64(seconds).ok(),
+        Err(_) => httpdate::parse_http_date(text.trim()).ok()?.duration_since(now).ok(),
+    }
+}
+
 fn failed(error: reqwest::Error) -> WebhookError {
     WebhookError(ClientError::transport_reason(&error.without_url()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn retry_after_is_seconds_or_a_date() {
+        for (text, expected_ms) in [
+            ("120", Some(120_000)),
+            (" 0.5", Some(500)),
+            ("Thu, 01 Jan 1970 00:01:00 GMT", Some(60_000)),
+            ("-1", None),
+            ("NaN", None),
+            ("soon", None),
+        ] {
+            let parsed = parse_retry_after(text, SystemTime::UNIX_EPOCH);
+            assert_eq!(parsed, expected_ms.map(Duration::from_millis), "{text}");
+        }
+    }
 }

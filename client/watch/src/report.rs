@@ -267,7 +267,7 @@ impl Report {
     }
 
     /// The message without its subject.
-    pub(crate) fn text(&self) -> String {
+    pub fn text(&self) -> String {
         let recovery = if self.event == Event::Recovery { self.recovery_text() } else { None };
         recovery.unwrap_or_else(|| self.finding_text())
     }

@@ -3,15 +3,19 @@
 //! Invariant: the text of a reading stays text. It mentions nobody, and becomes no markup.
 
 use jiff::Timestamp;
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 use weft_client::host::{
     Authorities,
     webhook::{WebhookEndpoint, WebhookSecret},
 };
 
-/// Length above which the text for a chat loses its middle. Discord accepts 2,000 characters, and
-/// Slack 3,000 after escapes that can make a text five times as long.
+/// Length above which a line for a chat loses its middle. Slack accepts 3,000 characters in a
+/// block, after escapes that can make a text five times as long.
 const TEXT_BYTES_MAX: usize = 580;
+
+/// Maximum length of the reports in one message. Discord accepts 2,000 characters, which must also
+/// hold the count of further reports and the link.
+pub const CHAT_BYTES_MAX: usize = 1_300;
 
 /// Flag of a Discord message that turns previews of links off.
 const SUPPRESS_EMBEDS: u32 = 1 << 2;
@@ -36,6 +40,17 @@ pub struct Content {
     pub time_ms: u64,
     /// A chat shows the members `event`, `rule` and `message`.
     pub data: Value,
+}
+
+/// A message for people.
+pub struct ChatMessage {
+    /// Only ntfy has a place for it.
+    pub title: Option<String>,
+    /// Without control characters, and each one shortened by [`shorten`].
+    pub lines: Vec<String>,
+    /// A URL of the sender, never a text of a reading.
+    pub link: Option<String>,
+    pub has_alarm: bool,
 }
 
 /// A URL with its format. Has no debug output, because the URL can contain a secret.
@@ -64,41 +79,79 @@ impl Target {
     }
 
     pub fn body(&self, content: &Content) -> String {
-        let text = shorten(&content.text());
+        if self.format != Format::Standard {
+            let lines = vec![shorten(&content.text())];
+            let has_alarm = content.member("event") == Some("alarm");
+            return self.chat_body(&ChatMessage { title: None, lines, link: None, has_alarm });
+        }
+        let ms = i64::try_from(content.time_ms).unwrap_or(i64::MAX);
+        let time = Timestamp::from_millisecond(ms).unwrap_or(Timestamp::MAX).to_string();
+        json!({ "type": content.kind, "timestamp": time, "data": content.data }).to_string()
+    }
+
+    /// A program gets the format of Slack, which many others copy.
+    pub fn chat_body(&self, message: &ChatMessage) -> String {
         let body = match self.format {
-            Format::Standard => {
-                let ms = i64::try_from(content.time_ms).unwrap_or(i64::MAX);
-                let time = Timestamp::from_millisecond(ms).unwrap_or(Timestamp::MAX).to_string();
-                json!({ "type": content.kind, "timestamp": time, "data": content.data })
-            }
-            Format::Slack => {
-                let text = text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");
-                // Chats that copy the format of Slack read a bare `@channel` as a mention.
-                let text = text.replace('@', "@\u{200b}");
-                let plain = json!({ "type": "plain_text", "text": text, "emoji": false });
-                json!({
-                    "text": text, "blocks": [{ "type": "section", "text": plain }],
-                    "mrkdwn": false, "unfurl_links": false, "unfurl_media": false,
-                })
-            }
-            Format::Discord => json!({
-                "content": format!("`{}`", text.replace('`', "'")),
-                "allowed_mentions": { "parse": [] },
-                "flags": SUPPRESS_EMBEDS,
-            }),
-            Format::Ntfy => {
-                let is_alarm = content.member("event") == Some("alarm");
-                let priority = if is_alarm { PRIORITY_HIGH } else { PRIORITY_DEFAULT };
-                json!({ "topic": self.topic, "message": text, "priority": priority })
-            }
+            Format::Standard | Format::Slack => message.for_slack(),
+            Format::Discord => message.for_discord(),
+            Format::Ntfy => message.for_ntfy(self.topic.as_deref()),
         };
         body.to_string()
     }
 }
 
+impl ChatMessage {
+    fn for_slack(&self) -> Value {
+        let escape =
+            |text: &str| text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");
+        // Chats that copy the format of Slack read a bare `@channel` as a mention.
+        let lines = self.lines.iter().map(|line| escape(line).replace('@', "@\u{200b}"));
+        let mut lines = Vec::from_iter(lines);
+        let plain = |line| json!({ "type": "plain_text", "text": line, "emoji": false });
+        let mut texts = Vec::from_iter(lines.iter().map(plain));
+        if let Some(link) = self.link.as_deref().map(escape) {
+            texts.push(json!({ "type": "mrkdwn", "text": format!("<{link}>"), "verbatim": true }));
+            lines.push(link);
+        }
+        let blocks = texts.iter().map(|text| json!({ "type": "section", "text": text }));
+        json!({
+            "text": lines.join("\n"), "blocks": Vec::from_iter(blocks),
+            "mrkdwn": false, "unfurl_links": false, "unfurl_media": false,
+        })
+    }
+
+    fn for_discord(&self) -> Value {
+        let lines = self.lines.iter().map(|line| format!("`{}`", line.replace('`', "'")));
+        let link = self.link.iter().map(|link| format!("<{link}>"));
+        json!({
+            "content": Vec::from_iter(lines.chain(link)).join("\n"),
+            "allowed_mentions": { "parse": [] },
+            "flags": SUPPRESS_EMBEDS,
+        })
+    }
+
+    fn for_ntfy(&self, topic: Option<&str>) -> Value {
+        let priority = if self.has_alarm { PRIORITY_HIGH } else { PRIORITY_DEFAULT };
+        let mut body = Map::new();
+        body.insert("topic".into(), topic.into());
+        body.insert("message".into(), self.lines.join("\n").into());
+        body.insert("priority".into(), priority.into());
+        body.extend(self.title.as_deref().map(|title| ("title".into(), title.into())));
+        body.extend(self.link.as_deref().map(|link| ("click".into(), link.into())));
+        body.into()
+    }
+}
+
 impl Content {
-    /// The event with the name of its rule. Contains no text of a reading.
-    pub fn title(&self) -> String {
+    /// Adds a member to `data`.
+    pub fn insert(&mut self, name: &str, value: impl Into<Value>) {
+        if let Some(data) = self.data.as_object_mut() {
+            data.insert(name.to_owned(), value.into());
+        }
+    }
+
+    /// The event with the name of its rule.
+    fn title(&self) -> String {
         let event = self.member("event").unwrap_or(self.kind).to_uppercase();
         match self.member("rule") {
             Some(rule) => format!("{event} {rule}"),
@@ -107,7 +160,7 @@ impl Content {
     }
 
     /// One line for people, with the time, because a delivery can be hours late.
-    pub fn text(&self) -> String {
+    fn text(&self) -> String {
         let message = self.member("message").unwrap_or_default();
         format!("{}: {message} ({})", self.title(), weft_text::format::date(self.time_ms))
     }
@@ -118,7 +171,7 @@ impl Content {
 }
 
 /// Keeps the start with the sensor, and the end with the value.
-fn shorten(text: &str) -> String {
+pub fn shorten(text: &str) -> String {
     if text.len() <= TEXT_BYTES_MAX {
         return text.to_owned();
     }

@@ -105,7 +105,8 @@ impl Access {
                 CredentialKind::Login
                 | CredentialKind::Share
                 | CredentialKind::Device
-                | CredentialKind::Alarm => {}
+                | CredentialKind::Alarm
+                | CredentialKind::Receiver => {}
             }
         }
         self.origins = origins;
@@ -144,7 +145,8 @@ impl Access {
             CredentialKind::Reader
             | CredentialKind::Query
             | CredentialKind::Device
-            | CredentialKind::Alarm => true,
+            | CredentialKind::Alarm
+            | CredentialKind::Receiver => true,
         });
         self.origins = origins;
     }

@@ -294,6 +294,7 @@ pub(crate) const TABLE: &[Row] = &[
             "GET /site/v1/shared-devices/{partner}/{name}",
             "POST /site/v1/flush",
             "POST /site/v1/reports",
+            "GET /site/v1/receivers",
             "GET /site/v1/alarms",
         ],
     },
@@ -313,11 +314,14 @@ pub(crate) const TABLE: &[Row] = &[
         routes: &["GET /admin", "GET /admin/devices", "GET /admin/devices/{name}"],
     },
     Row {
-        subject: "sending commands, and changing alarm rules",
+        subject: "sending commands, and changing alarm rules and receivers",
         open_to: &[OPERATOR],
         routes: &[
             "POST /site/v1/commands",
             "POST /site/v1/commands/signatures",
+            "POST /site/v1/receivers",
+            "DELETE /site/v1/receivers/{name}",
+            "POST /site/v1/receivers/{name}/tests",
             "POST /site/v1/alarms",
             "DELETE /site/v1/alarms/{name}",
             "POST /site/v1/alarms/{name}/tests",

@@ -55,8 +55,10 @@ pub struct ListedRule {
 
 #[derive(Debug, Serialize, Deserialize)]
 pub struct ListedReceiver {
-    /// The kind, with the e-mail address or the server.
+    /// The name of a named receiver. Otherwise the kind, with the e-mail address or the server.
     pub name: String,
+    #[serde(default)]
+    pub named: bool,
     /// Number of the reports of all rules that the receiver has not accepted yet.
     pub waiting: usize,
     /// The cause, if the last attempt failed.
@@ -78,7 +80,7 @@ impl NewRule {
             return Err(Error::usage(format!("a rule has at most {RECEIVERS_MAX} receivers"))
                 .next("send to a mailing list or a chat"));
         }
-        receivers.iter().try_for_each(|receiver| receiver.open().map(drop)).map_err(invalid)
+        Ok(())
     }
 }
 

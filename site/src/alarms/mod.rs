@@ -12,8 +12,12 @@ mod feed;
 mod health;
 mod index;
 mod mail;
+mod mail_tls;
+mod message;
 mod outbox;
+mod quota;
 mod receiver;
+pub(crate) mod receivers;
 mod shared;
 mod state;
 mod store;
@@ -22,23 +26,24 @@ mod tasks;
 mod tests;
 pub(crate) mod views;
 
-use std::slice;
-
 use futures_util::future::join_all;
 use weft_client::host::machine_time;
 use weft_registry::DeviceRecord;
 use weft_sdk::{Error, ErrorKind};
 use weft_watch::{Event, Finding, Report};
 
-use self::delivery::Delivery;
+use self::outbox::Notification;
 pub use self::{
     definition::{Definition, ListedReceiver, ListedRule, NewRule},
     mail::Mailbox,
     receiver::Receiver,
+    receivers::{NamedReceiver, NewReceiver},
 };
 pub(crate) use self::{
     erasures::{forget_erased, forget_erased_in},
     feed::rewind,
+    mail::Mail,
+    receivers::Receivers,
     shared::{SharedErasures, all_readings_of, forget_shared, without_shared},
     store::AlarmStore,
     tasks::{run, stop},
@@ -47,6 +52,7 @@ use crate::{readings::follow::Positions, site::Site};
 
 pub(crate) async fn add(site: &Site, new: NewRule) -> Result<ListedRule, Error> {
     new.check()?;
+    site.receivers.check(&new.receivers)?;
     let definition = new.rule.clone();
     let devices = feed::devices(site, &definition).await?;
     if devices.is_empty() && !shared::has_device(site, &definition) {
@@ -76,13 +82,9 @@ pub(crate) async fn test(site: &Site, name: &str) -> Result<ListedRule, Error> {
     let subject = show(site, name)?.rule.subject();
     let receivers = site.alarms.state().rule(name)?.receivers.clone();
     let report = Report { event: Event::Notice, time: now(), finding: Finding::Test };
-    let entry = site.alarms.state().outboxes.new_entry(Some(name), &subject, report);
-    let entries = slice::from_ref(&entry);
-    let attempts = Vec::from_iter(receivers.iter().map(|receiver| async move {
-        let send = |entries| receiver.send(site.name(), entries);
-        Delivery { store: &site.alarms, receiver, send }.attempt(entries).await
-    }));
-    let results = join_all(attempts).await;
+    let notice = Notification { rule: Some(name.to_owned()), subject, report, incident: None };
+    let entry = site.alarms.state().outboxes.new_entry(notice);
+    let results = join_all(receivers.iter().map(|it| receivers::send_test(site, it, &entry))).await;
     let mut listed = show(site, name)?;
     for (receiver, result) in listed.receivers.iter_mut().zip(results) {
         receiver.problem = result.err().map(|failed| failed.cause);

@@ -5,24 +5,45 @@
 use std::{
     cmp,
     collections::{BTreeSet, VecDeque},
-    time::Duration,
 };
 
 use serde::{Deserialize, Serialize};
-use tokio::time::Instant;
 use weft_watch::{Erasures, Event, Finding, Report, webhook::Content};
 
-use super::{definition::ListedReceiver, receiver::Receiver};
+use super::{
+    definition::ListedReceiver,
+    delivery::Retries,
+    quota::{Charge, Rate, Usage},
+    receiver::Receiver,
+};
 
 /// Maximum number of reports for one receiver. Beyond it, one notice replaces the oldest ones.
 pub(super) const ENTRIES_MAX: usize = 2_000;
 
-/// Token bucket of e-mails, which keeps a flapping sensor within the daily quota of a provider.
-const MAIL_INTERVAL: Duration = Duration::from_secs(300);
-const MAIL_BURST: u32 = 20;
-
 /// The subject of a report that belongs to no rule.
-pub(super) const SITE_SUBJECT: &str = "site";
+const SITE_SUBJECT: &str = "site";
+
+/// Sources of alarms, beside the rules. No name of a rule has brackets.
+const SITE_SOURCE: &str = "(site)";
+const SILENCE_SOURCE: &str = "(silence)";
+
+/// A report with its origin, as the rules hand it over.
+pub(super) struct Notification {
+    pub(super) rule: Option<String>,
+    /// Names the selection of the rule.
+    pub(super) subject: String,
+    pub(super) report: Report,
+    pub(super) incident: Option<IncidentRef>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct IncidentRef {
+    pub(super) id: String,
+    pub(super) start: u64,
+    /// Counts the reminders of the incident from 1; 0 for each other report.
+    pub(super) reminder: u32,
+}
 
 #[derive(Clone, Default, Serialize, Deserialize)]
 #[serde(transparent)]
@@ -46,9 +67,10 @@ struct Outbox {
     entries: VecDeque<Entry>,
     /// The cause, if the last attempt failed.
     problem: Option<String>,
-    /// The time at which the bucket of e-mails is full again.
+    #[serde(default, skip_serializing_if = "Usage::is_empty")]
+    usage: Usage,
     #[serde(skip)]
-    refilled_at: Option<Instant>,
+    retries: Retries,
 }
 
 /// A report on its way to a receiver.
@@ -57,12 +79,21 @@ struct Outbox {
 pub(super) struct Entry {
     /// Equal for each attempt.
     pub(super) id: String,
-    rule: Option<String>,
-    subject: String,
-    report: Report,
+    pub(super) rule: Option<String>,
+    pub(super) subject: String,
+    pub(super) report: Report,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) incident: Option<IncidentRef>,
     /// Counts from 1 in this process; 0 for an entry from the file.
     #[serde(skip)]
     number: u64,
+}
+
+impl Notification {
+    /// A report that belongs to no rule.
+    pub(super) fn of_site(report: Report) -> Self {
+        Self { rule: None, subject: SITE_SUBJECT.to_owned(), report, incident: None }
+    }
 }
 
 impl Outboxes {
@@ -73,7 +104,8 @@ impl Outboxes {
             receiver: receiver.clone(),
             entries: VecDeque::new(),
             problem: None,
-            refilled_at: None,
+            usage: Usage::default(),
+            retries: Retries::default(),
         }));
     }
 
@@ -98,15 +130,30 @@ impl Outboxes {
         }
     }
 
-    pub(super) fn new_entry(&mut self, rule: Option<&str>, subject: &str, report: Report) -> Entry {
-        self.reported += 1;
-        Entry {
-            id: format!("alarm_{}_{}", self.run, self.reported),
-            rule: rule.map(str::to_owned),
-            subject: subject.to_owned(),
-            report,
-            number: self.reported,
+    /// Drops the waiting reminders of an incident that needs none any more.
+    #[expect(dead_code, reason = "for incidents")]
+    pub(super) fn withdraw_reminders(&mut self, incident: &str) {
+        let is_its = |entry: &Entry| entry.incident.as_ref().is_some_and(|it| it.id == incident);
+        for outbox in &mut self.all {
+            outbox.entries.retain(|entry| !(entry.is_reminder() && is_its(entry)));
         }
+    }
+
+    pub(super) fn post(&mut self, notification: Notification, to: &[Receiver]) {
+        let entry = self.new_entry(notification);
+        self.push(&entry, |receiver| to.contains(receiver));
+    }
+
+    pub(super) fn post_to_all(&mut self, notification: Notification) {
+        let entry = self.new_entry(notification);
+        self.push(&entry, |_| true);
+    }
+
+    pub(super) fn new_entry(&mut self, notification: Notification) -> Entry {
+        let Notification { rule, subject, report, incident } = notification;
+        self.reported += 1;
+        let id = format!("alarm_{}_{}", self.run, self.reported);
+        Entry { id, rule, subject, report, incident, number: self.reported }
     }
 
     pub(super) fn push(&mut self, entry: &Entry, is_addressed: impl Fn(&Receiver) -> bool) {
@@ -122,22 +169,59 @@ impl Outboxes {
 
     /// The first `count` released reports for `receiver`.
     pub(super) fn oldest(&self, receiver: &Receiver, count: usize) -> Vec<Entry> {
-        let entries = self.find(receiver).into_iter().flat_map(|outbox| &outbox.entries);
-        let released = entries.take_while(|entry| entry.number <= self.released);
-        released.take(count).cloned().collect()
+        self.released_for(receiver).take(count).cloned().collect()
     }
 
-    /// The earliest time of the next message, if the rate of `receiver` has a limit.
-    pub(super) fn allowed_at(&self, receiver: &Receiver) -> Option<Instant> {
-        self.find(receiver)?.refilled_at?.checked_sub(MAIL_INTERVAL * (MAIL_BURST - 1))
+    /// The charge for a message with those reports, or `None` if no such message may leave now.
+    pub(super) fn admit(
+        &mut self,
+        receiver: &Receiver,
+        count: usize,
+        rate: Rate,
+        now: u64,
+    ) -> Option<Charge> {
+        self.find_mut(receiver)?.usage.is_pooled = rate.daily.is_some_and(|it| it.is_pooled);
+        let own = self.find(receiver)?;
+        self.released_for(receiver).next()?;
+        if own.usage.is_in_gap(rate, now) {
+            return None;
+        }
+        let Some(daily) = rate.daily else { return Some(Charge::Routine) };
+        let pool = match daily.is_pooled {
+            true => Vec::from_iter(self.all.iter().filter(|outbox| outbox.usage.is_pooled)),
+            false => vec![own],
+        };
+        let usages = Vec::from_iter(pool.iter().map(|outbox| &outbox.usage));
+        let sources = self.released_for(receiver).take(count).filter_map(Entry::source);
+        let charge = daily.admit(&usages, &Vec::from_iter(BTreeSet::from_iter(sources)), now)?;
+        // The receivers of a pool take turns, or a busy one would get each refill.
+        let is_ahead = |other: &&Outbox| {
+            other.problem.is_none()
+                && !other.entries.is_empty()
+                && other.usage.last_time() < own.usage.last_time()
+        };
+        if charge == Charge::Routine && pool.iter().any(is_ahead) {
+            return None;
+        }
+        Some(charge)
     }
 
-    /// Counts an accepted message towards that limit.
-    pub(super) fn charge(&mut self, receiver: &Receiver, now: Instant) {
-        if let Receiver::Email(_) = receiver
-            && let Some(outbox) = self.all.iter_mut().find(|it| it.receiver == *receiver)
-        {
-            outbox.refilled_at = Some(outbox.refilled_at.unwrap_or(now).max(now) + MAIL_INTERVAL);
+    /// Counts an accepted message towards the quota of `receiver`.
+    pub(super) fn charge(&mut self, receiver: &Receiver, rate: Rate, charge: Charge, now: u64) {
+        if let Some(outbox) = self.find_mut(receiver) {
+            outbox.usage.record(rate, charge, now);
+        }
+    }
+
+    pub(super) fn retries(&mut self, receiver: &Receiver) -> Option<&mut Retries> {
+        self.find_mut(receiver).map(|outbox| &mut outbox.retries)
+    }
+
+    /// Forgets the failures of a receiver that the owner has corrected.
+    pub(super) fn resume(&mut self, receiver: &Receiver) {
+        if let Some(outbox) = self.find_mut(receiver) {
+            outbox.problem = None;
+            outbox.retries = Retries::default();
         }
     }
 
@@ -148,13 +232,12 @@ impl Outboxes {
         entries: &[Entry],
         problem: Option<&str>,
     ) -> bool {
-        let Some(outbox) = self.all.iter_mut().find(|it| it.receiver == *receiver) else {
-            return false;
-        };
+        let Some(outbox) = self.find_mut(receiver) else { return false };
         if problem.is_none() {
             let waiting = outbox.entries.len();
             // By id, because the outbox can have dropped some of them meanwhile.
-            outbox.entries.retain(|entry| entries.iter().all(|sent| sent.id != entry.id));
+            let sent = BTreeSet::from_iter(entries.iter().map(|entry| &entry.id));
+            outbox.entries.retain(|entry| !sent.contains(&entry.id));
             // A receiver can accept a test, and still refuse the report that waits.
             if waiting > 0 && outbox.entries.len() == waiting {
                 return false;
@@ -168,6 +251,7 @@ impl Outboxes {
     pub(super) fn listed(&self, receiver: &Receiver) -> Option<ListedReceiver> {
         self.find(receiver).map(|outbox| ListedReceiver {
             name: receiver.name(),
+            named: matches!(receiver, Receiver::Named { .. }),
             waiting: outbox.entries.len(),
             problem: outbox.problem.clone(),
         })
@@ -175,17 +259,29 @@ impl Outboxes {
 
     pub(super) fn warnings(&self) -> impl Iterator<Item = String> {
         self.all.iter().filter_map(|Outbox { receiver, problem, .. }| {
+            let test = match receiver {
+                Receiver::Named { name } => format!("weft receiver test {name}"),
+                _ => "weft alarm test NAME".to_owned(),
+            };
             Some(format!(
-                "alarms do not arrive ({}: {}); correct the receiver, then run \
-                 `weft alarm test NAME`",
+                "alarms do not arrive ({}: {}); correct the receiver, then run `{test}`",
                 receiver.name(),
                 problem.as_ref()?.replace(';', ",")
             ))
         })
     }
 
+    fn released_for(&self, receiver: &Receiver) -> impl Iterator<Item = &Entry> {
+        let entries = self.find(receiver).into_iter().flat_map(|outbox| &outbox.entries);
+        entries.take_while(|entry| entry.number <= self.released)
+    }
+
     fn find(&self, receiver: &Receiver) -> Option<&Outbox> {
         self.all.iter().find(|outbox| outbox.receiver == *receiver)
+    }
+
+    fn find_mut(&mut self, receiver: &Receiver) -> Option<&mut Outbox> {
+        self.all.iter_mut().find(|outbox| outbox.receiver == *receiver)
     }
 }
 
@@ -204,6 +300,7 @@ impl Outbox {
                 rule: None,
                 subject: SITE_SUBJECT.to_owned(),
                 report: Report { event: Event::Notice, time: oldest.report.time, finding },
+                incident: None,
                 number: next.number,
             };
         }
@@ -212,7 +309,15 @@ impl Outbox {
 
 impl Entry {
     pub(super) fn content(&self) -> Content {
-        self.report.content(&self.id, self.rule.as_deref(), &self.subject)
+        let mut content = self.report.content(&self.id, self.rule.as_deref(), &self.subject);
+        if let Some(incident) = &self.incident {
+            content.insert("incident", incident.id.as_str());
+            content.insert("incident_start", incident.start);
+            if incident.reminder > 0 {
+                content.insert("reminder", incident.reminder);
+            }
+        }
+        content
     }
 
     /// The notice that the receiver has refused this report.
@@ -228,5 +333,25 @@ impl Entry {
 
     pub(super) fn is_alarm(&self) -> bool {
         self.report.event == Event::Alarm
+    }
+
+    pub(super) fn is_reminder(&self) -> bool {
+        self.incident.as_ref().is_some_and(|incident| incident.reminder > 0)
+    }
+
+    pub(super) const fn is_silence(&self) -> bool {
+        matches!(self.report.finding, Finding::Silence { .. })
+    }
+
+    /// The source that can pay for this report from the reserve of a quota.
+    fn source(&self) -> Option<&str> {
+        if !self.is_alarm() || self.is_reminder() {
+            return None;
+        }
+        // One power cut silences the sensors of all rules.
+        if self.is_silence() {
+            return Some(SILENCE_SOURCE);
+        }
+        Some(self.rule.as_deref().unwrap_or(SITE_SOURCE))
     }
 }

@@ -15,14 +15,14 @@ use super::{
     definition::{Definition, ListedRule, NewRule},
     health::Health,
     index::RuleIndex,
-    outbox::{Outboxes, SITE_SUBJECT},
+    outbox::{Notification, Outboxes},
     receiver::Receiver,
 };
 use crate::{backup::BackupHealth, readings::follow::Positions};
 
 /// Maximum numbers of rules, and of different receivers. A further rule is refused.
 const RULES_MAX: usize = 5_000;
-const RECEIVERS_MAX: usize = 64;
+pub(super) const RECEIVERS_MAX: usize = 64;
 
 /// Number of checks in all rules, from which a rule with more than its share takes no new series.
 pub(super) const CHECKS_MAX: usize = 200_000;
@@ -113,7 +113,7 @@ impl State {
         if let Some(rule) = rule {
             self.rules.insert(found.unwrap_or_else(|position| position), rule);
         }
-        self.outboxes.keep(self.rules.iter().flat_map(|rule| &rule.receivers).collect());
+        self.outboxes.keep(self.rules.iter().flat_map(Rule::all_receivers).collect());
         // A corrected password or URL makes a new receiver, which gets the reports that wait.
         let known = earlier.as_ref().map_or(&[][..], |rule| &rule.receivers);
         for entry in &backlog {
@@ -238,8 +238,7 @@ impl State {
     }
 
     pub(super) fn report_to_all(&mut self, report: Report) {
-        let entry = self.outboxes.new_entry(None, SITE_SUBJECT, report);
-        self.outboxes.push(&entry, |_| true);
+        self.outboxes.post_to_all(Notification::of_site(report));
     }
 
     pub(super) fn listed(&self, rule: &Rule) -> ListedRule {
@@ -282,6 +281,10 @@ impl State {
 }
 
 impl Rule {
+    pub(super) fn all_receivers(&self) -> impl Iterator<Item = &Receiver> {
+        self.receivers.iter()
+    }
+
     fn take(&mut self, samples: &[Sample], clock: &Clock, outboxes: &mut Outboxes) {
         self.unseen.retain(|field| !samples.iter().any(|sample| sample.has_field(field)));
         let reports = self.monitor.take(samples, clock, &self.definition.when);
@@ -298,8 +301,9 @@ impl Rule {
     fn post(&self, reports: Vec<Report>, outboxes: &mut Outboxes) {
         let definition = &self.definition;
         for report in reports {
-            let entry = outboxes.new_entry(Some(&definition.name), &definition.subject(), report);
-            outboxes.push(&entry, |receiver| self.receivers.contains(receiver));
+            let rule = Some(definition.name.clone());
+            let subject = definition.subject();
+            outboxes.post(Notification { rule, subject, report, incident: None }, &self.receivers);
         }
     }
 

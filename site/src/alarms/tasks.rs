@@ -7,7 +7,7 @@ use std::{collections::BTreeSet, convert::Infallible, time::Duration};
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 
-use super::{delivery::Delivery, erasures, feed, now, receiver::Receiver};
+use super::{erasures, feed, now, receiver::Receiver, receivers};
 use crate::{site::Site, warnings};
 
 /// Interval at which deadlines pass, and new reports are stored and released.
@@ -75,9 +75,9 @@ async fn keep_time(site: &Site) -> Infallible {
     loop {
         tokio::select! {
             _ = timer.tick() => {}
-            Some(receiver) = deliveries.next() => {
+            Some((receiver, has_tried)) = deliveries.next() => {
                 busy.remove(&receiver);
-                has_delivered = true;
+                has_delivered |= has_tried;
                 continue;
             }
         }
@@ -112,9 +112,8 @@ fn is_save_due(site: &Site, saved_at: Instant) -> bool {
         || saved_at.elapsed() >= SAVE_INTERVAL + SAVE_INTERVAL_PER_RULE * rules
 }
 
-/// Returns the receiver once it has all released reports.
-async fn deliver(site: &Site, receiver: Receiver) -> Receiver {
-    let send = |entries| receiver.send(site.name(), entries);
-    Delivery { store: &site.alarms, receiver: &receiver, send }.run().await;
-    receiver
+/// Returns the receiver once no message is due, and whether there was an attempt.
+async fn deliver(site: &Site, receiver: Receiver) -> (Receiver, bool) {
+    let has_tried = receivers::deliver(site, &receiver).await;
+    (receiver, has_tried)
 }

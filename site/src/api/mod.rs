@@ -25,6 +25,7 @@ mod overview;
 mod partners;
 pub(crate) mod readings;
 mod received;
+mod receivers;
 mod renewal;
 mod reports;
 pub(crate) mod rights;
@@ -162,9 +163,19 @@ fn routes() -> Vec<Route> {
         Route::new(Method::POST, "/renewal/confirmation", renewal::confirm),
         Route::new(Method::GET, "/bill", bill::show),
     ];
+    routes.extend(routes_of_receivers());
     routes.extend(routes_of_readings());
     routes.extend(routes_of_values());
     routes
+}
+
+fn routes_of_receivers() -> Vec<Route> {
+    vec![
+        Route::new(Method::POST, "/receivers", receivers::add),
+        Route::new(Method::GET, "/receivers", receivers::list),
+        Route::new(Method::DELETE, "/receivers/{name}", receivers::remove),
+        Route::new(Method::POST, "/receivers/{name}/tests", receivers::test),
+    ]
 }
 
 fn routes_of_readings() -> Vec<Route> {

@@ -179,10 +179,10 @@ impl Plan {
              credentials` and `weft device list`"
                 .to_owned(),
         );
-        if site.alarms.has_rules() {
+        if site.alarms.has_rules() || !site.receivers.is_empty() {
             self.remains.push(
                 "an earlier backup has the URLs and passwords of the alarm receivers; change them \
-                 at each service, and add the rules again"
+                 at each service, and then with `weft receiver add --replace` or in the rules"
                     .to_owned(),
             );
         }

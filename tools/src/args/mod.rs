@@ -4,6 +4,7 @@ pub(crate) mod declaration;
 pub(crate) mod market;
 pub(crate) mod once;
 pub(crate) mod query;
+pub(crate) mod receivers;
 pub(crate) mod rules;
 pub(crate) mod series;
 pub(crate) mod summary;

@@ -39,6 +39,7 @@ pub(crate) mod peer;
 pub(crate) mod post;
 pub(crate) mod proof;
 pub(crate) mod read;
+pub(crate) mod receiver;
 pub(crate) mod recovery;
 pub(crate) mod renew;
 pub(crate) mod restore;

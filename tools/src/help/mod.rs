@@ -56,7 +56,8 @@ const GROUPS: [(&str, Groups); 2] = [
             ("Start", "up login credentials dev faucet context completions"),
             (
                 "Readings",
-                "post streams value time-zone read tail watch alarm import export forward sql",
+                "post streams value time-zone read tail watch alarm receiver import export forward \
+                 sql",
             ),
             ("Devices", "device command gateway peer firmware"),
             ("Sharing, sale and payment", "invite share grant token market agree"),

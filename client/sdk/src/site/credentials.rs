@@ -47,6 +47,8 @@ pub enum CredentialKind {
     Device,
     /// An alarm rule, whose receivers get values.
     Alarm,
+    /// A named receiver, which gets the values of its rules.
+    Receiver,
 }
 
 /// An entry of `GET /credentials`.
@@ -109,7 +111,7 @@ impl LoginRole {
 }
 
 impl CredentialKind {
-    const ALL: [Self; 9] = [
+    const ALL: [Self; 10] = [
         Self::Login,
         Self::Code,
         Self::Ticket,
@@ -119,6 +121,7 @@ impl CredentialKind {
         Self::Query,
         Self::Device,
         Self::Alarm,
+        Self::Receiver,
     ];
 
     pub const fn name(self) -> &'static str {
@@ -132,12 +135,13 @@ impl CredentialKind {
             Self::Query => "query",
             Self::Device => "device",
             Self::Alarm => "alarm",
+            Self::Receiver => "receiver",
         }
     }
 
     /// These stay valid after the end of their login, and after a restore.
     pub const fn outlasts_login(self) -> bool {
-        matches!(self, Self::Device | Self::Share | Self::Alarm)
+        matches!(self, Self::Device | Self::Share | Self::Alarm | Self::Receiver)
     }
 }
 

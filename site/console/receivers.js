@@ -1,0 +1,159 @@
+// Receivers: the e-mail addresses, chats and webhooks that alarms go to.
+//
+// Invariant: the site returns no URL and no password, so a change asks for them again.
+
+import { el, replace } from "../shared/dom.js";
+import { pill, untrusted } from "../shared/words.js";
+import { get, post, remove } from "./api.js";
+import {
+  ask, button, confirm, field, item, list, menu, nameField, note, section, sideBySide, toast,
+} from "./forms.js";
+import { hasRole } from "./session.js";
+import { counted, plainName, sentence } from "./wording.js";
+
+/**
+ * @typedef {object} Receiver
+ * @property {string} name
+ * @property {string} kind
+ * @property {string} description
+ * @property {string[]} rules
+ * @property {number} waiting
+ * @property {string | null} problem
+ */
+
+const KINDS = [["ntfy", "Push message with ntfy"], ["email", "E-mail"], ["slack", "Slack"],
+  ["discord", "Discord"], ["webhook", "Webhook"]];
+
+/** @param {string} name */
+const pathOf = (name) => `receivers/${encodeURIComponent(name)}`;
+
+/** Names the parts of the form in place of options. @param {string} problem */
+const inFormTerms = (problem) =>
+  problem.replace("with --smtp-certificate FILE", "in the field Certificate");
+
+/** @param {import("./page.js").LivePage} page */
+export const receiverSection = (page) => section("Receivers",
+  hasRole("operator") && button("Add a receiver", () => askForReceiver(), "small"),
+  page.list("receivers", (all) => list(all.map(receiverItem),
+    "No receivers. Set up a phone, an e-mail address or a chat once, for all alarms.")));
+
+/**
+ * The part of a form that selects receivers, and that can add one.
+ * @param {string} label
+ * @param {string} key tells its fields from the others of the form
+ * @param {string[]} selected the names of the present ones
+ */
+export async function receiverChoice(label, key, selected = []) {
+  /** @type {Receiver[]} */
+  const all = await get("receivers");
+  /** @type {(receiver: Receiver, checked: boolean) => HTMLElement} */
+  const option = ({ name, description }, checked) => el("label", { class: "check" },
+    el("input", { type: "checkbox", name: `${key}:${name}`, checked }),
+    el("span", {}, name, el("small", { class: "hint" }, untrusted(description))));
+  const options = el("div", { class: "view" },
+    all.map((receiver) => option(receiver, selected.includes(receiver.name))));
+  const reach = el("div", { class: "view" });
+  const showReach = () => replace(reach, !options.querySelector(":checked")
+    && note("Without a receiver, you see the alarm only in this console."));
+  options.addEventListener("change", showReach);
+  showReach();
+  const add = () => askForReceiver(undefined, (added) => {
+    options.append(option(added, true));
+    showReach();
+  });
+  return {
+    field: el("fieldset", { class: "choice" }, el("legend", {}, label), options, reach,
+      el("div", { class: "row" }, button("Add a receiver", add, "small"))),
+    /** @param {Record<string, string>} values */
+    read: (values) => Object.keys(values).filter((name) => name.startsWith(`${key}:`))
+      .map((name) => ({ kind: "named", name: name.slice(key.length + 1) })),
+  };
+}
+
+/** @param {Receiver} receiver */
+function receiverItem(receiver) {
+  const { name, description, rules, waiting, problem } = receiver;
+  const use = [rules.length ? counted(rules.length, "alarm rule") : "No alarm rule sends to it",
+    waiting > 0 && `${counted(waiting, "report")} waiting`];
+  const askToRemove = () => confirm(`Remove ${name}?`, "The site forgets its address and password.",
+    "Remove receiver", async () => void await remove(pathOf(name)));
+  return item(el("b", {}, name),
+    [untrusted(description), use.filter(Boolean).join(" · "),
+      problem && el("span", { class: "wrong" }, sentence(inFormTerms(problem)))],
+    problem && pill("bad", "Fails"),
+    hasRole("operator") && [button("Test", () => test(name), "small"),
+      button("Change", () => askForReceiver(receiver), "small"),
+      rules.length === 0 && button("Remove", askToRemove, "small")]);
+}
+
+/** @param {string} name */
+async function test(name) {
+  /** @type {Receiver} */
+  const { problem } = await post(`${pathOf(name)}/tests`);
+  if (problem) {
+    throw new Error(`${name} is stored, but its test message failed: ${inFormTerms(problem)}`);
+  }
+  toast(`${name} has accepted the test message.`);
+}
+
+/**
+ * The dialog stays open until a test message arrives, so that the owner can correct a mistake.
+ * @param {Receiver} [present] the one to replace
+ * @param {(added: Receiver) => void} [handleAdded]
+ */
+function askForReceiver(present, handleAdded) {
+  const stored = new Set(present ? [present.name] : []);
+  const kinds = [...KINDS.filter(([kind]) => kind === present?.kind),
+    ...KINDS.filter(([kind]) => kind !== present?.kind)];
+  ask(present ? `Change ${present.name}` : "Add a receiver", {
+    fields: [
+      present ? note("The receiver keeps its rules. Enter its address and password again.")
+        : nameField({ placeholder: "Night shift" }),
+      menu("Send by", "kind", kinds, fieldsOf),
+    ],
+    action: "Save and test",
+    submit: async (values) => {
+      const name = present?.name ?? plainName(values.name);
+      const isStored = stored.has(name);
+      const saved = await post("receivers", { name, receiver: setupOf(values), replace: isStored });
+      stored.add(name);
+      if (!isStored) handleAdded?.(saved);
+      await test(name);
+    },
+  });
+}
+
+/** @param {string} kind */
+function fieldsOf(kind) {
+  if (kind === "ntfy") {
+    return field("URL", { name: "url", type: "url", required: true },
+      "The address of your topic, as the ntfy app shows it. Choose one that nobody can guess.");
+  }
+  if (kind !== "email") {
+    return field("URL", { name: "url", type: "url", required: true }, "The webhook's address.");
+  }
+  return [
+    field("To", { name: "to", type: "email", required: true }),
+    field("Mail server", { name: "server", required: true, placeholder: "mail.example.org" },
+      "The server through which you send mail. Add :465 if it uses that port."),
+    sideBySide(field("User", { name: "user" }),
+      field("Password", { name: "password", type: "password" })),
+    field("Certificate", { name: "certificate", placeholder: "-----BEGIN CERTIFICATE-----" },
+      "Only for a server with a self-signed certificate. Paste its text."),
+  ];
+}
+
+/** @param {Record<string, string>} values */
+function setupOf({ kind, url, to, server, user, password, certificate }) {
+  if (kind !== "email") return { kind, url };
+  const scheme = server.endsWith(":465") ? "smtps" : "smtp";
+  return {
+    kind,
+    to,
+    server: server.includes("://") ? server : `${scheme}://${server}`,
+    user: user || null,
+    password: password || null,
+    // A field of one line loses the line breaks that PEM needs around its markers.
+    certificate: certificate.replace(/\s*(-----[A-Z ]+-----)\s*/g, "\n$1\n").trim() || null,
+  };
+}

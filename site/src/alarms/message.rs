@@ -1,0 +1,288 @@
+//! Messages for the person on call: shown names, values with units, local times and a link.
+//!
+//! Invariants: a message that lacks room for all reports keeps the most urgent ones, and takes them
+//! from all rules in turn. It counts the others. No recovery takes the place of an alarm.
+
+use std::{cmp::Reverse, collections::BTreeMap};
+
+use jiff::{Timestamp, tz::TimeZone};
+use weft_client::host::content::foreign;
+use weft_watch::{
+    Event, Finding, Sensor, Side,
+    webhook::{CHAT_BYTES_MAX, ChatMessage, Content, shorten},
+};
+
+use super::{mail::Mail, outbox::Entry};
+use crate::{site::Site, values::Descriptions};
+
+/// A phone shows few lines, and the link leads to all incidents.
+const CHAT_ROOM: Room = Room { lines: 8, bytes: CHAT_BYTES_MAX };
+const MAIL_ROOM: Room = Room { lines: 500, bytes: 100_000 };
+
+/// Characters of a sensor's name in a title.
+const TITLE_NAME_CHARS_MAX: usize = 60;
+
+/// Writes reports as the site shows them at one moment.
+pub(super) struct Writer {
+    pub(super) site: String,
+    pub(super) zone: TimeZone,
+    pub(super) descriptions: Descriptions,
+    pub(super) console_url: Option<String>,
+}
+
+/// The limits of the reports in one message.
+#[derive(Clone, Copy)]
+struct Room {
+    lines: usize,
+    bytes: usize,
+}
+
+/// The most urgent one first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Urgency {
+    Alarm,
+    Reminder,
+    Silence,
+    Notice,
+    Recovery,
+}
+
+impl Writer {
+    pub(super) fn of(site: &Site) -> Self {
+        Self {
+            site: site.name().to_owned(),
+            zone: site.time_zone(),
+            descriptions: Descriptions::of(site),
+            console_url: site.console_url().ok(),
+        }
+    }
+
+    /// The released content, with the text and the link that a person would get.
+    pub(super) fn webhook(&self, entry: &Entry) -> Content {
+        let mut content = entry.content();
+        content.insert("text", self.line(entry));
+        if let Some(link) = self.link(&[entry]) {
+            content.insert("link", link);
+        }
+        content
+    }
+
+    pub(super) fn chat(&self, entries: &[Entry]) -> ChatMessage {
+        self.digest(entries, CHAT_ROOM)
+    }
+
+    pub(super) fn mail(&self, entries: &[Entry]) -> Mail {
+        let ChatMessage { title, mut lines, link, .. } = self.digest(entries, MAIL_ROOM);
+        lines.extend(link.map(|link| format!("\r\n{link}")));
+        // A retry with further reports needs another id.
+        let ends = entries.first().into_iter().chain(entries.last());
+        Mail {
+            id: Vec::from_iter(ends.map(|entry| entry.id.as_str())).join("."),
+            subject: title.unwrap_or_default(),
+            text: lines.join("\r\n") + "\r\n",
+            attachments: Vec::new(),
+        }
+    }
+
+    /// The most urgent report, and then the others from the newest one on.
+    fn digest(&self, entries: &[Entry], room: Room) -> ChatMessage {
+        let ranked = rank(entries);
+        let mut shown = Vec::new();
+        let mut bytes = 0;
+        for (position, entry) in ranked.iter().take(room.lines) {
+            let line = shorten(&self.line(entry));
+            bytes += line.len();
+            if bytes > room.bytes {
+                break;
+            }
+            shown.push((*position, line));
+        }
+        if let Some(further) = shown.get_mut(1..) {
+            further.sort_by_key(|(position, _)| Reverse(*position));
+        }
+        let ranked = Vec::from_iter(ranked.into_iter().map(|(_, entry)| entry));
+        let mut lines = Vec::from_iter(shown.into_iter().map(|(_, line)| line));
+        lines.extend(count_omitted(ranked.get(lines.len()..).unwrap_or_default()));
+        ChatMessage {
+            title: self.title(&ranked),
+            lines,
+            link: self.link(&ranked),
+            has_alarm: entries.iter().any(Entry::is_alarm),
+        }
+    }
+
+    fn title(&self, ranked: &[&Entry]) -> Option<String> {
+        let (first, further) = ranked.split_first()?;
+        let mut title = format!("[{}] {}", self.site, label(first));
+        if let Some(rule) = &first.rule {
+            title += &format!(" {rule}");
+        }
+        if let Some(Sensor { stream, tags }) = sensor_of(first) {
+            let name = self.descriptions.sensor(stream, tags);
+            title += ": ";
+            title.extend(foreign::line(&name).chars().take(TITLE_NAME_CHARS_MAX));
+        }
+        if !further.is_empty() {
+            title += &format!(", and {} more", further.len());
+        }
+        Some(title)
+    }
+
+    /// Leads to the incident of the most urgent report, or to all if another one is as urgent.
+    fn link(&self, ranked: &[&Entry]) -> Option<String> {
+        let console = self.console_url.as_ref()?;
+        let first = ranked.first()?;
+        let mut as_urgent = ranked.iter().take_while(|entry| urgency(entry) == urgency(first));
+        let id = incident_of(first).filter(|id| as_urgent.all(|it| incident_of(it) == Some(id)));
+        Some(
+            id.map_or_else(
+                || format!("{console}#/alarms"),
+                |id| format!("{console}#/incident/{id}"),
+            ),
+        )
+    }
+
+    /// Has the time, because a delivery can be hours late.
+    fn line(&self, entry: &Entry) -> String {
+        let mut facts = Vec::new();
+        match &entry.incident {
+            Some(incident) if entry.is_reminder() => {
+                facts.push(format!("not acknowledged since {}", self.time(incident.start)));
+            }
+            // The sentence has the time that matters.
+            _ if entry.is_silence() && entry.is_alarm() => {}
+            _ => facts.push(self.time(entry.report.time)),
+        }
+        facts.extend(entry.rule.as_ref().map(|rule| format!("rule {rule}")));
+        let line = format!("{} {} ({})", label(entry), self.sentence(entry), facts.join(", "));
+        foreign::line(&line).into_owned()
+    }
+
+    fn sentence(&self, entry: &Entry) -> String {
+        let event = entry.report.event;
+        let value_of = |sensor: &Sensor, field: &str| {
+            self.descriptions.value(&sensor.stream, &sensor.tags, field)
+        };
+        match &entry.report.finding {
+            Finding::Limit { sensor, field, value, side, limit, peak } => {
+                let shown = value_of(sensor, field);
+                let verb = verb(event, "is no longer");
+                let side = if *side == Side::Above { "above" } else { "below" };
+                let value = shown.number(*value);
+                let limit = shown.number(*limit);
+                let peak = peak.map(|peak| format!("; its peak was {}", shown.number(peak.value)));
+                format!(
+                    "{} {value} {verb} {side} {limit}{}",
+                    shown.title(),
+                    peak.unwrap_or_default()
+                )
+            }
+            Finding::State { sensor, field, state } => {
+                let shown = value_of(sensor, field);
+                format!("{} {} \"{}\"", shown.title(), verb(event, "is now"), shown.state(state))
+            }
+            Finding::Silence { sensor, field, last_reading } => {
+                let name = match field {
+                    Some(field) => value_of(sensor, field).title(),
+                    None => self.descriptions.sensor(&sensor.stream, &sensor.tags),
+                };
+                match event {
+                    Event::Recovery => format!("{name} sends again"),
+                    _ => format!("{name} has been silent since {}", self.time(*last_reading)),
+                }
+            }
+            Finding::Backlog { since, until, streams } => format!(
+                "readings that arrived more than a day late had excursions from {} to {}, in {}",
+                self.time(*since),
+                self.time(*until),
+                streams.join(", ")
+            ),
+            _ => match sensor_of(entry) {
+                Some(Sensor { stream, tags }) => {
+                    format!("{}: {}", self.descriptions.sensor(stream, tags), entry.report.text())
+                }
+                None => entry.report.message(&entry.subject),
+            },
+        }
+    }
+
+    /// The zone tells the two hours apart that the end of summer time repeats.
+    fn time(&self, time_ms: u64) -> String {
+        let time = Timestamp::from_millisecond(i64::try_from(time_ms).unwrap_or(i64::MAX));
+        let local = time.unwrap_or(Timestamp::UNIX_EPOCH).to_zoned_datetime(self.zone.clone());
+        local.strftime("%a %-d %b %H:%M %Z").to_string()
+    }
+}
+
+/// The entries with their positions, in the order in which they get room.
+fn rank(entries: &[Entry]) -> Vec<(usize, &Entry)> {
+    let mut turns = BTreeMap::new();
+    let mut keyed = Vec::new();
+    for (position, entry) in entries.iter().enumerate().rev() {
+        let turn: &mut usize = turns.entry((urgency(entry), &entry.rule)).or_default();
+        keyed.push(((urgency(entry), *turn), position, entry));
+        *turn += 1;
+    }
+    // The sort is stable, so the newest one comes first among equals.
+    keyed.sort_by_key(|(key, ..)| *key);
+    keyed.into_iter().map(|(_, position, entry)| (position, entry)).collect()
+}
+
+fn count_omitted(ranked: &[&Entry]) -> Option<String> {
+    let mut counts = BTreeMap::<Urgency, usize>::new();
+    for entry in ranked {
+        *counts.entry(urgency(entry)).or_default() += 1;
+    }
+    let parts = counts.into_iter().map(|(urgency, count)| {
+        let (one, many) = match urgency {
+            Urgency::Alarm => ("alarm", "alarms"),
+            Urgency::Reminder => ("reminder", "reminders"),
+            Urgency::Silence => ("alarm of a silent sensor", "alarms of silent sensors"),
+            Urgency::Notice => ("notice", "notices"),
+            Urgency::Recovery => ("recovery", "recoveries"),
+        };
+        format!("{count} {}", if count == 1 { one } else { many })
+    });
+    (!ranked.is_empty()).then(|| format!("Not shown: {}", Vec::from_iter(parts).join(", ")))
+}
+
+fn urgency(entry: &Entry) -> Urgency {
+    match entry.report.event {
+        Event::Alarm if entry.is_silence() => Urgency::Silence,
+        Event::Alarm if entry.is_reminder() => Urgency::Reminder,
+        Event::Alarm => Urgency::Alarm,
+        Event::Notice => Urgency::Notice,
+        Event::Recovery => Urgency::Recovery,
+    }
+}
+
+fn label(entry: &Entry) -> &'static str {
+    match entry.report.event {
+        Event::Alarm if entry.is_reminder() => "REMINDER",
+        Event::Alarm => "ALARM",
+        Event::Notice => "NOTICE",
+        Event::Recovery => "RECOVERY",
+    }
+}
+
+const fn verb(event: Event, of_recovery: &'static str) -> &'static str {
+    match event {
+        Event::Alarm => "is",
+        Event::Recovery => of_recovery,
+        Event::Notice => "arrived late, and was",
+    }
+}
+
+const fn sensor_of(entry: &Entry) -> Option<&Sensor> {
+    match &entry.report.finding {
+        Finding::Limit { sensor, .. }
+        | Finding::State { sensor, .. }
+        | Finding::Silence { sensor, .. }
+        | Finding::Clock { sensor, .. } => Some(sensor),
+        _ => None,
+    }
+}
+
+fn incident_of(entry: &Entry) -> Option<&str> {
+    entry.incident.as_ref().map(|incident| incident.id.as_str())
+}

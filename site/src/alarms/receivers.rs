@@ -1,0 +1,249 @@
+//! Named receivers: set up once in `receivers.toml`, and shared by rules.
+//!
+//! Invariant: only [`NewReceiver`] and the file have secrets. A rule has only the name, so a
+//! corrected receiver keeps its outbox.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use tokio::time::timeout;
+use weft_client::host::webhook::FailedAttempt;
+use weft_sdk::{Error, ErrorKind};
+use weft_text::labels::parse_name;
+use weft_watch::{Event, Finding, Report};
+
+use super::{
+    Mail,
+    delivery::Delivery,
+    mail::{Mailbox, Mailer},
+    message::Writer,
+    now,
+    outbox::{Entry, Notification},
+    receiver::Receiver,
+    state::RECEIVERS_MAX,
+};
+use crate::{
+    folder::Folder,
+    site::Site,
+    state_file::{State, StateFile},
+};
+
+/// Limit of a test, for which a person waits.
+const TEST_TIME: Duration = Duration::from_secs(90);
+
+/// Request of `POST /receivers`.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct NewReceiver {
+    pub name: String,
+    pub receiver: Receiver,
+    /// Whether the receiver may take the place of one with the same name.
+    #[serde(default)]
+    pub replace: bool,
+}
+
+/// A named receiver with its present state, and without secrets.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct NamedReceiver {
+    pub name: String,
+    pub kind: String,
+    /// The kind, with the e-mail address or the server.
+    pub description: String,
+    /// The alarm rules that send to it.
+    pub rules: Vec<String>,
+    /// Number of the reports that it has not accepted yet.
+    pub waiting: usize,
+    /// The cause, if the last attempt failed.
+    pub problem: Option<String>,
+}
+
+pub(crate) struct Receivers(StateFile<Stored>);
+
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Stored {
+    #[serde(default)]
+    receivers: BTreeMap<String, Setup>,
+}
+
+#[derive(Clone, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Setup {
+    /// Grows with each change, so that the journal sees a new secret without getting it.
+    revision: u32,
+    receiver: Receiver,
+}
+
+impl State for Stored {}
+
+impl Receivers {
+    pub(crate) fn open(folder: &Folder) -> Result<Self, Error> {
+        StateFile::open(folder.receivers()).map(Self)
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.get().receivers.is_empty()
+    }
+
+    /// Refuses an invalid receiver of a rule, and an unknown name.
+    pub(crate) fn check(&self, receivers: &[Receiver]) -> Result<(), Error> {
+        for receiver in receivers {
+            let invalid = |cause| Error::usage(cause).next("see `weft alarm add --help`");
+            self.resolve(receiver)?.open().map_err(invalid)?;
+        }
+        Ok(())
+    }
+
+    /// Fails unless `name` is an e-mail address.
+    #[expect(dead_code, reason = "for scheduled reports")]
+    pub(crate) fn check_mailbox(&self, name: &str) -> Result<(), Error> {
+        self.mailbox(name).map(drop)
+    }
+
+    /// Makes one attempt, outside the outbox and the quota of the alarms. The caller retries, and
+    /// first waits for the pause in the error.
+    #[expect(dead_code, reason = "for scheduled reports")]
+    pub(crate) async fn send_mail(&self, name: &str, mail: &Mail) -> Result<(), FailedAttempt> {
+        let mailbox = self.mailbox(name).map_err(|it| FailedAttempt::new(it.cause().to_owned()))?;
+        Mailer::new(&mailbox).map_err(FailedAttempt::new)?.send(mail).await
+    }
+
+    /// All that the journal may know of each receiver. No erasure reaches it, so it gets no address.
+    #[expect(dead_code, reason = "for the journal")]
+    pub(crate) fn facts(&self) -> BTreeMap<String, Value> {
+        let facts = |it: &Setup| json!({ "kind": it.receiver.kind(), "revision": it.revision });
+        self.0.get().receivers.iter().map(|(name, setup)| (name.clone(), facts(setup))).collect()
+    }
+
+    fn mailbox(&self, name: &str) -> Result<Mailbox, Error> {
+        match self.find(name)? {
+            Receiver::Email(mailbox) => Ok(mailbox),
+            _ => Err(Error::usage(format!("the receiver {name} is no e-mail address"))
+                .next("set one up with `weft receiver add NAME --email ADDRESS --smtp URL`")),
+        }
+    }
+
+    fn resolve(&self, receiver: &Receiver) -> Result<Receiver, Error> {
+        match receiver {
+            Receiver::Named { name } => self.find(name),
+            own => Ok(own.clone()),
+        }
+    }
+
+    fn find(&self, name: &str) -> Result<Receiver, Error> {
+        let found = self.0.get().receivers.get(name).map(|setup| setup.receiver.clone());
+        found.ok_or_else(|| {
+            Error::new(ErrorKind::NotFound, format!("the site has no receiver {name:?}"))
+                .next("`weft receiver list` shows the names, and `weft receiver add` sets one up")
+        })
+    }
+}
+
+impl Stored {
+    fn insert(&mut self, new: NewReceiver) -> Result<(), Error> {
+        let NewReceiver { name, receiver, replace } = new;
+        let revision = match self.receivers.get(&name) {
+            Some(_) if !replace => {
+                return Err(Error::new(ErrorKind::Refused, format!("the receiver {name} exists"))
+                    .next("select another name, or change the receiver with --replace"));
+            }
+            Some(setup) if setup.receiver == receiver => setup.revision,
+            Some(setup) => setup.revision.wrapping_add(1),
+            None if self.receivers.len() >= RECEIVERS_MAX => {
+                return Err(Error::usage(format!("a site has at most {RECEIVERS_MAX} receivers"))
+                    .next("remove one, or send to a mailing list or a chat"));
+            }
+            None => 1,
+        };
+        self.receivers.insert(name, Setup { revision, receiver });
+        Ok(())
+    }
+}
+
+pub(crate) fn add(site: &Site, new: NewReceiver) -> Result<NamedReceiver, Error> {
+    let invalid = |cause: String| Error::usage(cause).next("see `weft receiver add --help`");
+    let name = parse_name(&new.name).map_err(|it| invalid(format!("invalid name: {it}")))?;
+    new.receiver.open().map_err(invalid)?;
+    site.receivers.0.update(|stored| stored.insert(new))?;
+    site.alarms.state().outboxes.resume(&Receiver::Named { name: name.clone() });
+    show(site, &name)
+}
+
+pub(crate) fn list(site: &Site) -> Vec<NamedReceiver> {
+    let stored = site.receivers.0.get();
+    stored.receivers.iter().map(|(name, setup)| describe(site, name, &setup.receiver)).collect()
+}
+
+/// Sends one notice, ahead of the outbox and without a retry.
+pub(crate) async fn test(site: &Site, name: &str) -> Result<NamedReceiver, Error> {
+    site.receivers.find(name)?;
+    let report = Report { event: Event::Notice, time: now(), finding: Finding::Test };
+    let entry = site.alarms.state().outboxes.new_entry(Notification::of_site(report));
+    let result = send_test(site, &Receiver::Named { name: name.to_owned() }, &entry).await;
+    Ok(NamedReceiver { problem: result.err().map(|failed| failed.cause), ..show(site, name)? })
+}
+
+/// Removes a receiver that nothing uses, and returns its last state.
+pub(crate) fn remove(site: &Site, name: &str) -> Result<NamedReceiver, Error> {
+    let listed = show(site, name)?;
+    if let Some((first, further)) = users(&listed).split_first() {
+        let others = if further.is_empty() { "" } else { ", among others" };
+        let cause = format!("{name} is the receiver of {first}{others}");
+        return Err(Error::new(ErrorKind::Refused, cause).next(
+            "change that first, or set the receiver anew with `weft receiver add --replace`",
+        ));
+    }
+    site.receivers.0.update(|stored| Ok(stored.receivers.remove(name)))?;
+    Ok(listed)
+}
+
+/// Sends the messages that are due for a receiver of a rule. Returns whether there was an attempt.
+pub(super) async fn deliver(site: &Site, receiver: &Receiver) -> bool {
+    let service = site.receivers.resolve(receiver).as_ref().unwrap_or(receiver).service();
+    let send = |entries| send(site, receiver, entries);
+    Delivery { store: &site.alarms, receiver, service, now: &now, send }.run().await
+}
+
+pub(super) async fn send_test(
+    site: &Site,
+    receiver: &Receiver,
+    entry: &Entry,
+) -> Result<(), FailedAttempt> {
+    let send = |entries| async move {
+        let late = || FailedAttempt::new(format!("no answer within {} s", TEST_TIME.as_secs()));
+        timeout(TEST_TIME, send(site, receiver, entries)).await.unwrap_or_else(|_| Err(late()))
+    };
+    let service = receiver.service();
+    Delivery { store: &site.alarms, receiver, service, now: &now, send }.test(entry).await
+}
+
+async fn send(site: &Site, receiver: &Receiver, entries: Vec<Entry>) -> Result<(), FailedAttempt> {
+    let resolved = site.receivers.resolve(receiver);
+    let resolved = resolved.map_err(|error| FailedAttempt::new(error.cause().to_owned()))?;
+    resolved.send(&Writer::of(site), &entries).await
+}
+
+/// Names all that would fail without this receiver.
+fn users(receiver: &NamedReceiver) -> Vec<String> {
+    receiver.rules.iter().map(|rule| format!("the alarm rule {rule}")).collect()
+}
+
+fn show(site: &Site, name: &str) -> Result<NamedReceiver, Error> {
+    Ok(describe(site, name, &site.receivers.find(name)?))
+}
+
+fn describe(site: &Site, name: &str, receiver: &Receiver) -> NamedReceiver {
+    let named = Receiver::Named { name: name.to_owned() };
+    let state = site.alarms.state();
+    let rules = state.rules().iter().filter(|rule| rule.all_receivers().any(|it| *it == named));
+    let outbox = state.outboxes.listed(&named);
+    NamedReceiver {
+        name: name.to_owned(),
+        kind: receiver.kind().to_owned(),
+        description: receiver.name(),
+        rules: rules.map(|rule| rule.definition.name.clone()).collect(),
+        waiting: outbox.as_ref().map_or(0, |outbox| outbox.waiting),
+        problem: outbox.and_then(|outbox| outbox.problem),
+    }
+}

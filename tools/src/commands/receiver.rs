@@ -1,0 +1,111 @@
+//! `weft receiver`: adds, lists, tests and removes the named receivers of a site.
+
+use weft_client::host::content::foreign;
+use weft_sdk::Settings;
+use weft_site::{
+    SiteClient,
+    alarms::{NamedReceiver, NewReceiver},
+};
+use weft_text::labels::parse_name;
+
+use crate::{args::receivers::ReceiverArgs, failure::Failure, output::Output, target::open_client};
+
+/// Number of the rules that the list names for one receiver.
+const RULES_SHOWN: usize = 10;
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct Args {
+    #[command(subcommand)]
+    action: Action,
+}
+
+#[derive(Debug, clap::Subcommand)]
+enum Action {
+    /// Store an e-mail address, a chat or a webhook under a name, for `weft alarm add --to NAME`
+    Add(Box<AddArgs>),
+    /// List the receivers, with their rules and their problems
+    List,
+    /// Send a test message to a receiver
+    Test(ReceiverName),
+    /// Remove a receiver that nothing uses
+    Remove(ReceiverName),
+}
+
+#[derive(Debug, clap::Args)]
+struct ReceiverName {
+    /// Name of the receiver
+    #[arg(value_parser = parse_name)]
+    name: String,
+}
+
+#[derive(Debug, clap::Args)]
+struct AddArgs {
+    /// Name of the receiver, such as night-shift
+    #[arg(value_parser = parse_name)]
+    name: String,
+    /// Replace the receiver with this name; it keeps its rules and its waiting reports
+    #[arg(long)]
+    replace: bool,
+    #[command(flatten)]
+    receiver: ReceiverArgs,
+}
+
+pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
+    let site = open_client(Settings::default(), output)?.internal().require_site()?;
+    match args.action {
+        Action::Add(args) => add(&site, *args, output).await,
+        Action::List => list(&site, output).await,
+        Action::Test(ReceiverName { name }) => test(&site, &name, output).await,
+        Action::Remove(ReceiverName { name }) => {
+            let removed: NamedReceiver = site.delete(&["receivers", &name], &[]).await?;
+            output.show(&removed, || format!("removed the receiver {name}"))
+        }
+    }
+}
+
+async fn add(site: &SiteClient, args: AddArgs, output: Output) -> Result<(), Failure> {
+    let AddArgs { name, replace, receiver } = args;
+    let Ok([receiver]) = <[_; 1]>::try_from(receiver.into_receivers(output)?) else {
+        return Err(Failure::usage("a receiver has exactly one address or URL")
+            .next("pass one of --email, --ntfy, --slack, --discord and --post, once"));
+    };
+    let new = NewReceiver { name, receiver, replace };
+    let added: NamedReceiver = site.post(&["receivers"], &new).await?;
+    output.show(&added, || describe(&added))?;
+    output.note(&format!("note: check the delivery with `weft receiver test {}`", new.name));
+    Ok(())
+}
+
+async fn list(site: &SiteClient, output: Output) -> Result<(), Failure> {
+    let receivers: Vec<NamedReceiver> = site.get(&["receivers"]).await?;
+    if receivers.is_empty() {
+        output.note("the site has no named receiver; add one with `weft receiver add`");
+    }
+    receivers.iter().try_for_each(|receiver| output.show(receiver, || describe(receiver)))
+}
+
+async fn test(site: &SiteClient, name: &str, output: Output) -> Result<(), Failure> {
+    let tested: NamedReceiver = site.post(&["receivers", name, "tests"], &()).await?;
+    if let Some(problem) = &tested.problem {
+        let cause = format!("the test message did not arrive: {}", foreign::line(problem));
+        return Err(Failure::failed(cause)
+            .next(format!("correct the receiver with `weft receiver add {name} --replace`")));
+    }
+    output.show(&tested, || format!("{name} has accepted the test message"))
+}
+
+fn describe(receiver: &NamedReceiver) -> String {
+    let NamedReceiver { name, description, rules, waiting, problem, .. } = receiver;
+    let mut lines = vec![format!("{name}: {description}")];
+    let (shown, further) = rules.split_at(rules.len().min(RULES_SHOWN));
+    lines.push(match (shown.len(), further.len()) {
+        (0, _) => format!("  rules    none; `weft alarm add --to {name}` sends alarms here"),
+        (_, 0) => format!("  rules    {}", shown.join(", ")),
+        (_, more) => format!("  rules    {}, and {more} more", shown.join(", ")),
+    });
+    if *waiting > 0 {
+        lines.push(format!("  waiting  {waiting}"));
+    }
+    lines.extend(problem.iter().map(|problem| format!("  problem  {problem}")));
+    Vec::from_iter(lines.iter().map(|line| foreign::line(line))).join("\n")
+}
