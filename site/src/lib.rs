@@ -45,6 +45,7 @@ mod readings;
 mod received;
 pub mod rejoined;
 pub mod renewal;
+mod reports;
 pub mod restore;
 mod rights;
 mod sales;

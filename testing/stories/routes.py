@@ -135,6 +135,7 @@ VIEWER = (
     "GET /site/v1/shared-devices/*",
     "POST /site/v1/flush",
     "POST /site/v1/reports",
+    "POST /site/v1/reports/context",
     *(
         f"GET /site/v1/{name}"
         for name in (
@@ -195,6 +196,7 @@ def body_of(route: str, stream: str) -> Any:
         "POST /site/v1/readings/search": {"stream": stream, "since": 0},
         "POST /site/v1/readings/rows": {"selection": {"stream": stream}},
         "POST /site/v1/reports": {"stream": stream},
+        "POST /site/v1/reports/context": {"stream": stream},
         "POST /site/v1/imports": {"bytes": 1},
         "POST /site/v1/shares/acceptances": {"device": f"acme/{device}", "accepted": False},
         "POST /site/v1/links": {"device": device},

@@ -3,6 +3,7 @@
 //! | Output | Function |
 //! |---|---|
 //! | a field in a line for people | [`line()`] |
+//! | a name that must not pass for another one | [`name()`] |
 //! | whole lines, also of JSON | [`lines`] |
 //! | any bytes on standard output | [`Stdout`] |
 //! | a cell that a spreadsheet can open | [`cell`], [`exact_cell`] |
@@ -34,6 +35,44 @@ fn escaped(
 /// Escapes all active characters, so that the text can neither add lines nor control a terminal.
 pub fn line(text: &str) -> Cow<'_, str> {
     escaped(text, is_active, |one| one.escape_default().collect())
+}
+
+/// As [`line()`], and also escapes each character that shows as nothing or as a plain space.
+///
+/// Saved reports depend on the exact result.
+#[doc(hidden)]
+pub fn name(text: &str) -> String {
+    let mut shown = String::new();
+    let mut before = None::<char>;
+    let mut characters = text.chars().peekable();
+    while let Some(character) = characters.next() {
+        let is_hidden = match character {
+            // HTML drops these spaces.
+            ' ' => before.is_none_or(|before| before == ' ') || characters.peek().is_none(),
+            // Emoji and some scripts need joiners and selectors, which have no effect on ASCII.
+            '\u{200c}' | '\u{200d}' | '\u{fe00}'..='\u{fe0f}' => {
+                before.is_none_or(|before| before.is_ascii())
+            }
+            _ => is_invisible(character),
+        };
+        if is_hidden {
+            shown.extend(character.escape_unicode());
+        } else {
+            shown.push(character);
+        }
+        before = Some(character);
+    }
+    line(&shown).into_owned()
+}
+
+/// The other spaces, and the characters that Unicode calls default ignorable.
+const fn is_invisible(character: char) -> bool {
+    matches!(
+        character as u32,
+        0xa0 | 0xad | 0x34f | 0x115f | 0x1160 | 0x1680 | 0x17b4 | 0x17b5 | 0x180b..=0x180f
+            | 0x2000..=0x200b | 0x202f | 0x205f..=0x206f | 0x2800 | 0x3000 | 0x3164 | 0xfeff
+            | 0xffa0 | 0xfff0..=0xfffb | 0x1bca0..=0x1bca3 | 0x1d173..=0x1d17a | 0xe0000..=0xe0fff
+    )
 }
 
 /// As [`line()`], but keeps line feeds and tabs. JSON keeps its value.
@@ -127,6 +166,15 @@ mod tests {
             let json = lines(&serde_json::to_string(&text).unwrap()).into_owned();
             prop_assert!(!json.contains(is_active));
             prop_assert_eq!(serde_json::from_str::<String>(&json).unwrap(), text);
+        }
+    }
+
+    #[test]
+    fn a_name_shows_its_invisible_characters() {
+        assert_eq!(name("te\u{200b}m\u{200d}p\u{a0}1 "), r"te\u{200b}m\u{200d}p\u{a0}1\u{20}");
+        assert_eq!(name("a  b\n"), r"a \u{20}b\n");
+        for text in ["Kühlraum 1", "❄\u{fe0f} Freezer", ""] {
+            assert_eq!(name(text), text);
         }
     }
 

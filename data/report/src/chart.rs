@@ -31,7 +31,7 @@ struct Chart<'a> {
     top: f64,
 }
 
-pub(crate) fn draw(series: &Series, settings: &Settings) -> Element {
+pub(crate) fn draw(series: &Series, name: &str, settings: &Settings) -> Element {
     let chart = Chart::new(series, settings);
     let values = chart.value_ticks();
     let times = chart.time_ticks();
@@ -68,7 +68,7 @@ pub(crate) fn draw(series: &Series, settings: &Settings) -> Element {
     let has_long_labels = values.iter().any(|value| number(*value).len() > 5);
     let picture = element("svg")
         .with("role", "img")
-        .with("aria-label", &format!("Chart of {} over the period", series.name()))
+        .with("aria-label", &format!("Chart of {name} over the period"))
         .child(drawing)
         .children(value_labels.chain(time_labels));
     element("div").class(if has_long_labels { "chart indented" } else { "chart" }).child(picture)
@@ -76,9 +76,10 @@ pub(crate) fn draw(series: &Series, settings: &Settings) -> Element {
 
 impl<'a> Chart<'a> {
     fn new(series: &'a Series, settings: &'a Settings) -> Self {
-        let limits = || settings.choices.min.into_iter().chain(settings.choices.max);
-        let lowest = limits().fold(series.minimum.value, f64::min).clamp(-VALUE_MAX, VALUE_MAX);
-        let highest = limits().fold(series.maximum.value, f64::max).clamp(-VALUE_MAX, VALUE_MAX);
+        let held = series.held.map(|point| point.value);
+        let levels = || [settings.choices.min, settings.choices.max, held].into_iter().flatten();
+        let lowest = levels().fold(series.minimum.value, f64::min).clamp(-VALUE_MAX, VALUE_MAX);
+        let highest = levels().fold(series.maximum.value, f64::max).clamp(-VALUE_MAX, VALUE_MAX);
         let margin = if highest > lowest { (highest - lowest) / 10.0 } else { 1.0 };
         let margin = margin.max(highest.abs() * 1e-9).max(1.0 / VALUE_MAX);
         Self { series, settings, bottom: lowest - margin, top: highest + margin }
@@ -103,6 +104,9 @@ impl<'a> Chart<'a> {
         };
         let mut line = String::new();
         let mut dots = String::new();
+        if let Some((held, first)) = self.series.held.zip(self.series.points.first()) {
+            line += &format!("M0 {:.0}H{}", self.row(held.value), self.column(first.time));
+        }
         for run in self.series.points.chunk_by(is_joined) {
             let mut corners = Vec::new();
             for column in run.chunk_by(is_in_column) {

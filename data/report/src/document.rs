@@ -1,9 +1,13 @@
 //! Document of a report: result, figures and chart first, then lists, evidence and method.
+//!
+//! A report without a review has the page of format 1, in which no byte may change.
+
+use weft_formats::foreign;
 
 use crate::{
-    Evidence, Figures, Period, Report, Settings, chart,
+    Evidence, Figures, Period, Report, Settings, Tone, chart,
     element::{Element, element},
-    figures::{Point, Series},
+    figures::{Excursion, Point, Series},
     text::{counted, duration, grouped, number},
 };
 
@@ -16,11 +20,13 @@ const ROWS_MAX: usize = 12;
 impl Report {
     pub fn document(&self) -> Element {
         let series = self.figures.series.iter().map(|series| series_section(self, series));
+        let heading = if self.review.is_some() { heading(self) } else { heading_of_format_1(self) };
         element("article")
             .class("report")
-            .children([heading(self), result(self), key_figures(self)])
+            .children([heading, result(self), key_figures(self)])
             .children(series)
-            .children(excursions(self))
+            .children(excursions(self, "Excursions", |one| !one.is_tolerated))
+            .children(excursions(self, "Tolerated excursions", |one| one.is_tolerated))
             .children(gaps(self))
             .children([evidence(self), method(self)])
             .children(self.id.as_deref().map(instructions))
@@ -28,6 +34,27 @@ impl Report {
 }
 
 fn heading(report: &Report) -> Element {
+    let choices = &report.settings.choices;
+    let stream = report.stream_name();
+    let title = choices.title.as_deref().map_or_else(|| stream.clone(), foreign::name);
+    let mut facts = vec![fact("Sensor", &stream), fact("Owner", &report.ownership())];
+    match (report.value(), choices.selection()) {
+        (Some(value), _) => facts.push(fact("Value", &value)),
+        (None, Some(selection)) => facts.push(fact("Selection", &foreign::name(&selection))),
+        (None, None) => {}
+    }
+    facts.extend([
+        fact("Period", &report.settings.period_text()),
+        fact("Limits", &report.limits()),
+        fact("Cut-off", &report.cut_off()),
+    ]);
+    element("header")
+        .child(element("p").class("kind").child(element("span").text("Measurement report")))
+        .child(element("h1").text(&title))
+        .child(element("dl").class("facts").children(facts))
+}
+
+fn heading_of_format_1(report: &Report) -> Element {
     let choices = &report.settings.choices;
     let mut facts = vec![
         fact("Period", &report.settings.period_text()),
@@ -47,16 +74,13 @@ fn heading(report: &Report) -> Element {
 }
 
 fn result(report: &Report) -> Element {
-    let findings = report.findings();
-    let series = report.figures.series.first();
-    let class = match series {
-        _ if !report.complete => "result bad",
-        Some(series) if !series.excursions.is_empty() => "result bad",
-        _ if !findings.is_empty() => "result warning",
-        Some(_) if report.settings.choices.has_limits() => "result good",
-        _ => "result",
+    let class = match report.tone {
+        Tone::Bad => "result bad",
+        Tone::Warning => "result warning",
+        Tone::Good => "result good",
+        Tone::Plain => "result",
     };
-    let findings = findings.iter().map(|finding| {
+    let findings = report.findings().iter().map(|finding| {
         let topic = element("b").text(finding.topic).text(": ");
         finding.text.split_inclusive(' ').fold(element("p").child(topic), add_word)
     });
@@ -112,28 +136,30 @@ fn value_tiles(report: &Report, series: &Series) -> [Element; 3] {
 }
 
 fn series_section(report: &Report, series: &Series) -> Element {
+    let name = report.series_name(series);
     let mut part = element("section");
     if report.figures.series.len() > 1 {
         let missing = duration(series.continuity.gaps.iter().map(|gap| gap.length_ms()).sum());
         let gaps =
             tile("Without values", &missing, &counted(series.continuity.gaps.len(), "gap", "gaps"));
         let tiles = element("dl").class("figures").children(value_tiles(report, series));
-        part = section(&series.name()).child(tiles.child(gaps));
+        part = section(&name).child(tiles.child(gaps));
     }
     let key = |class, text: &str| element("span").class(class).text(text);
     let legend = element("p")
         .class("legend")
-        .child(key("curve", &series.name()))
+        .child(key("curve", &name))
         .children(report.settings.choices.has_limits().then(|| key("limit", "limit")))
         .children(series.excursions.first().map(|_| key("excursion", "excursion")))
         .children(series.continuity.gaps.first().map(|_| key("gap", "gap")));
-    part.child(chart::draw(series, &report.settings)).child(legend)
+    part.child(chart::draw(series, &name, &report.settings)).child(legend)
 }
 
-fn excursions(report: &Report) -> Option<Element> {
+fn excursions(report: &Report, title: &str, is_listed: fn(&Excursion) -> bool) -> Option<Element> {
     let series = report.figures.series.first()?;
-    let rows = series.excursions.iter().map(|one| (one.period, Some(one.peak)));
-    period_list(report, "Excursions", &Vec::from_iter(rows))
+    let listed = series.excursions.iter().filter(|one| is_listed(one));
+    let rows = listed.map(|one| (one.period, Some(one.peak)));
+    period_list(report, title, &Vec::from_iter(rows))
 }
 
 fn gaps(report: &Report) -> Option<Element> {
@@ -207,14 +233,25 @@ fn method(report: &Report) -> Element {
     );
     if choices.has_limits() {
         rules += " An excursion lasts from a reading outside the limits to the next one within \
-                  them, also across a gap. A value on a limit is within the limits. The time \
-                  before the first reading is not assessed.";
+                  them, also across a gap. A value on a limit is within the limits.";
+        rules += match report.review {
+            Some(_) => " The last reading before the period holds until the first one in it.",
+            None => " The time before the first reading is not assessed.",
+        };
+    }
+    if choices.tolerance_ms.is_some() {
+        rules += " The tolerance excuses an excursion that is no longer than it, and whose start \
+                  and end the proof shows. Excursions that follow each other within the tolerance \
+                  count as one.";
     }
     let mut scope = "The proof shows that no covered entry was removed, added or changed. It does \
                      not show where the sensor was, that it measured correctly, or that each of \
                      its readings was sent."
         .to_owned();
-    if report.id.is_some() {
+    if report.review.is_some() {
+        scope += " Period, limits, tolerance and selection are the choice of the author. So are \
+                  the title, the names of company and value, and the unit of readings without one.";
+    } else if report.id.is_some() {
         scope += " Period, limits, selection, description, and the unit of readings without one, \
                   are the choice of the author.";
     }

@@ -17,12 +17,14 @@ pub enum ReportError {
     Proof(#[from] RangeError),
     #[error("the file is no report of `weft proof`, or an editor has converted it")]
     NoReport,
-    #[error("the report has a format that this release does not know")]
+    #[error("the report has a format or a rule that this release does not know")]
     Format,
     #[error("the attachment \"{0}\" of the report is missing or damaged")]
     Attachment(&'static str),
     #[error("the report is of the network with genesis {stated}, but {trusted} is trusted")]
     OtherNetwork { stated: GenesisId, trusted: GenesisId },
+    #[error("the report has format 1, whose result its own proof overturns: {0}")]
+    Overturned(String),
     #[error("the report was changed: line {line} has `{found}` where its proof gives `{expected}`")]
     Changed { line: usize, found: String, expected: String },
 }

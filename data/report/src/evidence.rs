@@ -2,13 +2,13 @@
 
 use serde::Serialize;
 use weft_core::{
-    address::NetworkKind,
+    address::{Address, NetworkKind},
     codec::{Decode as _, DecodeError, Reader},
-    commit::Certificate,
     count::{RangeError, RangeProof, Tally},
     epoch::{Handover, Trust},
     keys::Verify,
-    state_proof::StateProof,
+    object::Object,
+    state_proof::{ProvenState, StateProof},
     time::Time,
 };
 use weft_formats::CLOCK_AHEAD_MAX;
@@ -40,12 +40,20 @@ pub struct Evidence {
     pub halts: Vec<Period>,
     /// The time from which the ledger lists all halts.
     pub halts_since: u64,
+    /// The start of the count. The ledger commits to no earlier entry.
+    pub counted_since: u64,
+    /// The account that has paid the bond of the count, with the consent of the issuer.
+    #[serde(skip)]
+    pub(crate) payer: Address,
+    /// The handovers of the proof. Those after its last certificate are not verified.
+    #[serde(skip)]
+    pub(crate) handovers: Vec<Handover>,
 }
 
 /// The fields at the start of a range proof that its verification checks, but does not return.
 struct ProofHead {
     handovers: Vec<Handover>,
-    certificate: Certificate,
+    state: StateProof,
     before: Tally,
 }
 
@@ -60,6 +68,14 @@ impl Evidence {
         let range = proof.verify(trust, verify)?;
         let log = Log::new(&range);
         let head = ProofHead::read(bytes)?;
+        let state = verify_state(&head.state, &head.handovers, trust, verify);
+        let count = state.and_then(|state| {
+            state.objects().find_map(|object| match object {
+                Object::CountedStream(count) => Some(count),
+                _ => None,
+            })
+        });
+        let count = count.ok_or(RangeError::Incomplete)?;
         let earlier = head.before.last_time().map(|time| {
             let halt =
                 range.halts.iter().find(|it| it.from.since(time).as_millis() <= HALT_LEAD_MS);
@@ -82,6 +98,9 @@ impl Evidence {
             validators: head.validators(trust)?,
             halts: halts.collect(),
             halts_since: range.halts_since.as_millis(),
+            counted_since: count.start.as_millis(),
+            payer: count.payer,
+            handovers: head.handovers,
         };
         Ok((evidence, log))
     }
@@ -103,18 +122,36 @@ impl ProofHead {
         let reader = &mut Reader::new(proof);
         reader.take("header", RangeProof::HEADER.len())?;
         let handovers = reader.list("handovers", u16::MAX.into())?;
-        let certificate = StateProof::decode(reader)?.certificate().clone();
+        let state = StateProof::decode(reader)?;
         reader.take("span", 2 * size_of::<Time>())?;
-        Ok(Self { handovers, certificate, before: Tally::decode(reader)? })
+        Ok(Self { handovers, state, before: Tally::decode(reader)? })
     }
 
     fn validators(&self, trust: &Trust) -> Result<Vec<String>, RangeError> {
-        let trusted = trust.config_for(&self.certificate)?;
+        let trusted = trust.config_for(self.state.certificate())?;
         let configs = self.handovers.iter().map(|handover| &handover.config);
         let verified = configs
-            .take_while(|config| config.number <= self.certificate.epoch())
+            .take_while(|config| config.number <= self.state.certificate().epoch())
             .filter(|config| config.number > trusted.number);
         let committee = &verified.last().unwrap_or(trusted).committee;
         Ok(committee.nodes().iter().map(ToString::to_string).collect())
     }
+}
+
+/// Verifies a state proof under the committee to which `handovers` lead from the trusted one.
+pub(crate) fn verify_state<'a>(
+    proof: &'a StateProof,
+    handovers: &[Handover],
+    trust: &Trust,
+    verify: &dyn Verify,
+) -> Option<ProvenState<'a>> {
+    let certificate = proof.certificate();
+    let trusted = trust.config_for(certificate).ok()?;
+    let mut known = trusted;
+    let signed = handovers.iter().take_while(|to| to.config.number <= certificate.epoch());
+    for handover in signed.filter(|to| to.config.number > trusted.number) {
+        handover.verify(&known.committee, trust.network(), verify).ok()?;
+        known = &handover.config;
+    }
+    proof.verify(&known.committee, trust.network(), verify).ok()
 }

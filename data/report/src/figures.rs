@@ -4,6 +4,7 @@
 
 use serde::Serialize;
 use weft_formats::{
+    Decoded, foreign,
     series::{Field, Selector, Tags},
     unit,
 };
@@ -76,6 +77,9 @@ pub struct Series {
     pub maximum: Point,
     /// The mean of the readings, each with the same weight.
     pub mean: f64,
+    /// The last reading before the period, if it holds at the start.
+    pub held: Option<Point>,
+    /// The time outside the limits, including tolerated excursions.
     pub outside_ms: u64,
     pub excursions: Vec<Excursion>,
     /// Ascending by time, and never empty.
@@ -99,6 +103,8 @@ pub struct Excursion {
     pub period: Period,
     /// The value that is farthest from the limits.
     pub peak: f64,
+    /// Whether the tolerance excuses the excursion.
+    pub is_tolerated: bool,
 }
 
 /// Gathers the readings of a log, from which the figures follow.
@@ -198,10 +204,7 @@ impl Collector<'_> {
     fn add_point(&mut self, tags: &Tags, field: &Field<'_>, point: Point) {
         let unit = field.value.unit.as_deref().map(unit_symbol);
         let all = &mut self.figures.series;
-        let is_own = |series: &&mut Series| {
-            series.field == field.name && series.tags == *tags && series.unit.as_deref() == unit
-        };
-        if let Some(series) = all.iter_mut().find(is_own) {
+        if let Some(series) = all.iter_mut().find(|series| series.has(tags, field)) {
             series.points.push(point);
         } else if all.len() < SERIES_MAX {
             all.push(Series {
@@ -237,7 +240,7 @@ impl Collector<'_> {
 }
 
 impl Subset {
-    fn add(&mut self, time: u64) {
+    pub(crate) fn add(&mut self, time: u64) {
         self.readings += 1;
         self.times = Some(Period::including(self.times, time));
     }
@@ -277,6 +280,11 @@ impl Continuity {
 impl Series {
     /// The field with its unit and tags, such as `temp in °C (room=a)`.
     pub fn name(&self) -> String {
+        foreign::name(&self.raw_name())
+    }
+
+    /// The name as format 1 shows it, with invisible characters.
+    pub(crate) fn raw_name(&self) -> String {
         let mut name = self.field.replace("(Cel)", "(°C)");
         if let Some(unit) = &self.unit
             && !name.ends_with([')', ']'])
@@ -286,6 +294,16 @@ impl Series {
         if self.tags.is_empty() { name } else { format!("{name} ({})", self.tags) }
     }
 
+    fn has(&self, tags: &Tags, field: &Field<'_>) -> bool {
+        let unit = field.value.unit.as_deref().map(unit_symbol);
+        self.field == field.name && self.tags == *tags && self.unit.as_deref() == unit
+    }
+
+    pub(crate) fn set_excursions(&mut self, excursions: Vec<Excursion>) {
+        self.outside_ms = total_ms(&excursions);
+        self.excursions = excursions;
+    }
+
     fn summarise(&mut self, period: Period, choices: &Choices) {
         self.points.sort_unstable_by(|a, b| a.time.cmp(&b.time).then(a.value.total_cmp(&b.value)));
         let points = &self.points;
@@ -293,9 +311,22 @@ impl Series {
         // The sum of the values themselves can overflow.
         let mean: f64 = points.iter().map(|point| point.value / points.len() as f64).sum();
         self.mean = mean.max(self.minimum.value).min(self.maximum.value);
-        self.excursions = excursions(points, period, choices);
-        self.outside_ms = self.excursions.iter().map(|one| one.period.length_ms()).sum();
+        self.set_excursions(excursions(points, period, choices));
     }
+}
+
+/// The numbers of a reading, each with the index of its series in `all`.
+pub(crate) fn numbers_of(decoded: &Decoded, all: &[Series]) -> Vec<(usize, f64)> {
+    let values = decoded.series();
+    let fields = values.fields.iter().filter(|field| !repeats_time(field, decoded.time));
+    let numbers = fields.filter_map(|field| {
+        all.iter().position(|series| series.has(&values.tags, field)).zip(field.value.value)
+    });
+    numbers.collect()
+}
+
+pub(crate) fn total_ms<'a>(excursions: impl IntoIterator<Item = &'a Excursion>) -> u64 {
+    excursions.into_iter().map(|one| one.period.length_ms()).sum()
 }
 
 /// The first of the lowest points, and the first of the highest.
@@ -320,19 +351,19 @@ fn repeats_time(field: &Field<'_>, time: u64) -> bool {
     field.value.value.is_some_and(|value| is_time(value) || is_time(value * 1_000.0))
 }
 
-fn excursions(points: &[Point], period: Period, choices: &Choices) -> Vec<Excursion> {
+/// The excursions of ascending points.
+pub(crate) fn excursions(points: &[Point], period: Period, choices: &Choices) -> Vec<Excursion> {
     let mut all = Vec::new();
     let mut open: Option<Excursion> = None;
     // A second reading with the same time cannot take back an excess.
     for moment in points.chunk_by(|a, b| a.time == b.time) {
         let (lowest, highest) = extremes(moment);
         let time = lowest.time;
-        let worse = |a: f64, b: f64| if choices.excess(b) > choices.excess(a) { b } else { a };
-        let peak = worse(lowest.value, highest.value);
+        let peak = choices.worse(lowest.value, highest.value);
         if choices.excess(peak).is_some() {
             let period = Period { from: time, ..period };
-            let excursion = open.get_or_insert(Excursion { period, peak });
-            excursion.peak = worse(excursion.peak, peak);
+            let excursion = open.get_or_insert(Excursion { period, peak, is_tolerated: false });
+            excursion.peak = choices.worse(excursion.peak, peak);
         } else if let Some(mut ended) = open.take() {
             ended.period.to = time;
             all.push(ended);

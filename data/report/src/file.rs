@@ -4,16 +4,19 @@
 //! cannot change the document, and a later release need not know its bytes.
 
 use data_encoding::{BASE64, HEXLOWER};
+use serde::{Serialize, Serializer};
 use weft_core::{digest::Hasher, epoch::Trust, keys::Verify};
 
-use crate::{Evidence, Report, ReportError, STYLE, Settings, element::element, log::Log};
+use crate::{
+    Evidence, Owner, Report, ReportError, STYLE, Settings, Stamps, element::element, log::Log,
+    report::Annexes,
+};
 
 /// Maximum size of an attached proof, in bytes. A browser verifies a file of up to 64 MiB.
 pub const PROOF_BYTES_MAX: usize = 45 << 20;
 
-/// The start of the tag with the format, and the rest of that tag in this format.
+/// The start of the tag with the format.
 const MARKER: &str = "<meta name=\"weft-report\" content=\"";
-const FORMAT: &str = "1\">";
 
 /// The page can load and send nothing.
 const POLICY: &str = "default-src 'none'; style-src 'unsafe-inline'; \
@@ -24,44 +27,73 @@ const SCRIPT: &str = include_str!("self-check.js");
 /// Characters that an error quotes on each side of a change.
 const QUOTED_CHARS: usize = 24;
 
+/// The format of a file. This release writes only the last one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Format {
+    V1 = 1,
+    V2 = 2,
+}
+
 /// The inputs from which a file follows.
 struct Attachments {
+    format: Format,
     settings: Vec<u8>,
     /// The committee file that the author trusts. Only the self-check relies on it.
     committee: Vec<u8>,
     /// The WebAssembly module of the self-check.
     verifier: Vec<u8>,
     proof: Vec<u8>,
+    /// These are empty if the author has none, and in format 1.
+    owner: Vec<u8>,
+    journal: Vec<u8>,
+    stamps: Vec<u8>,
 }
 
 /// A verified proof that awaits its settings.
 pub struct Draft {
     pub log: Log,
-    evidence: Evidence,
-    committee: String,
+    pub evidence: Evidence,
+    /// The state proof of the device with the Grant of its name.
+    pub owner: Vec<u8>,
+    /// The range proof of the device's incidents and notes.
+    pub journal: Vec<u8>,
+    pub stamps: Vec<u8>,
+    trust: Trust,
     proof: Vec<u8>,
+}
+
+impl Serialize for Format {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_u8(*self as u8)
+    }
 }
 
 impl Draft {
     pub fn new(proof: Vec<u8>, trust: &Trust, verify: &dyn Verify) -> Result<Self, ReportError> {
         let (evidence, log) = Evidence::verify(&proof, trust, verify)?;
-        Ok(Self { log, evidence, committee: trust.to_string(), proof })
+        let [owner, journal, stamps] = <_>::default();
+        Ok(Self { log, evidence, owner, journal, stamps, trust: trust.clone(), proof })
     }
 
-    /// Returns the report and its file.
+    /// Returns the report and its file. `verifier` is the module of the self-check.
     pub fn write(
         self,
         settings: Settings,
         verifier: &[u8],
+        verify: &dyn Verify,
     ) -> Result<(Report, String), ReportError> {
         let attachments = Attachments {
+            format: Format::V2,
             settings: serde_json::to_vec(&settings).expect("texts and numbers are JSON"),
-            committee: self.committee.into(),
+            committee: self.trust.to_string().into(),
             verifier: verifier.into(),
             proof: self.proof,
+            owner: self.owner,
+            journal: self.journal,
+            stamps: self.stamps,
         };
-        let mut report = Report::new(self.evidence, self.log, settings)?;
-        report.id = Some(attachments.id());
+        let report = Report::new(self.evidence, self.log, settings)?;
+        let report = attachments.complete(report, &self.trust, verify)?;
         let html = attachments.file(&report);
         Ok((report, html))
     }
@@ -78,34 +110,59 @@ pub fn is_html(file: &[u8]) -> bool {
 
 /// Verifies the proof of a file under `trust`, and that all else in the file follows from it.
 ///
+/// The result has the findings of format 2, also for a file of format 1.
+///
 /// Mail and version control can change line ends and add a byte order mark, which no browser shows.
 pub fn verify(file: &[u8], trust: &Trust, verify: &dyn Verify) -> Result<Report, ReportError> {
     let text = String::from_utf8_lossy(file).replace("\r\n", "\n").replace('\r', "\n");
     let text = text.strip_prefix('\u{feff}').unwrap_or(&text);
-    match text.split_once(MARKER) {
-        None => return Err(ReportError::NoReport),
-        Some((_, rest)) if !rest.starts_with(FORMAT) => return Err(ReportError::Format),
-        Some(_) => {}
-    }
-    let attachments = Attachments::read(text)?;
+    let (_, rest) = text.split_once(MARKER).ok_or(ReportError::NoReport)?;
+    let format = match rest.get(..3) {
+        Some("1\">") => Format::V1,
+        Some("2\">") => Format::V2,
+        _ => return Err(ReportError::Format),
+    };
+    let attachments = Attachments::read(text, format)?;
     let stated = attachments.trust()?.genesis;
     if stated != trust.genesis {
         return Err(ReportError::OtherNetwork { stated, trusted: trust.genesis });
     }
     let report = attachments.report(trust, verify)?;
     compare(text.trim_ascii_end(), attachments.file(&report).trim_ascii_end())?;
-    Ok(report)
+    match format {
+        Format::V1 => review_format_1(report),
+        Format::V2 => Ok(report),
+    }
+}
+
+/// Applies the later rules, because a forger can still write format 1.
+pub(crate) fn review_format_1(shown: Report) -> Result<Report, ReportError> {
+    let exceeded = shown.exceeds_limits();
+    let report = shown.reviewed(Annexes::default());
+    if report.exceeds_limits() == exceeded && !report.is_questionable() {
+        return Ok(report);
+    }
+    let warnings = report.findings().iter().filter(|finding| finding.is_warning);
+    let warnings = Vec::from_iter(warnings.map(|finding| finding.text.as_str())).join(" ");
+    Err(ReportError::Overturned(format!("{}. {warnings}", report.verdict)))
 }
 
 /// The page that the attachments in `html` give under their own committee. This reveals damage,
 /// but no forgery.
 pub fn self_check(html: &str, verify: &dyn Verify) -> Result<String, ReportError> {
-    let attachments = Attachments::read(html)?;
-    Ok(page(&attachments.report(&attachments.trust()?, verify)?))
+    let attachments = Attachments::read(html, Format::of_attachments(html))?;
+    Ok(page(&attachments.report(&attachments.trust()?, verify)?, attachments.format))
+}
+
+impl Format {
+    /// The script of the self-check passes only the attachments.
+    fn of_attachments(html: &str) -> Self {
+        if html.contains(&opening_tag("owner")) { Self::V2 } else { Self::V1 }
+    }
 }
 
 impl Attachments {
-    fn read(html: &str) -> Result<Self, ReportError> {
+    fn read(html: &str, format: Format) -> Result<Self, ReportError> {
         let mut rest = html;
         let mut next = |name| {
             let damaged = || ReportError::Attachment(name);
@@ -114,21 +171,30 @@ impl Attachments {
             rest = after;
             BASE64.decode(digits.as_bytes()).map_err(|_| damaged())
         };
-        Ok(Self {
-            settings: next("settings")?,
-            committee: next("committee")?,
-            verifier: next("verifier")?,
-            proof: next("proof")?,
-        })
+        let settings = next("settings")?;
+        let committee = next("committee")?;
+        let verifier = next("verifier")?;
+        let proof = next("proof")?;
+        let [owner, journal, stamps] = match format {
+            Format::V1 => <_>::default(),
+            Format::V2 => [next("owner")?, next("journal")?, next("stamps")?],
+        };
+        Ok(Self { format, settings, committee, verifier, proof, owner, journal, stamps })
     }
 
-    fn named(&self) -> [(&str, &[u8]); 4] {
-        [
+    fn named(&self) -> Vec<(&str, &[u8])> {
+        let mut all: Vec<(&str, &[u8])> = vec![
             ("settings", &self.settings),
             ("committee", &self.committee),
             ("verifier", &self.verifier),
             ("proof", &self.proof),
-        ]
+        ];
+        if self.format == Format::V2 {
+            all.push(("owner", &self.owner));
+            all.push(("journal", &self.journal));
+            all.push(("stamps", &self.stamps));
+        }
+        all
     }
 
     fn trust(&self) -> Result<Trust, ReportError> {
@@ -136,13 +202,31 @@ impl Attachments {
         text.and_then(|text| text.parse().ok()).ok_or(ReportError::Attachment("committee"))
     }
 
+    /// The report that the page shows.
     fn report(&self, trust: &Trust, verify: &dyn Verify) -> Result<Report, ReportError> {
-        let settings = serde_json::from_slice(&self.settings);
-        let settings = settings.map_err(|_| ReportError::Attachment("settings"))?;
+        let settings = Settings::read(&self.settings, self.format)?;
         let (evidence, log) = Evidence::verify(&self.proof, trust, verify)?;
-        let mut report = Report::new(evidence, log, settings)?;
+        self.complete(Report::new(evidence, log, settings)?, trust, verify)
+    }
+
+    /// Verifies the attachments besides the proof, and adds their statements.
+    fn complete(
+        &self,
+        mut report: Report,
+        trust: &Trust,
+        verify: &dyn Verify,
+    ) -> Result<Report, ReportError> {
         report.id = Some(self.id());
-        Ok(report)
+        report.format = Some(self.format);
+        if self.format == Format::V1 {
+            return Ok(report);
+        }
+        let Report { evidence, log, settings, .. } = &report;
+        let annexes = Annexes {
+            owner: Owner::read(&self.owner, &report, trust, verify)?,
+            stamps: Stamps::read(&self.stamps, &self.proof, evidence, log, settings)?,
+        };
+        Ok(report.reviewed(annexes))
     }
 
     fn id(&self) -> String {
@@ -155,7 +239,7 @@ impl Attachments {
     }
 
     fn file(&self, report: &Report) -> String {
-        let mut html = page(report);
+        let mut html = page(report, self.format);
         for (name, bytes) in self.named() {
             html += &opening_tag(name);
             BASE64.encode_append(bytes, &mut html);
@@ -166,12 +250,17 @@ impl Attachments {
 }
 
 /// The visible part of a file. It comes first, so that a browser shows it while the rest loads.
-fn page(report: &Report) -> String {
+fn page(report: &Report, format: Format) -> String {
     let Settings { period, clock, .. } = &report.settings;
-    let title =
-        format!("Measurement report: {}, {}", report.evidence.stream, clock.period(*period));
+    let stream = match format {
+        Format::V1 => report.evidence.stream.clone(),
+        Format::V2 => report.stream_name(),
+    };
+    let title = format!("Measurement report: {stream}, {}", clock.period(*period));
+    let format = format as u8;
     format!(
-        "<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n{MARKER}{FORMAT}\n\
+        "<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n\
+         {MARKER}{format}\">\n\
          <meta http-equiv=\"Content-Security-Policy\" content=\"{POLICY}\">\n\
          <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n\
          {}\n<style id=\"style\">\n{STYLE}</style>\n</head>\n<body>\n\
@@ -206,5 +295,6 @@ fn compare(found: &str, expected: &str) -> Result<(), ReportError> {
 /// The range proof in a file, which is not verified.
 #[doc(hidden)]
 pub fn proof(file: &[u8]) -> Option<Vec<u8>> {
-    Attachments::read(&String::from_utf8_lossy(file)).ok().map(|attachments| attachments.proof)
+    let attachments = Attachments::read(&String::from_utf8_lossy(file), Format::V1);
+    attachments.ok().map(|attachments| attachments.proof)
 }

@@ -5,15 +5,19 @@
 //! journal    the entries and streams of the journal of a site
 //! log        decodes the entries of a proof to readings
 //! figures    extremes, excursions, gaps and delays
+//! review     the rules that format 2 adds: start, future and inserted readings, tolerance
 //! evidence   the part of the ledger that a proof covers, and its signers
-//! report     joins these, and states the findings
+//! owner      the proved owner of the device
+//! stamps     the time stamps of an outside authority
+//! report     joins these, and states the verdict
+//! findings   the sentences that a reader must not miss
 //! document   the page, as a tree of `element`s with a `chart`
 //! file       writes the page with its attachments, and verifies such a file
 //! ```
 //!
 //! Invariant: each byte of a file follows from its attachments, on each machine and in each later
 //! release. A verifier writes the file again and compares. So a change of any figure, word or style
-//! needs a new format, beside which the released ones stay.
+//! needs a new format, or a new version of its rule, beside which the released ones stay.
 //!
 //! Left out on purpose: I/O and clocks, so that a browser runs the same code.
 
@@ -26,10 +30,14 @@ mod error;
 mod evidence;
 mod figures;
 pub mod file;
+mod findings;
 pub mod journal;
 pub mod log;
+mod owner;
 mod report;
+mod review;
 mod settings;
+mod stamps;
 #[cfg(test)]
 mod tests;
 pub mod text;
@@ -39,7 +47,12 @@ pub use self::{
     element::Element,
     error::ReportError,
     evidence::Evidence,
-    figures::Figures,
+    figures::{Figures, Series},
+    file::Format,
+    findings::{Finding, Tone},
+    owner::Owner,
     report::Report,
+    review::Review,
     settings::{Choices, Period, ReportOptions, Settings},
+    stamps::Stamps,
 };

@@ -1,14 +1,16 @@
-//! Report: the figures of a verified proof under the settings, and the sentences that state them.
+//! Report: the figures of a verified proof under the settings, with their verdict.
 //!
 //! The document and the command line show the same sentences.
 
 use serde::Serialize;
+use weft_formats::foreign;
 
 use crate::{
-    Choices, Evidence, Figures, ReportError, Settings,
-    figures::{SERIES_MAX, Series, unit_symbol},
-    log::{LATE_MS, Log, Row},
-    text::{Clock, counted, duration, grouped, number},
+    Choices, Evidence, Figures, Finding, Format, Owner, ReportError, Review, Settings, Stamps,
+    Tone,
+    figures::{Series, unit_symbol},
+    log::{Log, Row},
+    text::{Clock, counted, duration, number},
 };
 
 /// A verified proof with its figures.
@@ -16,25 +18,34 @@ use crate::{
 pub struct Report {
     /// The result in a few words.
     pub verdict: String,
+    pub tone: Tone,
+    findings: Vec<Finding>,
     /// Whether the proof opens each entry that can belong to the period, up to its cut-off.
     pub complete: bool,
-    /// The digest of the attachments. A bare range proof has none.
+    /// The digest of the attachments, and the format of their file. A bare range proof has neither.
     pub id: Option<String>,
+    pub format: Option<Format>,
     #[serde(flatten)]
     pub evidence: Evidence,
+    pub owner: Option<Owner>,
+    pub stamps: Stamps,
     pub settings: Settings,
     pub figures: Figures,
+    /// `None` for a bare range proof, and for the page of format 1.
+    pub review: Option<Review>,
     #[serde(skip)]
-    log: Log,
+    pub(crate) log: Log,
 }
 
-/// A statement that a reader must not miss.
-pub struct Finding {
-    pub topic: &'static str,
-    pub text: String,
+/// The verified attachments of format 2 besides the proof.
+#[derive(Default)]
+pub(crate) struct Annexes {
+    pub(crate) owner: Option<Owner>,
+    pub(crate) stamps: Stamps,
 }
 
 impl Report {
+    /// The report under the rules of format 1.
     pub(crate) fn new(
         evidence: Evidence,
         mut log: Log,
@@ -44,13 +55,10 @@ impl Report {
         let period = settings.period;
         let figures = Figures::new(&log, period, &settings.choices);
         check_series(&figures.series, &settings.choices)?;
-        let complete =
-            figures.unopened == 0 && !evidence.omits_start(period) && !evidence.omits_end(period);
-        let mut verdict = verdict(&figures, &settings.choices);
-        if !complete {
-            verdict = format!("Incomplete evidence. {verdict}");
-        }
-        Ok(Self { verdict, complete, id: None, evidence, settings, figures, log })
+        let is_covered = !evidence.omits_start(period) && !evidence.omits_end(period);
+        let mut report = Self::of_figures(evidence, log, settings, figures);
+        report.complete &= is_covered;
+        Ok(report.assessed())
     }
 
     /// The report of a bare range proof: all its readings, without limits. The proof claims a span
@@ -58,9 +66,31 @@ impl Report {
     pub fn of_range(evidence: Evidence, log: Log) -> Self {
         let figures = Figures::of_whole(&log);
         let settings = Settings::new(figures.period, Clock::default(), Choices::default());
-        let verdict = verdict(&figures, &settings.choices);
-        let complete = figures.unopened == 0;
-        Self { verdict, complete, id: None, evidence, settings, figures, log }
+        let report = Self::of_figures(evidence, log, settings, figures).assessed();
+        Self { verdict: report.result(), ..report }
+    }
+
+    /// Adds the rules and the attachments of format 2.
+    pub(crate) fn reviewed(mut self, Annexes { owner, stamps }: Annexes) -> Self {
+        let choices = &self.settings.choices;
+        let review = Some(Review::new(&mut self.figures, &self.log, &self.evidence, choices));
+        Self { review, owner, stamps, ..self }.assessed()
+    }
+
+    /// The findings, the gravest first.
+    pub fn findings(&self) -> &[Finding] {
+        &self.findings
+    }
+
+    /// Whether an excursion exceeds the tolerance.
+    pub fn exceeds_limits(&self) -> bool {
+        let mut excursions = self.figures.series.iter().flat_map(|series| &series.excursions);
+        excursions.any(|excursion| !excursion.is_tolerated)
+    }
+
+    /// Whether the proof shows that readings were posted in advance, or to shorten an excursion.
+    pub fn is_questionable(&self) -> bool {
+        self.review.as_ref().is_some_and(Review::is_questionable)
     }
 
     /// The selected readings of the period, in ledger order.
@@ -83,12 +113,16 @@ impl Report {
     /// The limits, such as `at most -15 °C`.
     pub fn limits(&self) -> String {
         let shown = |limit| self.quantity(self.figures.series.first(), limit);
-        let Choices { min, max, .. } = self.settings.choices;
-        match (min.map(shown), max.map(shown)) {
+        let Choices { min, max, tolerance_ms, .. } = self.settings.choices;
+        let limits = match (min.map(shown), max.map(shown)) {
             (Some(min), Some(max)) => format!("{min} to {max}"),
             (Some(min), None) => format!("at least {min}"),
             (None, Some(max)) => format!("at most {max}"),
             (None, None) => "none stated".to_owned(),
+        };
+        match tolerance_ms {
+            Some(ms) => format!("{limits}, with a tolerance of {}", duration(ms)),
+            None => limits,
         }
     }
 
@@ -98,27 +132,34 @@ impl Report {
         if self.evidence.later == 0 { time } else { format!("{time}; later entries are left out") }
     }
 
-    /// The findings, the gravest first.
-    pub fn findings(&self) -> Vec<Finding> {
-        let omissions = self.omissions().into_iter().map(|text| ("Incomplete", Some(text)));
-        let Figures { without_number, has_more_series, series, .. } = &self.figures;
-        let expects_numbers = self.settings.choices.has_limits() || !series.is_empty();
-        let unreadable = (*without_number > 0 && expects_numbers).then(|| {
-            format!("{} no number.", counted(*without_number, "reading has", "readings have"))
-        });
-        let more =
-            has_more_series.then(|| format!("Only the first {SERIES_MAX} series are shown."));
-        let others = [
-            ("Excursions", self.excursions()),
-            ("Gaps", self.gaps()),
-            ("Unreadable", unreadable),
-            ("Not assessed", self.unassessed()),
-            ("Sealed", self.sealed()),
-            ("Imported", self.import()),
-            ("Omitted", more),
-        ];
-        let all = omissions.chain(others);
-        all.filter_map(|(topic, text)| Some(Finding { topic, text: text? })).collect()
+    /// The stream, with its invisible characters shown.
+    pub fn stream_name(&self) -> String {
+        foreign::name(&self.evidence.stream)
+    }
+
+    /// The only series as its readings name it, and the author's statements about it.
+    pub fn value(&self) -> Option<String> {
+        let [series] = self.figures.series.as_slice() else { return None };
+        let choices = &self.settings.choices;
+        let name = choices.value_name.as_deref().map(foreign::name);
+        let unit = choices.unit.as_deref().filter(|_| series.unit.is_none());
+        let unit = unit.map(|unit| foreign::name(unit_symbol(unit)));
+        let stated = match (name, unit) {
+            (Some(name), Some(unit)) => format!("\"{name}\" in {unit}"),
+            (Some(name), None) => format!("\"{name}\""),
+            (None, Some(unit)) => format!("in {unit}"),
+            (None, None) => return Some(series.name()),
+        };
+        Some(format!("{}; {stated} according to the author", series.name()))
+    }
+
+    /// The proved address of the device's owner, and the author's name for that company.
+    pub fn ownership(&self) -> String {
+        let address = self.owner.as_ref().map_or("not proved", |owner| &owner.address);
+        match self.settings.choices.company.as_deref().map(foreign::name) {
+            Some(name) => format!("{address}; \"{name}\" according to the author"),
+            None => address.to_owned(),
+        }
     }
 
     /// The part of the ledger that the proof has, and the entries that it leaves out.
@@ -164,110 +205,79 @@ impl Report {
         }
     }
 
-    fn omissions(&self) -> Vec<String> {
-        if self.complete {
-            return Vec::new();
-        }
-        let Settings { period, clock, .. } = &self.settings;
-        let span = self.evidence.span;
-        let mut all = Vec::new();
-        if self.figures.unopened > 0 {
-            let batches = counted(self.figures.unopened, "sealed batch", "sealed batches");
-            all.push(format!("The readings in {batches} are erased or withheld."));
-        }
-        if self.evidence.omits_start(*period) {
-            let start = clock.time(span.from);
-            all.push(format!("The proof leaves out the entries of the ledger before {start}."));
-        }
-        if self.evidence.omits_end(*period) {
-            let end = clock.time(span.to);
-            all.push(format!("The proof leaves out the entries of the ledger from {end} on."));
-        }
-        all
+    pub(crate) fn series_name(&self, series: &Series) -> String {
+        if self.review.is_some() { series.name() } else { series.raw_name() }
     }
 
-    fn excursions(&self) -> Option<String> {
-        let series = self.figures.series.first()?;
-        let longest = series.excursions.iter().rev().max_by_key(|one| one.period.length_ms())?;
-        let total = duration(series.outside_ms);
-        let when = self.settings.clock.period(longest.period);
-        let peak = self.quantity(Some(series), longest.peak);
-        let mut text = match series.excursions.len() {
-            1 => format!("{total} outside the limits, from {when}, reaching {peak}."),
-            count => format!(
-                "{total} outside the limits in {} excursions. The longest lasted from {when}, \
-                 reaching {peak}.",
-                grouped(count)
-            ),
+    fn of_figures(evidence: Evidence, log: Log, settings: Settings, figures: Figures) -> Self {
+        Self {
+            verdict: String::new(),
+            tone: Tone::Plain,
+            findings: Vec::new(),
+            complete: figures.unopened == 0,
+            id: None,
+            format: None,
+            evidence,
+            owner: None,
+            stamps: Stamps::default(),
+            settings,
+            figures,
+            review: None,
+            log,
+        }
+    }
+
+    fn assessed(self) -> Self {
+        let doubt = match (self.complete, self.is_questionable()) {
+            (true, false) => "",
+            (true, true) => "Questionable evidence. ",
+            (false, false) => "Incomplete evidence. ",
+            (false, true) => "Incomplete and questionable evidence. ",
         };
-        let Settings { period, clock, choices, .. } = &self.settings;
-        let is_worse = |a, b| choices.excess(a) > choices.excess(b);
-        let Series { minimum, maximum, .. } = series;
-        let worst = if is_worse(minimum.value, maximum.value) { minimum } else { maximum };
-        if is_worse(worst.value, longest.peak) {
-            let value = self.quantity(Some(series), worst.value);
-            text += &format!(" The worst value was {value}, at {}.", clock.time(worst.time));
-        }
-        if series.excursions.last()?.period.to == period.to {
-            text += " The last reading of the period was still outside.";
-        }
-        Some(text)
+        let findings = self.find();
+        let tone = if !doubt.is_empty() || self.exceeds_limits() {
+            Tone::Bad
+        } else if findings.iter().any(|finding| finding.is_warning) {
+            Tone::Warning
+        } else if self.settings.choices.has_limits() && !self.figures.series.is_empty() {
+            Tone::Good
+        } else {
+            Tone::Plain
+        };
+        Self { verdict: format!("{doubt}{}", self.result()), tone, findings, ..self }
     }
 
-    fn gaps(&self) -> Option<String> {
-        let continuity = &self.figures.continuity;
-        let total = duration(continuity.gaps.iter().map(|gap| gap.length_ms()).sum());
-        let when = self.settings.clock.period(continuity.longest_gap);
-        let missing = match self.figures.least_continuous() {
-            Some(series) if self.figures.series.len() > 1 || self.figures.without_number > 0 => {
-                format!("a value of {}", series.name())
+    /// The verdict on the values and on the gaps.
+    fn result(&self) -> String {
+        let Self { figures, settings: Settings { choices, .. }, .. } = self;
+        let Figures { series, continuity, .. } = figures;
+        // With few readings, the permitted gap is long. So the verdict never says "no gaps" alone.
+        let gaps = if continuity.gaps.is_empty() {
+            format!("no gap over {}", duration(continuity.max_gap_ms))
+        } else {
+            "gaps".to_owned()
+        };
+        let record = match figures.late.readings {
+            0 => "record",
+            late if late < figures.readings => "partly imported record",
+            _ => "imported record",
+        };
+        let tolerance = choices.tolerance_ms.map(|ms| format!("the tolerance of {}", duration(ms)));
+        let values = match (series.first(), tolerance) {
+            _ if figures.readings == 0 => return "No readings to show".to_owned(),
+            _ if !choices.has_limits() => return format!("The {record} has {gaps}"),
+            (None, _) => "No numbers to compare with the limits".to_owned(),
+            (_, Some(tolerance)) if self.exceeds_limits() => {
+                format!("Limits exceeded beyond {tolerance}")
             }
-            _ => "a reading".to_owned(),
+            (_, None) if self.exceeds_limits() => "Limits exceeded".to_owned(),
+            (Some(series), Some(tolerance)) if !series.excursions.is_empty() => {
+                format!("Excursions only within {tolerance}")
+            }
+            _ if figures.without_number > 0 => "Readable values within the limits".to_owned(),
+            _ => "Readings within the limits".to_owned(),
         };
-        match continuity.gaps.len() {
-            0 => None,
-            1 => Some(format!("{total} without {missing}, from {when}.")),
-            count => Some(format!(
-                "{total} without {missing} in {} gaps. The longest lasted from {when}.",
-                grouped(count)
-            )),
-        }
-    }
-
-    /// A long start without a reading, which the permitted gap would hide.
-    fn unassessed(&self) -> Option<String> {
-        let first = self.figures.series.first()?.points.first()?;
-        let lead_ms = first.time - self.settings.period.from;
-        let is_hidden = lead_ms > LATE_MS && lead_ms <= self.figures.continuity.max_gap_ms;
-        (is_hidden && self.settings.choices.has_limits())
-            .then(|| format!("The first {} of the period have no reading.", duration(lead_ms)))
-    }
-
-    fn sealed(&self) -> Option<String> {
-        let count = self.figures.unopened_later;
-        let batches = counted(count, "batch", "batches");
-        (count > 0).then(|| {
-            format!(
-                "The proof does not open {batches} of later times, which can have older readings."
-            )
-        })
-    }
-
-    fn import(&self) -> Option<String> {
-        let Figures { late, readings, .. } = self.figures;
-        let clock = &self.settings.clock;
-        let mut text = format!(
-            "{} of {} reached the ledger over {} late, by {}, and could be changed until then.",
-            grouped(late.readings),
-            counted(readings, "reading", "readings"),
-            duration(LATE_MS),
-            clock.time(late.times?.to - 1),
-        );
-        // A new count and an import could replace the readings of an ended count.
-        if self.evidence.span.from > self.settings.period.from {
-            text += " The proof does not rule out an earlier version of them.";
-        }
-        Some(text)
+        format!("{values}; the {record} has {gaps}")
     }
 }
 
@@ -283,28 +293,4 @@ fn check_series(all: &[Series], choices: &Choices) -> Result<(), ReportError> {
         ))),
         _ => Ok(()),
     }
-}
-
-fn verdict(figures: &Figures, choices: &Choices) -> String {
-    let Figures { series, continuity, .. } = figures;
-    // With few readings, the permitted gap is long. So the verdict never says "no gaps" alone.
-    let gaps = if continuity.gaps.is_empty() {
-        format!("no gap over {}", duration(continuity.max_gap_ms))
-    } else {
-        "gaps".to_owned()
-    };
-    let record = match figures.late.readings {
-        0 => "record",
-        late if late < figures.readings => "partly imported record",
-        _ => "imported record",
-    };
-    let values = match series.first() {
-        _ if figures.readings == 0 => return "No readings to show".to_owned(),
-        _ if !choices.has_limits() => return format!("The {record} has {gaps}"),
-        None => "No numbers to compare with the limits",
-        Some(series) if !series.excursions.is_empty() => "Limits exceeded",
-        Some(_) if figures.without_number > 0 => "Readable values within the limits",
-        Some(_) => "Readings within the limits",
-    };
-    format!("{values}; the {record} has {gaps}")
 }

@@ -11,14 +11,17 @@ use weft_formats::{
 };
 
 use crate::{
-    ReportError,
-    text::{Clock, duration},
+    Format, ReportError,
+    text::{Clock, DAY_MS, duration},
 };
 
 /// Maximum lengths, in characters.
 const TITLE_CHARS_MAX: usize = 120;
 const SELECTION_CHARS_MAX: usize = 300;
 const UNIT_CHARS_MAX: usize = 16;
+
+/// Maximum tolerance. A longer one would only hide the limits.
+const TOLERANCE_MAX_MS: u64 = DAY_MS;
 
 /// The time from `from` up to, but without, `to`, in ms since the Unix epoch.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -30,7 +33,7 @@ pub struct Period {
 /// The series of a report, and its requirements.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Choices {
-    /// A description of the sensor.
+    /// The heading.
     pub title: Option<String>,
     /// Empty for all fields.
     pub fields: Vec<String>,
@@ -42,6 +45,11 @@ pub struct Choices {
     pub max: Option<f64>,
     /// The longest time without a reading that is no gap. The default follows from the readings.
     pub max_gap_ms: Option<u64>,
+    /// The longest excursion that is excused, such as that of a defrost.
+    pub tolerance_ms: Option<u64>,
+    /// The author's names for the owner of the device, and for the only series.
+    pub company: Option<String>,
+    pub value_name: Option<String>,
 }
 
 /// The wishes for a report, besides the stream and the times of its query.
@@ -65,6 +73,30 @@ pub struct Settings {
     pub choices: Choices,
     /// The version of the decoding rules.
     rules: u16,
+    /// Format 1 states none, and uses version 1 of series and units.
+    versions: Option<Versions>,
+}
+
+/// The versions of the other rules on which a file depends.
+///
+/// A release that changes the result of a rule gives the new rule the next number, and keeps the
+/// old rule for the files that state its number. The samples in `testing/compat` detect a change.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+struct Versions {
+    /// The division of a reading into tags and fields.
+    series: u16,
+    /// The spellings of units.
+    units: u16,
+    /// Figures, findings and their words.
+    findings: u16,
+    /// The entries of the journal.
+    journal: u16,
+    /// The list of time stamps.
+    stamps: u16,
+}
+
+impl Versions {
+    const LATEST: Self = Self { series: 1, units: 1, findings: 2, journal: 1, stamps: 1 };
 }
 
 impl Period {
@@ -93,6 +125,8 @@ impl Choices {
             format!("the lower limit {min} is above the upper limit {max}; swap them")
         } else if chars(&self.title) > TITLE_CHARS_MAX {
             format!("the title has more than {TITLE_CHARS_MAX} characters; shorten it")
+        } else if chars(&self.company).max(chars(&self.value_name)) > TITLE_CHARS_MAX {
+            format!("a name has more than {TITLE_CHARS_MAX} characters; shorten it")
         } else if chars(&self.unit) > UNIT_CHARS_MAX {
             format!("the unit has more than {UNIT_CHARS_MAX} characters; use its symbol")
         } else if chars(&self.selection()) > SELECTION_CHARS_MAX {
@@ -101,6 +135,11 @@ impl Choices {
             "limits apply to one field; make a report for each".to_owned()
         } else if self.max_gap_ms == Some(0) {
             "the longest permitted gap is 0; use a span such as 30m".to_owned()
+        } else if self.tolerance_ms.is_some() && !self.has_limits() {
+            "a tolerance needs a limit; state one, or omit the tolerance".to_owned()
+        } else if self.tolerance_ms.is_some_and(|ms| ms == 0 || ms > TOLERANCE_MAX_MS) {
+            let max = duration(TOLERANCE_MAX_MS);
+            format!("a tolerance is above 0 and at most {max}; use a span such as 15m")
         } else {
             return Ok(());
         };
@@ -122,6 +161,11 @@ impl Choices {
         Selector::new(self.tags.clone(), self.fields.clone())
     }
 
+    /// The value that is farther outside of the limits, or else the first one.
+    pub(crate) fn worse(&self, first: f64, second: f64) -> f64 {
+        if self.excess(second) > self.excess(first) { second } else { first }
+    }
+
     /// The distance from `value` to the limit that it exceeds. A limit itself is permitted.
     pub(crate) fn excess(&self, value: f64) -> Option<f64> {
         let below = self.min.filter(|min| value < *min).map(|min| min - value);
@@ -131,7 +175,26 @@ impl Choices {
 
 impl Settings {
     pub const fn new(period: Period, clock: Clock, choices: Choices) -> Self {
-        Self { period, clock, choices, rules: Rules::LATEST.number() }
+        let versions = Some(Versions::LATEST);
+        Self { period, clock, choices, rules: Rules::LATEST.number(), versions }
+    }
+
+    /// Reads the attachment of a file.
+    pub(crate) fn read(json: &[u8], format: Format) -> Result<Self, ReportError> {
+        let damaged = || ReportError::Attachment("settings");
+        let mut settings: Self = serde_json::from_slice(json).map_err(|_| damaged())?;
+        match format {
+            // The page of format 1 would not show these choices, so they must have no effect.
+            Format::V1 => {
+                settings.choices.tolerance_ms = None;
+                settings.choices.company = None;
+                settings.choices.value_name = None;
+                settings.versions = None;
+            }
+            Format::V2 if settings.versions.is_none() => return Err(damaged()),
+            Format::V2 => {}
+        }
+        Ok(settings)
     }
 
     /// The period with its length and its offsets from UTC.
@@ -146,6 +209,9 @@ impl Settings {
         self.clock.check()?;
         if self.period.to < self.period.from {
             return Err(ReportError::Setting("the period ends before its start".to_owned()));
+        }
+        if self.versions.is_some_and(|versions| versions != Versions::LATEST) {
+            return Err(ReportError::Format);
         }
         // Earlier rules overlook units and numbers, and no report was written with them.
         Rules::from_number(self.rules)

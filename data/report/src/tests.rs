@@ -1,5 +1,7 @@
 //! Tests of the figures with made-up logs, and of files with the proof of a real network.
 
+mod review;
+
 use jiff::tz::TimeZone;
 use proptest::prelude::*;
 use weft_core::{
@@ -17,6 +19,7 @@ use crate::{
     Choices, Evidence, Figures, Period, Report, ReportError, Settings,
     file::{self, Draft},
     log::Log,
+    report::Annexes,
     text::{Clock, DAY_MS, HOUR_MS, MINUTE_MS, duration},
 };
 
@@ -83,13 +86,14 @@ fn at_most(max: f64) -> Choices {
 }
 
 fn december(proof: (Evidence, Log), choices: Choices) -> Result<Report, ReportError> {
-    Report::new(proof.0, proof.1, Settings::new(DECEMBER, Clock::default(), choices))
+    let report = Report::new(proof.0, proof.1, Settings::new(DECEMBER, Clock::default(), choices));
+    Ok(report?.reviewed(Annexes::default()))
 }
 
 fn written(choices: Choices) -> String {
     let draft = Draft::new(PROOF.into(), &trust(), &DeviceVerifier).unwrap();
     let settings = Settings::new(draft.log.whole_period(), Clock::default(), choices);
-    draft.write(settings, b"verifier").unwrap().1
+    draft.write(settings, b"verifier", &DeviceVerifier).unwrap().1
 }
 
 fn verify(file: impl AsRef<[u8]>) -> Result<Report, ReportError> {
@@ -100,7 +104,7 @@ fn verify(file: impl AsRef<[u8]>) -> Result<Report, ReportError> {
 fn an_imported_month_shows_its_hole_its_thaw_and_its_import() {
     let report = december(freezer(), at_most(-15.0)).unwrap();
     assert_eq!(report.verdict, "Limits exceeded; the imported record has gaps");
-    let findings = Vec::from_iter(report.findings().into_iter().map(|finding| finding.text));
+    let findings = Vec::from_iter(report.findings().iter().map(|finding| finding.text.as_str()));
     assert_eq!(
         findings[0],
         "1 h outside the limits, from 2026-12-20 00:00 to 01:00, reaching -6.5."
@@ -114,7 +118,8 @@ fn an_imported_month_shows_its_hole_its_thaw_and_its_import() {
 #[test]
 fn the_finding_names_the_worst_value_and_an_open_end() {
     let proof = imported([(START, 5), (START + 1, -18), (START + DAY_MS, -2)]);
-    let text = &december(proof, at_most(-15.0)).unwrap().findings()[0].text;
+    let report = december(proof, at_most(-15.0)).unwrap();
+    let text = &report.findings()[0].text;
     assert!(text.contains("reaching -2. The worst value was 5,") && text.ends_with("outside."));
 }
 
@@ -219,6 +224,8 @@ fn settings_that_would_mislead_are_refused() {
         ("/choices/fields", serde_json::json!(["x".repeat(300)])),
         ("/choices/fields", serde_json::json!(["temp", "absent"])),
         ("/choices/min", serde_json::json!(6)),
+        ("/choices/tolerance_ms", serde_json::json!(DAY_MS + 1)),
+        ("/versions/findings", serde_json::json!(3)),
     ] {
         let mut json = serde_json::to_value(&settings).unwrap();
         *json.pointer_mut(place).unwrap() = value;

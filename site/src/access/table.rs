@@ -295,6 +295,7 @@ pub(crate) const TABLE: &[Row] = &[
             "POST /site/v1/flush",
             "POST /site/v1/reports",
             "GET /site/v1/receivers",
+            "POST /site/v1/reports/context",
             "GET /site/v1/alarms",
         ],
     },

@@ -109,6 +109,7 @@ fn routes() -> Vec<Route> {
         Route::new(Method::POST, "/commands", devices::send_command),
         Route::new(Method::POST, "/commands/signatures", keys::sign_command),
         Route::new(Method::POST, "/reports", reports::make),
+        Route::new(Method::POST, "/reports/context", reports::context),
         Route::new(Method::POST, "/alarms", alarms::add),
         Route::new(Method::GET, "/alarms", alarms::list),
         Route::new(Method::DELETE, "/alarms/{name}", alarms::remove),

@@ -20,6 +20,10 @@ pub(crate) struct SeriesArgs {
 }
 
 impl SeriesArgs {
+    pub(crate) fn new(tags: Vec<String>, field: Option<String>) -> Self {
+        Self { tags, fields: Vec::from_iter(field) }
+    }
+
     /// Checks the arguments. Each of them can also be a list with commas.
     pub(crate) fn selector(&self) -> Result<Selector, Failure> {
         let invalid = |error: TagsError| Failure::usage(error).during("--tag");

@@ -110,6 +110,9 @@ struct ReportArgs {
     /// Highest permitted value
     #[arg(long, value_name = "NUMBER", allow_hyphen_values = true, alias = "above")]
     max: Option<f64>,
+    /// Longest excursion that is excused, such as 15m for defrosts; the report lists each one
+    #[arg(long, value_name = "SPAN", value_parser = parse_span)]
+    tolerance: Option<u64>,
     /// Longest permitted time without a reading, such as 30m [default: 2.5 times the median
     /// interval, and at least 1m]
     #[arg(long, value_name = "SPAN", value_parser = parse_span)]
@@ -118,10 +121,16 @@ struct ReportArgs {
     /// late reading of it]
     #[arg(long, value_name = "TIME")]
     cut_off: Option<String>,
-    /// Unit of readings that state none, such as °C
+    /// Unit of readings that state none, such as °C [default: that of your site]
     #[arg(long, value_name = "UNIT")]
     unit: Option<String>,
-    /// Description of the sensor, such as "Freezer 2, Harbour Street"
+    /// Name of the value, shown beside its field [default: that of your site]
+    #[arg(long, value_name = "TEXT")]
+    value_name: Option<String>,
+    /// Name of the device's owner, shown beside its address [default: that of your site]
+    #[arg(long, value_name = "TEXT")]
+    company: Option<String>,
+    /// Heading, such as "Freezer 2, Harbour Street"
     #[arg(long, value_name = "TEXT")]
     title: Option<String>,
     #[command(flatten)]
@@ -208,8 +217,18 @@ impl Args {
 impl ReportArgs {
     fn choices(&self) -> Result<Choices, Failure> {
         let Selector { tags, fields, .. } = self.series.selector()?;
-        let Self { min, max, max_gap, unit, title, .. } = self.clone();
-        Ok(Choices { title, fields, tags, unit, min, max, max_gap_ms: max_gap })
+        Ok(Choices {
+            title: self.title.clone(),
+            fields,
+            tags,
+            unit: self.unit.clone(),
+            min: self.min,
+            max: self.max,
+            max_gap_ms: self.max_gap,
+            tolerance_ms: self.tolerance,
+            company: self.company.clone(),
+            value_name: self.value_name.clone(),
+        })
     }
 }
 

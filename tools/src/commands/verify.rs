@@ -14,6 +14,7 @@ mod content;
 mod matching;
 mod range_file;
 mod report_file;
+mod requirements;
 mod saved_agreement;
 mod trace_file;
 mod witness;
@@ -42,7 +43,9 @@ use weft_text::{
 };
 use weft_trace::TraceFile;
 
-use self::{batch_reading::BatchReading, content::Comparison, witness::Witness};
+use self::{
+    batch_reading::BatchReading, content::Comparison, requirements::Requirements, witness::Witness,
+};
 use crate::{
     failure::{Exit, Failure},
     output::Output,
@@ -97,6 +100,8 @@ pub(crate) struct Args {
     /// For a report: also print the readings of its period
     #[arg(long, conflicts_with = "summary")]
     list: bool,
+    #[command(flatten, next_help_heading = "Requirements for a report")]
+    required: Box<Requirements>,
 }
 
 pub(crate) async fn run(args: &Args, output: Output) -> Result<(), Failure> {
@@ -107,6 +112,10 @@ pub(crate) async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let witness = &Witness::ask(&bytes, trust.genesis).await;
     if weft_report::file::is_html(&bytes) {
         return report_file::verify(&bytes, &trust, args, witness, output);
+    }
+    if args.required.is_used() {
+        return Err(Failure::new(Exit::NotProven, format!("{name} is no report"))
+            .next("ask for a file of `weft proof STREAM --out FILE.html`"));
     }
     if args.cut_off.is_some() {
         return Err(Failure::new(Exit::NotProven, format!("{name} is no report"))

@@ -12,9 +12,11 @@ pub(crate) fn summary(report: &Report) -> String {
     let Report { evidence, figures, .. } = report;
     let Settings { clock, choices, .. } = &report.settings;
     let mut text =
-        line("stream", &format!("{} by {}", evidence.stream, labelled(&evidence.issuer)));
-    text.extend(choices.selection().map(|selection| line("selection", &selection)));
-    text.extend(choices.title.as_ref().map(|title| line("description", title)));
+        line("stream", &format!("{} by {}", report.stream_name(), labelled(&evidence.issuer)));
+    text += &line("owner", &report.ownership());
+    text.extend(report.value().map(|value| line("value", &value)));
+    text.extend(choices.selection().map(|selection| line("selection", &foreign::name(&selection))));
+    text.extend(choices.title.as_ref().map(|title| line("description", &foreign::name(title))));
     text += &line("period", &report.settings.period_text());
     text += &line("limits", &report.limits());
     text += &line("cut-off", &report.cut_off());

@@ -6,6 +6,7 @@
 //! download   fetches and verifies the parts of a range proof, and adds private chunks
 //! verified   the statement and the readings of a file
 //! report     finds the proof of a period of measurement time, and writes its report
+//! report_parts   the owner, the starting value and the journal of a report
 //! expected   the rows that a query must return, by a range proof
 //! included   the rows of one inclusion proof
 //! prover     checks each page of a query against proofs
@@ -18,6 +19,7 @@ mod included;
 mod manage;
 mod prover;
 pub(crate) mod report;
+mod report_parts;
 mod verified;
 
 pub use self::{

@@ -3,10 +3,12 @@
 //! A reading can reach the ledger at any time after its measurement. So the search runs up to the
 //! newest certified state, and the proof then ends after the last entry of the period.
 //!
-//! Invariant: the file has the plaintext of a sealed batch only if that batch concerns the period.
+//! Invariant: the file has the plaintext of a sealed batch only if that batch concerns the period,
+//! or the time before it that the limits need.
 
 use std::time::Duration;
 
+use tokio::task::spawn_blocking;
 use weft_client::host::{
     StreamCount, codes,
     content::{CLOCK_AHEAD_MAX, foreign},
@@ -17,18 +19,24 @@ use weft_core::{
     codec::Encode as _, count::RangeProof, epoch::Trust, keys::HostVerifier, time::Time,
 };
 use weft_report::{
-    Figures, Period, Report, ReportError, ReportOptions, Settings,
+    Choices, Figures, Period, Report, ReportError, ReportOptions, Settings,
     file::{Draft, PROOF_BYTES_MAX},
     log::{HALT_LEAD_MS, LATE_MS, Log},
     text::{Clock, counted},
 };
 use weft_text::format::{date, quote};
 
-use super::{download::RangeParts, manage::list, verified::verify};
+use super::{
+    download::RangeParts,
+    manage::list,
+    report_parts::{first_needed, prove_owner},
+    verified::verify,
+};
 use crate::{
     Error, ErrorKind, Notes,
     argument::{CUT_OFF, FIELD, SHARE, SINCE, TAG, UNTIL},
     query::Query,
+    site::reports::{ReportContext, ReportSubject},
 };
 
 /// A report with its file.
@@ -41,12 +49,27 @@ pub struct ReportFile {
     pub notes: Vec<String>,
 }
 
+/// A report with its proof, which awaits the statements of the author's site.
+pub struct PendingReport {
+    pub subject: ReportSubject,
+    /// Whether the readings of the only series state their unit.
+    states_unit: bool,
+    draft: Draft,
+    settings: Settings,
+    bounds: Bounds,
+    verifier: &'static [u8],
+    trust: Trust,
+    remarks: Vec<String>,
+}
+
 /// The search for the entries of a period.
 struct Search<'a> {
     query: &'a Query,
     trust: &'a Trust,
     issuer: &'a str,
     period: Period,
+    /// The period with the earlier time that its first value and its tolerance need.
+    needed: Period,
     cut_off: Option<u64>,
     patience: Duration,
     notes: Notes,
@@ -60,7 +83,7 @@ struct Scan {
     parts: Vec<RangeProof>,
     /// Number of the entries that concern the period.
     matches: usize,
-    /// The ledger times of the last such entry, and of the last one of all.
+    /// The ledger times of the last needed entry, and of the last one of all.
     last_match: u64,
     last_entry: u64,
     /// The start of a halt during which the span begins.
@@ -74,12 +97,12 @@ struct Bounds {
     zone: TimeZone,
 }
 
-pub(crate) async fn make(
+pub(crate) async fn begin(
     query: &Query,
     trust: Trust,
     options: ReportOptions,
     notes: Notes,
-) -> Result<ReportFile, Error> {
+) -> Result<PendingReport, Error> {
     options.choices.check().map_err(refusal)?;
     let now = machine_time().as_millis();
     let since = query.selection.since.map(Time::as_millis);
@@ -99,16 +122,27 @@ pub(crate) async fn make(
     let cut_off = cut_off.map(Time::as_millis);
     let issuer = &query.only_issuer(notes).await?;
     let period = Period { from: since.unwrap_or(0), to: until.unwrap_or(u64::MAX) };
-    let search =
-        Search { query, trust: &trust, issuer, period, cut_off, patience: options.patience, notes };
+    let needed =
+        Period { from: first_needed(query, &options.choices, period.from).await, ..period };
+    let patience = options.patience;
+    // First, because the handovers of the range proof must also lead to this proof.
+    let owner = prove_owner(query, issuer, &trust, patience).await.unwrap_or_else(|error| {
+        remarks.push(format!("warning: the report does not prove the owner: {}", error.cause()));
+        None
+    });
+    let search = Search { query, trust: &trust, issuer, period, needed, cut_off, patience, notes };
     let scan = search.scan_counts(&mut remarks).await?;
     let proof = search.cut(scan).await?;
 
     let bounds = Bounds { since, until, zone: query.zone.clone() };
-    let writing = tokio::task::spawn_blocking(move || write(proof, &trust, &bounds, options));
-    let mut file = writing.await.map_err(Error::failed)??;
-    file.notes.extend(remarks);
-    Ok(file)
+    let drafting = spawn_blocking(move || PendingReport::new(proof, trust, bounds, options));
+    let mut pending = drafting.await.map_err(Error::failed)??;
+    pending.remarks = remarks;
+    if let Some(owner) = owner {
+        pending.subject.owner = Some(owner.address);
+        pending.draft.owner = owner.bytes;
+    }
+    Ok(pending)
 }
 
 impl Search<'_> {
@@ -152,7 +186,7 @@ impl Search<'_> {
             // Awaits a state that covers the period. Without one, the report shows its earlier end.
             let _ = self.scan(end - 1, Some(end)).await;
         }
-        let start = self.period.from.saturating_sub(CLOCK_AHEAD_MAX.as_millis());
+        let start = self.needed.from.saturating_sub(CLOCK_AHEAD_MAX.as_millis());
         let scan = self.scan(start.max(count.provable_since), self.end(count)).await?;
         // The readings of a halt have the ledger time of its start.
         match scan.halted_since.map(|time| time.max(count.provable_since)) {
@@ -175,8 +209,9 @@ impl Search<'_> {
             scan.halted_since = scan.halted_since.or(halts.find(|start| *start < since));
             for entry in part.readings_mut() {
                 scan.last_entry = entry.committed.as_millis();
-                if log.concerns(entry, self.period) {
-                    scan.matches += 1;
+                let is_of_period = log.concerns(entry, self.period);
+                scan.matches += usize::from(is_of_period);
+                if is_of_period || log.concerns(entry, self.needed) {
                     scan.last_match = scan.last_entry;
                 } else {
                     entry.chunk = None;
@@ -216,24 +251,54 @@ impl Search<'_> {
     }
 }
 
-fn write(
-    proof: Vec<u8>,
-    trust: &Trust,
-    bounds: &Bounds,
-    options: ReportOptions,
-) -> Result<ReportFile, Error> {
-    let draft = Draft::new(proof, trust, &HostVerifier).map_err(refusal)?;
-    let whole = draft.log.whole_period();
-    let span = draft.log.span;
-    // A period with only a start lasts until now, also after an import.
-    let end = if bounds.since.is_some() { span.to } else { whole.to.min(span.to) };
-    let to = bounds.until.unwrap_or(end);
-    let period = Period { from: bounds.since.unwrap_or(whole.from).min(to), to };
-    let shown = Period { from: period.from, to: to.max(span.to) };
-    let settings = Settings::new(period, Clock::of(&bounds.zone, shown), options.choices);
-    let (report, html) = draft.write(settings, options.verifier).map_err(refusal)?;
-    require_readings(&report, bounds)?;
-    Ok(ReportFile { notes: notes(&report), report, html, epoch: trust.config.number })
+impl PendingReport {
+    fn new(
+        proof: Vec<u8>,
+        trust: Trust,
+        bounds: Bounds,
+        options: ReportOptions,
+    ) -> Result<Self, Error> {
+        let draft = Draft::new(proof, &trust, &HostVerifier).map_err(refusal)?;
+        let whole = draft.log.whole_period();
+        let span = draft.log.span;
+        // A period with only a start lasts until now, also after an import.
+        let end = if bounds.since.is_some() { span.to } else { whole.to.min(span.to) };
+        let to = bounds.until.unwrap_or(end);
+        let period = Period { from: bounds.since.unwrap_or(whole.from).min(to), to };
+        let shown = Period { from: period.from, to: to.max(span.to) };
+        let settings = Settings::new(period, Clock::of(&bounds.zone, shown), options.choices);
+
+        let mut subject =
+            ReportSubject { stream: draft.evidence.stream.clone(), ..ReportSubject::default() };
+        let mut states_unit = false;
+        if let [series] = Figures::new(&draft.log, period, &settings.choices).series.as_slice() {
+            subject.field = Some(series.field.clone());
+            subject.tags = series.tags.clone();
+            states_unit = series.unit.is_some();
+        }
+        let verifier = options.verifier;
+        let remarks = Vec::new();
+        Ok(Self { subject, states_unit, draft, settings, bounds, verifier, trust, remarks })
+    }
+
+    /// The choices of the author take precedence over `context`.
+    pub async fn write(mut self, context: ReportContext) -> Result<ReportFile, Error> {
+        let Choices { company, value_name, unit, .. } = &mut self.settings.choices;
+        *company = company.take().or(context.company);
+        *value_name = value_name.take().or(context.value_name);
+        if unit.is_none() && !self.states_unit {
+            *unit = context.unit;
+        }
+        spawn_blocking(move || self.finish()).await.map_err(Error::failed)?
+    }
+
+    fn finish(self) -> Result<ReportFile, Error> {
+        let written = self.draft.write(self.settings, self.verifier, &HostVerifier);
+        let (report, html) = written.map_err(refusal)?;
+        require_readings(&report, &self.bounds)?;
+        let notes = [notes(&report), self.remarks].concat();
+        Ok(ReportFile { notes, report, html, epoch: self.trust.config.number })
+    }
 }
 
 /// An empty report is a mistake, unless it documents an outage in a stated period.

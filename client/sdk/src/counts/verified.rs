@@ -166,6 +166,9 @@ impl RangeCheck {
                     "pass the genesis, or the committee file of the report's time, with \
                      {COMMITTEE:#}; if that fails too, do not rely on the report"
                 ),
+                ReportError::Overturned(_) => {
+                    "do not rely on its result; ask for a report of a newer release".to_owned()
+                }
                 ReportError::Format => "verify it with a newer release".to_owned(),
                 ReportError::OtherNetwork { .. } => {
                     format!("if you trust that network, pass its file with {COMMITTEE:#}")
@@ -183,9 +186,10 @@ impl RangeCheck {
             until: report.settings.period.to,
         })
         .map_err(|error| match error.kind() {
-            ErrorKind::NotProven => {
-                error.next("for local dates, add --zone; otherwise ask for the required report")
-            }
+            ErrorKind::NotProven => error.next(
+                "for local dates, add --zone; for the owner of the device, use --owner; \
+                     otherwise ask for the required report",
+            ),
             _ => error,
         })?;
         if !report.complete && (self.since.is_some() || self.until.is_some()) {
@@ -214,7 +218,7 @@ impl RangeCheck {
                 range.issuer
             )
         } else if self.stream.as_ref().is_some_and(|stream| *stream != range.stream) {
-            format!("the proof is of another stream: {:?}", range.stream)
+            format!("the proof is of another stream: \"{}\"", foreign::name(range.stream))
         } else if since.is_some_and(|since| !(range.since..range.until).contains(&since))
             || until.is_some_and(|until| until <= range.since || until > range.until)
         {

@@ -11,6 +11,7 @@ pub mod finder;
 pub mod imports;
 pub(crate) mod key;
 pub mod reader;
+pub mod reports;
 pub mod rights;
 pub mod rows;
 pub mod sales;

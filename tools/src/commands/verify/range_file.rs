@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 use weft_client::host::{
-    content::Decoded,
+    content::{Decoded, foreign},
     time_text::{self, TimeZone},
 };
 use weft_core::time::Time;
@@ -71,8 +71,8 @@ fn print(
     witness: &Witness,
     output: Output,
 ) -> Result<(), Failure> {
-    let statement =
-        |issuer| format!("all that {issuer} committed to {} in this span", range.stream);
+    let stream = foreign::name(&range.stream);
+    let statement = |issuer| format!("all that {issuer} committed to {stream} in this span");
     if output.is_json() {
         let readings = (!is_summary).then(|| range.readings().collect());
         let statement = statement(range.issuer.clone());

@@ -7,7 +7,7 @@ use weft_client::host::{
     time_text::{TimeZone, parse_past},
 };
 use weft_core::epoch::Trust;
-use weft_report::Report;
+use weft_report::{Format, Report};
 use weft_text::format::date;
 
 use super::{Args, LABEL_WIDTH, range_file::print_readings, witness::Witness};
@@ -40,6 +40,7 @@ pub(super) fn verify(
     }
     let report = &args.range_check().verify_report(bytes, trust)?;
     witness.require()?;
+    args.required.check(report)?;
     if let Some(text) = &args.cut_off {
         let required =
             parse_past(text, machine_time(), &args.zone.clone().unwrap_or(TimeZone::UTC));
@@ -58,6 +59,7 @@ pub(super) fn verify(
     print_readings(readings.into_iter().flatten(), output)?;
     let lines = [
         line("verified", "all that the file shows follows from its proof and its stated settings"),
+        old_format(report).unwrap_or_default(),
         summary(report),
         line("covers", &report.coverage()),
         line("certified by", &report.certifiers()),
@@ -65,4 +67,9 @@ pub(super) fn verify(
         line("report id", report.id.as_deref().unwrap_or_default()),
     ];
     witness.show_text(output, &lines.concat(), LABEL_WIDTH)
+}
+
+fn old_format(report: &Report) -> Option<String> {
+    let text = "1; the findings below follow later rules, so the file can lack some of them";
+    (report.format == Some(Format::V1)).then(|| line("format", text))
 }

@@ -10,14 +10,15 @@ use weft_report::ReportOptions;
 use weft_text::parse::wildcard_filter;
 
 use super::Internal;
-pub use crate::counts::report::ReportFile;
+pub use crate::counts::report::{PendingReport, ReportFile};
 use crate::{
     Error, ErrorKind, Notes, ReadOptions, VerifiedRange,
     argument::{SINCE, parse_positional},
     counts::{download, report},
     files::committee_file,
+    private::SharedPlace,
     query::{MergedQuery, Query, Selector},
-    site::{api::SiteReading, rows::SiteRow},
+    site::{api::SiteReading, reports::ReportContext, rows::SiteRow},
 };
 
 /// The rows of a query, oldest first. A sealed batch that the key cannot open is a row too.
@@ -136,22 +137,34 @@ impl Internal<'_> {
         committee: Option<&Path>,
         options: ReportOptions,
     ) -> Result<ReportFile, Error> {
-        let (query, trust) = self.proof_query(stream, selection, committee).await?;
-        Box::pin(report::make(&query, trust, options, self.client.notes)).await
+        let pending = self.begin_report(stream, None, selection, committee, options).await?;
+        let mut context = ReportContext::default();
+        if let Some(site) = self.site() {
+            // A site of 0.3.0 lacks the route.
+            match site.post(&["reports", "context"], &pending.subject).await {
+                Ok(answer) => context = answer,
+                Err(error) => self.client.notes.note(&format!(
+                    "note: the report lacks the names and the journal of your site: {}",
+                    error.cause()
+                )),
+            }
+        }
+        Box::pin(pending.write(context)).await
     }
 
-    /// As [`Self::report`], for the stream `OWNER/DEVICE/STREAM` that a partner shares at `place`.
-    pub async fn shared_report(
+    /// The first step of [`Self::report`]. With a `place`, the stream is `OWNER/DEVICE/STREAM`, which
+    /// a partner shares there.
+    pub async fn begin_report(
         &self,
         stream: &str,
-        place: crate::private::SharedPlace,
+        place: Option<SharedPlace>,
         selection: &ReadOptions,
         committee: Option<&Path>,
         options: ReportOptions,
-    ) -> Result<ReportFile, Error> {
+    ) -> Result<PendingReport, Error> {
         let (mut query, trust) = self.proof_query(stream, selection, committee).await?;
-        query.private.place = Some(place);
-        Box::pin(report::make(&query, trust, options, self.client.notes)).await
+        query.private.place = place;
+        Box::pin(report::begin(&query, trust, options, self.client.notes)).await
     }
 
     /// Sends the readings that wait at a site. Returns the query and the trusted committee.

@@ -1,0 +1,270 @@
+//! Findings: the sentences that stand beside the verdict, in the document and in a terminal.
+//!
+//! Invariant: a report with a warning is not green.
+
+use serde::Serialize;
+
+use crate::{
+    Figures, Report, Settings,
+    figures::{Point, SERIES_MAX, Series, total_ms},
+    log::LATE_MS,
+    stamps,
+    text::{counted, duration, grouped},
+};
+
+/// A statement that a reader must not miss.
+#[derive(Clone, Debug, Serialize)]
+pub struct Finding {
+    pub topic: &'static str,
+    pub text: String,
+    /// Whether the finding is a reason to object. Otherwise it only qualifies the verdict.
+    pub is_warning: bool,
+}
+
+/// The colour of a verdict.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Tone {
+    /// The limits are kept, and there is no warning.
+    Good,
+    /// There are no limits, and no warning.
+    Plain,
+    Warning,
+    /// The limits are exceeded, or the evidence is incomplete or questionable.
+    Bad,
+}
+
+impl Finding {
+    pub(crate) const fn warning(topic: &'static str, text: String) -> Self {
+        Self { topic, text, is_warning: true }
+    }
+
+    pub(crate) const fn remark(topic: &'static str, text: String) -> Self {
+        Self { topic, text, is_warning: false }
+    }
+}
+
+impl Report {
+    pub(crate) fn find(&self) -> Vec<Finding> {
+        let omissions = self.omissions().into_iter().map(|text| ("Incomplete", Some(text)));
+        let Figures { without_number, has_more_series, series, .. } = &self.figures;
+        let expects_numbers = self.settings.choices.has_limits() || !series.is_empty();
+        let unreadable = (*without_number > 0 && expects_numbers).then(|| {
+            format!("{} no number.", counted(*without_number, "reading has", "readings have"))
+        });
+        let more =
+            has_more_series.then(|| format!("Only the first {SERIES_MAX} series are shown."));
+        let others = [
+            ("Future", self.future()),
+            ("Excursions", self.excursions()),
+            ("Inserted", self.insertions()),
+            ("Start", self.start()),
+            ("Gaps", self.gaps()),
+            ("Unreadable", unreadable),
+            ("Not assessed", self.unassessed()),
+            ("Sealed", self.sealed()),
+            ("Imported", self.import()),
+            ("Late count", self.late_count()),
+            ("Ownership", self.late_owner()),
+            ("Omitted", more),
+        ];
+        let warnings = omissions.chain(others);
+        let mut all = Vec::from_iter(
+            warnings.filter_map(|(topic, text)| Some(Finding::warning(topic, text?))),
+        );
+        all.extend(self.tolerated().map(|text| Finding::remark("Tolerated", text)));
+        all.extend(self.review.is_some().then(|| stamps::finding(self)));
+        all
+    }
+
+    fn future(&self) -> Option<String> {
+        let review = self.review.as_ref()?;
+        Some(format!(
+            "{} on the ledger up to {} before the stated time, from {} on. Such readings were \
+             not measured at that time.",
+            counted(review.ahead.readings, "reading was", "readings were"),
+            duration(review.largest_lead_ms),
+            self.settings.clock.time(review.ahead.times?.from),
+        ))
+    }
+
+    fn insertions(&self) -> Option<String> {
+        let review = self.review.as_ref()?;
+        let mut text = format!(
+            "{} added between readings that were on the ledger already, from {} on.",
+            counted(review.inserted.readings, "value was", "values were"),
+            self.settings.clock.time(review.inserted.times?.from),
+        );
+        if let Some(outside_ms) = review.outside_before_insertions_ms {
+            text += &format!(" Without them, {} are outside the limits.", duration(outside_ms));
+        }
+        Some(text)
+    }
+
+    fn start(&self) -> Option<String> {
+        let review = self.review.as_ref()?;
+        let series = self.figures.series.first()?;
+        let clock = &self.settings.clock;
+        let began_outside = |held: &Point| {
+            let first = series.excursions.first();
+            self.settings.choices.excess(held.value).is_some()
+                && first.is_some_and(|first| !first.is_tolerated)
+        };
+        if let Some(held) = series.held.filter(began_outside) {
+            return Some(format!(
+                "The period began outside the limits. The last reading before it was {}, at {}.",
+                self.quantity(Some(series), held.value),
+                clock.time(held.time)
+            ));
+        }
+        let unknown = review.unknown_start?;
+        Some(format!(
+            "The value in the first {} is unknown, because the proof leaves out earlier readings.",
+            duration(unknown.length_ms())
+        ))
+    }
+
+    fn late_count(&self) -> Option<String> {
+        let start = self.settings.clock.time(self.evidence.counted_since);
+        self.review.as_ref()?.is_counted_late.then(|| {
+            format!(
+                "The ledger has counted this stream only since {start}. The proof does not rule \
+                 out that other readings were recorded before."
+            )
+        })
+    }
+
+    fn late_owner(&self) -> Option<String> {
+        let owner = self.owner.as_ref().filter(|owner| !owner.owns_all_readings)?;
+        Some(format!(
+            "The owner has had this device only since {}. Earlier readings are of another owner \
+             or device.",
+            self.settings.clock.time(owner.since)
+        ))
+    }
+
+    fn tolerated(&self) -> Option<String> {
+        let series = self.figures.series.first()?;
+        let choices = &self.settings.choices;
+        let all = Vec::from_iter(series.excursions.iter().filter(|one| one.is_tolerated));
+        let worst = all.iter().map(|one| one.peak).reduce(|a, b| choices.worse(a, b))?;
+        Some(format!(
+            "The author's tolerance of {} excuses {}, {} in all, reaching {}.",
+            duration(choices.tolerance_ms?),
+            counted(all.len(), "excursion", "excursions"),
+            duration(total_ms(all.iter().copied())),
+            self.quantity(Some(series), worst)
+        ))
+    }
+
+    fn omissions(&self) -> Vec<String> {
+        if self.complete {
+            return Vec::new();
+        }
+        let Settings { period, clock, .. } = &self.settings;
+        let span = self.evidence.span;
+        let mut all = Vec::new();
+        if self.figures.unopened > 0 {
+            let batches = counted(self.figures.unopened, "sealed batch", "sealed batches");
+            all.push(format!("The readings in {batches} are erased or withheld."));
+        }
+        if self.evidence.omits_start(*period) {
+            let start = clock.time(span.from);
+            all.push(format!("The proof leaves out the entries of the ledger before {start}."));
+        }
+        if self.evidence.omits_end(*period) {
+            let end = clock.time(span.to);
+            all.push(format!("The proof leaves out the entries of the ledger from {end} on."));
+        }
+        all
+    }
+
+    fn excursions(&self) -> Option<String> {
+        let series = self.figures.series.first()?;
+        let all = Vec::from_iter(series.excursions.iter().filter(|one| !one.is_tolerated));
+        let longest = all.iter().rev().max_by_key(|one| one.period.length_ms())?;
+        let total = duration(total_ms(all.iter().copied()));
+        let when = self.settings.clock.period(longest.period);
+        let peak = self.quantity(Some(series), longest.peak);
+        let mut text = match all.len() {
+            1 => format!("{total} outside the limits, from {when}, reaching {peak}."),
+            count => format!(
+                "{total} outside the limits in {} excursions. The longest lasted from {when}, \
+                 reaching {peak}.",
+                grouped(count)
+            ),
+        };
+        let Settings { period, clock, choices, .. } = &self.settings;
+        let is_worse = |a, b| choices.excess(a) > choices.excess(b);
+        let Series { minimum, maximum, .. } = series;
+        let worst = if is_worse(minimum.value, maximum.value) { minimum } else { maximum };
+        if is_worse(worst.value, longest.peak) {
+            let value = self.quantity(Some(series), worst.value);
+            text += &format!(" The worst value was {value}, at {}.", clock.time(worst.time));
+        }
+        if all.last()?.period.to == period.to {
+            text += " The last reading of the period was still outside.";
+        }
+        Some(text)
+    }
+
+    fn gaps(&self) -> Option<String> {
+        let continuity = &self.figures.continuity;
+        let total = duration(continuity.gaps.iter().map(|gap| gap.length_ms()).sum());
+        let when = self.settings.clock.period(continuity.longest_gap);
+        let missing = match self.figures.least_continuous() {
+            Some(series) if self.figures.series.len() > 1 || self.figures.without_number > 0 => {
+                format!("a value of {}", self.series_name(series))
+            }
+            _ => "a reading".to_owned(),
+        };
+        match continuity.gaps.len() {
+            0 => None,
+            1 => Some(format!("{total} without {missing}, from {when}.")),
+            count => Some(format!(
+                "{total} without {missing} in {} gaps. The longest lasted from {when}.",
+                grouped(count)
+            )),
+        }
+    }
+
+    /// A long start without a reading, which the permitted gap would hide.
+    fn unassessed(&self) -> Option<String> {
+        let series = self.figures.series.first()?;
+        let first = series.points.first()?;
+        let max_gap_ms = self.figures.continuity.max_gap_ms;
+        let lead_ms = first.time - self.settings.period.from;
+        let is_hidden = lead_ms > LATE_MS && lead_ms <= max_gap_ms;
+        let is_bridged = series.held.is_some_and(|held| first.time - held.time <= max_gap_ms);
+        (is_hidden && !is_bridged && self.settings.choices.has_limits())
+            .then(|| format!("The first {} of the period have no reading.", duration(lead_ms)))
+    }
+
+    fn sealed(&self) -> Option<String> {
+        let count = self.figures.unopened_later;
+        let batches = counted(count, "batch", "batches");
+        (count > 0).then(|| {
+            format!(
+                "The proof does not open {batches} of later times, which can have older readings."
+            )
+        })
+    }
+
+    fn import(&self) -> Option<String> {
+        let Figures { late, readings, .. } = self.figures;
+        let clock = &self.settings.clock;
+        let mut text = format!(
+            "{} of {} reached the ledger over {} late, by {}, and could be changed until then.",
+            grouped(late.readings),
+            counted(readings, "reading", "readings"),
+            duration(LATE_MS),
+            clock.time(late.times?.to - 1),
+        );
+        // A new count and an import could replace the readings of an ended count. Format 2 has a
+        // finding of its own for that.
+        if self.review.is_none() && self.evidence.span.from > self.settings.period.from {
+            text += " The proof does not rule out an earlier version of them.";
+        }
+        Some(text)
+    }
+}
