@@ -38,6 +38,7 @@ mod report;
 mod review;
 mod settings;
 mod stamps;
+pub mod stamp_list;
 #[cfg(test)]
 mod tests;
 pub mod text;

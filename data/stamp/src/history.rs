@@ -1,0 +1,192 @@
+//! Count history: each tally that a range proof passes through, and the stamps that fit them.
+//!
+//! Invariant: the tallies follow from the first one and from the entries alone. A lone validator
+//! can sign parts that skip entries, so the tally at the start of a later part is never used.
+
+use weft_core::{
+    address::Address,
+    codec::{Decode as _, DecodeError, Encode as _, Reader},
+    commit::merkle,
+    count::{CountedReading, RangeProof, Tally},
+    digest::{DIGEST_BYTES, GenesisId, Hasher},
+    epoch::{Handover, Trust},
+    keys::Verify,
+    state_proof::StateProof,
+    time::Time,
+    tx::StreamName,
+};
+use weft_report::{
+    Period, ReportError,
+    stamp_list::{Stamp, StampList},
+};
+
+use crate::{
+    StampError, Token, TrustedAuthorities,
+    batch::{CountName, message_of},
+};
+
+/// The ledger time and the digest of an entry.
+type Leaf = [u8; 8 + DIGEST_BYTES];
+
+/// The leaves of a verified range proof.
+pub struct CountHistory {
+    pub(crate) genesis: GenesisId,
+    pub(crate) issuer: Address,
+    pub(crate) stream: StreamName,
+    /// The first ledger time of the span.
+    pub(crate) since: u64,
+    pub(crate) before: RunningTally,
+    pub(crate) leaves: Vec<Leaf>,
+}
+
+/// A [`Tally`] that can grow outside of the ledger.
+#[derive(Clone, Default)]
+pub(crate) struct RunningTally {
+    last: Option<Leaf>,
+    /// Number of the leaves before the last one, and the peaks of their mountain range.
+    earlier: u64,
+    peaks: Vec<[u8; DIGEST_BYTES]>,
+}
+
+impl CountHistory {
+    /// Verifies the bytes of a range proof.
+    pub fn verify(proof: &[u8], trust: &Trust, verify: &dyn Verify) -> Result<Self, ReportError> {
+        let decoded = RangeProof::from_bytes(proof)?;
+        let range = decoded.verify(trust, verify)?;
+        Ok(Self {
+            genesis: trust.genesis,
+            issuer: range.issuer,
+            stream: range.stream.clone(),
+            since: range.since.as_millis(),
+            before: RunningTally::new(&first_tally(proof)?)?,
+            leaves: range.readings.iter().map(|entry| leaf(entry)).collect(),
+        })
+    }
+
+    /// Those of `offered` that a report of `period` needs: the first stamp on each moment of the
+    /// period, and on each entry in `wanted`, which has ascending places in the proof.
+    ///
+    /// Stamps of another history are left out, such as those from before a restore.
+    pub fn select(&self, offered: &StampList, period: Period, wanted: &[usize]) -> StampList {
+        let before = self.before.count();
+        let mut list = StampList { start: offered.start, before, ..StampList::default() };
+        let mut reached = period.from;
+        let mut wanted = wanted;
+        for (stamp, message) in offered.stamps.iter().zip(self.messages(offered)) {
+            let token = offered.token(stamp);
+            let fits = |message: Vec<u8>| Token::parse(&token).is_ok_and(|it| it.stamps(&message));
+            let covered = wanted.partition_point(|place| before + (*place as u64) < stamp.leaves);
+            let is_needed = covered > 0 || (reached < period.to && stamp.reach() > reached);
+            if is_needed && message.is_some_and(fits) {
+                list.push(stamp.clone(), offered.signer(stamp));
+                reached = reached.max(stamp.reach());
+                wanted = wanted.split_at(covered).1;
+            }
+        }
+        list
+    }
+
+    /// Checks each claim of `list`. The error has the stated time of the first false stamp.
+    pub fn check(
+        &self,
+        list: &StampList,
+        trusted: Option<&TrustedAuthorities>,
+    ) -> Result<(), (u64, StampError)> {
+        let is_placed = list.before == self.before.count();
+        let check = |stamp: &Stamp, message: Option<Vec<u8>>| {
+            let token = list.token(stamp);
+            let token = Token::parse(&token)?;
+            if !is_placed || !message.is_some_and(|message| token.stamps(&message)) {
+                return Err(StampError::OtherHistory);
+            }
+            if token.time() != stamp.time || token.signer() != list.signer(stamp).name {
+                return Err(StampError::OtherClaim);
+            }
+            token.verify(trusted)
+        };
+        let mut stamps = list.stamps.iter().zip(self.messages(list));
+        stamps.try_for_each(|(stamp, it)| check(stamp, it).map_err(|error| (stamp.time, error)))
+    }
+
+    /// For each stamp, the message that its token must have. `None` if the proof lacks its tally.
+    pub(crate) fn messages(&self, list: &StampList) -> Vec<Option<Vec<u8>>> {
+        let mut messages = vec![None; list.stamps.len()];
+        // A span that begins before its count would claim a time without readings.
+        if list.start >= self.since {
+            return messages;
+        }
+        let Self { genesis, issuer, ref stream, .. } = *self;
+        let name = CountName { genesis, issuer, stream, start: Time::from_millis(list.start) };
+        let mut by_leaves = Vec::from_iter(list.stamps.iter().zip(&mut messages));
+        by_leaves.sort_by_key(|(stamp, _)| stamp.leaves);
+        let mut tally = self.before.clone();
+        let mut leaves = self.leaves.iter();
+        for (stamp, message) in by_leaves {
+            while tally.count() < stamp.leaves
+                && let Some(leaf) = leaves.next()
+            {
+                tally.push(*leaf);
+            }
+            if tally.count() == stamp.leaves && tally.committed() == stamp.committed {
+                *message = message_of(stamp, name.digest(&tally.to_bytes()));
+            }
+        }
+        messages
+    }
+}
+
+impl RunningTally {
+    pub(crate) fn new(tally: &Tally) -> Result<Self, DecodeError> {
+        let bytes = tally.to_bytes();
+        let mut reader = Reader::new(&bytes);
+        if !reader.flag()? {
+            return Ok(Self::default());
+        }
+        let last = Some(reader.array()?);
+        let earlier = reader.u64()?;
+        Ok(Self { last, earlier, peaks: reader.rest().as_chunks().0.to_vec() })
+    }
+
+    pub(crate) fn count(&self) -> u64 {
+        self.earlier.saturating_add(self.last.is_some().into())
+    }
+
+    pub(crate) fn push(&mut self, leaf: Leaf) {
+        let Some(before) = self.last.replace(leaf) else { return };
+        let mut peak = merkle::leaf(&before);
+        for _ in 0..self.earlier.trailing_ones() {
+            peak = merkle::node(&self.peaks.pop().expect("a peak for each set bit"), &peak);
+        }
+        self.peaks.push(peak);
+        self.earlier += 1;
+    }
+
+    /// The bytes of the [`Tally`].
+    pub(crate) fn to_bytes(&self) -> Vec<u8> {
+        let Some(last) = &self.last else { return vec![0] };
+        [&[1], last.as_slice(), &self.earlier.to_le_bytes(), self.peaks.as_flattened()].concat()
+    }
+
+    fn committed(&self) -> u64 {
+        self.last.and_then(|leaf| leaf.first_chunk().copied()).map_or(0, u64::from_le_bytes)
+    }
+}
+
+/// The leaf of docs/spec/counted-streams.md.
+pub(crate) fn leaf(entry: &CountedReading) -> Leaf {
+    // The time of the commit is followed by device time 8, content type 2 and blind 16.
+    let bytes = entry.to_bytes();
+    let (committed, rest) = bytes.split_at(8);
+    let digest = Hasher::personal(b"weft.rdg").chain(rest.split_at(26).0).chain(&entry.bytes);
+    [committed, &digest.finish()].concat().try_into().expect("a time and a digest")
+}
+
+/// The tally before the first part, which the verification of a proof checks but does not return.
+fn first_tally(proof: &[u8]) -> Result<Tally, DecodeError> {
+    let reader = &mut Reader::new(proof);
+    reader.take("header", RangeProof::HEADER.len())?;
+    reader.list::<Handover>("handovers", u16::MAX.into())?;
+    StateProof::decode(reader)?;
+    reader.take("span", 2 * size_of::<Time>())?;
+    Tally::decode(reader)
+}
