@@ -14,7 +14,8 @@ use axum::{
 use weft_client::host::BodyPosition;
 use weft_core::{
     address::Address,
-    digest::{BodyId, NodeId},
+    count::CountedStream,
+    digest::{BodyId, NodeId, StreamId},
     machine::Archive,
     message::PeerAddress,
     time::{Span, Time},
@@ -32,6 +33,9 @@ use crate::{
     },
     lock::lock,
 };
+
+/// Devices that one read of the store lists.
+const DEVICES_PER_PAGE: usize = 256;
 
 /// The content that a valid token opens.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -96,6 +100,20 @@ impl NodeHandle {
         found.await.unwrap_or(false)
     }
 
+    /// The running and the ended counts of `owners` and of their devices. `None` if the store
+    /// cannot be read.
+    pub async fn counts_with_devices(&self, owners: Vec<Address>) -> Option<Vec<CountedStream>> {
+        let api = self.api.get()?.upgrade()?;
+        let found = api.read(move |store| {
+            let archive = Archive::new(store);
+            let devices = owners.iter().flat_map(|it| all_devices(archive, it));
+            let issuers = BTreeSet::from_iter(devices.chain(owners.iter().copied()));
+            let first = (StreamId::ZERO, BodyId::ZERO);
+            issuers.into_iter().flat_map(|issuer| archive.counts(issuer, first)).collect()
+        });
+        found.await.ok()
+    }
+
     /// The ledger position of each body. `None` if the store cannot be read.
     pub async fn body_positions(&self, bodies: BTreeSet<BodyId>) -> Option<Vec<BodyPosition>> {
         self.api.get()?.upgrade()?.body_positions(bodies).await.ok()
@@ -132,5 +150,16 @@ impl NodeHandle {
         let dialled = self.net.upgrade()?.dial_alpn(target, alpn);
         let log = |error: &_| tracing::debug!(address = %target.address, %error, "call failed");
         dialled.await.inspect_err(log).ok()
+    }
+}
+
+fn all_devices(archive: Archive<'_>, owner: &Address) -> Vec<Address> {
+    let mut all = Vec::new();
+    loop {
+        let page = archive.devices_of(owner, all.last().copied(), DEVICES_PER_PAGE);
+        if page.is_empty() {
+            return all;
+        }
+        all.extend(page);
     }
 }

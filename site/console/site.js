@@ -16,6 +16,7 @@ import { receiverSection } from "./receivers.js";
 import { saleList } from "./sales.js";
 import { hasRole } from "./session.js";
 import { shareList } from "./shares.js";
+import { stampSection } from "./stamps.js";
 import { causeOf, sentence } from "./wording.js";
 
 /** @import { Status } from "./api.js" */
@@ -43,6 +44,7 @@ export function showSite({ page, status }) {
       ],
       isOwner && !isDemo && [
         backupSection(page, status.name),
+        stampSection(page),
         section("For sale", null,
           page.list("sales", (all) => [saleList(all), resume("sales", all)])),
       ],

@@ -50,6 +50,7 @@ static ASSETS: &[Asset] = &assets![
     "session.js" SCRIPT,
     "shares.js" SCRIPT,
     "site.js" SCRIPT,
+    "stamps.js" SCRIPT,
     "switches.js" SCRIPT,
     "wording.js" SCRIPT,
 ];

@@ -14,6 +14,7 @@
 //! backups.toml     public half of the backup key, and the schedule
 //! shared/          copies of the devices of partners       received.toml accepted shares
 //! values.toml      descriptions of values, and the time zone
+//! stamps/          time stamps on all counts               stamps.toml   their authority
 //! abandoned/       ledgers that the site has left after a second history
 //! ```
 

@@ -53,6 +53,7 @@ mod settings;
 mod signers;
 mod site;
 mod sockets;
+mod stamps;
 mod state_file;
 mod tls;
 mod trial;

@@ -33,6 +33,7 @@ use crate::{
     sales::Sales,
     settings::SiteSettings,
     site::Site,
+    stamps::store::StampStore,
 };
 
 /// Pause between two looks at a ledger that is behind.
@@ -95,6 +96,7 @@ pub fn restore(
         let draft = Folder::at(draft)?;
         let is_renewing = renewal::resume_restored(&draft)?;
         notes = end_access(&draft, time)?;
+        StampStore::of(&draft).adopt(&StampStore::of(folder))?;
         if is_renewing {
             notes.push(
                 "note: the backup is from the middle of a renewal, which the site now completes; \

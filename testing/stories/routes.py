@@ -133,6 +133,7 @@ VIEWER = (
     "* /site/v1/session",
     "* /site/v1/readings*",
     "GET /site/v1/shared-devices/*",
+    "GET /site/v1/stamps*",
     "POST /site/v1/flush",
     "POST /site/v1/reports",
     "POST /site/v1/reports/context",

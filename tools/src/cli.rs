@@ -14,7 +14,8 @@ use crate::{
         config, context, count, credentials, dev, device, doctor, export, faucet, firmware,
         forward, gateway, get, grant, history, import, init, invite, key, label, login, market,
         network, node, org, peer, post, proof, read, receiver, recovery, renew, restore, rotate,
-        send, share, sql, statement, status, streams, tail, token, trace, up, value, verify, watch,
+        send, share, sql, stamp, statement, status, streams, tail, token, trace, up, value, verify,
+        watch,
     },
     failure::Failure,
     help,
@@ -75,6 +76,8 @@ pub(crate) enum Command {
     Restore(restore::Args),
     /// Replace the keys and tokens of a site, so that its earlier backups open nothing
     Renew(renew::Args),
+    /// Let an outside authority time-stamp the record of your site each hour
+    Stamp(stamp::Args),
     /// Add, claim, list, disable, replace and sell devices
     Device(device::Args),
     /// Define the commands of a relay or a lock, send them, and show who sent what

@@ -123,6 +123,7 @@ async fn run(command: Command, output: Output) -> Result<(), Failure> {
         Command::Gateway(args) => gateway::run(args, output).await,
         Command::Backup(args) => commands::backup::run(args, output).await,
         Command::Restore(args) => commands::restore::run(&args, output).await,
+        Command::Stamp(args) => commands::stamp::run(args, output).await,
         Command::Renew(args) => commands::renew::run(args, output).await,
         Command::Device(args) => device::run(args, output).await,
         Command::Command(args) => command::run(args, output).await,

@@ -11,7 +11,7 @@ use std::{
 use aws_lc_rs::hmac;
 use data_encoding::BASE64;
 use reqwest::{
-    Method, Url,
+    Method, RequestBuilder, Url,
     header::{CONTENT_TYPE, RETRY_AFTER, USER_AGENT},
 };
 use tokio::time::{Instant, sleep};
@@ -228,6 +228,35 @@ impl WebhookEndpoint {
         self.outcome(response).map_err(|failed| (failed, answer))
     }
 
+    /// For the program `weft`: posts other content than a webhook, and returns the body of a
+    /// success. A body above `bytes_max` is cut after the first piece that exceeds that size.
+    #[doc(hidden)]
+    pub async fn post_bytes(
+        &self,
+        media_type: &str,
+        content: Vec<u8>,
+        bytes_max: usize,
+    ) -> Result<Vec<u8>, WebhookError> {
+        let request = self.request()?.header(CONTENT_TYPE, media_type).body(content);
+        let mut response = request.send().await.map_err(failed)?;
+        if !response.status().is_success() {
+            return Err(WebhookError(format!("HTTP {}", response.status().as_u16())));
+        }
+        let mut body = Vec::new();
+        while body.len() <= bytes_max
+            && let Some(chunk) = response.chunk().await.map_err(failed)?
+        {
+            body.extend_from_slice(&chunk);
+        }
+        Ok(body)
+    }
+
+    fn request(&self) -> Result<RequestBuilder, WebhookError> {
+        let client = self.http.client(&self.url).map_err(failed)?;
+        let request = client.request(Method::POST, self.url.clone()).timeout(ANSWER_TIMEOUT);
+        Ok(request.header(USER_AGENT, concat!("weft/", env!("CARGO_PKG_VERSION"))))
+    }
+
     fn outcome(
         &self,
         response: Result<(WebhookAnswer, Vec<u8>), WebhookError>,
@@ -259,11 +288,8 @@ impl WebhookEndpoint {
         id: &str,
         json: &str,
     ) -> Result<(WebhookAnswer, Vec<u8>), WebhookError> {
-        let client = self.http.client(&self.url).map_err(failed)?;
         let now = machine_time().as_millis() / 1_000;
-        let request = client.request(Method::POST, self.url.clone()).timeout(ANSWER_TIMEOUT);
-        let request = request.header(USER_AGENT, concat!("weft/", env!("CARGO_PKG_VERSION")));
-        let mut request = request.header("webhook-id", id).header("webhook-timestamp", now);
+        let mut request = self.request()?.header("webhook-id", id).header("webhook-timestamp", now);
         if let Some(WebhookSecret(key)) = &self.secret {
             let tag = hmac::sign(key, format!("{id}.{now}.{json}").as_bytes());
             let signature = format!("v1,{}", BASE64.encode(tag.as_ref()));

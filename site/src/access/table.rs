@@ -429,6 +429,20 @@ pub(crate) const TABLE: &[Row] = &[
         ],
     },
     Row {
+        subject: "the stored time stamps",
+        open_to: &[VIEWER],
+        routes: &["GET /site/v1/stamps", "GET /site/v1/stamps/token", "GET /site/v1/stamps/list"],
+    },
+    Row {
+        subject: "the time-stamp authority, and requests to it",
+        open_to: &[OWNER],
+        routes: &[
+            "POST /site/v1/stamps",
+            "POST /site/v1/stamp-authority",
+            "DELETE /site/v1/stamp-authority",
+        ],
+    },
+    Row {
         subject: "backups",
         open_to: &[OWNER],
         routes: &[

@@ -31,6 +31,7 @@ mod reports;
 pub(crate) mod rights;
 mod sales;
 pub(crate) mod shares;
+mod stamps;
 pub(crate) mod status;
 #[cfg(test)]
 mod tests;
@@ -167,6 +168,7 @@ fn routes() -> Vec<Route> {
     routes.extend(routes_of_receivers());
     routes.extend(routes_of_readings());
     routes.extend(routes_of_values());
+    routes.extend(routes_of_stamps());
     routes
 }
 
@@ -213,6 +215,17 @@ fn routes_of_values() -> Vec<Route> {
         Route::new(Method::POST, "/time-zone", values::set_zone),
         Route::new(Method::GET, "/guest/values", guests::values),
         Route::new(Method::GET, "/guest/states", guests::states),
+    ]
+}
+
+fn routes_of_stamps() -> Vec<Route> {
+    vec![
+        Route::new(Method::GET, "/stamps", stamps::show),
+        Route::new(Method::POST, "/stamps", stamps::stamp_now),
+        Route::new(Method::GET, "/stamps/token", stamps::export),
+        Route::new(Method::GET, "/stamps/list", stamps::list),
+        Route::new(Method::POST, "/stamp-authority", stamps::set_authority),
+        Route::new(Method::DELETE, "/stamp-authority", stamps::remove_authority),
     ]
 }
 

@@ -67,6 +67,7 @@ pub(crate) async fn of(site: &Site) -> Result<SiteStatus, Error> {
     warnings.extend(site.alarms.warnings());
     warnings.extend(of_running(site).await?);
     warnings.extend(site.counter.warning());
+    warnings.extend(site.stamps.warning());
     for (name, partner) in site.access.get().partners.iter().filter(|(_, it)| !it.is_paid) {
         let balance = partner.balance;
         warnings.push(format!(

@@ -47,6 +47,7 @@ pub(crate) mod rotate;
 pub(crate) mod send;
 pub(crate) mod share;
 pub(crate) mod sql;
+pub(crate) mod stamp;
 pub(crate) mod statement;
 pub(crate) mod status;
 pub(crate) mod streams;

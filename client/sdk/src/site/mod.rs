@@ -15,6 +15,7 @@ pub mod reports;
 pub mod rights;
 pub mod rows;
 pub mod sales;
+pub mod stamps;
 pub mod values;
 
 pub use self::{

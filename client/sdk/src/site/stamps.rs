@@ -1,0 +1,93 @@
+//! Time stamps of a site: the JSON types of their routes (docs/spec/stamps.md).
+
+use serde::{Deserialize, Serialize};
+use weft_core::codec::Decode as _;
+use weft_report::stamp_list::StampList;
+
+use super::SiteClient;
+use crate::Error;
+
+/// Answer of `GET /stamps`, and of each change.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct StampStatus {
+    /// Scheme, host and port of the authority. The rest of its URL can be a secret.
+    pub authority: Option<String>,
+    /// Whether the site accepts only answers under the certificates that the owner has named.
+    pub checks_signer: bool,
+    pub newest: Option<ListedStamp>,
+    /// A cause, a semicolon and a next step.
+    pub warning: Option<String>,
+}
+
+/// A stored stamp. Times are in ms since the Unix epoch.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct ListedStamp {
+    /// The time of the authority.
+    pub time: u64,
+    /// The stamp covers each reading that the site had recorded before this time.
+    pub as_of: u64,
+    /// The name in the certificate of the signer.
+    pub signer: String,
+    /// Number of the counts that the stamp covers.
+    pub counts: usize,
+}
+
+/// Request of `POST /stamp-authority`.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct NewAuthority {
+    pub url: String,
+    /// In PEM: the root of the authority, or its own certificate.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub certificates: Option<String>,
+}
+
+/// Answer of `GET /stamps/token`.
+#[derive(Serialize, Deserialize)]
+pub struct ExportedStamp {
+    #[serde(flatten)]
+    pub stamp: ListedStamp,
+    /// In Base64: the token in DER, and the data that it stamps.
+    pub token: String,
+    pub data: String,
+}
+
+/// Query of `GET /stamps/list`: the stamps of a count that a report can need.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct StampSearch {
+    /// The id of the count.
+    pub count: String,
+    /// The period, in ms since the Unix epoch.
+    pub since: u64,
+    pub until: u64,
+    /// The ledger time of the last entry with a reading of the period.
+    pub committed: u64,
+}
+
+impl StampSearch {
+    /// Whether no stamp after `stamp` tells more about the period.
+    pub fn ends_with(&self, stamp: &weft_report::stamp_list::Stamp) -> bool {
+        stamp.reach() >= self.until && stamp.committed >= self.committed
+    }
+}
+
+impl SiteClient {
+    /// The first stamp from the time `since` on, or else the newest one.
+    pub async fn export_stamp(&self, since: Option<u64>) -> Result<ExportedStamp, Error> {
+        let query = Vec::from_iter(since.map(|since| ("since", since.to_string())));
+        self.call("GET", &["stamps", "token"], &query, None).await
+    }
+
+    pub async fn stamps(&self, search: &StampSearch) -> Result<StampList, Error> {
+        let query = [
+            ("count", search.count.clone()),
+            ("since", search.since.to_string()),
+            ("until", search.until.to_string()),
+            ("committed", search.committed.to_string()),
+        ];
+        let answer = self.download(&["stamps", "list"], &query).await?;
+        let bytes = answer.bytes().await.map_err(|error| self.failure(error))?;
+        StampList::from_bytes(&bytes).map_err(Error::failed)
+    }
+}

@@ -1,0 +1,76 @@
+//! Time stamps: their authority, their state, and the stamps of a report.
+
+use std::sync::Arc;
+
+use axum::{
+    Json,
+    extract::{Query, State, rejection::QueryRejection},
+};
+use data_encoding::BASE64;
+use serde::Deserialize;
+use tokio::task::spawn_blocking;
+use weft_core::codec::Encode as _;
+use weft_sdk::{
+    Error, ErrorKind,
+    site::stamps::{ExportedStamp, NewAuthority, StampSearch, StampStatus},
+};
+
+use super::{Answer, JsonBody, Refusal};
+use crate::{site::Site, stamps};
+
+/// Query of `GET /stamps/token`.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct ExportParams {
+    since: Option<u64>,
+}
+
+pub(super) async fn show(State(site): State<Arc<Site>>) -> Json<StampStatus> {
+    Json(site.stamps.status())
+}
+
+pub(super) async fn set_authority(
+    State(site): State<Arc<Site>>,
+    JsonBody(new): JsonBody<NewAuthority>,
+) -> Answer<StampStatus> {
+    let refusal = |_| Error::usage("`weft dev` has no time stamps").next("use `weft up`");
+    site.settings().map_err(refusal)?;
+    stamps::set_authority(&site, new).await?;
+    Ok(Json(site.stamps.status()))
+}
+
+pub(super) async fn remove_authority(State(site): State<Arc<Site>>) -> Answer<StampStatus> {
+    site.stamps.remove_authority()?;
+    Ok(Json(site.stamps.status()))
+}
+
+pub(super) async fn stamp_now(State(site): State<Arc<Site>>) -> Answer<StampStatus> {
+    stamps::stamp_now(&site).await?;
+    Ok(Json(site.stamps.status()))
+}
+
+pub(super) async fn export(
+    State(site): State<Arc<Site>>,
+    params: Result<Query<ExportParams>, QueryRejection>,
+) -> Answer<ExportedStamp> {
+    let Query(ExportParams { since }) = params.map_err(Error::usage)?;
+    let store = site.stamps.store.clone();
+    let found = spawn_blocking(move || since.map_or_else(|| store.newest(), |it| store.first(it)));
+    let stamp = found.await.map_err(Error::failed)??.ok_or_else(|| {
+        Error::new(ErrorKind::NotFound, "the site has no such time stamp")
+            .next("`weft stamp` shows the newest one")
+    })?;
+    Ok(Json(ExportedStamp {
+        stamp: stamps::listed(&stamp),
+        token: BASE64.encode(&stamp.token()),
+        data: BASE64.encode(&stamp.batch.message()),
+    }))
+}
+
+pub(super) async fn list(
+    State(site): State<Arc<Site>>,
+    search: Result<Query<StampSearch>, QueryRejection>,
+) -> Result<Vec<u8>, Refusal> {
+    let Query(search) = search.map_err(Error::usage)?;
+    Ok(site.stamps.search(search).await?.to_bytes())
+}
