@@ -47,6 +47,7 @@ def check(users: Users, facts: dict[str, str], clock: Any) -> None:
         check_shares(users)
         check_credentials(users, facts)
         check_sale(users, facts)
+        check_kept_policy(users.farm, facts)
         farm.stop()
         check_backup(users, facts, clock)
 
@@ -149,6 +150,21 @@ def check_sale(users: Users, facts: dict[str, str]) -> None:
     site_sample.flush(users.farm)
     site_sample.buy(users, len(sent))
     require_readings(users.carrier, f"farm/{SOLD}", sent)
+
+
+def check_kept_policy(farm: Weft, facts: dict[str, str]) -> None:
+    """The only retention policy of an earlier device stays in its streams, also in an import."""
+    headers = {"Authorization": f"Bearer {facts['meter_token']}"}
+    written = ask(site_sample.url(farm), "POST", "/write?rp=year", headers, b"load v=1")
+    require("status of the write API", written.status, 204)
+    lines = ["# DML", "# CONTEXT-DATABASE:meter"]
+    for policy in ("year", "hourly"):
+        lines += [f"# CONTEXT-RETENTION-POLICY:{policy}", "load v=2 1700000000000000000"]
+    (farm.folder / "export.lp").write_text("\n".join(lines) + "\n")
+    farm.run("import", "export.lp", "--yes").ok()
+    rows = farm.run("--json", "read", "meter/#", "--since=2023-01-01", "--live").ok().lines()
+    streams = sorted(row["stream"] for row in rows if "load" in row["stream"])
+    require("streams of the policies", streams, ["meter/load", "meter/load", "meter/rp.hourly/load"])
 
 
 def check_backup(users: Users, facts: dict[str, str], clock: Any) -> None:

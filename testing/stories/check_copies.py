@@ -35,6 +35,8 @@ def copied(story: Story, owner: Company, reader: Company, stream: str) -> list[R
     for share in world.ledger.shares:
         if (share.owner, share.reader) != (owner.name, reader.name) or owner.folder.is_suspended:
             continue
+        if share.device in reader.folder.declined:
+            continue
         device = owner.folder.devices.get(share.right.device)
         is_due = (
             ((reader.name, owner.name) in world.links or share in reader.folder.accepted)

@@ -181,6 +181,8 @@ class Folder:
     tickets: set[str] = field(default_factory=set)
     # The shares of members without a link that the owner has accepted.
     accepted: set[Share] = field(default_factory=set)
+    # Owner, name and generation of each device of which the owner wants no copy.
+    declined: set[tuple[str, str, int]] = field(default_factory=set)
     # The file with the secret of the key for which the site encrypts its backups.
     backup_key: str | None = None
 
@@ -255,6 +257,11 @@ class Share:
     def name(self) -> str:
         """The word for this share in a story."""
         return f"{self.right.device}:{self.reader}"
+
+    @property
+    def device(self) -> tuple[str, str, int]:
+        """Owner, name and generation of the shared device."""
+        return (self.owner, self.right.device, self.right.generation)
 
 
 @dataclass

@@ -116,25 +116,44 @@ def follow(story: Story) -> None:
         story.report(violation)
 
 
+def _pick_received(story: Story) -> tuple[Company, Company, Share]:
+    """Chooses the share of a present device, with its owner and its reader."""
+    world = story.world
+    owner = story.pick_site(confirmed(story))
+    present = {(owner.name, it.name, it.generation) for it in private_devices(owner)}
+    live = [it for it in world.live() if not it.is_on_island and not owner.is_on_island]
+    readers = {it.name: it for it in live if owner.name not in it.folder.blocked}
+    options = [it for it in world.ledger.shares if it.device in present and it.reader in readers]
+    share = story.pick("share", options)
+    return owner, readers[share.reader], share
+
+
+@step("shares", 1.5)
+def decline_share(story: Story) -> None:
+    """A partner wants no copy of a shared device, which deletes the present one."""
+    owner, reader, share = _pick_received(story)
+    settle(story)
+    device = f"{story.name_at(reader, owner.name)}/{share.right.device}"
+    story.host(reader).weft("share", device, "--decline").ok()
+    reader.folder.declined.add(share.device)
+    for stream in owner.folder.streams():
+        if stream.startswith(f"{share.right.device}/"):
+            check_copy(story, owner, reader, stream)
+
+
 @step("shares", 4)
 def watch_share(story: Story) -> None:
     """A partner's site gets a new reading of a shared device, for those who name the partner."""
     world = story.world
-    owner = story.pick_site(confirmed(story))
-    present = {(device.name, device.generation): device for device in private_devices(owner)}
-    live = [it for it in world.live() if not it.is_on_island and not owner.is_on_island]
-    readers = {it.name: it for it in live if owner.name not in it.folder.blocked}
-    given = [it for it in world.ledger.shares if it.owner == owner.name and it.reader in readers]
-    options = [it for it in given if (it.right.device, it.right.generation) in present]
-    share = story.pick("share", options)
-    reader = readers[share.reader]
+    owner, reader, share = _pick_received(story)
     host = story.host(reader)
     partner = story.name_at(reader, owner.name)
     device = f"{partner}/{share.right.device}"
-    if (reader.name, owner.name) not in world.links:
+    if (reader.name, owner.name) not in world.links or share.device in reader.folder.declined:
         host.weft("share", device, "--accept").ok()
         reader.folder.reserve(owner.name, partner)
         reader.folder.accepted.add(share)
+        reader.folder.declined.discard(share.device)
 
     def has_copy() -> Iterator[Violation]:
         if host.ask_own_site("GET", f"/site/v1/shared-devices/{device}").status != 200:
@@ -151,7 +170,7 @@ def watch_share(story: Story) -> None:
         _subscribe(story, host, topic, ["-u", "dashboard", "-P", tokens[name], "-h", LOOPBACK])
         for name, topic in ways
     ]
-    reading = new_reading(story, present[share.right.device, share.right.generation], "air", -18)
+    reading = new_reading(story, owner.folder.devices[share.right.device], "air", -18)
     send_now(story, owner, reading, "http")
     prove(story, owner)
 

@@ -1,5 +1,6 @@
 //! Live readings of a site: each private reading once, in each step from the queue to the ledger.
 
+mod history;
 mod index;
 mod local;
 mod points;

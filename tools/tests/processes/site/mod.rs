@@ -14,6 +14,7 @@ mod renewal;
 mod reports;
 mod rights;
 mod sales;
+mod shared;
 mod witness;
 
 use std::{
