@@ -30,12 +30,16 @@ ROUTES = ("/v1/series", "/v1/readings.csv", "/site/v1/readings.csv", "/site/v1/g
 def copied(story: Story, owner: Company, reader: Company, stream: str) -> list[Reading]:
     """Returns the readings that the site of `reader` has of a stream of `owner`."""
     world = story.world
-    private = [it for it in owner.folder.of_stream(stream) if not it.is_public]
+    stored = owner.folder.of_stream(stream)
+    private = [it for it in stored if not it.is_public]
     readings = []
+    is_shared = False
     for share in world.ledger.shares:
-        if (share.owner, share.reader) != (owner.name, reader.name) or owner.folder.is_suspended:
+        is_theirs = (share.owner, share.reader) == (owner.name, reader.name)
+        if not is_theirs or share.device in reader.folder.declined:
             continue
-        if share.device in reader.folder.declined:
+        is_shared |= share.right.device == stream.partition("/")[0]
+        if owner.folder.is_suspended:
             continue
         device = owner.folder.devices.get(share.right.device)
         is_due = (
@@ -46,6 +50,13 @@ def copied(story: Story, owner: Company, reader: Company, stream: str) -> list[R
             and not device.is_removed
         )
         readings += [it if is_due else it.optional() for it in share.right.select(private)]
+    # The public readings of the same device come with those of the copy.
+    copies = {it.generation for it in readings if it.is_certain}
+    present = owner.folder.devices.get(stream.partition("/")[0])
+    for it in stored:
+        if it.is_public and is_shared:
+            is_due = present is not None and {it.generation} == copies & {present.generation}
+            readings.append(it if is_due else it.optional())
     return readings
 
 

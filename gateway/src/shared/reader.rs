@@ -1,6 +1,6 @@
 //! Reader of the copies: the names of their streams, and rows by time.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 use tokio::task::spawn_blocking;
 use weft_client::host::{StreamFilter, StreamOrigin};
@@ -12,6 +12,7 @@ use crate::{
         LiveError, LiveOutline, LivePage, LivePart, LiveQuery, LoadedPart, load_part,
         outline_final, read_final,
     },
+    lock::lock,
     private::{
         QueryError,
         series::{Scanner, Scope, Segment},
@@ -81,7 +82,14 @@ impl SharedCopies {
 
     pub(super) fn names(&self) -> Vec<String> {
         let mut names = Vec::from_iter(self.visible().into_iter().map(|stream| stream.name));
+        let devices = BTreeMap::from_iter(self.devices().into_iter().map(|it| (it.copy, it)));
+        names.extend(
+            lock(&self.0.public)
+                .iter()
+                .filter_map(|(copy, name)| Some(format!("{}/{name}", devices.get(copy)?.partner))),
+        );
         names.sort();
+        names.dedup();
         names
     }
 

@@ -96,6 +96,7 @@ pub(super) async fn rows(
         streams: rows.streams.clone(),
         devices: devices.iter().map(|device| device.name.to_string()).collect(),
         stalled_since: stalled_since(&site.node),
+        away: site.received.away_owners(rows.streams.iter().map(|it| it.name.as_str())),
     });
     let later = stream::unfold(Some(rows), move |rows| async move {
         let mut rows = rows?;

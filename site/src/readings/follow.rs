@@ -3,7 +3,7 @@
 //! Each source has its own position, and starts again by itself after a failure. So private
 //! readings flow while the ledger stands still. No source brings imported history.
 //!
-//! Invariant: only the site's gateway and the published signers of its devices supply public
+//! Invariant: only a device, its gateway and the published signers of an own one supply public
 //! messages, so no other account can pose as a device.
 
 use std::{convert::Infallible, time::Duration};
@@ -14,7 +14,7 @@ use weft_client::host::{FeedEvent, FinalReadings, LedgerCursor, StreamOrigin, co
 use weft_gateway::local::{LocalFollower, LocalMessage};
 use weft_sdk::{Decoded, Error, query::is_sealed};
 
-use super::local;
+use super::{local, public::accounts_of};
 use crate::{signers, site::Site};
 
 /// Private messages gather for up to this time, or up to about this number. Each look at them costs
@@ -56,6 +56,8 @@ pub(crate) enum Message {
     /// A private message of an own device, or one that a partner shares.
     Local(LocalMessage),
     Public(Box<FinalReadings>),
+    /// A public message of a shared device, under the name of its partner.
+    SharedPublic(Box<FinalReadings>),
 }
 
 pub(crate) enum Followed {
@@ -105,7 +107,7 @@ impl Message {
     pub(crate) fn stream(&self) -> &str {
         match self {
             Self::Local(message) => message.stream(),
-            Self::Public(readings) => &readings.stream,
+            Self::Public(readings) | Self::SharedPublic(readings) => &readings.stream,
         }
     }
 
@@ -113,13 +115,14 @@ impl Message {
         match self {
             Self::Local(message) => message.origin(),
             Self::Public(_) => StreamOrigin::Own,
+            Self::SharedPublic(_) => StreamOrigin::Shared,
         }
     }
 
     pub(crate) fn decode(&self) -> Vec<Decoded> {
         match self {
             Self::Local(message) => message.decode(),
-            Self::Public(readings) => readings.decoded.clone(),
+            Self::Public(readings) | Self::SharedPublic(readings) => readings.decoded.clone(),
         }
     }
 }
@@ -214,11 +217,7 @@ async fn relay_ledger(site: &Site, consumer: &dyn Consumer) -> Result<Infallible
             Some(FeedEvent::Cut(error)) => return Err(error.into()),
             Some(FeedEvent::Readings(readings)) => {
                 let LedgerCursor { commit, number, .. } = LedgerCursor::first_of(&readings);
-                if !readings.decoded.iter().any(is_sealed)
-                    && signers::admits(site, &readings.stream, &readings.issuer).await?
-                {
-                    message = Some(Message::Public(Box::new(readings)));
-                }
+                message = public_message(site, Box::new(readings)).await?;
                 LedgerPosition { commit, number: number.saturating_add(1) }
             }
             None => after_commit(feed.complete_commit()),
@@ -228,6 +227,26 @@ async fn relay_ledger(site: &Site, consumer: &dyn Consumer) -> Result<Infallible
             consumer.handle(Followed::Step { message, after: Place::Ledger(next) });
         }
     }
+}
+
+/// `None` unless the readings are public ones of an own or a shared device.
+async fn public_message(
+    site: &Site,
+    mut readings: Box<FinalReadings>,
+) -> Result<Option<Message>, Error> {
+    if readings.decoded.iter().any(is_sealed) {
+        return Ok(None);
+    }
+    if signers::admits(site, &readings.stream, &readings.issuer).await? {
+        return Ok(Some(Message::Public(readings)));
+    }
+    let name = readings.stream.split_once('/').map(|(device, _)| device);
+    let shared = site.received.copies.devices().into_iter().find(|device| {
+        Some(device.name.as_str()) == name && accounts_of(site, device).contains(&readings.issuer)
+    });
+    let Some(device) = shared else { return Ok(None) };
+    readings.stream = format!("{}/{}", device.partner, readings.stream);
+    Ok(Some(Message::SharedPublic(readings)))
 }
 
 async fn ledger_end(site: &Site) -> Result<LedgerPosition, Error> {

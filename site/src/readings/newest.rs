@@ -30,7 +30,10 @@ pub(crate) async fn newest(
     }
     let rows_max = if selection.rows_max == 0 { ROWS_MAX } else { selection.rows_max };
     let public = source.part(site, &stream.name, selection).await?;
-    public.newest_with(&private, |row| &row.decoded, rows_max).await
+    let mut rows = public.newest_with(&private, |row| &row.decoded, rows_max).await?;
+    // The ledger has a shared stream under its name at the owner.
+    rows.iter_mut().for_each(|row| row.stream.clone_from(&stream.name));
+    Ok(rows)
 }
 
 /// Whether `selection` means the one newest reading of the whole stream.

@@ -5,7 +5,7 @@
 
 use weft_client::host::{NameScope, SeriesFilter, TimeQuery};
 use weft_core::time::Time;
-use weft_gateway::live::LiveQuery;
+use weft_gateway::{live::LiveQuery, shared::SharedDevice};
 use weft_registry::DeviceRecord;
 use weft_sdk::{
     Error,
@@ -19,6 +19,8 @@ use crate::{signers, site::Site};
 pub(super) enum PublicSource {
     /// A device of the site that is public, or that has been. It has an address after its claim.
     Device { address: Option<String> },
+    /// The device of a partner. Its streams lack the name of that partner on the ledger.
+    Shared(SharedDevice),
     /// The sensor that the node selects for anybody.
     Ledger,
 }
@@ -33,7 +35,11 @@ impl PublicSource {
 
     /// Makes a name mean the site's own device, if several companies use that name.
     pub(super) fn scope(&self, site: &Site) -> NameScope {
-        let Self::Device { address } = self else { return NameScope::default() };
+        let address = match self {
+            Self::Device { address } => address,
+            Self::Shared(device) => return NameScope::of_callers(accounts_of(site, device)),
+            Self::Ledger => return NameScope::default(),
+        };
         let callers = address.iter().chain([&site.gateway, &site.owner]);
         NameScope::of_callers(callers.cloned().collect::<Vec<_>>())
     }
@@ -44,7 +50,16 @@ impl PublicSource {
         site: &Site,
         stream: &str,
     ) -> Result<Option<DeviceSigners>, Error> {
-        let Self::Device { address } = self else { return Ok(None) };
+        let address = match self {
+            Self::Device { address } => address,
+            Self::Shared(device) => {
+                let roster = site.members.roster();
+                let member = roster.others().find(|it| it.card.gateway == device.issuer);
+                let owner = member.map(|it| it.card.owner.clone()).unwrap_or_default();
+                return Ok(Some(DeviceSigners { owner, accounts: accounts_of(site, device) }));
+            }
+            Self::Ledger => return Ok(None),
+        };
         let mut accounts = vec![site.gateway.clone()];
         accounts.extend(address.clone());
         accounts.extend(signers::of_device(site, device_of(stream)).await?);
@@ -57,10 +72,14 @@ impl PublicSource {
         stream: &str,
         selection: &LiveQuery,
     ) -> Result<PublicPart, Error> {
+        let on_ledger = match (self, stream.split_once('/')) {
+            (Self::Shared(_), Some((_, at_owner))) => at_owner,
+            _ => stream,
+        };
         Ok(PublicPart {
             node: site.node_client().clone(),
             scope: self.scope(site),
-            stream: stream.to_owned(),
+            stream: on_ledger.to_owned(),
             query: TimeQuery {
                 since: selection.since.map(Time::from_millis),
                 until: selection.until.map(Time::from_millis),
@@ -72,4 +91,9 @@ impl PublicSource {
             outage_notes: None,
         })
     }
+}
+
+/// The accounts that sign the public readings of a shared device: itself, and its gateway.
+pub(super) fn accounts_of(site: &Site, device: &SharedDevice) -> Vec<String> {
+    vec![device.device.address.text(site.plan.kind), device.issuer.clone()]
 }

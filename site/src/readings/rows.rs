@@ -127,7 +127,7 @@ impl Rows {
             let outline =
                 local(&self.site)?.outline(stream, &self.query.selection, add_queued).await;
             let outline = outline.map_err(failure)?;
-            state.has_batches = outline.has_chunks;
+            state.has_batches = outline.has_chunks || stream.shared().is_some();
             state.has_unproved = outline.has_unproved;
             state.erased.extend(outline.erased.iter().map(|span| (span.start, span.end)));
             state.lost.extend(outline.lost.iter().map(|chunks| (chunks.start, chunks.end)));
@@ -175,7 +175,10 @@ impl Rows {
                 let rows = pages.next_page().await?;
                 self.pruned_before = self.pruned_before.max(pages.pruned_before);
                 self.add_part(stream, Part::Public(pages));
-                self.sort(stream, rows.into_iter().map(|row| (0, row.into())).collect()).await
+                // The ledger has a shared stream under its name at the owner.
+                let name = &self.streams.get(stream).expect("each part has a stream").name;
+                let rename = |row| (0, SiteRow { stream: name.clone(), ..SiteRow::from(row) });
+                self.sort(stream, rows.into_iter().map(rename).collect()).await
             }
         }
     }

@@ -20,11 +20,11 @@ use crate::{api::devices::records, site::Site};
 pub(crate) struct SiteStream {
     pub(crate) name: String,
     pub(crate) has_private: bool,
-    /// Whether the device is that of a partner. The stream then has no other source.
+    /// Whether the device is that of a partner.
     pub(crate) is_shared: bool,
     /// `None` if the stream has only public readings.
     pub(crate) local: Option<LocalStream>,
-    /// `None` if the device has always been private.
+    /// `None` for an own device that has always been private.
     pub(super) public: Option<PublicSource>,
     /// The newest public reading, if the list of the node has shown it.
     pub(super) listed: Option<FinalReading>,
@@ -148,7 +148,8 @@ impl<'a> StreamSearch<'a> {
             let name = local.name().to_owned();
             let is_shared = local.shared().is_some();
             let stream = if is_shared && is_wanted(&name) {
-                Some(SiteStream { name: name.clone(), is_shared, ..SiteStream::default() })
+                let public = local.shared().cloned().map(PublicSource::Shared);
+                Some(SiteStream { name: name.clone(), is_shared, public, ..SiteStream::default() })
             } else {
                 found.remove(&name).or_else(|| select(&name))
             };

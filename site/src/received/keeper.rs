@@ -16,7 +16,7 @@ use weft_client::host::{NameScope, StreamPattern, machine_time};
 use weft_core::{digest::BodyId, time::Time, tx::StreamName};
 use weft_gateway::shared::SharedDevice;
 use weft_market::access::Deletion;
-use weft_sdk::{Error, site::api::CopyState};
+use weft_sdk::{Error, query::is_sealed, site::api::CopyState};
 
 use super::{
     catalog::{Catalog, FetchResults},
@@ -250,8 +250,14 @@ impl Keeper<'_> {
         loop {
             let node = self.site.node_client();
             let page = node.streams_in(&scope, Some(&pattern), after.as_deref()).await?;
-            let names = page.streams.iter().map(|stream| StreamName::parse(&stream.name));
-            copy.streams.extend(names.flatten());
+            for stream in &page.streams {
+                let Ok(name) = StreamName::parse(&stream.name) else { continue };
+                let is_public = stream.last.as_ref().is_some_and(|it| !is_sealed(&it.decoded));
+                if is_public && offer.grant_for(name.as_str()).is_some() {
+                    self.site.received.copies.add_public_stream(device, name.clone());
+                }
+                copy.streams.insert(name);
+            }
             if !page.more || copy.streams.len() > STREAMS_MAX {
                 return Ok(());
             }

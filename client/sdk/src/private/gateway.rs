@@ -151,8 +151,8 @@ impl From<AccessClientError> for Error {
         let (kind, next) = match &error {
             AccessClientError::Unreachable(_) => (
                 ErrorKind::Unreachable,
-                "check that the gateway runs, and id and address of its endpoint; a partner's new \
-                 address needs `weft up --set partners.NAME=HOST`",
+                "if the owner's site is away, retry when it is back; or check id and address of \
+                 the gateway: a partner's new address needs `weft up --set partners.NAME=HOST`",
             ),
             AccessClientError::Denied(Denial::NoStream) => {
                 (ErrorKind::NotFound, "`weft streams` lists the streams, such as DEVICE/temp")

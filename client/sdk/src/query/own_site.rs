@@ -1,6 +1,7 @@
 //! Own site: the streams of a query that the reading service of the user's site answers.
 //!
-//! Invariant: the site supplies all readings of such a stream, also the public ones.
+//! Invariant: the site supplies all readings of such a stream, also the public ones. The copy of a
+//! shared device can lag behind its owner, so it answers only while that owner is away.
 
 use std::{collections::BTreeSet, mem};
 
@@ -14,7 +15,7 @@ use crate::{
     private::chunks::CUT_NOTE,
     site::{
         SiteClient,
-        api::ReadingsRequest,
+        api::{CopyState, ListedShare, ReadingsRequest},
         rows::{RowsAnswer, RowsHead, RowsRequest, SiteRow, StreamState},
     },
 };
@@ -34,28 +35,54 @@ pub(super) struct SiteRows {
     /// The streams of which the answer has all readings.
     pub(super) streams: BTreeSet<String>,
     devices: BTreeSet<String>,
+    /// `PARTNER/` if a copy answers. The query knows the streams by their names at the owner.
+    prefix: String,
     has_noted_cut: bool,
 }
 
 impl Query {
     /// The site that answers for its private streams; `None` if they need the protocol for readers.
     pub(crate) fn answering_site(&self) -> Option<&SiteClient> {
+        self.trusted_site().filter(|_| self.selector.issuer.is_none())
+    }
+
+    /// The site and its name for the owner of the named device, if that owner is away and the site
+    /// has a copy. The ledger and the owner's gateway report their own failures.
+    async fn site_with_copy(&self) -> Option<(&SiteClient, String)> {
+        let site = self.trusted_site()?;
+        let issuer = self.selector.issuer.as_ref()?;
+        let owner = issuer.owner.as_ref()?;
+        let device = issuer.prefix.as_deref()?.strip_suffix('/')?;
+        let mut shares: Vec<ListedShare> = site.get(&["shares"]).await.ok()?;
+        shares.retain(|share| {
+            let is_away = share.copy.as_ref().is_some_and(|it| it.state == CopyState::Away);
+            is_away && share.device == device
+        });
+        if shares.is_empty() {
+            return None;
+        }
+        let mut members = site.members().await.ok()?.into_iter();
+        let partner = members.find(|it| it.card.as_ref().is_some_and(|it| it.owner == *owner))?;
+        shares.iter().any(|share| share.partner == partner.name).then_some((site, partner.name))
+    }
+
+    /// The site, if its word is enough for this query.
+    fn trusted_site(&self) -> Option<&SiteClient> {
         let site = self.site.as_ref()?;
-        let is_plain = self.selector.issuer.is_none()
-            && self.private.share.is_none()
+        let is_plain = self.private.share.is_none()
             && !self.private.sealed
             && self.prover.is_none()
             && self.stream.as_str().parse::<StreamFilter>().is_ok();
         if is_plain && (site.is_trusted || self.with_unproved) { Some(&site.client) } else { None }
     }
 
-    fn site_selection(&self) -> ReadingsRequest {
+    fn site_selection(&self, prefix: &str) -> ReadingsRequest {
         let selection = &self.selection;
         let selector = &self.filter.selector;
         let tags = selector.tags.iter().map(|(name, value)| (name.to_owned(), value.to_owned()));
         let after_at = selection.at.map(|at| at.as_millis().saturating_add(1));
         ReadingsRequest {
-            stream: self.stream.to_string(),
+            stream: format!("{prefix}{}", self.stream),
             since: selection.since.map(Time::as_millis),
             until: after_at.into_iter().chain(selection.until.map(Time::as_millis)).min(),
             last: selection.last,
@@ -73,9 +100,16 @@ impl SiteRows {
         positions: bool,
         notes: Notes,
     ) -> Result<Option<Self>, Error> {
-        let Some(site) = query.answering_site() else { return Ok(None) };
+        let (site, prefix) = match query.answering_site() {
+            Some(site) => (site, String::new()),
+            None => match Box::pin(query.site_with_copy()).await {
+                Some((site, partner)) => (site, format!("{partner}/")),
+                None => return Ok(None),
+            },
+        };
         let proved_only = !query.with_unproved;
-        let request = RowsRequest { selection: query.site_selection(), proved_only, positions };
+        let request =
+            RowsRequest { selection: query.site_selection(&prefix), proved_only, positions };
         let mut answer = match RowsAnswer::open(site, &request).await {
             Ok(Some(answer)) => answer,
             Ok(None) => return Ok(None),
@@ -93,9 +127,11 @@ impl SiteRows {
         report_state(&head, proved_only, notes);
         // Without a batch, the ledger has the whole final answer, such as "unknown stream".
         head.streams.retain(|stream| stream.has_batches || !proved_only);
+        let names = head.streams.iter().filter_map(|stream| stream.name.strip_prefix(&prefix));
         Ok(Some(Self {
             answer,
-            streams: head.streams.into_iter().map(|stream| stream.name).collect(),
+            streams: names.map(str::to_owned).collect(),
+            prefix,
             devices: head.devices.into_iter().collect(),
             has_noted_cut: !proved_only,
         }))
@@ -112,7 +148,10 @@ impl SiteRows {
         query: &Query,
         notes: Notes,
     ) -> Result<Option<SiteRow>, Error> {
-        while let Some(row) = self.answer.next().await? {
+        while let Some(mut row) = self.answer.next().await? {
+            if row.stream.starts_with(&self.prefix) {
+                row.stream.drain(..self.prefix.len());
+            }
             if self.streams.contains(&row.stream) {
                 if row.cut && !mem::replace(&mut self.has_noted_cut, true) {
                     notes.note(CUT_NOTE);
@@ -151,6 +190,13 @@ fn report_state(head: &RowsHead, proved_only: bool, notes: Notes) {
             "warning: the ledger stands still since {}, so later readings are not proved, and \
              public or shared ones are missing; `weft doctor` names the cause",
             date(since)
+        ));
+    }
+    for (partner, since) in &head.away {
+        notes.note(&format!(
+            "warning: {partner} has been away since {} or earlier, so this is the copy at your \
+             site, without later readings and erasures",
+            date(*since)
         ));
     }
     for StreamState { name, erased, lost, .. } in &head.streams {

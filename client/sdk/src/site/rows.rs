@@ -54,6 +54,9 @@ pub struct RowsHead {
     pub devices: Vec<String>,
     /// As in the status.
     pub stalled_since: Option<u64>,
+    /// The partners whose copies get no new readings, each with the time at which that was noticed.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub away: BTreeMap<String, u64>,
 }
 
 /// A stream at the start of a read.
@@ -182,7 +185,7 @@ impl RowsAnswer {
         }
         rows.sort_by_key(|row| row.decoded.time);
         let streams = streams.into_values().collect();
-        let head = RowsHead { streams, devices: Vec::new(), stalled_since: page.stalled_since };
+        let head = RowsHead { streams, stalled_since: page.stalled_since, ..RowsHead::default() };
         Self { head, pruned_before: None, page: rows.into_iter(), lines: None }
     }
 

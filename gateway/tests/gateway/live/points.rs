@@ -76,7 +76,8 @@ async fn a_retried_live_point_needs_no_index() {
     let point = |time: u64| format!("m v=1 {}", time * 1_000_000);
     let [old, proved, ahead, queued] = [now - 86_400_000, now - 5_000, now + 900_000, now - 1_000];
     with_store(&network, async |store| {
-        for (number, time) in (0..).zip([old, proved, ahead]) {
+        // The queue begins with the message 0, which must not count as one of these.
+        for (number, time) in (1_000..).zip([old, proved, ahead]) {
             let reading = text_reading(Time::from_millis(time), &point(time));
             store.seal(&stream("hall/m"), vec![(number, reading)]).await.unwrap();
             store.finish(&stream("hall/m"), number, BodyId([1; 32])).await.unwrap();

@@ -3,6 +3,7 @@
 use std::{cell::RefCell, collections::BTreeSet, ops::Range};
 
 use weft_client::host::omits_journal;
+use weft_core::time::Time;
 use weft_series::{Blocks, RowId, SeriesGroup, Source};
 
 use super::blocks::{GroupKey, LISTED_MAX, SensorBlocks};
@@ -72,11 +73,21 @@ impl<'a> NodeSource<'a> {
         request: &NameRequest,
     ) -> ApiResult<Vec<SeriesGroup<GroupKey>>> {
         let Ok(grant) = self.reader.require_query(stream) else { return Ok(Vec::new()) };
+        self.groups_since(stream, request, grant.map(|grant| grant.since))
+    }
+
+    /// As [`Self::groups_for`], for a caller that has checked the rights of the reader.
+    pub(super) fn groups_since(
+        &self,
+        stream: &str,
+        request: &NameRequest,
+        since: Option<Time>,
+    ) -> ApiResult<Vec<SeriesGroup<GroupKey>>> {
         let Some(sensor) = self.find_sensor(stream, request)? else { return Ok(Vec::new()) };
         if sensor.is_ambiguous() {
             self.ambiguous.borrow_mut().insert(stream.to_owned());
         }
-        self.blocks.groups(stream, &sensor.series, grant.map(|grant| grant.since))
+        self.blocks.groups(stream, &sensor.series, since)
     }
 
     fn find_sensor(&self, stream: &str, request: &NameRequest) -> ApiResult<Option<Sensor>> {

@@ -1,8 +1,8 @@
 //! Union: the series of the ledger, with the private series of a gateway in the same process.
 //!
 //! Invariant: a private stream is added only for a reader token that opens its name, and only if
-//! the request selects no other sensor. Its public part is that of the same device. A
-//! stream that a partner shares has no public part, because any account can post under its name.
+//! the request selects no other sensor. Its public part is that of the same device. For the
+//! shared stream `PARTNER/STREAM` that part is in `STREAM`, as any account can post under the other.
 
 use std::{cell::RefCell, collections::BTreeSet, iter, ops::Range};
 
@@ -96,14 +96,23 @@ impl<'a> UnionSource<'a> {
         sensor: FurtherSensor,
     ) -> ApiResult<Vec<SeriesGroup<GroupKey>>> {
         let own = NameRequest::of_callers(vec![sensor.device.address, sensor.signer]);
+        let is_shared = self.origin(stream) == StreamOrigin::Shared;
+        let stream = match stream.split_once('/') {
+            Some((_, at_owner)) if is_shared => at_owner,
+            _ => stream,
+        };
         let mut request = self.public.request;
-        if matches!(request.issuers, Issuers::Default | Issuers::Device(_)) {
+        if is_shared || matches!(request.issuers, Issuers::Default | Issuers::Device(_)) {
             request = &own;
             if !self.public.resolve(stream, request)?.is_some_and(|it| is_meant(&it, sensor)) {
                 return Ok(Vec::new());
             }
         }
-        let mut groups = self.public.groups_for(stream, request)?;
+        let mut groups = if is_shared {
+            self.public.groups_since(stream, request, None)?
+        } else {
+            self.public.groups_for(stream, request)?
+        };
         // The sealed batches of the private part are rows without fields.
         groups.retain(|group| !group.fields.is_empty());
         Ok(groups)
@@ -163,9 +172,6 @@ impl Source for UnionSource<'_> {
             }
             return Ok(with_keys(self.public.groups(stream, times)?, UnionKey::Public));
         };
-        if private.is_shared(stream) {
-            return Ok(with_keys(private.groups(stream, times)?, UnionKey::Private));
-        }
         let mut groups = with_keys(self.public_part(stream, sensor)?, UnionKey::Public);
         groups.extend(with_keys(private.groups(stream, times)?, UnionKey::Private));
         Ok(groups)
