@@ -203,6 +203,13 @@ def _download(host: Machine, stream: str) -> list[Row]:
     return csv_rows(output(host.ask_own_site("GET", f"/v1/readings.csv?stream={stream}")))
 
 
+def _download_of_any_device(host: Machine, stream: str) -> list[Row]:
+    pattern = "%2B/" + stream.partition("/")[2]
+    path = f"/v1/readings.csv?stream={pattern}&columns=stream,time,{FIELD}"
+    header, *lines = output(host.ask_own_site("GET", path)).splitlines()
+    return csv_rows("\n".join([header, *(it for it in lines if it.startswith(f"{stream},"))]))
+
+
 def _summarise(host: Machine, stream: str) -> list[Any]:
     return objects(output(host.weft("read", stream, "--count", "--sum", "--json")))
 
@@ -224,6 +231,7 @@ READERS = (
     Reader("weft read --live", _read_live),
     Reader("/query", _query),
     Reader("/v1/readings.csv", _download),
+    Reader("/v1/readings.csv for any device", _download_of_any_device),
     Reader("the export as CSV", _download_sent),
     Reader("the export as JSON Lines", _download_lines),
     Reader("/v1/series", _chart, gives_statistics=True),

@@ -192,9 +192,11 @@ fn each_way_of_reading_gives_the_recorded_answer() {
         record.read(&format!("read {stream} --count --field t --json"));
     }
     record.read("/v1/readings.csv?stream=mixed/*");
-    for query in
-        ["%23", "%2B/air&last=1&per=series&columns=stream,room,t", "*&at=2026-01-01T00:01Z"]
-    {
+    for query in [
+        "%23&until=2026-02-01",
+        "%2B/air&last=1&per=series&columns=stream,room,t",
+        "*&at=2026-01-01T00:01Z",
+    ] {
         record.read(&format!("/v1/readings.csv?stream={query}"));
     }
     let rule = site.value("alarm add warm # --field t --above 3");
@@ -214,6 +216,48 @@ fn each_way_of_reading_gives_the_recorded_answer() {
     fs::write(&actual, &record.text).unwrap();
     let recorded = include_str!("answers.txt").lines();
     assert!(record.text.lines().eq(recorded), "compare answers.txt with {}", actual.display());
+}
+
+#[test]
+fn a_table_for_any_device_has_private_values_and_the_streams_of_others() {
+    let site = TestSite::start("--name acme --set gateway.queue.proof_interval=1h");
+    let sensor = add_sensor(&site, "shop", "");
+    send(&site, &sensor, "air", 1, "a", 1.5);
+    site.flush();
+    send(&site, &sensor, "air", 2, "a", 2.5);
+    // The owner's account is no device, so these readings stand for those of another company.
+    site.run(r#"post weather/air --data {"t":7}"#).ok();
+    site.run(r#"post shop/air --data {"t":99}"#).ok();
+
+    let table = get(&site, "/v1/readings.csv?stream=%2B/air&columns=stream,t");
+    assert_eq!(table, "stream,t\nshop/air,1.5\nshop/air,2.5\nweather/air,7\n");
+    let of_devices = get(&site, "/site/v1/readings.csv?stream=%2B/air");
+    assert!(of_devices.contains("2.5") && !of_devices.contains("weather"), "{of_devices}");
+}
+
+#[test]
+#[ignore = "long"]
+fn no_sealed_batch_displaces_a_public_reading_for_any_reader() {
+    let site = TestSite::start("--name acme --set gateway.queue.proof_interval=1h");
+    let mut sensor = add_sensor(&site, "shop", "");
+    send(&site, &sensor, "air", 1, "a", 1.5);
+    switch(&site, &mut sensor, "public");
+    send(&site, &sensor, "air", 3, "a", 3.5);
+    switch(&site, &mut sensor, "private");
+    send(&site, &sensor, "air", 5, "a", 5.5);
+    site.flush();
+    site.run("device erase shop --since 2026-01-01T00:05:00Z --until 2026-01-01T00:06:00Z --yes")
+        .ok();
+    site.await_output("read shop/air --count", "count=2");
+
+    // A named issuer selects the protocol for readers.
+    let issuer = gateway_of(&site);
+    for selection in ["--last 1", "--last 2", "--last 1 --per-series", "--since 2025-12-31"] {
+        let of_site = site.run(&format!("read shop/air {selection} --json")).ok();
+        assert!(of_site.lines().last().unwrap().contains("3.5"), "{selection}: {of_site}");
+        let verified = site.run(&format!("read shop/air {selection} --json --issuer {issuer}"));
+        assert_eq!(verified.ok(), of_site, "{selection}");
+    }
 }
 
 #[test]
