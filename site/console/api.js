@@ -5,9 +5,13 @@ import { storedLogin } from "../shared/token.js";
 import { parametersOf } from "../streams/readings.js";
 
 /**
+ * @typedef {{title: string, name: string, unit: string | null, kind: "number" | "state",
+ *   words: Record<string, string>, text: string, home: boolean, order: number}} Shown
  * @typedef {{stream: string, issuer?: string | null, time: number, age_ms: number,
- *   tags: Record<string, string>, values: import("../shared/values.js").Value[],
+ *   tags: Record<string, string>, values: import("../shared/values.js").Value[], shown: Shown[],
+ *   sensor: string | null, default_sensor: string | null, overdue: boolean, has_alarm: boolean,
  *   limits?: import("../charts/chart.js").Limits[]}} Newest
+ * @typedef {{text: string, value: string | null, sensor: string | null, time: number}} SwitchState
  * @typedef {{values?: string[], range?: string, step?: string}} Command
  */
 /**
@@ -18,6 +22,7 @@ import { parametersOf } from "../streams/readings.js";
  * @property {boolean} removed
  * @property {boolean} private
  * @property {Record<string, Command>} commands
+ * @property {Record<string, SwitchState>} states
  * @property {Newest[]} streams
  * @property {boolean} has_more_streams
  * @property {boolean} has_alarm
@@ -30,6 +35,7 @@ import { parametersOf } from "../streams/readings.js";
  * @property {string} name
  * @property {string} owner
  * @property {number} now
+ * @property {string} time_zone
  * @property {string[]} hosts
  * @property {string} sensor_host
  * @property {string | null} public_url
@@ -114,8 +120,8 @@ export const devicePath = (name) => (name.includes("/")
 export const changeDevice = (name, body) => call("PATCH", devicePath(name), { body });
 
 /** @type {(name: string) => Promise<Device | null>} */
-export const findDevice = (name) =>
-  get(devicePath(name)).catch((error) => (statusOf(error) === 404 ? null : Promise.reject(error)));
+export const findDevice = (name) => get(devicePath(name), { sensors: true })
+  .catch((error) => (statusOf(error) === 404 ? null : Promise.reject(error)));
 
 /** The id of the network, as 8 hexadecimal digits. @type {() => Promise<string>} */
 export const networkId = async () => (await get("/v1/tips")).network;

@@ -9,6 +9,7 @@ import { storeLogin, storedLogin } from "../shared/token.js";
 import { VIEWS } from "../views.js";
 import { showAdd } from "./add.js";
 import { get } from "./api.js";
+import { showValues } from "./describe.js";
 import { showDevice } from "./device.js";
 import { toast } from "./forms.js";
 import { showHome } from "./home.js";
@@ -27,10 +28,17 @@ import { showSite } from "./site.js";
  */
 
 /** @type {Record<string, (context: Context) => unknown>} */
-const PAGES = { "": showHome, add: showAdd, device: showDevice, money: showMoney, site: showSite };
+const PAGES = {
+  "": showHome,
+  add: showAdd,
+  device: showDevice,
+  values: showValues,
+  money: showMoney,
+  site: showSite,
+};
 
 /** The pages that a viewer lacks. @type {Record<string, import("./session.js").Role>} */
-const ROLES_OF_PAGES = { add: "operator", money: "owner" };
+const ROLES_OF_PAGES = { add: "operator", values: "operator", money: "owner" };
 
 /** Longer than each name of a device. A QR code may have it in upper case. */
 const ADDRESS = /^t?weft1[0-9a-z]{58,}$/i;

@@ -5,6 +5,7 @@ import { pill, short, untrusted } from "../shared/words.js";
 import { askForAlarm, describeAlarms, openAlarms, ruleList } from "./alarms.js";
 import { changeDevice, devicePath, findDevice, get, remove } from "./api.js";
 import { askToReplaceToken, replaceToken } from "./connection.js";
+import { askToDescribe } from "./describe.js";
 import { askForReport, saveCsv } from "./downloads.js";
 import { ask, button, confirm, field, item, list, section } from "./forms.js";
 import { History } from "./history.js";
@@ -16,8 +17,8 @@ import { rightList, rightsPath } from "./rights.js";
 import { askToSell, saleList } from "./sales.js";
 import { hasRole, mayChange } from "./session.js";
 import { askToShare, shareList } from "./shares.js";
-import { RESULTS, askForSwitch, askToRemoveSwitch, switches } from "./switches.js";
-import { deviceHref, deviceOf, sentence, titleOf, topicOf, when } from "./wording.js";
+import { RESULTS, askForSwitch, askToRemoveSwitch, showStates, switches } from "./switches.js";
+import { deviceHref, deviceOf, sentence, titleOf, topicOf, valuesHref, when } from "./wording.js";
 
 /** @import { Rule } from "./alarms.js" */
 /** @import { Device, Status } from "./api.js" */
@@ -73,10 +74,12 @@ class DevicePage {
         if (status.demo_node && !issuer) return get("series", selection);
         return get("/v1/series", { ...selection, issuer: issuer ?? undefined });
       },
+      loadStates: (selection) => get("states", selection),
       handleSelection: () => {
         if (!page.hasEnded) history.replaceState(null, "", `${deviceHref(name)}?${query}`);
       },
-    }, [button("Download CSV", () => saveCsv(this.#chart().selection)),
+    }, [hasRole("operator") && button("Describe", () => this.#askToDescribe()),
+      button("Download CSV", () => saveCsv(this.#chart().selection)),
       button("Save a report", () => this.#askForReport())]);
   }
 
@@ -104,7 +107,8 @@ class DevicePage {
           && section("Rights", null, page.list(rightsPath(name), (all) => rightList(name, all))),
         isChangeable && section("Settings", null, this.#settings.element)));
     const reload = page.poll(POLL_MS, async () => {
-      this.#device = await get(devicePath(name), { filter: this.#search.value.trim() });
+      const filter = this.#search.value.trim();
+      this.#device = await get(devicePath(name), { filter, sensors: true });
       this.#render();
     });
     this.#search.addEventListener("input", reload);
@@ -143,7 +147,9 @@ class DevicePage {
     refresh(this.#title, el("h1", {}, titleOf(device)),
       device.copy ? [pill("", "Shared"), copyPill(device.copy)]
         : pill("", device.private ? "Private" : "Public"),
-      !device.enabled && pill("warn", device.removed ? "Removed" : "Disabled"));
+      !device.enabled && pill("warn", device.removed ? "Removed" : "Disabled"),
+      hasRole("operator") && device.streams.length > 0 && el("div", { class: "row" },
+        el("a", { class: "button small", href: valuesHref(device.name) }, "Names and units")));
     if (device.has_more_streams) this.#search.hidden = false;
     this.#silence.hidden = device.streams.length > 0;
     this.#history.show(quantitiesOf(device.streams));
@@ -151,7 +157,8 @@ class DevicePage {
     this.#copy.show(device.copy);
     this.#ruleList.show(device.rules);
     this.#switches.show(device.commands);
-    this.#settings.show({ ...device, streams: [] });
+    showStates(this.#switches.element, device.states);
+    this.#settings.show({ ...device, streams: [], states: {} });
   }
 
   /** @param {Device["commands"]} commands */
@@ -166,6 +173,11 @@ class DevicePage {
   #chart() {
     if (!this.#history.shown) throw new Error("the chart has not loaded; retry when it appears");
     return this.#history.shown;
+  }
+
+  #askToDescribe() {
+    const { quantities } = this.#history;
+    return askToDescribe(this.#device.name, quantities[0], quantities);
   }
 
   #askForReport() {

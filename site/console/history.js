@@ -1,21 +1,27 @@
-// History of a device: its newest values as buttons, and the chart of the chosen one.
+// History of a device: its newest values as buttons, and the chart or the timeline of the chosen
+// one. Of a bridge, it shows one sensor at a time.
 
 import { el, empty, refresh, replace } from "../shared/dom.js";
+import { untrusted } from "../shared/words.js";
 import { PlotView } from "../streams/plot.js";
 import { parseRange, rangePicker } from "../streams/range.js";
-import { loadPlot, toLine } from "../streams/readings.js";
+import { loadPlot, seriesKey, toLine } from "../streams/readings.js";
 import { statusOf } from "./api.js";
 import { button } from "./forms.js";
-import { isNumber, quantityParts, selectorOf, symbolOf, withoutNoise } from "./quantities.js";
+import { newestOfEach, quantityParts, selectorOf, withoutNoise } from "./quantities.js";
+import { timelineCaption, timelineParts } from "./timeline.js";
 import { counted, explain, when } from "./wording.js";
 
 /** @import { Limits } from "../charts/chart.js" */
 /** @import { Quantity } from "./quantities.js" */
 /** @import { Plot, Selection, loadSeries } from "../streams/readings.js" */
-/** @typedef {{selection: Selection, isNewest: boolean, limits: Limits, plot?: Plot}} Shown */
+/** @import { Timeline } from "./timeline.js" */
 /**
+ * @typedef {{quantity: Quantity, selection: Selection, isNewest: boolean, limits: Limits,
+ *   plot?: Plot}} Shown
  * @typedef {object} Source
  * @property {typeof loadSeries} load
+ * @property {(query: object) => Promise<Timeline>} loadStates
  * @property {() => void} [handleSelection] called after a change of the query
  */
 
@@ -37,6 +43,9 @@ export class History {
     this.#showButtons();
   });
   #values = el("div", { class: "picks", role: "group", "aria-label": "Newest values" });
+  #sensorMenu = el("select", { "aria-label": "Sensor", hidden: true });
+  #heading = el("p", { class: "charted" });
+  #timeline = el("div", { class: "timeline" });
   #caption = el("div", { class: "note" });
   #query;
   #source;
@@ -49,25 +58,32 @@ export class History {
    * @param {import("./page.js").LivePage} page
    * @param {URLSearchParams} query has the stream, the field, the series and the range
    * @param {Source} source
-   * @param {HTMLElement[]} actions
+   * @param {unknown[]} actions
    */
   constructor(page, query, source, actions = []) {
     this.#query = query;
     this.#source = source;
     const range = rangePicker(query, (changes) => this.#select(changes));
     this.#view = new PlotView((changes) => this.#select(changes), range.zoom);
-    this.element = el("div", { class: "view", hidden: true }, this.#values,
+    this.element = el("div", { class: "view", hidden: true }, this.#sensorMenu, this.#values,
       el("section", { class: "panel history", "aria-label": "Chart" }, range.element,
-        el("div", { class: "inside" }, this.#view.elements, el("div", { class: "row below" },
-          this.#caption, el("div", { class: "row" }, actions)))));
+        el("div", { class: "inside" }, this.#heading, this.#view.elements, this.#timeline,
+          el("div", { class: "row below" }, this.#caption,
+            el("div", { class: "row" }, actions)))));
+    this.#sensorMenu.addEventListener("change", () => {
+      const first = this.#quantities.find((it) => (it.sensor ?? "") === this.#sensorMenu.value);
+      if (first) this.#select(selectorOf(first));
+    });
     this.#reload = page.poll(POLL_MS, () => this.#load());
   }
 
-  /** The quantities, with the chosen one first, and then those that have a chart. */
+  /** The quantities, with the chosen one first, and then those of its stream. */
   get quantities() {
-    const all = [...this.#quantities.filter(({ value }) => isNumber(value)), ...this.#quantities];
+    const all = this.#quantities;
     const ofStream = all.filter((it) => it.stream === this.#query.get("stream"));
-    return [...new Set([...ofStream.filter((it) => this.#isChosen(it)), ...ofStream, ...all])];
+    const ofSeries = ofStream.filter((it) => seriesKey(it.tags) === this.#query.get("series"));
+    const chosen = ofSeries.filter((it) => this.#isChosen(it));
+    return [...new Set([...chosen, ...ofSeries, ...ofStream, ...all])];
   }
 
   /** @param {Quantity[]} quantities */
@@ -75,13 +91,13 @@ export class History {
     this.#quantities = quantities;
     this.element.hidden = quantities.length === 0;
     if (quantities.length === 0) return;
-    const [first] = this.quantities;
+    const [first] = this.#query.has("stream") ? this.quantities : newestOfEach(quantities);
     // The chart stays while readings with other fields arrive.
     if (this.#query.get("stream") !== first.stream || !this.#query.has("field")) {
       this.#select(selectorOf(first));
     }
     this.#showButtons();
-    const version = JSON.stringify([first.time, first.limits]);
+    const version = JSON.stringify([first.time, first.limits, first.title, first.text, first.states]);
     if (version !== this.#version) this.#reload();
     this.#version = version;
   }
@@ -91,8 +107,21 @@ export class History {
     return Object.entries(selectorOf(quantity)).every(([name, it]) => this.#query.get(name) === it);
   }
 
+  /** @param {string} chosen empty for the device itself */
+  #showSensors(chosen) {
+    const names = [...new Set(this.#quantities.map(({ sensor }) => sensor ?? ""))];
+    refresh(this.#sensorMenu, names.map((value) => el("option", { value }, value || "The device")));
+    if (this.#sensorMenu.value !== chosen) this.#sensorMenu.value = chosen;
+    this.#sensorMenu.hidden = !names.some(Boolean);
+  }
+
   #showButtons() {
-    const shown = this.#quantities.slice(0, this.#showsAll ? undefined : VALUES_SHOWN);
+    const sensor = this.quantities[0]?.sensor;
+    this.#showSensors(sensor ?? "");
+    const ofSensor = this.#quantities.filter((it) => it.sensor === sensor);
+    const first = newestOfEach(ofSensor).slice(0, VALUES_SHOWN);
+    const shown =
+      ofSensor.filter((it) => this.#showsAll || first.includes(it) || this.#isChosen(it));
     const byKey = new Map(shown.map((it) => [JSON.stringify(selectorOf(it)), it]));
     if (String([...byKey.keys()]) !== String([...this.#buttons.keys()])) {
       this.#buttons = new Map([...byKey].map(([key, quantity]) => {
@@ -101,7 +130,7 @@ export class History {
       }));
       replace(this.#values, [...this.#buttons.values()], this.#more);
     }
-    this.#more.hidden = shown.length === this.#quantities.length;
+    this.#more.hidden = shown.length === ofSensor.length;
     for (const [key, quantity] of byKey) {
       this.#buttons.get(key)?.setAttribute("aria-pressed", String(this.#isChosen(quantity)));
       refresh(this.#buttons.get(key), quantityParts(quantity));
@@ -133,30 +162,40 @@ export class History {
       const isNewest = preset === "newest";
       const start = isNewest ? Math.max(0, chosen.time - NEWEST_MS) : since;
       const selection = { stream: chosen.stream, since: start, until };
-      const plot = await loadPlot(selection, { field, series }, [], this.#source.load);
+      // The URL can name a field that the newest reading lacks. Only a chart shows such a one.
+      const isChosen = this.#isChosen(chosen);
+      const tags = Object.keys(chosen.tags).length ? seriesKey(chosen.tags) : undefined;
+      const timeline = isChosen && chosen.isState
+        && await this.#source.loadStates({ ...selection, field: chosen.value.name, tags });
+      const plot = timeline ? undefined
+        : await loadPlot(selection, { field, series }, [], this.#source.load);
       if (asked !== String(this.#query)) return;
       // Without the wanted series, a plot has others.
-      const isWanted = plot.field === field && plot.chosen === series;
-      const limits = this.#isChosen(chosen) ? chosen.limits : {};
-      this.shown = { selection, isNewest, limits, plot: isWanted ? plot : undefined };
-      this.#showPlot(chosen, this.shown);
+      const isWanted = plot?.field === field && plot.chosen === series;
+      const quantity = isChosen ? chosen : undescribed(chosen, field);
+      const { limits } = quantity;
+      this.shown = { quantity, selection, isNewest, limits, plot: isWanted ? plot : undefined };
+      refresh(this.#heading, untrusted(quantity.title));
+      refresh(this.#timeline, timeline && timeline.spans.length > 0 && timelineParts(timeline));
+      this.#showPlot(this.shown);
+      if (timeline && timeline.spans.length) refresh(this.#caption, timelineCaption(timeline));
     } catch (error) {
       // The page itself reports a lost site and an ended login.
       if (![undefined, 400].includes(statusOf(error))) throw error;
       this.shown = undefined;
       this.#view.show(undefined);
+      refresh(this.#timeline);
       refresh(this.#caption, empty("No chart", explain(error)));
     }
     this.element.classList.remove("loading");
   }
 
-  /** @type {(chosen: Quantity, shown: Shown) => void} */
-  #showPlot({ stream, value }, { plot, limits, selection, isNewest }) {
+  /** @param {Shown} shown */
+  #showPlot({ quantity: { stream, unit }, plot, limits, selection, isNewest }) {
     if (!plot) {
       this.#view.show(undefined);
-      return refresh(this.#caption, isNumber(value)
-        ? empty("No readings in this period", "Choose another period above.")
-        : empty("No chart", "This value is a text, and a chart needs numbers."));
+      return refresh(this.#caption,
+        empty("No readings in this period", "Choose another period above."));
     }
     // The chart offers fields and series only if the newest readings lack some of them.
     const known = this.#quantities.filter((it) => it.stream === stream).map(selectorOf);
@@ -167,25 +206,37 @@ export class History {
     const period = isNewest ? {} : { ...selection, until: selection.until ?? Date.now() };
     const choices = hasSeries ? [] : plot.choices;
     const lines = plot.drawn.map((series, at) =>
-      toLine({ ...series, unit: series.unit && symbolOf(series.unit) }, plot.lines[at].name));
+      toLine({ ...series, unit: unit ?? series.unit }, plot.lines[at].name));
     this.#view.show({ ...plot, fields, choices, lines }, limits, period);
-    refresh(this.#caption, caption(plot));
+    refresh(this.#caption, caption(plot, unit));
   }
 }
 
-/** @param {Plot} plot */
-function caption({ totals, choices, chosen, lines }) {
+/**
+ * Stands for a series of the stream of `other` that has no newest value.
+ * @type {(other: Quantity, field: string) => Quantity}
+ */
+function undescribed(other, field) {
+  const title = `${other.stream}: ${field}`;
+  return { ...other, value: { name: field }, name: field, title, unit: null, isState: false,
+    states: [], limits: {} };
+}
+
+/** @type {(plot: Plot, unit: string | null) => string} */
+function caption({ totals, choices, chosen, lines }, unit) {
   // Only the report measures gaps, so that no second figure contradicts it.
   const hasGap = lines.some(({ points }) => points.some(({ gapMs }) => gapMs));
   const count = totals.reduce((sum, total) => sum + total.count, 0);
   const first = Math.min(...totals.map((total) => total.first_time));
   const lowest = withoutNoise(Math.min(...totals.map(({ min }) => min)));
   const highest = withoutNoise(Math.max(...totals.map(({ max }) => max)));
+  const suffix = unit ? ` ${unit}` : "";
   return [
     `${counted(count, "reading")} from ${when(first)} on.`,
     !chosen && totals.length < choices.length
       && `Shown: the ${totals.length} most extreme of ${choices.length} series.`,
     hasGap && "The line breaks where readings are missing.",
-    count > 1 && `Lowest ${lowest}, highest ${highest}. Drag across the chart to zoom.`,
+    count > 1 && `Lowest ${lowest}${suffix}, highest ${highest}${suffix}.`,
+    count > 1 && "Drag across the chart to zoom.",
   ].filter(Boolean).join(" ");
 }

@@ -1,28 +1,23 @@
-// Home: the open alarms, and then a tile for each device.
+// Home: the open alarms, and then a tile for each device and each sensor of a bridge.
 //
 // Invariant: the number of requests does not depend on the number of devices.
 
 import { el, empty, refresh, replace } from "../shared/dom.js";
-import { pill } from "../shared/words.js";
 import { describeAlarms, openAlarms } from "./alarms.js";
 import { get } from "./api.js";
-import { button, note } from "./forms.js";
+import { button } from "./forms.js";
 import { askForImport } from "./imports.js";
 import { slot } from "./page.js";
-import { quantitiesOf, quantityParts } from "./quantities.js";
-import { copyPill } from "./received.js";
 import { hasRole } from "./session.js";
-import { switches } from "./switches.js";
-import { causeOf, counted, deviceHref, sentence, titleOf, when } from "./wording.js";
+import { bridgeGroup, deviceTile, isBridge } from "./tiles.js";
+import { causeOf, counted, sentence, when } from "./wording.js";
 
 /** @import { OpenAlarms } from "./alarms.js" */
 /** @import { Device, Status } from "./api.js" */
 
 const POLL_MS = 3000;
 const STATUS_POLL_MS = 15_000;
-const TILE_VALUES = 4;
-const TILE_SWITCHES = 3;
-/** A site with more devices gets a search field. */
+/** A site with more devices, or with a bridge, gets a search field. */
 const SEARCHED_MIN = 8;
 
 /** @param {import("./app.js").Context} context */
@@ -33,30 +28,26 @@ export function showHome({ page, query }) {
   const foot = slot(footOf);
   const count = el("p", { class: "lead" });
   const search = el("input", { type: "search", "aria-label": "Find a device", hidden: true,
-    placeholder: "Find a device", value: selection.filter });
-  const grid = el("div", { class: "devices" });
-  /** @type {Map<string, ReturnType<typeof tile>>} */
-  let tiles = new Map();
+    placeholder: "Find", value: selection.filter });
+  const tiles = deviceList(el("div", { class: "devices" }), deviceTile);
+  const bridges = deviceList(el("div", { class: "view" }), bridgeGroup);
   page.show(alarms.element,
     el("div", { class: "title" }, el("h1", {}, "Devices"), count,
       el("div", { class: "row" }, search,
         hasRole("owner") && button("Import", () => askForImport()),
         hasRole("operator") && el("a", { class: "button", href: "#/add" }, "Add device"))),
-    grid, foot.element, attention.element);
+    tiles.element, bridges.element, foot.element, attention.element);
 
   page.poll(STATUS_POLL_MS, async () => attention.show(await get("status")));
   const reload = page.poll(POLL_MS, async () => {
-    const asked = { ...selection };
+    const asked = { ...selection, sensors: true };
     /** @type {{devices: Device[], total: number, next: string | null, alarms: OpenAlarms}} */
     const { devices, total, next, alarms: open } = await get("overview", asked);
     alarms.show(describeAlarms(open, devices));
-    if (String([...tiles.keys()]) !== String(devices.map(({ name }) => name))) {
-      tiles = new Map(devices.map(({ name }) => [name, tiles.get(name) ?? tile(name)]));
-      replace(grid, [...tiles.values()].map(({ element }) => element));
-    }
-    devices.forEach((device) => tiles.get(device.name)?.show(device));
+    tiles.show(devices.filter((device) => !isBridge(device)), asked.filter);
+    bridges.show(devices.filter(isBridge), asked.filter);
     refresh(count, total > 0 && counted(total, "device"));
-    if (total > SEARCHED_MIN || asked.filter) search.hidden = false;
+    if (total > SEARCHED_MIN || devices.some(isBridge) || asked.filter) search.hidden = false;
     foot.show({ ...asked, total, next });
   });
   search.addEventListener("input", () => {
@@ -67,30 +58,27 @@ export function showHome({ page, query }) {
   });
 }
 
-/** @param {Record<string, string>} query */
-const homeHref = (query) => `#/?${new URLSearchParams(query)}`;
-
-/** @param {string} name */
-function tile(name) {
-  const head = el("header");
-  const values = el("div", { class: "quantities" });
-  const controls = slot((/** @type {Device["commands"]} */ commands) => switches(name, commands));
-  const element = el("article", { class: "panel device" }, head, values, controls.element);
-  /** @param {Device} device */
-  const show = (device) => {
-    element.classList.toggle("alarmed", device.has_alarm);
-    refresh(head, el("h2", {}, el("a", { href: deviceHref(name) }, titleOf(device))),
-      device.has_alarm && pill("bad", "Alarm"), !device.enabled && pill("warn", "Disabled"),
-      !device.private && pill("", "Public"),
-      device.copy && (copyPill(device.copy) || pill("", "Shared")));
-    const quantities = quantitiesOf(device.streams).slice(0, TILE_VALUES);
-    refresh(values, quantities.map((it) => el("div", { class: "quantity" }, quantityParts(it))),
-      !quantities.length && note("No reading yet"));
-    const commands = device.enabled && hasRole("operator") ? Object.entries(device.commands) : [];
-    controls.show(Object.fromEntries(commands.slice(0, TILE_SWITCHES)));
+/**
+ * Keeps the element of each device, so that a switch keeps its focus and its result.
+ * @param {HTMLElement} element
+ * @param {typeof bridgeGroup} create
+ */
+function deviceList(element, create) {
+  /** @type {Map<string, ReturnType<typeof create>>} */
+  let views = new Map();
+  /** @type {(devices: Device[], filter: string) => void} */
+  const show = (devices, filter) => {
+    if (String([...views.keys()]) !== String(devices.map(({ name }) => name))) {
+      views = new Map(devices.map(({ name }) => [name, views.get(name) ?? create(name)]));
+      replace(element, [...views.values()].map((view) => view.element));
+    }
+    devices.forEach((device) => views.get(device.name)?.show(device, filter));
   };
   return { element, show };
 }
+
+/** @param {Record<string, string>} query */
+const homeHref = (query) => `#/?${new URLSearchParams(query)}`;
 
 /** @param {{filter: string, after: string, total: number, next: string | null}} page */
 function footOf({ filter, after, total, next }) {

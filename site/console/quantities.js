@@ -1,97 +1,149 @@
-// Quantities: the newest value of each series of a device, with a short name.
+// Quantities: the newest value of each series of a device, as the site describes it.
 
 import { el } from "../shared/dom.js";
-import { BOOKKEEPING, fieldName, valueText } from "../shared/values.js";
+import { fieldName, valueText } from "../shared/values.js";
 import { age, untrusted } from "../shared/words.js";
 import { seriesKey } from "../streams/readings.js";
+import { menu } from "./forms.js";
 import { topicOf } from "./wording.js";
 
 /** @import { Value } from "../shared/values.js" */
+/** @import { Newest } from "./api.js" */
 /**
  * @typedef {object} Quantity
+ * @property {Newest} reading
  * @property {string} stream
  * @property {Record<string, string>} tags
- * @property {string} label
- * @property {Value} value
+ * @property {Value} value as it was sent
+ * @property {string | null} sensor its name within the device; null for the device itself
+ * @property {string} name
+ * @property {string} label the name, with the topic if its sensor has several such values
+ * @property {string} title names the value among all those of the site
+ * @property {string} text the number with its unit, or the word for the state
+ * @property {string | null} unit
+ * @property {boolean} isState
+ * @property {string[][]} states each described state as it is sent, with its word
+ * @property {boolean} isOnHome
+ * @property {number} order
  * @property {number} time
- * @property {number} ageMs
  * @property {import("../charts/chart.js").Limits} limits those of its alarms
  */
 
-/** Names of the values that people look for first, and of those about the sender itself. */
-const PROMINENT = /(^|[._])(temp(erature)?|humidity|a?power|state|contact|co2|level)\b/i;
-const DIAGNOSTIC = /battery|linkquality|rssi|snr|wifi|heap|uptime|sleep|loadavg|mqtt|version/i;
-/** Symbols for the units of SenML. */
-const SYMBOLS = new Map([["Cel", "°C"], ["%RH", "%"]]);
-const TAGS_CHARS_MAX = 32;
+/** The order of the values about the sender itself, such as its battery. */
+export const DIAGNOSTIC_ORDER = 102;
+
+/** Stands for a reading without values. @type {import("./api.js").Shown} */
+const BINARY = { title: "data", name: "data", unit: null, kind: "number", words: {}, text: "binary",
+  home: true, order: DIAGNOSTIC_ORDER };
+
+/** Sorts "room 2" before "room 10". */
+export const byName = new Intl.Collator("en", { numeric: true }).compare;
 
 /**
- * The quantities, the most telling ones first.
- * @param {import("./api.js").Newest[]} readings
+ * The quantities by sensor, the most telling ones of each first.
+ * @param {Newest[]} readings
  * @returns {Quantity[]}
  */
 export function quantitiesOf(readings) {
-  const streams = [...new Set(readings.map(({ stream }) => stream))];
-  const quantities = readings.flatMap(({ stream, tags, values, limits, time, age_ms: ageMs }) => {
-    const topic = shortTopic(stream, streams);
-    const others = readings.filter((other) => other.stream === stream);
-    const sensor = Object.keys(tags)
-      .filter((name) => others.length === 1 || others.some((it) => it.tags[name] !== tags[name]))
-      .map((name) => tags[name]).join(" ").slice(0, TAGS_CHARS_MAX);
-    const units = new Set(values.flatMap(({ unit }) => unit ?? []));
-    return (values.length ? values : [{ name: "", text: "data" }]).flatMap((value, at) => {
-      if (units.has(value.text ?? "")) return [];
-      const field = value.name.replace(` (${value.unit})`, "");
-      const own = stream.endsWith(`/${field}`) ? "" : field;
-      const label = [(streams.length > 1 || !own) && topic, own, sensor]
-        .filter(Boolean).join(" · ");
-      return { stream, tags, label, value, time, ageMs, limits: limits?.[at] ?? {} };
-    });
+  const quantities = readings.flatMap(quantitiesOfReading);
+  for (const group of groupBy(quantities, (it) => JSON.stringify([it.sensor, it.name])).values()) {
+    if (group.length > 1) group.forEach((it) => (it.label = distinctLabel(it, group)));
+  }
+  return quantities.sort((a, b) => byName(a.sensor ?? "", b.sensor ?? "")
+    || Number(b.isOnHome) - Number(a.isOnHome) || a.order - b.order);
+}
+
+/** @type {(reading: Newest) => Quantity[]} */
+function quantitiesOfReading(reading) {
+  const { stream, tags, sensor, time, values, shown, limits } = reading;
+  const units = new Set(values.flatMap(({ unit }) => unit ?? []));
+  return (values.length ? values : [{ name: "" }]).flatMap((value, at) => {
+    if (units.has(value.text ?? "")) return [];
+    const { title, name, unit, kind, words, text, home, order } = shown[at] ?? BINARY;
+    return { reading, stream, tags, value, sensor, name, label: name, title, text: text || "–",
+      unit, isState: kind === "state", states: Object.entries(words), isOnHome: home, order, time,
+      limits: limits?.[at] ?? {} };
   });
-  return quantities.sort((a, b) => rank(a.value) - rank(b.value));
 }
 
-/** @type {(stream: string, streams: string[]) => string} */
-function shortTopic(stream, streams) {
-  const end = stream.slice(stream.lastIndexOf("/"));
-  const isClear = /[a-z]/i.test(end) && streams.filter((it) => it.endsWith(end)).length === 1;
-  return isClear ? end.slice(1) : topicOf(stream);
+/** @type {(quantity: Quantity, namesakes: Quantity[]) => string} */
+function distinctLabel({ name, stream, tags, value }, namesakes) {
+  if (namesakes.some((it) => it.stream !== stream)) return `${name} · ${topicOf(stream)}`;
+  const isByField = namesakes.some((it) => it.value.name !== value.name);
+  return `${name} · ${isByField ? value.name : Object.values(tags).join(" ")}`;
 }
 
-/** @param {Value} value */
-function rank(value) {
-  if (BOOKKEEPING.test(value.name) || DIAGNOSTIC.test(value.name)) return 4;
-  return (PROMINENT.test(value.name) ? 0 : 2) + Number(!isNumber(value));
+/** @type {<T, K>(items: T[], keyOf: (item: T) => K) => Map<K, T[]>} */
+export function groupBy(items, keyOf) {
+  const groups = new Map();
+  for (const item of items) {
+    if (!groups.has(keyOf(item))) groups.set(keyOf(item), []);
+    groups.get(keyOf(item)).push(item);
+  }
+  return groups;
 }
 
-/** @param {Value} value */
-export const isNumber = (value) => value.value !== undefined;
+/** A relay reports its state in several topics, which can disagree. @param {Quantity[]} all */
+export function newestOfEach(all) {
+  /** @param {Quantity} quantity */
+  const keyOf = ({ reading, value, tags, name }) =>
+    JSON.stringify([reading.default_sensor, value.name, tags, name]);
+  return [...groupBy(all, keyOf).values()]
+    .map((same) => same.toSorted((a, b) => b.time - a.time)[0]);
+}
 
 /** The parameters of a URL that select a quantity. @param {Quantity} quantity */
 export const selectorOf = ({ stream, value, tags }) =>
   ({ stream, field: fieldName(value), series: seriesKey(tags) });
+
+/**
+ * The menu of a form that acts on one value. The first quantity is selected.
+ * @param {Quantity[]} quantities
+ * @param {(quantity: Quantity | undefined) => unknown} [fieldsOf] the further fields of an option
+ * @param {string} [anyLabel] the text of a last option without a quantity
+ */
+export function valueMenu(quantities, fieldsOf, anyLabel) {
+  const options = quantities.map(({ sensor, label }, at) =>
+    [String(at), sensor === null ? label : `${sensor}: ${label}`]);
+  if (anyLabel) options.push(["any", anyLabel]);
+  return menu("Value", "quantity", options, (at) => fieldsOf?.(quantities[Number(at)]));
+}
+
+/** @type {(quantities: Quantity[], form: Record<string, string>) => Quantity | undefined} */
+export const chosenQuantity = (quantities, form) => quantities[Number(form.quantity)];
+
+/** @type {(label: string, quantity?: Quantity) => string} */
+export const withUnit = (label, quantity) =>
+  (quantity?.unit ? `${label} (${quantity.unit})` : label);
 
 /** Drops the digits that a 32-bit float has gained: 21.299999237 was 21.3. @param {number} value */
 export const withoutNoise = (value) =>
   (!Number.isInteger(value) && Math.fround(Number(value.toPrecision(7))) === value
     ? Number(value.toPrecision(7)) : value);
 
-/** @param {string} unit */
-export const symbolOf = (unit) => SYMBOLS.get(unit) ?? unit;
+/** @param {Value} value */
+export const isNumber = (value) => value.value !== undefined;
 
 /** @param {Value} value */
-export function shownValue(value) {
-  const unit = value.unit && symbolOf(value.unit);
-  return valueText({ ...value, unit, value: value.value && withoutNoise(value.value) });
-}
+export const shownValue = (value) => valueText(value);
 
-/** @param {Quantity} quantity */
-export function quantityParts({ label, value, ageMs, limits: { min, max } }) {
-  const text = shownValue(value);
+/** The value in large type, with a smaller unit. @param {Quantity} quantity */
+export function figureOf({ value, text, unit, isState, limits: { min, max } }) {
   const number = value.value ?? NaN;
   const isOutside = number < (min ?? -Infinity) || number > (max ?? Infinity);
-  const styles = [text.length > 8 && "long", isOutside && "wrong"].filter(Boolean).join(" ");
-  return [el("small", { class: "hint" }, untrusted(label)), " ",
-    el("b", { class: styles }, untrusted(text)), " ",
-    el("small", { class: "hint age" }, age(ageMs))];
+  const suffix = !isState && unit && text.endsWith(` ${unit}`) ? ` ${unit}` : "";
+  const figure = text.slice(0, text.length - suffix.length);
+  const styles = [figure.length > 8 && "long", isOutside && "wrong"].filter(Boolean).join(" ");
+  return el("b", { class: styles }, untrusted(figure),
+    suffix !== "" && el("span", { class: "unit" }, untrusted(suffix)));
 }
+
+/** @param {Newest} reading */
+export const ageOf = ({ overdue, age_ms: ageMs }) =>
+  el("small", { class: `hint age ${overdue ? "overdue" : ""}` },
+    overdue ? `Overdue: ${age(ageMs)}` : age(ageMs));
+
+/** @param {Quantity} quantity */
+export const quantityParts = (quantity) =>
+  [el("small", { class: "hint" }, untrusted(quantity.label)), " ", figureOf(quantity), " ",
+    ageOf(quantity.reading)];

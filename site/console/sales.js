@@ -7,6 +7,7 @@ import { get, post, remove } from "./api.js";
 import {
   ask, button, confirm, field, item, list, menu, note, notices, numberField, optionalNumber,
 } from "./forms.js";
+import { groupBy } from "./quantities.js";
 import { counted, sentence, topicOf } from "./wording.js";
 
 /**
@@ -35,7 +36,7 @@ export const saleList = (sales) => list(sales.map(({ terms, suspended, streams }
 
 /**
  * @param {string} name of the device
- * @param {{stream: string}[]} streams the first one is proposed
+ * @param {{stream: string, sensor: string | null}[]} streams the first one is proposed
  */
 export async function askToSell(name, streams) {
   /** @type {Sale[]} */
@@ -56,11 +57,16 @@ export async function askToSell(name, streams) {
         [["", "Leave them out"], [all, "Sell them again"]]),
     ];
   };
-  const options = new Map(streams.map(({ stream }) => [stream, topicOf(stream)]));
+  const options = new Map([...groupBy(streams, ({ stream }) => stream)].map(([stream, values]) => {
+    const sensors = [...new Set(values.flatMap(({ sensor }) => sensor ?? []))];
+    const topic = topicOf(stream);
+    return [stream, sensors.length ? `${topic} (${sensors.join(", ")})` : topic];
+  }));
   ask("Sell readings", {
     fields: [
       menu("Stream", "stream", [...options, [all, "All streams, also later ones"]], fieldsOf),
-      note("Anybody who reaches your site and pays gets the stored readings and the new ones."),
+      note("Anybody who reaches your site and pays gets the stored readings and the new ones."
+        + " The offer shows your names and units for this stream to everybody."),
     ],
     action: "Start selling",
     submit: async ({ stream, price, title, sample, relist }) => {

@@ -18,6 +18,7 @@ import { hasRole } from "./session.js";
 import { shareList } from "./shares.js";
 import { stampSection } from "./stamps.js";
 import { causeOf, sentence } from "./wording.js";
+import { zoneSection } from "./zone.js";
 
 /** @import { Status } from "./api.js" */
 
@@ -51,6 +52,7 @@ export function showSite({ page, status }) {
       isOwner && section("Shared", null,
         page.list("shares", (all) => [shareList(all), resume("shares", all)])),
       receiverSection(page),
+      zoneSection(page),
       section("Alarms", null, page.list("alarms", (rules) => ruleList(rules)))),
     isOwner && credentialSection(page, status));
 }

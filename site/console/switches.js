@@ -1,8 +1,8 @@
 // Switches: the commands of a device as buttons, and the form that defines one.
 //
-// A switch shows the result of its last command, and no state: only readings tell the state.
+// A switch shows the result of its last command, and beside it the state that a reading has told.
 
-import { el, replace } from "../shared/dom.js";
+import { el, refresh, replace } from "../shared/dom.js";
 import { untrusted } from "../shared/words.js";
 import { call, changeDevice, statusOf } from "./api.js";
 import { ask, field, menu, nameField, note, numberField, sideBySide, whileBusy } from "./forms.js";
@@ -32,11 +32,13 @@ export const RESULTS = {
 const RELAYS = {
   Tasmota: {
     label: "Topic in Tasmota",
-    define: (id) => ({ topic: `cmnd/${id}/POWER`, values: ["ON", "OFF"] }),
+    define: (id) =>
+      ({ topic: `cmnd/${id}/POWER`, answer: `stat/${id}/RESULT`, values: ["ON", "OFF"] }),
   },
   "Shelly Plus or Pro": {
     label: "MQTT prefix of the Shelly",
-    define: (id) => ({ topic: `${id}/command/switch:0`, values: ["on", "off"] }),
+    define: (id) => ({ topic: `${id}/command/switch:0`, answer: `${id}/status/switch:0`,
+      values: ["on", "off"] }),
   },
   "Shelly, first generation": {
     label: "ID of the Shelly",
@@ -44,8 +46,8 @@ const RELAYS = {
   },
   Zigbee2MQTT: {
     label: "Friendly name in Zigbee2MQTT",
-    define: (id) =>
-      ({ topic: `zigbee2mqtt/${id}/set`, payload: '{"state":"{value}"}', values: ["ON", "OFF"] }),
+    define: (id) => ({ topic: `zigbee2mqtt/${id}/set`, answer: `zigbee2mqtt/${id}`,
+      payload: '{"state":"{value}"}', values: ["ON", "OFF"] }),
   },
 };
 
@@ -57,12 +59,30 @@ const RELAYS = {
 export const switches = (device, commands, secret) =>
   Object.entries(commands).map(([name, command]) => switchRow(device, name, command, secret));
 
+/**
+ * Updates the switches within `element`, which keep their focus and their last result.
+ * @type {(element: HTMLElement, states: Device["states"]) => void}
+ */
+export function showStates(element, states) {
+  for (const row of element.querySelectorAll(".switch")) {
+    const name = row.getAttribute("data-name") ?? "";
+    const state = Object.hasOwn(states, name) ? states[name] : undefined;
+    refresh(row.querySelector(".state"),
+      state && [el("b", {}, untrusted(state.text)), ` at ${when(state.time)}`]);
+    for (const choice of row.querySelectorAll("button[value]")) {
+      choice.ariaPressed = state ? String(choice.getAttribute("value") === state.value) : null;
+    }
+  }
+}
+
 /** @type {(device: string, name: string, command: Command, secret?: string) => HTMLElement} */
 function switchRow(device, name, command, secret) {
   const path = secret === undefined ? "commands" : "guest/commands";
   const status = el("small", { class: "hint", role: "status" });
-  const row = el("form", { class: "switch", "aria-label": `${name} of ${device}` },
-    el("span", {}, name), el("div", { class: "row" }, controlsOf(name, command)), status);
+  const label = `${name} of ${device}`;
+  const row = el("form", { class: "switch", "aria-label": label, "data-name": name },
+    el("span", {}, name, " ", el("small", { class: "hint state" })),
+    el("div", { class: "row" }, controlsOf(name, command)), status);
   /** The last press. A repeat before `until` has its id. @type {Press | undefined} */
   let last;
   row.addEventListener("submit", (/** @type {SubmitEvent} */ event) => {

@@ -51,6 +51,9 @@ export const topicOf = (stream, device = deviceOf(stream)) =>
 export const deviceHref = (name, stream) =>
   `#/device/${encodeURIComponent(name)}${stream ? `?${new URLSearchParams({ stream })}` : ""}`;
 
+/** @param {string} name of a device */
+export const valuesHref = (name) => `#/values/${encodeURIComponent(name)}`;
+
 /**
  * Proposes a name for topics and commands: "Küche 2" becomes "kuche-2". The site checks it.
  * @param {string} text

@@ -28,6 +28,7 @@ static ASSETS: &[Asset] = &assets![
     "connection.js" SCRIPT,
     "console.css" STYLES,
     "credentials.js" SCRIPT,
+    "describe.js" SCRIPT,
     "device.js" SCRIPT,
     "downloads.js" SCRIPT,
     "forms.js" SCRIPT,
@@ -52,7 +53,10 @@ static ASSETS: &[Asset] = &assets![
     "site.js" SCRIPT,
     "stamps.js" SCRIPT,
     "switches.js" SCRIPT,
+    "tiles.js" SCRIPT,
+    "timeline.js" SCRIPT,
     "wording.js" SCRIPT,
+    "zone.js" SCRIPT,
 ];
 
 pub(crate) fn router() -> Router {

@@ -14,6 +14,7 @@ import console_guards as guards
 import console_jobs as jobs
 import console_money as money
 import console_roles as roles
+import console_values as values
 import layout
 from console_site import PATIENCE_MS, Run, Site, Tab
 from playwright.sync_api import expect, sync_playwright
@@ -70,6 +71,7 @@ def check_site(run: Run, program: Path, folder: Path) -> None:
         guards.check_markup(tab, site)
         guards.check_rooms(tab, site)
         jobs.find_gap(tab, site)
+        values.check_values(tab, site)
         guards.check_fleet(tab, site, 1000 if run.is_full else 30)
     tab.sees("The site does not answer")
     tab.look("stopped")

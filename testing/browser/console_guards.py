@@ -94,7 +94,7 @@ def check_markup(tab: Tab, site: Site) -> None:
     site.send(token, "odd/<img src=x>", {MARKUP: 1, "state": MARKUP, "sum": "=1+1"})
     rule = {"name": "odd", "stream": "odd/*", "fields": ["state"], "when": {"is": [MARKUP]}}
     site.call("POST", "alarms", {"rule": rule})
-    for route, text in (("", "=1+1"), ("site", f"with {MARKUP}"), ("device/odd", "1 reading")):
+    for route, text in (("", "state"), ("site", f"with {MARKUP}"), ("device/odd", "No change")):
         tab.open(route)
         tab.sees(text)
         tab.sees(MARKUP)
@@ -139,9 +139,9 @@ def check_rooms(tab: Tab, site: Site) -> None:
     for room, temp in (("freezer", -18), ("kitchen", 21)):
         site.send(token, "rooms/air", {"room": room, "temp": temp})
     tab.open("device/rooms")
-    tab.sees("temp · kitchen")
+    tab.choose("Sensor", "kitchen")
     tab.click("Set an alarm")
-    tab.choose("Value", "temp · freezer")
+    tab.choose("Value", "freezer: temp")
     tab.fill("Above", "-15")
     tab.click("Set alarm")
     tab.sees("freezer is above -15")

@@ -12,14 +12,16 @@ from playwright.sync_api import expect
 
 # All that a role has on each page, beside the frame and the tiles of the devices.
 FRAME = {"Home", "Site", "Log out"}
+DESCRIBE = {"Describe", "Names and units"}
 CHART = {"Download CSV", "Save a report", "Alarms"}
-SITE = {"Partners", "Validators", "Alarms"}
+SITE = {"Partners", "Validators", "Time zone", "Alarms"}
 VIEWER = {"device/pump": CHART, "device/public": CHART, "site": SITE}
 OPERATOR = {
     "device/pump": CHART
+    | DESCRIBE
     | {"Add", "Switches", "On", "Add a switch", "Remove", "Set an alarm", "Rights"}
     | {"Settings", "Rename", "New token", "Disable"},
-    "device/public": CHART | {"Add", "Switches", "On", "Set an alarm", "Rights"},
+    "device/public": CHART | DESCRIBE | {"Add", "Switches", "On", "Set an alarm", "Rights"},
     "site": SITE | {"Add", "Test", "Remove"},
 }
 ROLE_REFUSAL = {"code": "role", "detail": "owner is needed for a device that an agreement reads"}
