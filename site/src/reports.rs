@@ -63,7 +63,9 @@ pub(crate) async fn make(site: &Site, request: ReportRequest) -> Result<MadeRepo
     let (stream, place) = shared.unzip();
     let stream = stream.as_deref().unwrap_or(&request.stream);
     let client = site.client.internal();
-    let pending = Box::pin(client.begin_report(stream, place, &times, trusted, options)).await?;
+    let pending =
+        Box::pin(client.begin_report(stream, place, &times, trusted, options, Some(&site.stamps)))
+            .await?;
     let context = context(site, &pending.subject).await?;
     let ReportFile { report, html, mut notes, .. } = Box::pin(pending.write(context)).await?;
     notes.extend(unproved.map(|error| format!("note: {}", error.cause())));

@@ -5,6 +5,7 @@ use weft_core::{
     address::{Address, NetworkKind},
     codec::{Decode as _, DecodeError, Reader},
     count::{RangeError, RangeProof, Tally},
+    digest::GenesisId,
     epoch::{Handover, Trust},
     keys::Verify,
     object::Object,
@@ -45,6 +46,13 @@ pub struct Evidence {
     /// The account that has paid the bond of the count, with the consent of the issuer.
     #[serde(skip)]
     pub(crate) payer: Address,
+    /// The network, the issuer and the tally before the span, to which time stamps refer.
+    #[serde(skip)]
+    pub genesis_id: GenesisId,
+    #[serde(skip)]
+    pub issuer_address: Address,
+    #[serde(skip)]
+    pub before: Tally,
     /// The handovers of the proof. Those after its last certificate are not verified.
     #[serde(skip)]
     pub(crate) handovers: Vec<Handover>,
@@ -100,6 +108,9 @@ impl Evidence {
             halts_since: range.halts_since.as_millis(),
             counted_since: count.start.as_millis(),
             payer: count.payer,
+            genesis_id: trust.genesis,
+            issuer_address: range.issuer,
+            before: head.before,
             handovers: head.handovers,
         };
         Ok((evidence, log))

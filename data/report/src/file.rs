@@ -224,7 +224,7 @@ impl Attachments {
         let Report { evidence, log, settings, .. } = &report;
         let annexes = Annexes {
             owner: Owner::read(&self.owner, &report, trust, verify)?,
-            stamps: Stamps::read(&self.stamps, &self.proof, evidence, log, settings)?,
+            stamps: Stamps::read(&self.stamps, evidence, log, settings)?,
         };
         Ok(report.reviewed(annexes))
     }

@@ -37,8 +37,8 @@ mod owner;
 mod report;
 mod review;
 mod settings;
-mod stamps;
 pub mod stamp_list;
+mod stamps;
 #[cfg(test)]
 mod tests;
 pub mod text;

@@ -63,6 +63,11 @@ impl Log {
             || self.decode(entry).iter().any(|row| period.contains(row.time))
     }
 
+    /// Whether `entry` shows a reading from before `time`.
+    pub fn has_reading_before(&self, entry: &CountedReading, time: u64) -> bool {
+        self.decode(entry).iter().any(|row| row.time < time)
+    }
+
     /// The period that contains the span and each reading.
     ///
     /// The period of a fresh import ends with its last reading. The short span in which the import

@@ -77,6 +77,11 @@ impl Report {
         Self { review, owner, stamps, ..self }.assessed()
     }
 
+    /// All entries of the proof.
+    pub const fn log(&self) -> &Log {
+        &self.log
+    }
+
     /// The findings, the gravest first.
     pub fn findings(&self) -> &[Finding] {
         &self.findings
@@ -90,7 +95,7 @@ impl Report {
 
     /// Whether the proof shows that readings were posted in advance, or to shorten an excursion.
     pub fn is_questionable(&self) -> bool {
-        self.review.as_ref().is_some_and(Review::is_questionable)
+        self.review.as_ref().is_some_and(Review::is_questionable) || self.stamps.early_readings > 0
     }
 
     /// The selected readings of the period, in ledger order.

@@ -21,10 +21,6 @@ const VERSION: u8 = 1;
 /// The stamps of one count.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct StampList {
-    /// The ledger time at which the count began.
-    pub start: u64,
-    /// Number of the leaves before the first entry of the proof.
-    pub before: u64,
     pub signers: Vec<Signer>,
     /// Ascending by time.
     pub stamps: Vec<Stamp>,
@@ -94,8 +90,6 @@ impl Stamp {
 impl Encode for StampList {
     fn encode(&self, out: &mut Vec<u8>) {
         out.push(VERSION);
-        self.start.to_le_bytes().encode(out);
-        self.before.to_le_bytes().encode(out);
         encode_list(&self.signers, out);
         encode_list(&self.stamps, out);
     }
@@ -108,8 +102,6 @@ impl Decode for StampList {
             return Err(DecodeError::UnknownTag { field: "stamp list", actual: version.into() });
         }
         let list = Self {
-            start: reader.u64()?,
-            before: reader.u64()?,
             signers: reader.list("signers", STAMPS_MAX)?,
             stamps: reader.list("stamps", STAMPS_MAX)?,
         };

@@ -1,34 +1,269 @@
-//! Stamps: the time stamps of an outside authority, and what a report cannot rule out without them.
+//! Stamps: how soon an outside authority has fixed the readings, and what a report cannot rule out.
+//!
+//! Invariant: each moment of the period waits for a stamp, as each reading does. Otherwise an
+//! operator could drop a reading together with the stamps that have it.
+//!
+//! Left out on purpose: the check of the tokens. All times here are claims of the attachment.
 
 use serde::Serialize;
+use weft_core::codec::Decode as _;
+use weft_formats::{CLOCK_AHEAD_MAX, foreign};
 
-use crate::{Evidence, Finding, Report, ReportError, Settings, log::Log};
+use crate::{
+    Evidence, Finding, Period, Report, ReportError, Settings,
+    log::Log,
+    stamp_list::StampList,
+    text::{counted, duration},
+};
+
+/// Maximum signers that the page names.
+const SIGNERS_MAX: usize = 3;
 
 /// The statement of the attachment `stamps`.
 #[derive(Clone, Debug, Default, Serialize)]
-pub struct Stamps {}
+pub struct Stamps {
+    pub count: usize,
+    /// The names in their certificates.
+    pub signers: Vec<String>,
+    /// The stamps have each reading that the site had recorded before this time.
+    pub until: Option<u64>,
+    /// The longest time from a reading to its first stamp.
+    pub reading_wait_ms: u64,
+    /// The same for any moment of the period before `until`.
+    pub moment_wait_ms: u64,
+    pub unstamped_readings: usize,
+    /// Readings with a stamp from before their own time, by more than a clock can be ahead.
+    pub early_readings: usize,
+    #[serde(skip)]
+    pub list: StampList,
+}
+
+/// A reading of the proof.
+struct Sample {
+    /// The number of its leaf in the count, from 0.
+    leaf: u64,
+    time: u64,
+    is_selected: bool,
+}
 
 impl Stamps {
-    pub(crate) const fn read(
+    pub(crate) fn read(
         attachment: &[u8],
-        _proof: &[u8],
-        _evidence: &Evidence,
-        _log: &Log,
-        _settings: &Settings,
+        evidence: &Evidence,
+        log: &Log,
+        settings: &Settings,
     ) -> Result<Self, ReportError> {
-        if attachment.is_empty() { Ok(Self {}) } else { Err(ReportError::Attachment("stamps")) }
+        if attachment.is_empty() {
+            return Ok(Self::default());
+        }
+        let list = StampList::from_bytes(attachment).ok().filter(|list| !list.stamps.is_empty());
+        let list = list.ok_or(ReportError::Attachment("stamps"))?;
+        let selector = settings.choices.selector();
+        let mut samples = Vec::new();
+        for (leaf, entry) in (evidence.before.count()..).zip(&log.entries) {
+            samples.extend(log.decode(entry).iter().map(|row| Sample {
+                leaf,
+                time: row.time,
+                is_selected: selector.matches(row),
+            }));
+        }
+        Ok(Self::assess(list, &samples, settings.period, settings.choices.tolerance_ms))
+    }
+
+    /// The longest time from a moment of `period` to the first stamp that fixes the record of that
+    /// moment. Moments after [`Self::until`] do not count.
+    pub fn longest_wait_ms(&self, period: Period) -> u64 {
+        let mut reached = period.from;
+        let mut longest = 0;
+        for stamp in &self.list.stamps {
+            if reached < period.to && stamp.reach() > reached {
+                longest = longest.max(stamp.time.saturating_sub(reached));
+                reached = stamp.reach();
+            }
+        }
+        longest
+    }
+
+    /// `samples` are in ledger order.
+    fn assess(list: StampList, samples: &[Sample], period: Period, tolerance: Option<u64>) -> Self {
+        let mut signers = Vec::from_iter(list.stamps.iter().map(|it| &list.signer(it).name));
+        signers.sort_unstable();
+        signers.dedup();
+        let mut result = Self {
+            count: list.stamps.len(),
+            signers: signers.into_iter().cloned().collect(),
+            until: list.stamps.iter().map(|stamp| stamp.reach()).max(),
+            ..Self::default()
+        };
+        // The value at the start of the period, and the length of its excursion, rest on these.
+        let lead = period.from.saturating_sub(tolerance.unwrap_or(0));
+        let earlier = samples.iter().filter(|sample| sample.is_selected && sample.time < lead);
+        let from = earlier.map(|sample| sample.time).max().unwrap_or(lead);
+
+        let mut stamps = list.stamps.iter().peekable();
+        for Sample { leaf, time, is_selected } in samples {
+            while stamps.next_if(|stamp| stamp.leaves <= *leaf).is_some() {}
+            let stamped = stamps.peek().map(|stamp| stamp.time);
+            // Also outside of the period, where a forged halt can have moved a reading.
+            let latest = stamped.map(|stamped| stamped.saturating_add(CLOCK_AHEAD_MAX.as_millis()));
+            result.early_readings += usize::from(latest.is_some_and(|latest| *time > latest));
+            if !is_selected || !(from..period.to).contains(time) {
+                continue;
+            }
+            let Some(stamped) = stamped else {
+                result.unstamped_readings += 1;
+                continue;
+            };
+            let wait_ms = stamped.saturating_sub(period.from.max(*time));
+            result.reading_wait_ms = result.reading_wait_ms.max(wait_ms);
+        }
+        result.list = list;
+        result.moment_wait_ms = result.longest_wait_ms(period);
+        result
+    }
+
+    fn signer_names(&self) -> String {
+        let names = self.signers.iter().map(|name| format!("\"{}\"", foreign::name(name)));
+        let names = Vec::from_iter(names.take(SIGNERS_MAX)).join(" and ");
+        if self.signers.len() > SIGNERS_MAX { names + " and others" } else { names }
     }
 }
 
-/// The sentence for the first screen.
+/// The sentences for the first screen.
 pub(crate) fn finding(report: &Report) -> Finding {
     let forgers = match report.evidence.validators.len() {
         1 => "the operator of the only validator has".to_owned(),
         count => format!("the operators of the {count} validators have together"),
     };
-    let text = format!(
-        "No outside authority has stamped these readings. So this report cannot rule out that \
-         {forgers} replaced them afterwards, or kept a second record."
+    let Report { stamps, settings: Settings { period, clock, .. }, .. } = report;
+    let Some(until) = stamps.until else {
+        let text = format!(
+            "No outside authority has stamped these readings. So this report cannot rule out that \
+             {forgers} replaced them afterwards, or kept a second record."
+        );
+        return Finding::remark("Not stamped", text);
+    };
+    let is_whole = until >= period.to && stamps.unstamped_readings == 0;
+    let mut text = format!(
+        "According to {} of {}, the record up to {} was fixed within {}, and each {}reading within \
+         {}.",
+        counted(stamps.count, "time stamp", "time stamps"),
+        stamps.signer_names(),
+        clock.time(until),
+        duration(stamps.moment_wait_ms),
+        if is_whole { "" } else { "stamped " },
+        duration(stamps.reading_wait_ms),
     );
-    Finding::remark("Not stamped", text)
+    if until < period.to {
+        text += " The rest of the period has no stamp.";
+    }
+    if let unstamped @ 1.. = stamps.unstamped_readings {
+        text += &format!(" {} not stamped.", counted(unstamped, "reading is", "readings are"));
+    }
+    if let early @ 1.. = stamps.early_readings {
+        let early = counted(early, "reading was", "readings were");
+        text += &format!(" {early} stamped before the stated time, and so not measured then.");
+    }
+    text += &format!(
+        " Stamps cannot rule out that {forgers} changed readings before their stamp, or kept a \
+         second record from the start. Only weft verify --stamp-authority checks the stamps."
+    );
+    match (stamps.early_readings, is_whole) {
+        (1.., _) => Finding::warning("Stamped early", text),
+        (0, true) => Finding::remark("Stamped", text),
+        (0, false) => Finding::remark("Part stamped", text),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+    use crate::{
+        stamp_list::{Signer, Stamp},
+        text::{HOUR_MS, MINUTE_MS},
+    };
+
+    const DAY: Period = Period { from: 24 * HOUR_MS, to: 48 * HOUR_MS };
+
+    fn stamp(time: u64, leaves: usize) -> Stamp {
+        Stamp { time, as_of: time, leaves: leaves as u64, ..Stamp::default() }
+    }
+
+    /// `times` are those of the readings, in ledger order.
+    fn assess(stamps: impl IntoIterator<Item = Stamp>, times: &[u64]) -> Stamps {
+        let signer = Signer { name: "authority".to_owned(), certificates: Vec::new() };
+        let mut list = StampList::default();
+        stamps.into_iter().for_each(|stamp| list.push(stamp, &signer));
+        let sample = |(leaf, time): (u64, &u64)| Sample { leaf, time: *time, is_selected: true };
+        Stamps::assess(list, &Vec::from_iter((0..).zip(times).map(sample)), DAY, None)
+    }
+
+    fn is_within_two_hours(stamps: &Stamps) -> bool {
+        stamps.until >= Some(DAY.to)
+            && stamps.unstamped_readings + stamps.early_readings == 0
+            && stamps.reading_wait_ms.max(stamps.moment_wait_ms) <= 2 * HOUR_MS
+    }
+
+    /// The stamps of a site that has recorded `times` at once, from `phase` on.
+    fn hourly(phase: u64, times: &[u64]) -> impl Iterator<Item = Stamp> {
+        let time = move |hour| DAY.from + phase + hour * HOUR_MS;
+        (0..30).map(time).map(|time| stamp(time, times.partition_point(|it| *it < time)))
+    }
+
+    #[test]
+    fn a_reading_waits_for_its_first_stamp_from_the_start_of_the_period_on() {
+        let [old, start, first, added] = [0, DAY.from - HOUR_MS, DAY.from + 1, DAY.from + 2];
+        let wait = |times: &[u64], stamped_first| {
+            let stamps = [stamp(DAY.from + HOUR_MS, stamped_first), stamp(DAY.to, times.len())];
+            assess(stamps, times).reading_wait_ms
+        };
+        assert_eq!(wait(&[start, first], 2), HOUR_MS);
+        assert_eq!(wait(&[start, first, added], 2), 24 * HOUR_MS - 2);
+        assert_eq!(wait(&[first, start], 1), 24 * HOUR_MS, "a value for the start, added later");
+        assert_eq!(wait(&[start, first, old], 2), HOUR_MS, "an import of earlier history");
+    }
+
+    #[test]
+    fn unstamped_and_early_readings_are_counted() {
+        let times = [DAY.from, DAY.from + 2 * HOUR_MS + 1, DAY.to + HOUR_MS, DAY.from + 1, DAY.to];
+        let stamps = assess([stamp(DAY.from + HOUR_MS, 3)], &times);
+        assert_eq!((stamps.early_readings, stamps.unstamped_readings), (2, 1));
+    }
+
+    #[test]
+    fn a_clock_that_is_ahead_stamps_no_later_moment() {
+        let ahead = Stamp { as_of: DAY.to, ..stamp(DAY.from, 0) };
+        assert_eq!(assess([ahead], &[]).until, Some(DAY.from + 1_000));
+    }
+
+    proptest! {
+        /// The forger keeps any of the honest stamps without the thaw, posts readings of any time
+        /// in place of the rest, and gets any stamps once the thaw is two hours old.
+        #[test]
+        fn no_history_without_a_thaw_of_two_hours_ago_is_stamped_in_time(
+            minutes in prop::collection::btree_set(0..24 * 60_u64, 1..60),
+            phase in 0..HOUR_MS,
+            thaw: prop::sample::Index,
+            omitted: u32,
+            forged in prop::collection::vec(DAY.from..DAY.to, 0..3),
+            delay in 1..20 * MINUTE_MS,
+            claimed in prop::option::of(0..2 * DAY.to),
+        ) {
+            let honest = Vec::from_iter(minutes.iter().map(|it| DAY.from + it * MINUTE_MS));
+            prop_assert!(is_within_two_hours(&assess(hourly(phase, &honest), &honest)));
+
+            let kept = thaw.index(honest.len());
+            let times = [&honest[..kept], &forged].concat();
+            let earlier = hourly(phase, &honest).filter(|stamp| stamp.leaves <= kept as u64);
+            let earlier = earlier.enumerate().filter(|(place, _)| omitted >> place & 7 != 0);
+            let later = (0..30).map(|hour| {
+                let honest = stamp(honest[kept] + (2 + hour) * HOUR_MS + delay, times.len());
+                Stamp { as_of: claimed.unwrap_or(honest.as_of), ..honest }
+            });
+            let stamps = assess(earlier.map(|(_, stamp)| stamp).chain(later), &times);
+            prop_assert!(!is_within_two_hours(&stamps));
+        }
+    }
 }

@@ -5,18 +5,16 @@
 
 use weft_core::{
     address::Address,
-    codec::{Decode as _, DecodeError, Encode as _, Reader},
+    codec::{DecodeError, Encode as _, Reader},
     commit::merkle,
-    count::{CountedReading, RangeProof, Tally},
+    count::{CountedReading, Tally},
     digest::{DIGEST_BYTES, GenesisId, Hasher},
-    epoch::{Handover, Trust},
-    keys::Verify,
-    state_proof::StateProof,
     time::Time,
     tx::StreamName,
 };
 use weft_report::{
-    Period, ReportError,
+    Evidence, Period,
+    log::Log,
     stamp_list::{Stamp, StampList},
 };
 
@@ -33,8 +31,8 @@ pub struct CountHistory {
     pub(crate) genesis: GenesisId,
     pub(crate) issuer: Address,
     pub(crate) stream: StreamName,
-    /// The first ledger time of the span.
-    pub(crate) since: u64,
+    /// The start of the count.
+    pub(crate) start: Time,
     pub(crate) before: RunningTally,
     pub(crate) leaves: Vec<Leaf>,
 }
@@ -49,18 +47,15 @@ pub(crate) struct RunningTally {
 }
 
 impl CountHistory {
-    /// Verifies the bytes of a range proof.
-    pub fn verify(proof: &[u8], trust: &Trust, verify: &dyn Verify) -> Result<Self, ReportError> {
-        let decoded = RangeProof::from_bytes(proof)?;
-        let range = decoded.verify(trust, verify)?;
-        Ok(Self {
-            genesis: trust.genesis,
-            issuer: range.issuer,
-            stream: range.stream.clone(),
-            since: range.since.as_millis(),
-            before: RunningTally::new(&first_tally(proof)?)?,
-            leaves: range.readings.iter().map(|entry| leaf(entry)).collect(),
-        })
+    pub fn new(evidence: &Evidence, log: &Log) -> Self {
+        Self {
+            genesis: evidence.genesis_id,
+            issuer: evidence.issuer_address,
+            stream: log.stream.clone(),
+            start: Time::from_millis(evidence.counted_since),
+            before: RunningTally::new(&evidence.before).expect("a tally has this encoding"),
+            leaves: log.entries.iter().map(leaf).collect(),
+        }
     }
 
     /// Those of `offered` that a report of `period` needs: the first stamp on each moment of the
@@ -69,7 +64,7 @@ impl CountHistory {
     /// Stamps of another history are left out, such as those from before a restore.
     pub fn select(&self, offered: &StampList, period: Period, wanted: &[usize]) -> StampList {
         let before = self.before.count();
-        let mut list = StampList { start: offered.start, before, ..StampList::default() };
+        let mut list = StampList::default();
         let mut reached = period.from;
         let mut wanted = wanted;
         for (stamp, message) in offered.stamps.iter().zip(self.messages(offered)) {
@@ -92,11 +87,10 @@ impl CountHistory {
         list: &StampList,
         trusted: Option<&TrustedAuthorities>,
     ) -> Result<(), (u64, StampError)> {
-        let is_placed = list.before == self.before.count();
         let check = |stamp: &Stamp, message: Option<Vec<u8>>| {
             let token = list.token(stamp);
             let token = Token::parse(&token)?;
-            if !is_placed || !message.is_some_and(|message| token.stamps(&message)) {
+            if !message.is_some_and(|message| token.stamps(&message)) {
                 return Err(StampError::OtherHistory);
             }
             if token.time() != stamp.time || token.signer() != list.signer(stamp).name {
@@ -109,14 +103,10 @@ impl CountHistory {
     }
 
     /// For each stamp, the message that its token must have. `None` if the proof lacks its tally.
-    pub(crate) fn messages(&self, list: &StampList) -> Vec<Option<Vec<u8>>> {
+    fn messages(&self, list: &StampList) -> Vec<Option<Vec<u8>>> {
         let mut messages = vec![None; list.stamps.len()];
-        // A span that begins before its count would claim a time without readings.
-        if list.start >= self.since {
-            return messages;
-        }
-        let Self { genesis, issuer, ref stream, .. } = *self;
-        let name = CountName { genesis, issuer, stream, start: Time::from_millis(list.start) };
+        let Self { genesis, issuer, ref stream, start, .. } = *self;
+        let name = CountName { genesis, issuer, stream, start };
         let mut by_leaves = Vec::from_iter(list.stamps.iter().zip(&mut messages));
         by_leaves.sort_by_key(|(stamp, _)| stamp.leaves);
         let mut tally = self.before.clone();
@@ -136,7 +126,7 @@ impl CountHistory {
 }
 
 impl RunningTally {
-    pub(crate) fn new(tally: &Tally) -> Result<Self, DecodeError> {
+    fn new(tally: &Tally) -> Result<Self, DecodeError> {
         let bytes = tally.to_bytes();
         let mut reader = Reader::new(&bytes);
         if !reader.flag()? {
@@ -173,20 +163,10 @@ impl RunningTally {
 }
 
 /// The leaf of docs/spec/counted-streams.md.
-pub(crate) fn leaf(entry: &CountedReading) -> Leaf {
+fn leaf(entry: &CountedReading) -> Leaf {
     // The time of the commit is followed by device time 8, content type 2 and blind 16.
     let bytes = entry.to_bytes();
     let (committed, rest) = bytes.split_at(8);
     let digest = Hasher::personal(b"weft.rdg").chain(rest.split_at(26).0).chain(&entry.bytes);
     [committed, &digest.finish()].concat().try_into().expect("a time and a digest")
-}
-
-/// The tally before the first part, which the verification of a proof checks but does not return.
-fn first_tally(proof: &[u8]) -> Result<Tally, DecodeError> {
-    let reader = &mut Reader::new(proof);
-    reader.take("header", RangeProof::HEADER.len())?;
-    reader.list::<Handover>("handovers", u16::MAX.into())?;
-    StateProof::decode(reader)?;
-    reader.take("span", 2 * size_of::<Time>())?;
-    Tally::decode(reader)
 }

@@ -11,7 +11,7 @@ use weft_core::{
     tx::StreamName,
     units::Amount,
 };
-use weft_report::{Period, stamp_list::StampList};
+use weft_report::{Evidence, Period, stamp_list::StampList};
 
 use crate::{
     Batch, CountHistory, Request, Segment, StampError, StoredStamp, Token, TrustedAuthorities,
@@ -59,7 +59,8 @@ fn unsigned(message: &[u8], time: u64) -> Vec<u8> {
 
 fn real_history() -> CountHistory {
     let trust = weft_keys::committee_file::load(GENESIS.as_ref()).unwrap();
-    CountHistory::verify(PROOF, &trust, &DeviceVerifier).unwrap()
+    let (evidence, log) = Evidence::verify(PROOF, &trust, &DeviceVerifier).unwrap();
+    CountHistory::new(&evidence, &log)
 }
 
 /// A history with one entry in each of `hours` hours, on their half.
@@ -69,7 +70,7 @@ fn hourly(hours: u64) -> CountHistory {
         [time.to_le_bytes().as_slice(), &[0; 32]].concat().try_into().unwrap()
     };
     let leaves = (0..hours).map(leaf).collect();
-    CountHistory { since: START, before: RunningTally::default(), leaves, ..real_history() }
+    CountHistory { before: RunningTally::default(), leaves, ..real_history() }
 }
 
 /// The count of `history` on the ledger, with the id `[id; 32]` and the first `entries`.
@@ -79,7 +80,7 @@ fn count(history: &CountHistory, id: u8, entries: usize, end: Option<Time>) -> C
     let issuer = history.issuer.to_bytes();
     let mut bytes = [&[id; 32][..], &issuer, &history.stream.to_bytes(), &issuer].concat();
     Amount(0).encode(&mut bytes);
-    Time::from_millis(START - 1).encode(&mut bytes);
+    history.start.encode(&mut bytes);
     weft_core::codec::encode_option(end.as_ref(), &mut bytes);
     CountedStream::from_bytes(&[bytes, tally.to_bytes()].concat()).unwrap()
 }
@@ -94,7 +95,7 @@ fn stamp(history: &CountHistory, hour: u64) -> StoredStamp {
 }
 
 fn offered(history: &CountHistory, hours: impl IntoIterator<Item = u64>) -> StampList {
-    let mut list = StampList { start: START - 1, ..StampList::default() };
+    let mut list = StampList::default();
     for stored in hours.into_iter().map(|hour| stamp(history, hour)) {
         list.push(stored.of_count(&BodyId([1; 32])).unwrap(), &stored.signer);
     }
@@ -200,7 +201,7 @@ fn a_stamp_fits_no_other_history_stream_network_or_claim() {
     assert_eq!(changed(|it| it.leaves.truncate(3)), [1, 2, 3]);
     assert!(changed(|it| it.stream = StreamName::parse("other/room").unwrap()).is_empty());
     assert!(changed(|it| it.genesis = GenesisId([7; 32])).is_empty());
-    assert!(changed(|it| it.since = START - 1).is_empty(), "a span before the count");
+    assert!(changed(|it| it.start = Time::ZERO).is_empty(), "a count that claims an earlier start");
 
     // The made-up signature is checked last.
     let refusal = |change: fn(&mut StampList)| {
@@ -213,8 +214,6 @@ fn a_stamp_fits_no_other_history_stream_network_or_claim() {
     assert_eq!(refusal(|it| it.signers[0].name = "Trusted".into()), StampError::OtherClaim);
     assert_eq!(refusal(|it| it.stamps[0].as_of += 1), StampError::OtherHistory);
     assert_eq!(refusal(|it| it.stamps[0].leaves += 1), StampError::OtherHistory);
-    assert_eq!(refusal(|it| it.start -= 1), StampError::OtherHistory);
-    assert_eq!(refusal(|it| it.before += 1), StampError::OtherHistory);
 }
 
 #[test]

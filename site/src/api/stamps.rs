@@ -12,6 +12,7 @@ use tokio::task::spawn_blocking;
 use weft_core::codec::Encode as _;
 use weft_sdk::{
     Error, ErrorKind,
+    counts::StampSource as _,
     site::stamps::{ExportedStamp, NewAuthority, StampSearch, StampStatus},
 };
 

@@ -62,7 +62,7 @@ impl StampStore {
         Ok(first)
     }
 
-    /// The stamps that a report can need. Its maker sets the start of the count and the proof.
+    /// The stamps that a report can need.
     pub(crate) fn search(&self, search: &StampSearch) -> Result<StampList, Error> {
         let count: BodyId = search.count.parse().map_err(Error::usage)?;
         let mut list = StampList::default();

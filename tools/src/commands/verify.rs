@@ -16,6 +16,7 @@ mod range_file;
 mod report_file;
 mod requirements;
 mod saved_agreement;
+mod stamps;
 mod trace_file;
 mod witness;
 
@@ -44,7 +45,8 @@ use weft_text::{
 use weft_trace::TraceFile;
 
 use self::{
-    batch_reading::BatchReading, content::Comparison, requirements::Requirements, witness::Witness,
+    batch_reading::BatchReading, content::Comparison, requirements::Requirements,
+    stamps::StampArgs, witness::Witness,
 };
 use crate::{
     failure::{Exit, Failure},
@@ -102,6 +104,8 @@ pub(crate) struct Args {
     list: bool,
     #[command(flatten, next_help_heading = "Requirements for a report")]
     required: Box<Requirements>,
+    #[command(flatten)]
+    stamps: Box<StampArgs>,
 }
 
 pub(crate) async fn run(args: &Args, output: Output) -> Result<(), Failure> {
@@ -113,7 +117,7 @@ pub(crate) async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     if weft_report::file::is_html(&bytes) {
         return report_file::verify(&bytes, &trust, args, witness, output);
     }
-    if args.required.is_used() {
+    if args.required.is_used() || args.stamps.is_used() {
         return Err(Failure::new(Exit::NotProven, format!("{name} is no report"))
             .next("ask for a file of `weft proof STREAM --out FILE.html`"));
     }

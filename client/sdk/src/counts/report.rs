@@ -30,6 +30,7 @@ use super::{
     download::RangeParts,
     manage::list,
     report_parts::{first_needed, prove_owner},
+    stamps::{self, OfferedStamps, StampSource},
     verified::verify,
 };
 use crate::{
@@ -78,6 +79,7 @@ struct Search<'a> {
 /// The result of a search through a span of one count.
 #[derive(Default)]
 struct Scan {
+    count: Option<StreamCount>,
     span: Period,
     /// The first parts, until their size exceeds [`PROOF_BYTES_MAX`].
     parts: Vec<RangeProof>,
@@ -86,6 +88,8 @@ struct Scan {
     /// The ledger times of the last needed entry, and of the last one of all.
     last_match: u64,
     last_entry: u64,
+    /// The ledger time of the last needed entry that has a reading from before the end.
+    last_reading: u64,
     /// The start of a halt during which the span begins.
     halted_since: Option<u64>,
 }
@@ -101,6 +105,7 @@ pub(crate) async fn begin(
     query: &Query,
     trust: Trust,
     options: ReportOptions,
+    stamps: Option<&dyn StampSource>,
     notes: Notes,
 ) -> Result<PendingReport, Error> {
     options.choices.check().map_err(refusal)?;
@@ -132,10 +137,18 @@ pub(crate) async fn begin(
     });
     let search = Search { query, trust: &trust, issuer, period, needed, cut_off, patience, notes };
     let scan = search.scan_counts(&mut remarks).await?;
-    let proof = search.cut(scan).await?;
+    let stamps = match stamps.zip(scan.count.as_ref()) {
+        Some((source, count)) => {
+            let moments = Period { to: period.to.max(cut_off.unwrap_or(0)), ..period };
+            OfferedStamps::fetch(source, count, moments, scan.last_reading).await?
+        }
+        None => OfferedStamps::default(),
+    };
+    let proof = search.cut(scan, &stamps).await?;
 
     let bounds = Bounds { since, until, zone: query.zone.clone() };
-    let drafting = spawn_blocking(move || PendingReport::new(proof, trust, bounds, options));
+    let drafting =
+        spawn_blocking(move || PendingReport::new(proof, &stamps, trust, bounds, options));
     let mut pending = drafting.await.map_err(Error::failed)??;
     pending.remarks = remarks;
     if let Some(owner) = owner {
@@ -155,7 +168,7 @@ impl Search<'_> {
         };
         let mut best: Option<Scan> = None;
         for count in counts.iter().filter(is_relevant) {
-            let scan = self.scan_count(count).await?;
+            let scan = Scan { count: Some(count.clone()), ..self.scan_count(count).await? };
             let is_better = best.as_ref().is_none_or(|best| scan.matches > best.matches);
             let omitted = if is_better { best.replace(scan) } else { Some(scan) };
             if let Some(Scan { span, matches: 1.., .. }) = omitted {
@@ -213,6 +226,9 @@ impl Search<'_> {
                 scan.matches += usize::from(is_of_period);
                 if is_of_period || log.concerns(entry, self.needed) {
                     scan.last_match = scan.last_entry;
+                    if log.has_reading_before(entry, self.period.to) {
+                        scan.last_reading = scan.last_entry;
+                    }
                 } else {
                     entry.chunk = None;
                 }
@@ -227,10 +243,11 @@ impl Search<'_> {
         Ok(scan)
     }
 
-    /// The proof without the entries that follow the period and its last reading.
-    async fn cut(&self, scan: Scan) -> Result<Vec<u8>, Error> {
+    /// The proof without the entries that follow the period, its last reading and their stamps.
+    async fn cut(&self, scan: Scan, stamps: &OfferedStamps) -> Result<Vec<u8>, Error> {
         let needed =
             self.period.to.saturating_add(LATE_MS).max(scan.last_match + 1).max(scan.span.from + 1);
+        let needed = stamps.cut_off(needed);
         let is_whole = self.cut_off.is_some() || scan.last_entry < needed;
         let cut_off = if is_whole { scan.span.to } else { needed };
         let end_of = |part: &RangeProof| part.claimed_span().1.as_millis();
@@ -254,17 +271,23 @@ impl Search<'_> {
 impl PendingReport {
     fn new(
         proof: Vec<u8>,
+        stamps: &OfferedStamps,
         trust: Trust,
         bounds: Bounds,
         options: ReportOptions,
     ) -> Result<Self, Error> {
-        let draft = Draft::new(proof, &trust, &HostVerifier).map_err(refusal)?;
+        let proof_bytes = proof.len();
+        let mut draft = Draft::new(proof, &trust, &HostVerifier).map_err(refusal)?;
         let whole = draft.log.whole_period();
         let span = draft.log.span;
         // A period with only a start lasts until now, also after an import.
         let end = if bounds.since.is_some() { span.to } else { whole.to.min(span.to) };
         let to = bounds.until.unwrap_or(end);
         let period = Period { from: bounds.since.unwrap_or(whole.from).min(to), to };
+        draft.stamps = stamps.attachment(&draft, period)?;
+        if proof_bytes + draft.stamps.len() > PROOF_BYTES_MAX {
+            return Err(too_large());
+        }
         let shown = Period { from: period.from, to: to.max(span.to) };
         let settings = Settings::new(period, Clock::of(&bounds.zone, shown), options.choices);
 
@@ -296,7 +319,7 @@ impl PendingReport {
         let written = self.draft.write(self.settings, self.verifier, &HostVerifier);
         let (report, html) = written.map_err(refusal)?;
         require_readings(&report, &self.bounds)?;
-        let notes = [notes(&report), self.remarks].concat();
+        let notes = [notes(&report), self.remarks, Vec::from_iter(stamps::note(&report))].concat();
         Ok(ReportFile { notes, report, html, epoch: self.trust.config.number })
     }
 }

@@ -1,11 +1,12 @@
 //! Time stamps of a site: the JSON types of their routes (docs/spec/stamps.md).
 
+use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 use weft_core::codec::Decode as _;
-use weft_report::stamp_list::StampList;
+use weft_report::stamp_list::{Stamp, StampList};
 
 use super::SiteClient;
-use crate::Error;
+use crate::{Error, ErrorKind, counts::StampSource};
 
 /// Answer of `GET /stamps`, and of each change.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -67,7 +68,7 @@ pub struct StampSearch {
 
 impl StampSearch {
     /// Whether no stamp after `stamp` tells more about the period.
-    pub fn ends_with(&self, stamp: &weft_report::stamp_list::Stamp) -> bool {
+    pub fn ends_with(&self, stamp: &Stamp) -> bool {
         stamp.reach() >= self.until && stamp.committed >= self.committed
     }
 }
@@ -78,16 +79,26 @@ impl SiteClient {
         let query = Vec::from_iter(since.map(|since| ("since", since.to_string())));
         self.call("GET", &["stamps", "token"], &query, None).await
     }
+}
 
-    pub async fn stamps(&self, search: &StampSearch) -> Result<StampList, Error> {
+impl StampSource for SiteClient {
+    fn search(&self, search: StampSearch) -> BoxFuture<'_, Result<StampList, Error>> {
         let query = [
-            ("count", search.count.clone()),
+            ("count", search.count),
             ("since", search.since.to_string()),
             ("until", search.until.to_string()),
             ("committed", search.committed.to_string()),
         ];
-        let answer = self.download(&["stamps", "list"], &query).await?;
-        let bytes = answer.bytes().await.map_err(|error| self.failure(error))?;
-        StampList::from_bytes(&bytes).map_err(Error::failed)
+        Box::pin(async move {
+            let answer = match self.download(&["stamps", "list"], &query).await {
+                // A site of 0.3.0 has no stamps.
+                Err(error) if error.kind() == ErrorKind::NotFound => {
+                    return Ok(StampList::default());
+                }
+                answer => answer?,
+            };
+            let bytes = answer.bytes().await.map_err(|error| self.failure(error))?;
+            StampList::from_bytes(&bytes).map_err(Error::failed)
+        })
     }
 }

@@ -20,6 +20,8 @@ use crate::{
 #[derive(Serialize)]
 struct Verdict<'a> {
     ok: bool,
+    /// Whether a certificate of `--stamp-authority` vouches for each stamp.
+    stamps_trusted: bool,
     #[serde(flatten)]
     report: &'a Report,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -41,6 +43,7 @@ pub(super) fn verify(
     let report = &args.range_check().verify_report(bytes, trust)?;
     witness.require()?;
     args.required.check(report)?;
+    let mut cut_off = None;
     if let Some(text) = &args.cut_off {
         let required =
             parse_past(text, machine_time(), &args.zone.clone().unwrap_or(TimeZone::UTC));
@@ -50,10 +53,17 @@ pub(super) fn verify(
             return Err(Failure::new(Exit::NotProven, cause)
                 .next("ask for a report that `weft proof` has written with this --cut-off"));
         }
+        cut_off = Some(required.as_millis());
     }
+    args.stamps.check(report, cut_off)?;
     let readings = args.list.then(|| report.rows().map(|row| row.decoded));
     if output.is_json() {
-        let verdict = Verdict { ok: true, report, readings: readings.map(Vec::from_iter) };
+        let verdict = Verdict {
+            ok: true,
+            stamps_trusted: args.stamps.is_used(),
+            report,
+            readings: readings.map(Vec::from_iter),
+        };
         return witness.show_value(output, &verdict);
     }
     print_readings(readings.into_iter().flatten(), output)?;
@@ -61,6 +71,7 @@ pub(super) fn verify(
         line("verified", "all that the file shows follows from its proof and its stated settings"),
         old_format(report).unwrap_or_default(),
         summary(report),
+        args.stamps.line(report).unwrap_or_default(),
         line("covers", &report.coverage()),
         line("certified by", &report.certifiers()),
         line("genesis", &report.evidence.genesis),

@@ -14,7 +14,7 @@ pub use crate::counts::report::{PendingReport, ReportFile};
 use crate::{
     Error, ErrorKind, Notes, ReadOptions, VerifiedRange,
     argument::{SINCE, parse_positional},
-    counts::{download, report},
+    counts::{StampSource, download, report},
     files::committee_file,
     private::SharedPlace,
     query::{MergedQuery, Query, Selector},
@@ -137,9 +137,12 @@ impl Internal<'_> {
         committee: Option<&Path>,
         options: ReportOptions,
     ) -> Result<ReportFile, Error> {
-        let pending = self.begin_report(stream, None, selection, committee, options).await?;
+        let site = self.site();
+        let stamps = site.as_ref().map(|site| site as &dyn StampSource);
+        let pending =
+            self.begin_report(stream, None, selection, committee, options, stamps).await?;
         let mut context = ReportContext::default();
-        if let Some(site) = self.site() {
+        if let Some(site) = site {
             // A site of 0.3.0 lacks the route.
             match site.post(&["reports", "context"], &pending.subject).await {
                 Ok(answer) => context = answer,
@@ -161,10 +164,11 @@ impl Internal<'_> {
         selection: &ReadOptions,
         committee: Option<&Path>,
         options: ReportOptions,
+        stamps: Option<&dyn StampSource>,
     ) -> Result<PendingReport, Error> {
         let (mut query, trust) = self.proof_query(stream, selection, committee).await?;
         query.private.place = place;
-        Box::pin(report::begin(&query, trust, options, self.client.notes)).await
+        Box::pin(report::begin(&query, trust, options, stamps, self.client.notes)).await
     }
 
     /// Sends the readings that wait at a site. Returns the query and the trusted committee.

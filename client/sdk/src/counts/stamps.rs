@@ -1,0 +1,174 @@
+//! Time stamps of a report: selects those that its period needs, and checks them for an auditor.
+
+use std::path::PathBuf;
+
+use futures_util::future::BoxFuture;
+use weft_client::host::{StreamCount, content::foreign};
+use weft_core::codec::Encode as _;
+use weft_report::{
+    Period, Report,
+    file::Draft,
+    stamp_list::{STAMPS_MAX, StampList},
+    text::{counted, duration},
+};
+use weft_stamp::{CountHistory, StampError, TrustedAuthorities};
+use weft_text::format::date;
+
+use crate::{Error, ErrorKind, site::stamps::StampSearch};
+
+/// Longest time by which a stamp moves the cut-off, in ms. A later stamp is of little use, and the
+/// proof would reveal all entries up to it.
+const CUT_OFF_DELAY_MS_MAX: u64 = 24 * 3_600_000;
+
+/// A site that stores stamps.
+pub trait StampSource: Sync {
+    fn search(&self, search: StampSearch) -> BoxFuture<'_, Result<StampList, Error>>;
+}
+
+/// The stamps that a site has on the count of a report.
+#[derive(Default)]
+pub(super) struct OfferedStamps {
+    list: StampList,
+    /// The ledger time of the last entry in the first stamp on the whole period.
+    last_needed: Option<u64>,
+}
+
+/// The requirements of an auditor.
+#[derive(Debug, Default)]
+pub struct StampCheck {
+    /// Files with trusted certificates. Without one, anybody can be the signer.
+    pub authorities: Vec<PathBuf>,
+    /// The longest time that a moment or a reading may have waited for its stamp.
+    pub within_ms: Option<u64>,
+    /// The time up to which moments need a stamp, if that is after the period.
+    pub until: Option<u64>,
+}
+
+impl OfferedStamps {
+    /// `committed` is the ledger time of the last entry with a reading of `period`.
+    pub(super) async fn fetch(
+        source: &dyn StampSource,
+        count: &StreamCount,
+        period: Period,
+        committed: u64,
+    ) -> Result<Self, Error> {
+        let count = count.id.to_string();
+        let search = StampSearch { count, since: period.from, until: period.to, committed };
+        let list = source.search(search.clone()).await?;
+        let last = list.stamps.iter().find(|stamp| search.ends_with(stamp));
+        Ok(Self { last_needed: last.map(|stamp| stamp.committed), list })
+    }
+
+    /// The cut-off from `earliest` on with which a proof has the tally of the last needed stamp.
+    pub(super) fn cut_off(&self, earliest: u64) -> u64 {
+        match self.last_needed {
+            Some(time)
+                if (earliest..earliest.saturating_add(CUT_OFF_DELAY_MS_MAX)).contains(&time) =>
+            {
+                time + 1
+            }
+            _ => earliest,
+        }
+    }
+
+    /// The attachment, with the stamps up to the cut-off. It is empty if none fits the proof.
+    pub(super) fn attachment(&self, draft: &Draft, period: Period) -> Result<Vec<u8>, Error> {
+        let Draft { evidence, log, .. } = draft;
+        if self.list.stamps.is_empty() {
+            return Ok(Vec::new());
+        }
+        if self.list.stamps.len() == STAMPS_MAX && self.last_needed.is_none() {
+            let cause = format!("the period has more than {STAMPS_MAX} time stamps");
+            return Err(Error::usage(cause).next("make a report for each year"));
+        }
+        let entries = log.entries.iter().enumerate();
+        let wanted = entries.filter(|(_, entry)| log.has_reading_before(entry, period.to));
+        let wanted = Vec::from_iter(wanted.map(|(place, _)| place));
+        let moments = Period { to: period.to.max(log.span.to), ..period };
+        let list = CountHistory::new(evidence, log).select(&self.list, moments, &wanted);
+        Ok(if list.stamps.is_empty() { Vec::new() } else { list.to_bytes() })
+    }
+}
+
+impl StampCheck {
+    /// Checks each stamp of a verified report, and then the requirements.
+    pub fn check(&self, report: &Report) -> Result<(), Error> {
+        let trusted = self.trusted()?;
+        let list = &report.stamps.list;
+        if list.stamps.is_empty() && trusted.is_none() && self.within_ms.is_none() {
+            return Ok(());
+        }
+        let history = CountHistory::new(&report.evidence, report.log());
+        history.check(list, trusted.as_ref()).map_err(|(time, error)| {
+            let next = match error {
+                StampError::Untrusted => {
+                    "pass the root certificate of each authority that you trust"
+                }
+                _ => "do not rely on the report",
+            };
+            not_proven(format!("the time stamp of {} is refused: {error}", date(time))).next(next)
+        })?;
+        let Some(until) = report.stamps.until else {
+            return Err(not_proven("the report has no time stamp".to_owned())
+                .next("ask for a report of a site that has used `weft stamp` in this period"));
+        };
+        self.within_ms.map_or(Ok(()), |within_ms| self.require_within(report, until, within_ms))
+    }
+
+    fn require_within(&self, report: &Report, until: u64, within_ms: u64) -> Result<(), Error> {
+        let Report { stamps, settings, .. } = report;
+        let to = settings.period.to.max(self.until.unwrap_or(0));
+        let moment_wait_ms = stamps.longest_wait_ms(Period { to, ..settings.period });
+        let readings = |count| counted(count, "reading", "readings");
+        let changeable = "so the operator could have changed the record later than you accept";
+        let cause = if !report.complete {
+            "the evidence is incomplete, so the report can omit stamped readings".to_owned()
+        } else if stamps.early_readings > 0 {
+            format!("the stamp on {} precedes the stated time", readings(stamps.early_readings))
+        } else if moment_wait_ms > within_ms {
+            let wait = duration(moment_wait_ms);
+            format!("a part of the period had no time stamp for {wait}, {changeable}")
+        } else if stamps.reading_wait_ms > within_ms {
+            let wait = duration(stamps.reading_wait_ms);
+            format!("a reading had no time stamp for {wait}, {changeable}")
+        } else if until < to {
+            let cause = format!("the time stamps cover only the time up to {}", date(until));
+            return Err(not_proven(cause)
+                .next("ask for a report that ends by then, or for one with a later cut-off"));
+        } else if stamps.unstamped_readings > 0 {
+            format!("no time stamp covers {}", readings(stamps.unstamped_readings))
+        } else {
+            return Ok(());
+        };
+        Err(not_proven(cause).next("ask the author for the cause, and for other evidence"))
+    }
+
+    fn trusted(&self) -> Result<Option<TrustedAuthorities>, Error> {
+        let mut trusted = TrustedAuthorities::default();
+        for path in &self.authorities {
+            let file = weft_durable::read_file(path).map_err(|error| error.to_string());
+            file.and_then(|file| Ok(trusted.add(&file)?)).map_err(|cause| {
+                Error::usage(format!("cannot use {}: {cause}", path.display()))
+                    .next("get the root certificate from the time-stamp authority, in PEM or DER")
+            })?;
+        }
+        Ok((!self.authorities.is_empty()).then_some(trusted))
+    }
+}
+
+/// The advice for the author of a report whose stamps end too soon.
+pub(super) fn note(report: &Report) -> Option<String> {
+    let Report { stamps, settings, .. } = report;
+    let until = stamps.until?;
+    (until < settings.period.to || stamps.unstamped_readings > 0).then(|| {
+        format!(
+            "note: the time stamps end at {}, so an auditor who requires them refuses this report; \
+             repeat it with a fixed end, after the next stamp or `weft stamp now`",
+            settings.clock.time(until)
+        )
+    })
+}
+
+fn not_proven(cause: String) -> Error {
+    Error::new(ErrorKind::NotProven, foreign::line(&cause))
+}
