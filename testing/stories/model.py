@@ -183,6 +183,8 @@ class Folder:
     accepted: set[Share] = field(default_factory=set)
     # Owner, name and generation of each device of which the owner wants no copy.
     declined: set[tuple[str, str, int]] = field(default_factory=set)
+    # The kind of each named receiver.
+    receivers: dict[str, str] = field(default_factory=dict)
     # The file with the secret of the key for which the site encrypts its backups.
     backup_key: str | None = None
 

@@ -30,6 +30,7 @@ from lab import FOLDER, FUNCTIONS, UNSHARE, Lab
 from model import Kind
 from program import PATIENCE, StepError
 from rules import Rule, Violation
+from steps_receivers import check_receivers
 from story import STEPS, NotApplicableError, Story, ViolationError
 
 LENGTH = 35
@@ -204,6 +205,7 @@ def _review(story: Story) -> None:
         if story.choices.get("site", company.name) != company.name:
             continue
         check_lists(story, company)
+        check_receivers(story, company)
         if company in world.live():
             check_balances(story, company)
         if not company.is_on_island:

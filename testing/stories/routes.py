@@ -132,6 +132,7 @@ VIEWER = (
     "GET /admin*",
     "* /site/v1/session",
     "* /site/v1/readings*",
+    "GET /site/v1/receivers",
     "GET /site/v1/shared-devices/*",
     "GET /site/v1/stamps*",
     "POST /site/v1/flush",
@@ -147,6 +148,7 @@ VIEWER = (
 )
 OPERATOR = (
     *VIEWER,
+    "* /site/v1/receivers*",
     "POST /site/v1/commands*",
     "* /site/v1/alarms*",
     "* /site/v1/devices",

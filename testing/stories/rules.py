@@ -16,6 +16,7 @@ class Rule(Enum):
     NO_STRANGERS = "access: only members and their logins change a site or its ledger"
     OFFERS = "access: only the streams that the owner sells are on offer"
     ENCRYPTED = "access: only its key opens the backup of a site that has one"
+    HIDDEN = "access: no list, error or journal has the URL of a receiver"
     COMPLETE = "readings: each way of reading has each acknowledged reading"
     ONCE = "readings: no reading appears twice"
     TIME = "readings: a reading has its own time, but none over an hour after its arrival"
@@ -39,7 +40,7 @@ class Rule(Enum):
 
 # No later answer makes up for a violation of these rules. The others may take a while to hold.
 IMMEDIATE = {Rule.SECRECY, Rule.CLOSED, Rule.ENDED, Rule.NO_STRANGERS, Rule.ONCE, Rule.TIME}
-IMMEDIATE |= {Rule.ONE_HISTORY, Rule.REFUSAL, Rule.RENEWED}
+IMMEDIATE |= {Rule.ONE_HISTORY, Rule.REFUSAL, Rule.RENEWED, Rule.HIDDEN}
 
 
 class Case(Enum):

@@ -258,3 +258,6 @@ fn is_address(text: &str) -> bool {
     };
     text.split_once('@').is_some_and(|(local, domain)| is_plain(local) && is_plain(domain))
 }
+
+#[cfg(test)]
+mod tests;

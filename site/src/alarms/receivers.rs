@@ -247,3 +247,23 @@ fn describe(site: &Site, name: &str, receiver: &Receiver) -> NamedReceiver {
         problem: outbox.and_then(|outbox| outbox.problem),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_sample_opens_whole_and_only_a_real_change_gets_a_revision() {
+        let text = include_str!("../../../testing/compat/files/receivers.toml");
+        let mut stored: Stored = toml::from_str(text).unwrap();
+        assert_eq!(toml::to_string_pretty(&stored).unwrap(), text);
+        for (topic, replace, revision) in
+            [("other", false, 2), ("topic", true, 2), ("new", true, 3)]
+        {
+            let receiver = Receiver::Ntfy { url: format!("http://127.0.0.1:21745/{topic}") };
+            let result = stored.insert(NewReceiver { name: "night".to_owned(), receiver, replace });
+            assert_eq!(result.is_ok(), replace);
+            assert_eq!(stored.receivers["night"].revision, revision);
+        }
+    }
+}

@@ -35,7 +35,7 @@ pub(super) fn serve(mut stream: &TcpStream, server: &Mutex<MailServer>) -> io::R
 }
 
 /// Answers each request with an error page that repeats the path.
-fn refuse(mut stream: &TcpStream) -> io::Result<()> {
+pub(super) fn refuse(mut stream: &TcpStream) -> io::Result<()> {
     let mut reader = BufReader::new(stream);
     let mut page = String::new();
     reader.read_line(&mut page)?;

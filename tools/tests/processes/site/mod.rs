@@ -10,6 +10,7 @@ mod owner;
 mod partners;
 mod reach;
 mod readings;
+mod receivers;
 mod renewal;
 mod reports;
 mod rights;
