@@ -7,7 +7,6 @@ use std::{
         Arc,
         atomic::{AtomicU64, Ordering::Relaxed},
     },
-    values::Descriptions,
 };
 
 use futures_util::FutureExt as _;
@@ -26,6 +25,7 @@ use crate::{
         message::Writer,
         outbox::{IncidentRef, Notification},
     },
+    values::Descriptions,
 };
 
 /// 15 January 2027, 08:00 UTC.

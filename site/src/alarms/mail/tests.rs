@@ -27,7 +27,9 @@ fn self_signed() -> (String, TlsAcceptor) {
         .unwrap()
         .with_no_client_auth()
         .with_single_cert(vec![certificate.der().clone()], key);
-    (certificate.pem(), Arc::new(config.unwrap()).into())
+    let base64 = data_encoding::BASE64.encode(certificate.der());
+    let pem = format!("-----BEGIN CERTIFICATE-----\n{base64}\n-----END CERTIFICATE-----\n");
+    (pem, Arc::new(config.unwrap()).into())
 }
 
 /// Answers commands up to `STARTTLS` or the end, and notes each line.
