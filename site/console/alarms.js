@@ -1,22 +1,24 @@
-// Alarms: the open ones, the rules, and the form for a new rule.
+// Alarms: the open ones on Home and on the page of a device, the rules, and the forms of a rule.
 
 import { el } from "../shared/dom.js";
 import { pill, span, untrusted, whole } from "../shared/words.js";
-import { seriesKey } from "../streams/readings.js";
-import { get, post, remove } from "./api.js";
+import { call, get, post, remove } from "./api.js";
 import {
   ask, button, confirm, field, item, list, menu, note, numberField, optionalNumber, section,
   sideBySide, toast,
 } from "./forms.js";
-import { isNumber, shownValue } from "./quantities.js";
+import { chosenQuantity, valueMenu, withUnit } from "./quantities.js";
+import { receiverChoice } from "./receivers.js";
 import { hasRole } from "./session.js";
-import { counted, deviceHref, deviceOf, plainName, sentence, topicOf } from "./wording.js";
+import { counted, deviceOf, plainName, sentence, topicOf, when } from "./wording.js";
 
+/** @import { Values } from "./forms.js" */
 /**
  * @typedef {{above: number | null, below: number | null, is?: string[], is_not?: string[],
  *   silence_ms: number | null, raise_after_ms: number, recover_after_ms: number}} Conditions
  * @typedef {{stream: string, tags: Record<string, string>}} Sensor
- * @typedef {Sensor & {device: string, field: string | null, cause: string, when: Conditions}} Alarm
+ * @typedef {{incident: number, title: string, text: string, start: number | null,
+ *   acknowledged_by: string | null, recovering: boolean, when: Conditions}} Alarm
  * @typedef {{first: Alarm[], count: number}} OpenAlarms
  */
 /**
@@ -24,81 +26,79 @@ import { counted, deviceHref, deviceOf, plainName, sentence, topicOf } from "./w
  * @property {Sensor & {name: string, fields: string[], when: Conditions}} rule
  * @property {number} open_count
  * @property {string[]} problems
- * @property {{name: string, problem: string | null}[]} receivers
+ * @property {{name: string, named: boolean, problem: string | null}[]} receivers
+ * @property {{every_ms: number, to: string[]} | null} reminders
+ * @property {number | null} paused_until
  */
 
 const MINUTE_MS = 60_000;
-const RECEIVERS = [["", "Only in this console"], ["ntfy", "Push message with ntfy"],
-  ["email", "E-mail"], ["slack", "Slack"], ["discord", "Discord"], ["webhook", "Webhook"]];
+const HOUR_MS = 60 * MINUTE_MS;
+const REMINDERS_MS = [5, 15, 30, 60, 240].map((minutes) => minutes * MINUTE_MS);
+const PAUSES_MS = [1, 2, 4, 12, 24, 72, 168].map((hours) => hours * HOUR_MS);
 
 /** @param {number} ms */
-const duration = (ms) => span(ms).replace(/ 0 \w+$/, "");
+export const duration = (ms) => span(ms > 1000 ? Math.round(ms / 1000) * 1000 : ms)
+  .replace(/ 0 \w+$/, "");
 
-/**
- * The text of each condition, by the cause of its alarm.
- * @type {(when: Conditions) => Record<string, string | false>}
- */
-const conditionTexts = ({ above, below, is, is_not: isNot, silence_ms: silence }) => ({
-  above: above !== null && `above ${above}`,
-  below: below !== null && `below ${below}`,
-  state: [is?.join(" or "), isNot && `not ${isNot.join(" or ")}`].filter(Boolean).join(" or "),
-  silence: silence !== null && `silent for ${duration(silence)}`,
-});
+/** @param {number} id */
+export const incidentHref = (id) => `#/incident/${id}`;
 
-/** @type {(sensor: Sensor, fields: (string | null)[], device: string) => string} */
+/** @param {string} name */
+const pathOf = (name) => `alarms/${encodeURIComponent(name)}`;
+
+/** @param {string | undefined} minutes */
+const toMs = (minutes) => Math.round(Number(minutes) * MINUTE_MS) || undefined;
+
+/** @type {(when: Conditions) => string} */
+const conditionText = ({ above, below, is, is_not: isNot, silence_ms: silence }) => [
+  above !== null && `above ${above}`,
+  below !== null && `below ${below}`,
+  is?.join(" or "),
+  isNot && `not ${isNot.join(" or ")}`,
+  silence !== null && `silent for ${duration(silence)}`,
+].filter(Boolean).join(" or ");
+
+/** @type {(sensor: Sensor, fields: string[], device: string) => string} */
 const subjectOf = ({ stream, tags }, fields, device) => [topicOf(stream, device),
-  ...fields.filter((name) => name && !stream.endsWith(`/${name}`)), ...Object.values(tags),
+  ...fields.filter((name) => !stream.endsWith(`/${name}`)), ...Object.values(tags),
 ].join(" · ");
 
-/**
- * The texts of open alarms, with the names and the newest values that `devices` have.
- * @param {OpenAlarms} alarms
- * @param {import("./api.js").Device[]} devices
- */
-export function describeAlarms({ first, count }, devices) {
-  const rows = first.map(({ device: name, stream, tags, field, cause, when }) => {
-    const device = devices.find((it) => it.name === name);
-    const newest = device?.streams
-      .find((it) => it.stream === stream && seriesKey(it.tags) === seriesKey(tags))
-      ?.values.find((it) => it.name === field);
-    const verb = { silence: "has been", state: "became" }[cause] ?? "went";
-    const subject = subjectOf({ stream, tags }, [field], name);
-    const event = `${subject} ${verb} ${conditionTexts(when)[cause]}`;
-    const now = cause !== "silence" && newest && shownValue(newest);
-    const isHeld = cause !== "silence" && when.recover_after_ms > 0;
-    return {
-      stream,
-      name,
-      title: device?.shown_name ?? name,
-      text: now && now !== conditionTexts(when).state ? `${event}, and is ${now} now` : event,
-      hint: isHeld && count === 1
-        && `The alarm ends after ${duration(when.recover_after_ms)} of good readings.`,
-    };
-  });
-  return { rows, count };
-}
-
-/** @param {ReturnType<typeof describeAlarms>} alarms */
-export function openAlarms({ rows, count }) {
+/** @param {OpenAlarms} alarms */
+export function openAlarms({ first, count }) {
   if (count === 0) return null;
-  const items = rows.map(({ stream, name, title, text, hint }) => {
-    const link = el("a", { href: deviceHref(name, stream) }, untrusted(title));
-    return item([link, ": ", untrusted(text)], [hint]);
+  const items = first.map((alarm) => {
+    const { incident, title, text, start, acknowledged_by: person, recovering } = alarm;
+    const link = el("a", { href: incidentHref(incident) }, untrusted(title));
+    return item([link, " is ", untrusted(text), start !== null && ` since ${when(start)}`], [
+      person && ["Acknowledged by ", untrusted(person)],
+      recovering && `The value is good again. The alarm ends after ${duration(
+        alarm.when.recover_after_ms)} of good readings.`,
+    ]);
   });
-  if (count > items.length) items.push(item(`and ${whole(count - items.length)} more`, []));
-  return el("div", { class: "open-alarms", role: "alert" },
+  if (count > items.length) {
+    items.push(item(el("a", { href: "#/alarms" }, `${whole(count - items.length)} more`), []));
+  }
+  // The site lists the alarms that nobody has acknowledged first.
+  const mood = first[0].acknowledged_by ? "handled" : "";
+  return el("div", { class: `open-alarms ${mood}`, role: "alert" },
     section(counted(count, "open alarm"), null, list(items, "")));
 }
 
 /** @type {(rules: Rule[], device?: string) => HTMLElement} */
-export const ruleList = (rules, device) => list(rules.map((listed) => {
-  const { rule, open_count, problems, receivers } = listed;
-  const path = `alarms/${encodeURIComponent(rule.name)}`;
-  const conditions = Object.values(conditionTexts(rule.when)).filter(Boolean).join(" or ");
+export const ruleList = (rules, device) => list(rules.map((listed) => ruleItem(listed, device)),
+  "No alarms. An alarm tells you when a value leaves its limits, or a device falls silent.");
+
+/**
+ * @param {Rule} listed
+ * @param {string} [device] the one whose page shows the rule
+ */
+function ruleItem(listed, device) {
+  const { rule, open_count, problems, receivers, reminders, paused_until: pausedUntil } = listed;
+  const path = pathOf(rule.name);
   const name = device && rule.stream.startsWith(`${device}/`) ? device : deviceOf(rule.stream);
   const owner = name === device ? "" : `${name}: `;
   const subject = subjectOf(rule, rule.fields, name).replace(/^[*#]$/, "Any value");
-  const title = `${owner}${subject} is ${conditions}`;
+  const title = `${owner}${subject} is ${conditionText(rule.when)}`;
   const troubles = [...problems, ...failuresOf(listed)]
     .map((text) => el("span", { class: "wrong" }, sentence(text)));
   const test = async () => {
@@ -106,54 +106,155 @@ export const ruleList = (rules, device) => list(rules.map((listed) => {
     if (failures.length) throw new Error(failures.join("; "));
     toast("The test message was delivered.");
   };
+  const askToRemove = () => confirm("Remove this alarm?", `${title}. Its incidents stay in the`
+    + " history.", "Remove alarm", () => remove(path));
   return item(untrusted(title),
     [receivers.map((it) => it.name).join(", ") || "Only in this console",
-      rule.when.raise_after_ms > 0 && `After ${duration(rule.when.raise_after_ms)}`, ...troubles],
+      rule.when.raise_after_ms > 0 && `After ${duration(rule.when.raise_after_ms)}`,
+      reminders && [`Reminds every ${duration(reminders.every_ms)}`, ...reminders.to]
+        .join(", also "),
+      ...troubles],
     open_count > 0 && pill("bad", "Alarm"),
-    hasRole("operator") && receivers.length > 0 && button("Test", test, "small"),
-    hasRole("operator") && button("Remove", () =>
-      confirm("Remove this alarm?", title, "Remove alarm", () => remove(path)), "small"));
-}), "No alarms. An alarm tells you when a value leaves its limits, or a device falls silent.");
+    pausedUntil !== null && pill("warn", `Paused until ${when(pausedUntil)}`),
+    hasRole("operator") && [
+      receivers.length > 0 && button("Test", test, "small"),
+      button("Edit", () => askToEdit(listed, title), "small"),
+      pausedUntil === null ? button("Pause", () => askToPause(rule.name), "small")
+        : button("Resume", () => remove(`${path}/pause`), "small"),
+      button("Remove", askToRemove, "small")]);
+}
 
 /** @param {Rule} rule */
 const failuresOf = ({ receivers }) =>
   receivers.flatMap(({ name, problem }) => (problem ? `${name}: ${problem}` : []));
 
+/** @param {string} name of the rule */
+export const askToPause = (name) => ask(`Pause the rule ${name}`, {
+  fields: [
+    menu("For", "for_ms", PAUSES_MS.map((ms) => [String(ms), duration(ms)])),
+    note("The rule sends no alarms for any of its sensors, but still records their incidents. At the"
+      + " end, it reports those that are open."),
+  ],
+  action: "Pause rule",
+  submit: async (values) => {
+    const paused = await post(`${pathOf(name)}/pause`, { for_ms: Number(values.for_ms) });
+    toast(`The rule is paused until ${when(paused.paused_until)}.`);
+  },
+});
+
 /**
  * @param {string} device
  * @param {import("./quantities.js").Quantity[]} quantities the first one is proposed
  */
-export function askForAlarm(device, quantities) {
-  const options = quantities.map(({ label }, at) => [String(at), label]);
-  /** @param {string} at */
-  const conditionsOf = (at) => (at === "all" || isNumber(quantities[Number(at)].value)
-    ? sideBySide(numberField("Above", "above"), numberField("Below", "below"))
-    : field("Is", { name: "state", placeholder: "open" }));
+export async function askForAlarm(device, quantities) {
+  const delivery = await deliveryChoice();
   ask("Set an alarm", {
     fields: [
-      menu("Value", "at", [...options, ["all", "Any value of this device"]], conditionsOf),
-      sideBySide(numberField("For at least (minutes)", "delay", { min: 0, placeholder: "0" }),
-        numberField("Or silent for (minutes)", "silence", { min: 0 })),
-      menu("Tell me", "kind", RECEIVERS, receiverFields),
+      valueMenu(quantities, conditionFields, "Any value of this device"),
+      timeFields(),
+      ...delivery.fields,
     ],
     action: "Set alarm",
     submit: async (values) => {
-      const quantity = quantities[Number(values.at)];
+      const quantity = chosenQuantity(quantities, values);
       const stream = quantity?.stream ?? `${device}/*`;
-      /** @param {string} minutes */
-      const toMs = (minutes) => Math.round(Number(minutes) * MINUTE_MS) || undefined;
-      const when = {
-        above: optionalNumber(values.above),
-        below: optionalNumber(values.below),
-        is: values.state ? [values.state] : [],
-        silence_ms: toMs(values.silence),
-        raise_after_ms: toMs(values.delay),
-      };
+      const conditions = { ...readConditions(values), is: values.state ? [values.state] : [] };
       const fields = quantity?.value.name ? [quantity.value.name] : [];
-      const rule = { name: await freeName(stream), stream, tags: quantity?.tags, fields, when };
-      await post("alarms", { rule, receivers: values.kind ? [receiverOf(values)] : [] });
+      const name = await freeName(stream);
+      const rule = { name, stream, tags: quantity?.tags, fields, when: conditions };
+      await post("alarms", { rule, ...delivery.read(values) });
     },
   });
+}
+
+/** @param {import("./quantities.js").Quantity} [quantity] */
+function conditionFields(quantity) {
+  if (!quantity?.isState) {
+    return sideBySide(numberField(withUnit("Above", quantity), "above"),
+      numberField(withUnit("Below", quantity), "below"));
+  }
+  return quantity.states.length > 1 ? menu("Is", "state", [...quantity.states, ["", "No alarm for a state"]])
+    : field("Is", { name: "state", placeholder: "open" });
+}
+
+/**
+ * @param {Rule} listed
+ * @param {string} title
+ */
+async function askToEdit(listed, title) {
+  const { rule } = listed;
+  const { above, below, is, is_not: isNot, recover_after_ms: recoverMs } = rule.when;
+  const delivery = await deliveryChoice(listed);
+  const unnamed = listed.receivers.filter(({ named }) => !named).map(({ name }) => name);
+  const states = is ?? isNot;
+  ask("Edit the alarm", {
+    fields: [
+      note(untrusted(title), ". Open incidents stay open, and are not reported again."),
+      states && field(is ? "Is" : "Is not", { name: "states", value: states.join(", ") },
+        "Separate several states with commas."),
+      (!states || above !== null || below !== null) && sideBySide(
+        numberField("Above", "above", { value: String(above ?? "") }),
+        numberField("Below", "below", { value: String(below ?? "") })),
+      timeFields(rule.when),
+      numberField("Ends after good readings of (minutes)", "recover",
+        { min: 0, required: true, value: String(recoverMs / MINUTE_MS) }),
+      unnamed.length > 0 && el("label", { class: "check" },
+        el("input", { type: "checkbox", name: "keep", checked: true }),
+        el("span", {}, "Keep sending to ", untrusted(unnamed.join(", ")))),
+      ...delivery.fields,
+    ],
+    action: "Save alarm",
+    submit: async (values) => {
+      // A state can have a comma itself.
+      const typed = values.states === states?.join(", ") ? states
+        : values.states.split(",").map((state) => state.trim()).filter(Boolean);
+      const conditions = { ...readConditions(values), [is ? "is" : "is_not"]: typed,
+        recover_after_ms: toMs(values.recover) ?? 0 };
+      const body = { rule: { ...rule, when: conditions }, keep_unnamed: "keep" in values,
+        ...delivery.read(values) };
+      await call("PATCH", pathOf(rule.name), { body });
+    },
+  });
+}
+
+/** @param {Conditions} [present] */
+function timeFields(present) {
+  /** @param {number | null | undefined} ms */
+  const minutes = (ms) => (ms ? String(ms / MINUTE_MS) : "");
+  return sideBySide(
+    numberField("For at least (minutes)", "delay",
+      { min: 0, placeholder: "0", value: minutes(present?.raise_after_ms) }),
+    numberField("Or silent for (minutes)", "silence",
+      { min: 0, value: minutes(present?.silence_ms) }));
+}
+
+/** @param {Values} values */
+const readConditions = (values) => ({
+  above: optionalNumber(values.above),
+  below: optionalNumber(values.below),
+  silence_ms: toMs(values.silence),
+  raise_after_ms: toMs(values.delay),
+});
+
+/** The part of a form that selects the receivers and the reminders. @param {Rule} [present] */
+async function deliveryChoice(present) {
+  const names = present?.receivers.filter(({ named }) => named).map(({ name }) => name);
+  const [first, second] = await Promise.all([receiverChoice("Tell", "to", names),
+    receiverChoice("Send reminders also to", "remind", present?.reminders?.to, "")]);
+  const intervals = new Set([present?.reminders?.every_ms ?? 0, 0, ...REMINDERS_MS]);
+  const options = [...intervals].map((ms) => [String(ms), ms ? `Every ${duration(ms)}` : "Never"]);
+  return {
+    fields: [first.field, menu("Remind until somebody acknowledges", "every_ms", options,
+      (ms) => ms !== "0" && second.field)],
+    /** @param {Values} values */
+    read: (values) => ({
+      receivers: first.read(values),
+      reminders: {
+        every_ms: Number(values.every_ms),
+        to: second.read(values).map(({ name }) => name),
+      },
+    }),
+  };
 }
 
 /** Messages begin with the name of their rule. @param {string} stream */
@@ -166,27 +267,4 @@ async function freeName(stream) {
     name = `${base}-${number}`;
   }
   return name;
-}
-
-/** @param {string} kind */
-function receiverFields(kind) {
-  if (kind === "") return note("You see the alarm only while you look at this console.");
-  if (kind !== "email") {
-    return field("URL", { name: "url", type: "url", required: true }, kind === "ntfy"
-      ? "The address of your topic, as the ntfy app shows it." : "The address of the webhook.");
-  }
-  return [
-    field("To", { name: "to", type: "email", required: true }),
-    field("Mail server", { name: "server", required: true, placeholder: "mail.example.org" },
-      "The server through which you send mail. Begin with smtps:// for port 465."),
-    sideBySide(field("User", { name: "user" }),
-      field("Password", { name: "password", type: "password" })),
-  ];
-}
-
-/** @param {Record<string, string>} values */
-function receiverOf({ kind, url, to, server, user, password }) {
-  if (kind !== "email") return { kind, url };
-  const withScheme = server.includes("://") ? server : `smtp://${server}`;
-  return { kind, to, server: withScheme, user: user || null, password: password || null };
 }

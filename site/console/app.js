@@ -13,7 +13,8 @@ import { showValues } from "./describe.js";
 import { showDevice } from "./device.js";
 import { toast } from "./forms.js";
 import { showHome } from "./home.js";
-import { logIn, showInsecure, showLoggedOut, showNotice } from "./login.js";
+import { showAlarms, showIncident } from "./incidents.js";
+import { logIn, showInsecure, showLoggedOut, showNotice, takeWantedPage } from "./login.js";
 import { showMoney } from "./money.js";
 import { LivePage, byId } from "./page.js";
 import { hasRole, loadSession, showSession } from "./session.js";
@@ -31,6 +32,8 @@ import { showSite } from "./site.js";
 const PAGES = {
   "": showHome,
   add: showAdd,
+  alarms: showAlarms,
+  incident: showIncident,
   device: showDevice,
   values: showValues,
   money: showMoney,
@@ -71,7 +74,7 @@ async function show(problem) {
   const secret = /^#login=(\w*)/.exec(location.hash)?.[1];
   if (secret !== undefined) {
     const isValid = await logIn(page, secret);
-    history.replaceState(null, "", "#/");
+    history.replaceState(null, "", takeWantedPage());
     return show(isValid ? undefined : "This link was used already, or has expired.");
   }
   if (!storedLogin()) return showLoggedOut(page, problem);
@@ -102,6 +105,8 @@ addEventListener("hashchange", () => {
   scrollTo({ top: 0, behavior: "instant" });
 });
 document.addEventListener("logged-out", () => show());
+// A login link opens in a tab of its own.
+addEventListener("storage", () => byId("tabs").hidden && storedLogin() && show());
 byId("tabs").addEventListener("click", ({ target }) => {
   if (target instanceof HTMLAnchorElement && target.hash === location.hash) show();
 });

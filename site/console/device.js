@@ -2,7 +2,7 @@
 
 import { el, empty, refresh } from "../shared/dom.js";
 import { pill, short, untrusted } from "../shared/words.js";
-import { askForAlarm, describeAlarms, openAlarms, ruleList } from "./alarms.js";
+import { askForAlarm, openAlarms, ruleList } from "./alarms.js";
 import { changeDevice, devicePath, findDevice, get, remove } from "./api.js";
 import { askToReplaceToken, replaceToken } from "./connection.js";
 import { askToDescribe } from "./describe.js";
@@ -153,7 +153,7 @@ class DevicePage {
     if (device.has_more_streams) this.#search.hidden = false;
     this.#silence.hidden = device.streams.length > 0;
     this.#history.show(quantitiesOf(device.streams));
-    this.#alarms.show(describeAlarms(device.alarms, [device]));
+    this.#alarms.show(device.alarms);
     this.#copy.show(device.copy);
     this.#ruleList.show(device.rules);
     this.#switches.show(device.commands);

@@ -36,6 +36,10 @@ function labelled(label, control, hint) {
 export const field = (label, attributes, hint) =>
   labelled(label, el("input", { autocomplete: "off", spellcheck: "false", ...attributes }), hint);
 
+/** @type {(label: string, attributes: object, hint?: unknown) => HTMLElement} */
+export const textBox = (label, attributes, hint) =>
+  labelled(label, el("textarea", { rows: 3, ...attributes }), hint);
+
 /** @type {(label: string, name: string, attributes?: object) => HTMLElement} */
 export const numberField = (label, name, attributes) =>
   field(label, { name, type: "number", step: "any", ...attributes });

@@ -3,7 +3,7 @@
 // Invariant: the number of requests does not depend on the number of devices.
 
 import { el, empty, refresh, replace } from "../shared/dom.js";
-import { describeAlarms, openAlarms } from "./alarms.js";
+import { openAlarms } from "./alarms.js";
 import { get } from "./api.js";
 import { button } from "./forms.js";
 import { askForImport } from "./imports.js";
@@ -43,7 +43,7 @@ export function showHome({ page, query }) {
     const asked = { ...selection, sensors: true };
     /** @type {{devices: Device[], total: number, next: string | null, alarms: OpenAlarms}} */
     const { devices, total, next, alarms: open } = await get("overview", asked);
-    alarms.show(describeAlarms(open, devices));
+    alarms.show(open);
     tiles.show(devices.filter((device) => !isBridge(device)), asked.filter);
     bridges.show(devices.filter(isBridge), asked.filter);
     refresh(count, total > 0 && counted(total, "device"));

@@ -3,23 +3,61 @@
 import { el } from "../shared/dom.js";
 import { storeLogin, storedLogin } from "../shared/token.js";
 import { call, get, statusOf } from "./api.js";
-import { button, copyable, note } from "./forms.js";
+import { button, copyable, field, form, note } from "./forms.js";
 
 /** @import { LivePage } from "./page.js" */
 
 const THIS_MACHINE = ["127.0.0.1", "localhost", "[::1]"];
+
+/** The page that a browser has opened without a login, and the time for which it is kept. */
+const WANTED_KEY = "weft.wanted";
+const WANTED_MS = 3_600_000;
 
 /** @type {(page: LivePage, heading: string, ...parts: unknown[]) => void} */
 export const showNotice = (page, heading, ...parts) =>
   page.show(el("section", { class: "panel form narrow" }, el("h1", {}, heading), ...parts));
 
 /** @type {(page: LivePage, cause?: string) => void} */
-export const showLoggedOut = (page, cause) => showNotice(page, "Log in",
-  cause && el("p", { class: "notice bad" }, cause),
-  el("p", {}, "Open the link that the site printed at its start. For a new link, run this on the"
-    + " machine of the site:"),
-  copyable("Command", "weft login --browser"),
-  note("An owner who is logged in makes such a link too, under Site."));
+export function showLoggedOut(page, cause) {
+  const isOfAlarm = /^#\/(incident|alarms)\b/.test(location.hash);
+  if (isOfAlarm) rememberPage();
+  showNotice(page, "Log in",
+    cause && el("p", { class: "notice bad" }, cause),
+    isOfAlarm && el("p", {}, "The alarm opens once this browser is logged in."),
+    // The browser inside a mail or chat program has a storage of its own, and no address bar.
+    form({
+      fields: [field("Login link", { name: "link", required: true },
+        "Paste the link that an owner has made for you, or open it in this browser.")],
+      action: "Continue",
+      submit: async ({ link }) => {
+        const secret = /#login=(\w+)/.exec(link)?.[1];
+        if (!secret) throw new Error("this is no login link; paste all of it, with its #login=");
+        location.hash = `#login=${secret}`;
+      },
+    }),
+    note("An owner who is logged in makes such a link under Site. The site also prints one at its"
+      + " start, and so does this command on its machine:"),
+    copyable("Command", "weft login --browser"));
+}
+
+function rememberPage() {
+  try {
+    localStorage.setItem(WANTED_KEY, JSON.stringify({ hash: location.hash, time: Date.now() }));
+  } catch {
+    // The browser blocks storage: a login leads to Home, which shows the open alarms.
+  }
+}
+
+/** The page that follows a login. */
+export function takeWantedPage() {
+  try {
+    const { hash, time } = JSON.parse(localStorage.getItem(WANTED_KEY) ?? "{}");
+    localStorage.removeItem(WANTED_KEY);
+    return Date.now() - time < WANTED_MS ? hash : "#/";
+  } catch {
+    return "#/";
+  }
+}
 
 /** A proxy without TLS looks like a local browser to the site. @param {LivePage} page */
 export const showInsecure = (page) => showNotice(page, "This page needs HTTPS",

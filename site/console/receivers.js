@@ -42,8 +42,10 @@ export const receiverSection = (page) => section("Receivers",
  * @param {string} label
  * @param {string} key tells its fields from the others of the form
  * @param {string[]} selected the names of the present ones
+ * @param {string} textIfNone
  */
-export async function receiverChoice(label, key, selected = []) {
+export async function receiverChoice(label, key, selected = [],
+  textIfNone = "Without a receiver, you see the alarm only in this console.") {
   /** @type {Receiver[]} */
   const all = await get("receivers");
   /** @type {(receiver: Receiver, checked: boolean) => HTMLElement} */
@@ -54,7 +56,7 @@ export async function receiverChoice(label, key, selected = []) {
     all.map((receiver) => option(receiver, selected.includes(receiver.name))));
   const reach = el("div", { class: "view" });
   const showReach = () => replace(reach, !options.querySelector(":checked")
-    && note("Without a receiver, you see the alarm only in this console."));
+    && textIfNone && note(textIfNone));
   options.addEventListener("change", showReach);
   showReach();
   const add = () => askForReceiver(undefined, (added) => {

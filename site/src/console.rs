@@ -37,6 +37,7 @@ static ASSETS: &[Asset] = &assets![
     "history.js" SCRIPT,
     "home.js" SCRIPT,
     "imports.js" SCRIPT,
+    "incidents.js" SCRIPT,
     "index.html" HTML,
     "login.js" SCRIPT,
     "money.js" SCRIPT,

@@ -199,7 +199,7 @@ fn old_backup(folder: &Folder) -> Option<String> {
     ))
 }
 
-fn disk(folder: &Folder) -> Option<String> {
+pub(crate) fn disk(folder: &Folder) -> Option<String> {
     let DiskSpace { free, total, .. } = DiskSpace::of(folder.path())?;
     (free < FREE_BYTES_MIN.max(total / 100 * FREE_PERCENT_MIN)).then(|| {
         format!(
@@ -211,7 +211,7 @@ fn disk(folder: &Folder) -> Option<String> {
     })
 }
 
-fn pruning(folder: &Folder, settings: &SiteSettings) -> Option<String> {
+pub(crate) fn pruning(folder: &Folder, settings: &SiteSettings) -> Option<String> {
     let node = settings.node(folder).ok()?.node.clone();
     let (key, limit) = match node.disk_max {
         _ if node.archive => return None,

@@ -138,6 +138,8 @@ VIEWER = (
     "POST /site/v1/flush",
     "POST /site/v1/reports",
     "POST /site/v1/reports/context",
+    "GET /site/v1/incidents*",
+    "POST /site/v1/acknowledgements",
     *(
         f"GET /site/v1/{name}"
         for name in (
@@ -151,6 +153,7 @@ OPERATOR = (
     "* /site/v1/receivers*",
     "POST /site/v1/commands*",
     "* /site/v1/alarms*",
+    "POST /site/v1/forgotten-sensors",
     "* /site/v1/devices",
     "* /site/v1/devices/{name}",
     "POST /site/v1/devices/{name}/tokens",

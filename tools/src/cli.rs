@@ -12,10 +12,10 @@ use crate::{
     commands::{
         address, agree, alarm, backup, balance, bench, clock, command, committee, completions,
         config, context, count, credentials, dev, device, doctor, export, faucet, firmware,
-        forward, gateway, get, grant, history, import, init, invite, key, label, login, market,
-        network, node, org, peer, post, proof, read, receiver, recovery, renew, restore, rotate,
-        send, share, sql, stamp, statement, status, streams, tail, token, trace, up, value, verify,
-        watch,
+        forward, gateway, get, grant, history, import, incident, init, invite, key, label, login,
+        market, network, node, org, peer, post, proof, read, receiver, recovery, renew, restore,
+        rotate, send, share, sql, stamp, statement, status, streams, tail, token, trace, up, value,
+        verify, watch,
     },
     failure::Failure,
     help,
@@ -123,6 +123,8 @@ pub(crate) enum Command {
     Watch(watch::Args),
     /// Let your site report limits, states and silent sensors by e-mail, chat or webhook
     Alarm(alarm::Args),
+    /// List the incidents that the alarms of your site have opened, and acknowledge them
+    Incident(incident::Args),
     /// Set up the e-mail addresses, chats and webhooks that get the alarms of your site
     Receiver(receiver::Args),
     /// Give the values of your site names, units and words for their states

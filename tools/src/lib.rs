@@ -149,6 +149,7 @@ async fn run(command: Command, output: Output) -> Result<(), Failure> {
         Command::TimeZone(args) => commands::value::run_zone(args, output).await,
         Command::Receiver(args) => commands::receiver::run(args, output).await,
         Command::Alarm(args) => commands::alarm::run(args, output).await,
+        Command::Incident(args) => commands::incident::run(args, output).await,
         Command::Watch(args) => watch::run(args, output).await,
         Command::Get(args) => get::run(args, output).await,
         Command::Address(args) => address::run(&args, output).await,

@@ -90,9 +90,10 @@ impl Monitor {
         self.skipped.values_mut().for_each(|is_skipped| *is_skipped = false);
     }
 
-    /// Each watched sensor, some of them several times.
-    pub fn sensors(&self) -> impl Iterator<Item = &Sensor> {
-        self.sensors.all().chain(self.skipped_readings.values().map(|(sensor, _)| sensor))
+    /// Each known sensor with the time of a reading. The highest of those times is its newest one.
+    pub fn sensors(&self) -> impl Iterator<Item = (&Sensor, u64)> {
+        let skipped = self.skipped_readings.values().map(|(sensor, time)| (sensor, *time));
+        self.sensors.all().chain(skipped)
     }
 
     /// Number of the watched silences, limits and states, which each take memory.
@@ -124,7 +125,12 @@ impl Monitor {
 
     /// The peak of an open alarm so far.
     pub fn peak(&self, alarm: &OpenAlarm) -> Option<Peak> {
-        self.sensors.peak(alarm)
+        self.sensors.trigger(alarm)?.peak
+    }
+
+    /// Whether the value of an open alarm is good again, but not for long enough yet.
+    pub fn is_recovering(&self, alarm: &OpenAlarm) -> bool {
+        self.sensors.trigger(alarm).is_some_and(|trigger| trigger.deadline().is_some())
     }
 
     /// An open alarm as a report with the newest value. `None` while its recovery is under way.

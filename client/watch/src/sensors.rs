@@ -10,7 +10,7 @@ use crate::{
     clock::Clock,
     monitor::Erasures,
     presence::Presence,
-    report::{CLOCK, Event, Finding, OpenAlarm, Peak, Report, SILENCE, STATE, Sensor, Side},
+    report::{CLOCK, Event, Finding, OpenAlarm, Report, SILENCE, STATE, Sensor, Side},
     rules::{Rules, STATE_BYTES_MAX},
     sample::Sample,
     skew::{Skew, Stamp},
@@ -67,6 +67,7 @@ struct Timing {
     rank: u64,
     rank_max: u64,
     is_old: bool,
+    source: Source,
 }
 
 impl Sensors {
@@ -96,6 +97,7 @@ impl Sensors {
             rank: clock.rank(sample),
             rank_max: clock.rank_max(sample),
             is_old: source == Source::Arrived && arrived.saturating_sub(sample.time) > OLD_MS,
+            source,
         };
         if !self.has_wrong_clock(&sample.sensor) {
             reports.extend(self.hear(sample, clock, rules));
@@ -187,17 +189,18 @@ impl Sensors {
         self.next_deadline = 0;
     }
 
-    /// Each watched sensor, some of them several times.
-    pub(crate) fn all(&self) -> impl Iterator<Item = &Sensor> {
-        self.presence.keys().chain(self.triggers.keys().map(|check| &check.sensor))
+    /// The sensor of each check, with the rank of the newest reading.
+    pub(crate) fn all(&self) -> impl Iterator<Item = (&Sensor, u64)> {
+        let presence = self.presence.iter().map(|(sensor, it)| (sensor, it.newest()));
+        presence.chain(self.triggers.iter().map(|(check, it)| (&check.sensor, it.newest)))
     }
 
     pub(crate) fn has_wrong_clock(&self, sensor: &Sensor) -> bool {
         self.skews.get(sensor).is_some_and(|skew| skew.is_raised)
     }
 
-    pub(crate) fn peak(&self, alarm: &OpenAlarm) -> Option<Peak> {
-        self.triggers.get(&Check::of(alarm)?)?.peak
+    pub(crate) fn trigger(&self, alarm: &OpenAlarm) -> Option<&Trigger> {
+        self.triggers.get(&Check::of(alarm)?)
     }
 
     pub(crate) fn restate(
@@ -285,7 +288,7 @@ impl Sensors {
             let check = Check { sensor: sample.sensor.clone(), field: field.clone(), side };
             let point = Point { time: sample.time, rank: timing.rank, value, is_beyond };
             let arrival = Arrival { now: clock.observed, rules, side, is_old: timing.is_old };
-            reports.extend(self.check(&check, point, timing.rank_max, arrival));
+            reports.extend(self.check(&check, point, timing, arrival));
         };
         for (side, limit) in rules.limits() {
             for (field, value) in &sample.values {
@@ -309,7 +312,7 @@ impl Sensors {
         &mut self,
         check: &Check,
         point: Point,
-        rank_max: u64,
+        timing: Timing,
         arrival: Arrival<'_>,
     ) -> Vec<Report> {
         let Arrival { now, rules, .. } = arrival;
@@ -322,7 +325,7 @@ impl Sensors {
         }
         let trigger = self.triggers.entry(check.clone()).or_default();
         let mut reports = Vec::new();
-        if !trigger.is_late(&point, rank_max) {
+        if !trigger.is_late(&point, timing.rank_max) {
             let outcomes = trigger.handle_newest(point, arrival);
             self.next_deadline = self.next_deadline.min(trigger.deadline().unwrap_or(u64::MAX));
             for outcome in outcomes {
@@ -335,7 +338,7 @@ impl Sensors {
             if point.is_beyond {
                 self.note_old(check, &(point.time..=point.time), now);
             }
-        } else if trigger.handle_late(&point, now) {
+        } else if timing.source == Source::Arrived && trigger.handle_late(&point, now) {
             let change = Change { first: point, peak: None };
             reports.push(Report { event: Event::Notice, ..check.report(change, rules) });
         }

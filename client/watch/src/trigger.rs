@@ -21,7 +21,7 @@ const LATE_PAUSE_MS: u64 = 3_600_000;
 pub(crate) struct Trigger {
     pub(crate) is_raised: bool,
     /// Rank of the newest reading.
-    newest: u64,
+    pub(crate) newest: u64,
     pending: Option<Pending>,
     /// Observed time of the last notice of a late value.
     noticed: Option<u64>,

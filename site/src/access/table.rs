@@ -310,6 +310,15 @@ pub(crate) const TABLE: &[Row] = &[
         routes: &["POST /site/v1/devices/{name}/notes"],
     },
     Row {
+        subject: "incidents, and their acknowledgement",
+        open_to: &[VIEWER],
+        routes: &[
+            "GET /site/v1/incidents",
+            "GET /site/v1/incidents/{id}",
+            "POST /site/v1/acknowledgements",
+        ],
+    },
+    Row {
         subject: "the settings of devices",
         open_to: &[Inside, VIEWER],
         routes: &["GET /admin", "GET /admin/devices", "GET /admin/devices/{name}"],
@@ -325,7 +334,11 @@ pub(crate) const TABLE: &[Row] = &[
             "POST /site/v1/receivers/{name}/tests",
             "POST /site/v1/alarms",
             "DELETE /site/v1/alarms/{name}",
+            "PATCH /site/v1/alarms/{name}",
             "POST /site/v1/alarms/{name}/tests",
+            "POST /site/v1/alarms/{name}/pause",
+            "DELETE /site/v1/alarms/{name}/pause",
+            "POST /site/v1/forgotten-sensors",
         ],
     },
     Row {

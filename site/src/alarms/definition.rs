@@ -1,6 +1,6 @@
 //! JSON types of the routes below `/site/v1/alarms`, and the checks of a new rule.
 //!
-//! Invariant: only [`NewRule`] has secrets, and no answer contains one.
+//! Invariant: only [`NewRule`] and [`RuleChange`] have secrets, and no answer contains one.
 
 use serde::{Deserialize, Serialize};
 use weft_client::host::StreamFilter;
@@ -8,13 +8,19 @@ use weft_sdk::{Error, SeriesSelector, Tags};
 use weft_text::labels;
 use weft_watch::{OpenAlarm, Rules};
 
-use super::receiver::Receiver;
+use super::{receiver::Receiver, rule::Reminders};
 
 /// Maximum number of receivers of one rule.
 const RECEIVERS_MAX: usize = 8;
 
 /// Maximum length of the stream, the tags and the fields of a rule together.
 const SELECTION_BYTES_MAX: usize = 1_024;
+
+/// Shortest time between two reminders.
+const REMIND_MIN_MS: u64 = 10_000;
+
+/// Longest pause, so that none is forgotten for good.
+const PAUSE_MAX_DAYS: u64 = 90;
 
 /// Request of `POST /alarms`.
 #[derive(Serialize, Deserialize)]
@@ -26,6 +32,47 @@ pub struct NewRule {
     /// Whether the rule may take the place of one with the same name.
     #[serde(default)]
     pub replace: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reminders: Option<ListedReminders>,
+}
+
+/// Request of `PATCH /alarms/{name}`. Each absent member stays as it is.
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct RuleChange {
+    pub rule: Option<Definition>,
+    pub receivers: Option<Vec<Receiver>>,
+    /// Whether the receivers without a name stay beside `receivers`. No answer has their secrets.
+    pub keep_unnamed: bool,
+    /// With `every_ms` of 0, the reminders end.
+    pub reminders: Option<ListedReminders>,
+}
+
+/// The reminders of open incidents that nobody has acknowledged.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ListedReminders {
+    pub every_ms: u64,
+    /// The names of the receivers that get them besides those of the rule.
+    #[serde(default)]
+    pub to: Vec<String>,
+}
+
+/// Request of `POST /alarms/{name}/pause`.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Pause {
+    pub for_ms: u64,
+}
+
+/// Request of `POST /forgotten-sensors`.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct SensorSelection {
+    /// A stream or a pattern.
+    pub stream: String,
+    #[serde(default)]
+    pub tags: Tags,
 }
 
 /// The series of a rule, and the conditions of their alarms.
@@ -46,11 +93,25 @@ pub struct Definition {
 pub struct ListedRule {
     pub rule: Definition,
     /// The first open alarms, of `open_count`.
-    pub open: Vec<OpenAlarm>,
+    pub open: Vec<ListedAlarm>,
     pub open_count: usize,
     /// The causes for which the rule can miss an alarm.
     pub problems: Vec<String>,
     pub receivers: Vec<ListedReceiver>,
+    #[serde(default)]
+    pub reminders: Option<ListedReminders>,
+    #[serde(default)]
+    pub paused_until: Option<u64>,
+}
+
+/// An open alarm. A site of an earlier release has no incidents.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct ListedAlarm {
+    #[serde(flatten)]
+    pub alarm: OpenAlarm,
+    pub incident: Option<u64>,
+    pub start: Option<u64>,
+    pub acknowledged_by: Option<String>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -65,26 +126,77 @@ pub struct ListedReceiver {
     pub problem: Option<String>,
 }
 
-impl NewRule {
-    pub(super) fn check(&self) -> Result<(), Error> {
-        let Self { rule, receivers, .. } = self;
-        let invalid = |cause: String| Error::usage(cause).next("see `weft alarm add --help`");
-        labels::parse_name(&rule.name).map_err(|it| invalid(format!("invalid name: {it}")))?;
-        rule.filter()?;
-        rule.when.check().map_err(invalid)?;
-        if rule.subject().len() > SELECTION_BYTES_MAX {
-            let cause = format!("stream, tags and fields exceed {SELECTION_BYTES_MAX} bytes");
-            return Err(Error::usage(cause).next("divide the fields among several rules"));
+impl From<NewRule> for RuleChange {
+    fn from(NewRule { rule, receivers, reminders, .. }: NewRule) -> Self {
+        Self {
+            rule: Some(rule),
+            receivers: Some(receivers),
+            keep_unnamed: false,
+            reminders: Some(reminders.unwrap_or_default()),
         }
-        if receivers.len() > RECEIVERS_MAX {
-            return Err(Error::usage(format!("a rule has at most {RECEIVERS_MAX} receivers"))
-                .next("send to a mailing list or a chat"));
-        }
-        Ok(())
     }
 }
 
+impl ListedReminders {
+    pub(super) fn checked(self) -> Result<Option<Reminders>, Error> {
+        let Self { every_ms, to } = self;
+        if every_ms == 0 && to.is_empty() {
+            return Ok(None);
+        }
+        if every_ms < REMIND_MIN_MS {
+            return Err(Error::usage("reminders need an interval of at least 10 s")
+                .next("pass one such as --remind-every 15m"));
+        }
+        let receivers = distinct(to.into_iter().map(|name| Receiver::Named { name }))?;
+        Ok(Some(Reminders { every_ms, receivers }))
+    }
+}
+
+impl From<&Reminders> for ListedReminders {
+    fn from(Reminders { every_ms, receivers }: &Reminders) -> Self {
+        let to = receivers.iter().filter_map(|receiver| match receiver {
+            Receiver::Named { name } => Some(name.clone()),
+            _ => None,
+        });
+        Self { every_ms: *every_ms, to: to.collect() }
+    }
+}
+
+impl Pause {
+    pub(super) fn end(&self, now: u64) -> Result<u64, Error> {
+        if !(1..=PAUSE_MAX_DAYS * 86_400_000).contains(&self.for_ms) {
+            return Err(Error::usage(format!(
+                "a pause needs a length of up to {PAUSE_MAX_DAYS} days"
+            ))
+            .next("select a span such as 2h, or remove the rule"));
+        }
+        Ok(now + self.for_ms)
+    }
+}
+
+/// The receivers of a rule or of its reminders, each one once.
+pub(super) fn distinct(receivers: impl Iterator<Item = Receiver>) -> Result<Vec<Receiver>, Error> {
+    let receivers = std::collections::BTreeSet::from_iter(receivers);
+    if receivers.len() > RECEIVERS_MAX {
+        return Err(Error::usage(format!("a rule has at most {RECEIVERS_MAX} receivers"))
+            .next("send to a mailing list or a chat"));
+    }
+    Ok(receivers.into_iter().collect())
+}
+
 impl Definition {
+    pub(super) fn check(&self) -> Result<(), Error> {
+        let invalid = |cause: String| Error::usage(cause).next("see `weft alarm add --help`");
+        labels::parse_name(&self.name).map_err(|it| invalid(format!("invalid name: {it}")))?;
+        self.filter()?;
+        self.when.check().map_err(invalid)?;
+        if self.subject().len() > SELECTION_BYTES_MAX {
+            let cause = format!("stream, tags and fields exceed {SELECTION_BYTES_MAX} bytes");
+            return Err(Error::usage(cause).next("divide the fields among several rules"));
+        }
+        Ok(())
+    }
+
     /// Names the selected series.
     pub fn subject(&self) -> String {
         weft_watch::subject(&self.stream, &self.tags, &self.fields)

@@ -1,75 +1,95 @@
-//! Erasures in the alarms: forgets each value and tag that only an erased reading had supplied.
+//! Erasures in the alarms: forgets each value and tag that only an erased or expired reading had
+//! supplied.
 
 use std::{convert::Infallible, time::Duration};
 
 use tokio::{task::spawn_blocking, time::sleep};
-use weft_registry::{DeviceName, ErasedSpan, Retentions};
+use weft_registry::{DeviceName, Retention, Retentions};
 use weft_sdk::Error;
 use weft_watch::Erasures;
 
-use super::AlarmStore;
+use super::{AlarmStore, now};
 use crate::{folder::Folder, site::Site};
 
 /// Pause between two looks at the erasures, which commands also write without the site.
 const POLL: Duration = Duration::from_secs(2);
 
-/// The erased spans of all devices.
-pub(super) struct ErasedSpans<'a>(pub(super) &'a Retentions);
+/// Time after which the readings that have expired meanwhile are forgotten.
+const EXPIRY_INTERVAL_MS: u64 = 600_000;
 
-impl ErasedSpans<'_> {
-    fn of_device(&self, stream: &str) -> &[ErasedSpan] {
-        let name = stream.split('/').next().and_then(|name| name.parse::<DeviceName>().ok());
-        name.and_then(|name| self.0.devices.get(&name)).map_or(&[][..], |rules| &rules.erased)
+/// The erased spans and the retentions of all devices, at one time.
+#[derive(Default)]
+pub(super) struct Applied {
+    retentions: Retentions,
+    now: u64,
+}
+
+impl Applied {
+    fn of_device(&self, stream: &str) -> Option<&Retention> {
+        self.retentions.devices.get(&stream.split('/').next()?.parse::<DeviceName>().ok()?)
     }
 }
 
-impl Erasures for ErasedSpans<'_> {
+impl Erasures for Applied {
     fn contains(&self, stream: &str, time: u64) -> bool {
-        self.of_device(stream).iter().any(|span| {
-            span.stream.as_deref().is_none_or(|name| name == stream)
-                && (span.since..span.until).contains(&time)
+        self.of_device(stream).is_some_and(|rules| {
+            let has_expired = rules.keep_ms.is_some_and(|ms| time < self.now.saturating_sub(ms));
+            let is_erased = rules.erased.iter().any(|span| {
+                span.stream.as_deref().is_none_or(|name| name == stream)
+                    && (span.since..span.until).contains(&time)
+            });
+            has_expired || is_erased
         })
     }
 
     fn can_contain(&self, series: &str) -> bool {
-        !self.of_device(series).is_empty()
+        self.of_device(series).is_some_and(|rules| !rules.erased.is_empty())
     }
 }
 
 pub(super) async fn follow(site: &Site) -> Infallible {
     loop {
-        if let Err(error) = forget_erased(site).await {
+        if let Err(error) = apply(site, EXPIRY_INTERVAL_MS).await {
             tracing::debug!(%error, "the alarms can still have erased readings");
         }
         sleep(POLL).await;
     }
 }
 
-/// Returns once `alarms.json` has nothing of the present erasures.
+/// Returns once `alarms.json` has nothing of the present erasures, and of expired readings.
 pub(crate) async fn forget_erased(site: &Site) -> Result<(), Error> {
-    if !site.alarms.has_rules() {
-        return Ok(());
-    }
-    let mut applied = site.alarms.erasures.lock().await;
-    let registry = site.plan.registry.clone();
-    let loaded = spawn_blocking(move || Retentions::load(&registry)).await;
-    let loaded = loaded.map_err(Error::failed)??;
-    if loaded != *applied {
-        // The gateway first, or a rule could read the erased readings again.
-        site.parts()?.queue.apply_erasures().await.map_err(Error::failed)?;
-        site.alarms.state().erase(&ErasedSpans(&loaded));
-        site.alarms.save().await?;
-        *applied = loaded;
-    }
-    Ok(())
+    apply(site, 0).await
 }
 
 /// As [`forget_erased`], for a site that does not run.
 pub(crate) async fn forget_erased_in(folder: &Folder, erasures: &Retentions) -> Result<(), Error> {
     let alarms = AlarmStore::open(folder)?;
-    if !alarms.has_rules() {
+    if !alarms.state().has_readings() {
         return Ok(());
     }
-    alarms.state().erase(&ErasedSpans(erasures));
+    alarms.state().erase(&Applied { retentions: erasures.clone(), now: now() });
     alarms.save().await
+}
+
+/// Applies new erasures at once, and the retentions if their last turn is `interval_ms` ago.
+async fn apply(site: &Site, interval_ms: u64) -> Result<(), Error> {
+    if !site.alarms.state().has_readings() {
+        return Ok(());
+    }
+    let mut applied = site.alarms.erasures.lock().await;
+    let registry = site.plan.registry.clone();
+    let loaded = spawn_blocking(move || Retentions::load(&registry)).await;
+    let present = Applied { retentions: loaded.map_err(Error::failed)??, now: now() };
+    let is_changed = present.retentions != applied.retentions;
+    let has_retention = present.retentions.devices.values().any(|it| it.keep_ms.is_some());
+    if is_changed {
+        // The gateway first, or a rule could read the erased readings again.
+        site.parts()?.queue.apply_erasures().await.map_err(Error::failed)?;
+    }
+    if is_changed || (has_retention && present.now.abs_diff(applied.now) >= interval_ms) {
+        site.alarms.state().erase(&present);
+        site.alarms.save().await?;
+        *applied = present;
+    }
+    Ok(())
 }

@@ -1,4 +1,6 @@
-//! Health of a site: the alarms about its ledger, queue, devices, feed and backups.
+//! Health of a site: the alarms about its ledger, queue, devices, feed, backups and disk.
+
+use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use weft_gateway::device::DeviceProblem;
@@ -19,7 +21,7 @@ const DEVICE_RECOVERY_MS: u64 = 3_600_000;
 /// Time for which the private feed must fail before an alarm, and work before the recovery.
 const FEED_CHANGE_MS: u64 = 60_000;
 
-#[derive(Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Health {
     /// The time of this machine at the last commit.
@@ -37,10 +39,16 @@ pub(super) struct Health {
     backup: Option<String>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     devices: Vec<DeviceAlarm>,
+    /// The other reported problems, by their subject.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    problems: BTreeMap<String, String>,
+    /// The reported setting by which the node prunes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pruning: Option<String>,
 }
 
 /// A reported problem of a device.
-#[derive(Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct DeviceAlarm {
     device: String,
@@ -50,7 +58,7 @@ struct DeviceAlarm {
     listed: u64,
 }
 
-#[derive(Default, Serialize, Deserialize)]
+#[derive(Clone, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct FeedFailure {
     cause: String,
@@ -60,7 +68,7 @@ struct FeedFailure {
     is_reported: bool,
 }
 
-#[derive(Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct QueueAlarm {
     cause: String,
@@ -79,6 +87,8 @@ impl Health {
             feed: None,
             backup: None,
             devices: Vec::new(),
+            problems: BTreeMap::new(),
+            pruning: None,
         }
     }
 
@@ -122,6 +132,34 @@ impl Health {
             BackupHealth::Pending => None,
             BackupHealth::Fine => self.backup.take().map(|cause| report(Event::Recovery, cause)),
         }
+    }
+
+    pub(super) fn check_problem(
+        &mut self,
+        now: u64,
+        subject: &str,
+        health: BackupHealth,
+    ) -> Option<Report> {
+        let (event, cause) = match health {
+            BackupHealth::Problem(cause) => {
+                let earlier = self.problems.insert(subject.to_owned(), cause.clone());
+                earlier.is_none().then_some((Event::Alarm, cause))?
+            }
+            BackupHealth::Pending => return None,
+            BackupHealth::Fine => (Event::Recovery, self.problems.remove(subject)?),
+        };
+        let finding = Finding::Site { subject: subject.to_owned(), cause };
+        Some(Report { event, time: now, finding })
+    }
+
+    /// The owner has chosen this loss, so it gets one notice and is no incident.
+    pub(super) fn check_pruning(&mut self, now: u64, warning: Option<String>) -> Option<Report> {
+        if self.pruning == warning {
+            return None;
+        }
+        self.pruning.clone_from(&warning);
+        let finding = Finding::Site { subject: "pruning".to_owned(), cause: warning? };
+        Some(Report { event: Event::Notice, time: now, finding })
     }
 
     pub(super) fn check_devices(&mut self, now: u64, problems: Vec<DeviceProblem>) -> Vec<Report> {

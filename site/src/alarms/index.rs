@@ -10,6 +10,7 @@ use super::definition::Definition;
 /// Maximum number of cached names and positions together. Beyond it, the cache begins again.
 const CACHED_MAX: usize = 200_000;
 
+#[derive(Clone)]
 pub(super) struct RuleIndex {
     selections: Vec<Selection>,
     /// The positions in `selections` that match each stream.
@@ -17,6 +18,7 @@ pub(super) struct RuleIndex {
     cached: usize,
 }
 
+#[derive(Clone)]
 pub(super) struct Selection {
     /// Position of the rule.
     pub(super) rule: usize,

@@ -1,15 +1,17 @@
 //! Alarms of a site: stored rules on the engine of `weft watch`, and the operations of their owner.
 //!
 //! ```text
-//! gateway: private readings -> index -> monitor of each rule -> outboxes -> file -> receivers
-//! node: public readings -------^        tick -^     health -----^
+//! gateway: private readings -> monitor of each rule -> incidents -> outboxes -> file -> receivers
+//! node: public readings -------^   tick -^    health ---^      '-----> file -> journal
 //! ```
 
 mod definition;
 mod delivery;
 mod erasures;
 mod feed;
+mod forgotten;
 mod health;
+pub(crate) mod incidents;
 mod index;
 mod mail;
 mod mail_tls;
@@ -18,6 +20,7 @@ mod outbox;
 mod quota;
 mod receiver;
 pub(crate) mod receivers;
+mod rule;
 mod shared;
 mod state;
 mod store;
@@ -26,15 +29,20 @@ mod tasks;
 mod tests;
 pub(crate) mod views;
 
+use std::collections::BTreeSet;
+
 use futures_util::future::join_all;
 use weft_client::host::machine_time;
 use weft_registry::DeviceRecord;
 use weft_sdk::{Error, ErrorKind};
-use weft_watch::{Event, Finding, Report};
+use weft_watch::{Event, Finding, Report, Sensor};
 
-use self::outbox::Notification;
 pub use self::{
-    definition::{Definition, ListedReceiver, ListedRule, NewRule},
+    definition::{
+        Definition, ListedAlarm, ListedReceiver, ListedReminders, ListedRule, NewRule, Pause,
+        RuleChange, SensorSelection,
+    },
+    incidents::{IncidentPage, ListedIncident, NewAcknowledgement, ShownReading},
     mail::Mailbox,
     receiver::Receiver,
     receivers::{NamedReceiver, NewReceiver},
@@ -48,28 +56,74 @@ pub(crate) use self::{
     store::AlarmStore,
     tasks::{run, stop},
 };
-use crate::{readings::follow::Positions, site::Site};
+use self::{outbox::Notification, state::State};
+use crate::{
+    api::readings::parse_filter,
+    journal::{self, Entry},
+    readings::follow::Positions,
+    site::Site,
+};
 
 pub(crate) async fn add(site: &Site, new: NewRule) -> Result<ListedRule, Error> {
-    new.check()?;
-    site.receivers.check(&new.receivers)?;
     let definition = new.rule.clone();
-    let devices = feed::devices(site, &definition).await?;
-    if devices.is_empty() && !shared::has_device(site, &definition) {
-        let cause = format!("{} belongs to no device of this site", definition.stream);
-        return Err(Error::new(ErrorKind::NotFound, cause).next(
-            "`weft device list` and `weft share` show the names; `weft watch` also covers the \
-             streams of others",
-        ));
-    }
-    // The owner may have accepted a signer a moment ago, and a rule reads the past only once.
-    site.signers.forget().await;
+    let may_replace = new.replace;
     // The rule first, so that each reading is among the newest ones or comes from a feed.
     let ends = Positions::at_end(site).await?;
-    let name = definition.name.clone();
-    site.alarms.change(name, move |state| state.admit(new, ends, now()).map(Some)).await?;
-    start(site, &definition, &devices).await;
-    show(site, &definition.name)
+    let admitted = definition.clone();
+    let admit = move |state: &mut State| state.admit(&admitted, may_replace, ends);
+    store(site, definition, new.into(), admit).await
+}
+
+/// Changes a rule. Its open incidents stay open and are not reported again, if it still checks them.
+pub(crate) async fn edit(site: &Site, name: &str, change: RuleChange) -> Result<ListedRule, Error> {
+    let present = show(site, name)?.rule;
+    let definition = change.rule.clone().unwrap_or(present);
+    if definition.name != name {
+        return Err(Error::usage(format!("the rule {name} cannot get another name"))
+            .next("add a rule with the new name, and remove this one"));
+    }
+    store(site, definition, change, |_| Ok(())).await
+}
+
+/// Holds back the messages of a rule for a time, or with `None` no longer.
+pub(crate) async fn pause(
+    site: &Site,
+    name: String,
+    pause: Option<Pause>,
+) -> Result<ListedRule, Error> {
+    let until = pause.map(|pause| pause.end(now())).transpose()?;
+    let change = site.alarms.change(move |state| {
+        state.pause(&name, until)?;
+        Ok(state.listed(state.rule(&name)?))
+    });
+    change.await
+}
+
+/// Ends the incidents of sensors, and stops watching each one until it sends again.
+pub(crate) async fn forget(
+    site: &Site,
+    by: String,
+    selection: SensorSelection,
+) -> Result<Vec<Sensor>, Error> {
+    let SensorSelection { stream, tags } = selection;
+    let filter = parse_filter(&stream)?;
+    let entry = Entry { by: Some(by), ..journal::new_entry("rule", "forgot a sensor", &stream)? };
+    let change = site.alarms.change(move |state| {
+        let sensors = state.forget(&filter, &tags);
+        if sensors.is_empty() {
+            let cause =
+                format!("no alarm rule watches {}", weft_watch::subject(&stream, &tags, &[]));
+            return Err(Error::new(ErrorKind::NotFound, cause)
+                .next("`weft alarm list` shows the stream and the tags of each open alarm"));
+        }
+        Ok(sensors)
+    });
+    let sensors = change.await?;
+    // The sensors are forgotten, and their incidents reach the journal in any case.
+    if let Err(error) = journal::write(site, vec![entry]).await {
+        tracing::warn!(%error, "the journal lacks who has forgotten a sensor");
+    }
+    Ok(sensors)
 }
 
 pub(crate) fn list(site: &Site) -> Vec<ListedRule> {
@@ -95,7 +149,7 @@ pub(crate) async fn test(site: &Site, name: &str) -> Result<ListedRule, Error> {
 /// Removes a rule with its waiting reports, and returns its last state.
 pub(crate) async fn remove(site: &Site, name: String) -> Result<ListedRule, Error> {
     let listed = show(site, &name)?;
-    site.alarms.change(name, |_| Ok(None)).await?;
+    site.alarms.change(move |state| state.remove(&name)).await?;
     Ok(listed)
 }
 
@@ -104,10 +158,49 @@ fn show(site: &Site, name: &str) -> Result<ListedRule, Error> {
     Ok(state.listed(state.rule(name)?))
 }
 
+/// Checks and applies `change`, after which the rule has `definition`. `prepare` runs first, as a
+/// part of the same change of the state.
+async fn store(
+    site: &Site,
+    definition: Definition,
+    change: RuleChange,
+    prepare: impl FnOnce(&mut State) -> Result<(), Error> + Send + 'static,
+) -> Result<ListedRule, Error> {
+    definition.check()?;
+    site.receivers.check(change.receivers.as_deref().unwrap_or_default())?;
+    if let Some(reminders) = change.reminders.clone().unwrap_or_default().checked()? {
+        site.receivers.check(&reminders.receivers)?;
+    }
+    let devices = feed::devices(site, &definition).await?;
+    if devices.is_empty() && !shared::has_device(site, &definition) {
+        let cause = format!("{} belongs to no device of this site", definition.stream);
+        return Err(Error::new(ErrorKind::NotFound, cause).next(
+            "`weft device list` and `weft share` show the names; `weft watch` also covers the \
+             streams of others",
+        ));
+    }
+    // The owner may have accepted a signer a moment ago, and a rule reads the past only once.
+    site.signers.forget().await;
+    let mut present = BTreeSet::from_iter(devices.iter().map(|device| device.name.to_string()));
+    present.extend(site.received.copies.devices().iter().map(|device| device.full_name()));
+    let exists = move |Sensor { stream, .. }: &Sensor| {
+        let mut ends = stream.match_indices('/').take(2);
+        ends.any(|(end, _)| stream.get(..end).is_some_and(|device| present.contains(device)))
+    };
+    let name = definition.name.clone();
+    let stored = site.alarms.change(move |state| {
+        prepare(state)?;
+        state.edit(&name, change, exists)
+    });
+    stored.await?;
+    start(site, &definition, &devices).await;
+    show(site, &definition.name)
+}
+
 /// Lets a new rule find the sensors that are silent or beyond their limit already.
 async fn start(site: &Site, definition: &Definition, devices: &[DeviceRecord]) {
     match feed::newest(site, definition, devices).await {
-        Ok(newest) => site.alarms.state().start(definition, &newest),
+        Ok(newest) => site.alarms.state().start(definition, newest),
         Err(error) => {
             tracing::warn!(rule = definition.name, %error, "cannot read the newest readings");
         }

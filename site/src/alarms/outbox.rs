@@ -131,7 +131,6 @@ impl Outboxes {
     }
 
     /// Drops the waiting reminders of an incident that needs none any more.
-    #[expect(dead_code, reason = "for incidents")]
     pub(super) fn withdraw_reminders(&mut self, incident: &str) {
         let is_its = |entry: &Entry| entry.incident.as_ref().is_some_and(|it| it.id == incident);
         for outbox in &mut self.all {

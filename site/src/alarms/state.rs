@@ -3,20 +3,25 @@
 //! Invariant: monitors and outboxes are those of the stored positions, so a restart from any stored
 //! state examines each later reading.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
-use weft_client::host::StreamOrigin;
+use weft_client::host::{StreamFilter, StreamOrigin};
 use weft_gateway::device::DeviceProblem;
-use weft_sdk::{Decoded, Error, ErrorKind};
-use weft_watch::{Clock, Erasures, LedgerTime, Monitor, Report, SERIES_MAX, Sample};
+use weft_sdk::{Decoded, Error, ErrorKind, SeriesSelector, Tags};
+use weft_watch::{
+    Clock, Erasures, LedgerTime, Monitor, OpenAlarm, Report, Sample, Sensor,
+    incidents::{Acknowledgement, Context, Ending, Evidence, Facts, Incident, Incidents, Log},
+};
 
 use super::{
-    definition::{Definition, ListedRule, NewRule},
+    definition::{Definition, ListedRule, RuleChange, distinct},
+    forgotten::Forgotten,
     health::Health,
     index::RuleIndex,
-    outbox::{Notification, Outboxes},
+    outbox::{IncidentRef, Notification, Outboxes},
     receiver::Receiver,
+    rule::{Common, Rule},
 };
 use crate::{backup::BackupHealth, readings::follow::Positions};
 
@@ -30,7 +35,7 @@ pub(super) const CHECKS_MAX: usize = 200_000;
 /// Maximum number of open alarms that the list shows for one rule.
 const LISTED_ALARMS_MAX: usize = 100;
 
-#[derive(Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct State {
     pub(super) positions: Positions,
@@ -39,21 +44,31 @@ pub(super) struct State {
     /// Sorted by name.
     rules: Vec<Rule>,
     pub(super) outboxes: Outboxes,
+    /// Those about the site itself.
+    #[serde(default, skip_serializing_if = "Incidents::is_unused")]
+    incidents: Incidents,
+    #[serde(default, skip_serializing_if = "Log::is_unused")]
+    pub(super) log: Log,
+    #[serde(default, skip_serializing_if = "Forgotten::is_empty")]
+    forgotten: Forgotten,
+    /// The time of this machine at the last tick or change. Unlike the clock, it can go back.
+    #[serde(skip)]
+    pub(super) now: u64,
     /// `None` after a change of the rules.
     #[serde(skip)]
     index: Option<RuleIndex>,
 }
 
-#[derive(Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(super) struct Rule {
-    pub(super) definition: Definition,
-    pub(super) receivers: Vec<Receiver>,
-    pub(super) monitor: Monitor,
-    /// Whether the monitor has had the newest readings from before the rule.
-    is_started: bool,
-    /// The named fields that no reading has had.
-    unseen: Vec<String>,
+/// An open incident. One about a sensor has its alarm, and the monitor of its rule.
+pub(super) struct OpenIncident<'a> {
+    pub(super) incident: &'a Incident,
+    source: Option<(&'a OpenAlarm, &'a Monitor)>,
+}
+
+impl OpenIncident<'_> {
+    pub(super) fn evidence(&self) -> Option<Evidence> {
+        self.source.map(|(alarm, monitor)| self.incident.evidence(alarm, monitor))
+    }
 }
 
 impl State {
@@ -64,8 +79,24 @@ impl State {
             clock: Clock::new(LedgerTime { commit: 0, time: now }),
             rules: Vec::new(),
             outboxes: Outboxes::default(),
+            incidents: Incidents::default(),
+            log: Log::default(),
+            forgotten: Forgotten::default(),
+            now,
             index: None,
         }
+    }
+
+    /// Prepares a state from the file. The open alarms of a release become incidents.
+    pub(super) fn resume(&mut self, now: u64) {
+        self.now = now;
+        let (rules, mut common) = self.split();
+        rules.iter_mut().for_each(|rule| rule.adopt(&mut common));
+    }
+
+    /// Whether the state can have a part of a reading.
+    pub(super) fn has_readings(&self) -> bool {
+        !self.rules.is_empty() || !self.forgotten.is_empty() || self.log.waiting().next().is_some()
     }
 
     pub(super) fn rules(&self) -> &[Rule] {
@@ -73,54 +104,145 @@ impl State {
     }
 
     pub(super) fn rule(&self, name: &str) -> Result<&Rule, Error> {
-        self.position(name).ok().and_then(|position| self.rules.get(position)).ok_or_else(|| {
-            Error::new(ErrorKind::NotFound, format!("the site has no alarm rule {name:?}"))
-                .next("`weft alarm list` shows the names")
-        })
+        let found = self.position(name).ok().and_then(|position| self.rules.get(position));
+        found.ok_or_else(|| unknown_rule(name))
     }
 
-    /// Refuses a rule that does not fit beside the others. The first rule begins at `ends`.
-    pub(super) fn admit(&mut self, new: NewRule, ends: Positions, now: u64) -> Result<Rule, Error> {
-        let NewRule { rule: definition, mut receivers, replace } = new;
+    /// Adds a rule without receivers, unless it may replace one. The first rule begins at `ends`.
+    pub(super) fn admit(
+        &mut self,
+        definition: &Definition,
+        may_replace: bool,
+        ends: Positions,
+    ) -> Result<(), Error> {
         let name = &definition.name;
-        if !replace && self.position(name).is_ok() {
-            return Err(Error::new(ErrorKind::Refused, format!("the rule {name} exists"))
-                .next("select another name, or change the rule with --replace"));
+        let position = match self.position(name) {
+            Ok(_) if may_replace => return Ok(()),
+            Ok(_) => {
+                return Err(Error::new(ErrorKind::Refused, format!("the rule {name} exists"))
+                    .next("select another name, or change the rule with --replace"));
+            }
+            Err(position) => position,
+        };
+        if self.rules.is_empty() {
+            self.positions = ends;
+            self.health = Health::new(self.now);
+            self.clock = Clock::new(LedgerTime { commit: 0, time: self.now });
         }
-        receivers.sort();
-        receivers.dedup();
-        let others = self.rules.iter().filter(|rule| rule.definition.name != *name);
-        let all = others.clone().flat_map(|rule| &rule.receivers).chain(&receivers);
-        if others.count() >= RULES_MAX || BTreeSet::from_iter(all).len() > RECEIVERS_MAX {
+        self.rules.insert(position, Rule::new(definition.clone()));
+        self.index = None;
+        Ok(())
+    }
+
+    /// Changes a rule, and keeps the open incidents that it still checks. `exists` tells the
+    /// sensors of present devices. After an error, the caller must discard the state.
+    pub(super) fn edit(
+        &mut self,
+        name: &str,
+        change: RuleChange,
+        exists: impl Fn(&Sensor) -> bool,
+    ) -> Result<(), Error> {
+        let RuleChange { rule: definition, receivers, keep_unnamed, reminders } = change;
+        let earlier = Vec::from_iter(self.rule(name)?.all_receivers().cloned());
+        let (rule, mut common) = self.rule_mut(name)?;
+        if let Some(receivers) = receivers {
+            let is_kept = |it: &Receiver| keep_unnamed && !matches!(it, Receiver::Named { .. });
+            rule.receivers = distinct(rule.receivers.drain(..).filter(is_kept).chain(receivers))?;
+        }
+        if let Some(reminders) = reminders {
+            rule.reminders = reminders.checked()?;
+        }
+        // Also without a new definition, because a reminder needs the newest value.
+        rule.redefine(definition.unwrap_or_else(|| rule.definition.clone()), exists, &mut common);
+        let own = rule.receivers.clone();
+        let all = Vec::from_iter(rule.all_receivers().cloned());
+        let receivers = BTreeSet::from_iter(self.rules.iter().flat_map(Rule::all_receivers));
+        if self.rules.len() > RULES_MAX || receivers.len() > RECEIVERS_MAX {
             let cause =
                 format!("a site has at most {RULES_MAX} rules and {RECEIVERS_MAX} receivers");
             return Err(Error::usage(cause).next("remove a rule; one pattern covers many sensors"));
         }
-        if self.rules.is_empty() {
-            let outboxes = std::mem::take(&mut self.outboxes);
-            *self = Self { positions: ends, outboxes, ..Self::new(now) };
-        }
-        let unseen = definition.fields.clone();
-        Ok(Rule { definition, receivers, monitor: Monitor::default(), is_started: false, unseen })
-    }
-
-    /// Sets or removes the rule `name`, and returns the earlier one.
-    pub(super) fn exchange(&mut self, name: &str, rule: Option<Rule>) -> Option<Rule> {
-        let receivers = rule.as_ref().map(|rule| rule.receivers.clone()).unwrap_or_default();
-        let backlog = self.outboxes.withdraw(name, &receivers);
-        let found = self.position(name);
-        let earlier = found.ok().map(|position| self.rules.remove(position));
-        if let Some(rule) = rule {
-            self.rules.insert(found.unwrap_or_else(|position| position), rule);
-        }
-        self.outboxes.keep(self.rules.iter().flat_map(Rule::all_receivers).collect());
+        let backlog = self.outboxes.withdraw(name, &all);
+        self.outboxes.keep(receivers);
         // A corrected password or URL makes a new receiver, which gets the reports that wait.
-        let known = earlier.as_ref().map_or(&[][..], |rule| &rule.receivers);
         for entry in &backlog {
-            self.outboxes.push(entry, |it| receivers.contains(it) && !known.contains(it));
+            self.outboxes.push(entry, |it| own.contains(it) && !earlier.contains(it));
         }
         self.index = None;
-        earlier
+        Ok(())
+    }
+
+    /// Removes a rule with its waiting reports, and ends its incidents.
+    pub(super) fn remove(&mut self, name: &str) -> Result<(), Error> {
+        let (rule, mut common) = self.rule_mut(name)?;
+        rule.incidents.abandon(&mut common.context(Some(name)));
+        self.rules.retain(|rule| rule.definition.name != name);
+        self.outboxes.withdraw(name, &[]);
+        self.outboxes.keep(self.rules.iter().flat_map(Rule::all_receivers).collect());
+        if self.rules.is_empty() {
+            // Without a rule, no task notices the end of a problem.
+            self.incidents.abandon(&mut Context { rule: None, now: self.now, log: &mut self.log });
+        }
+        self.index = None;
+        Ok(())
+    }
+
+    /// Holds back the messages of a rule until a time, or with `None` no longer.
+    pub(super) fn pause(&mut self, name: &str, until: Option<u64>) -> Result<(), Error> {
+        self.rule_mut(name)?.0.incidents.paused_until = until;
+        Ok(())
+    }
+
+    /// Stops watching the sensors of `filter` that have exactly `tags`, or else at least those.
+    pub(super) fn forget(&mut self, filter: &StreamFilter, tags: &Tags) -> Vec<Sensor> {
+        let selector = SeriesSelector::new(tags.clone(), Vec::new());
+        let mut found = BTreeMap::<Sensor, u64>::new();
+        for (sensor, time) in self.rules.iter().flat_map(|rule| rule.monitor.sensors()) {
+            if filter.matches(&sensor.stream) && selector.matches_tags(&sensor.tags) {
+                let newest = found.entry(sensor.clone()).or_default();
+                *newest = time.max(*newest);
+            }
+        }
+        if !filter.has_wildcard() && found.keys().any(|sensor| sensor.tags == *tags) {
+            found.retain(|sensor, _| sensor.tags == *tags);
+        }
+        let (rules, mut common) = self.split();
+        for rule in rules {
+            let forget = |monitor: &mut Monitor| monitor.forget(|it| found.contains_key(it));
+            rule.change(Ending::Forgotten, &mut common, forget);
+        }
+        let sensors = Vec::from_iter(found.keys().cloned());
+        self.forgotten.extend(found, self.now);
+        sensors
+    }
+
+    pub(super) fn open_incidents(&self) -> impl Iterator<Item = OpenIncident<'_>> {
+        let of_rules = self.rules.iter().flat_map(|rule| {
+            let open = rule.incidents.open();
+            open.map(|(alarm, incident)| (alarm.zip(Some(&rule.monitor)), incident))
+        });
+        let of_site = self.incidents.open().map(|(_, incident)| (None, incident));
+        of_rules.chain(of_site).map(|(source, incident)| OpenIncident { incident, source })
+    }
+
+    /// Returns whether the incident `id` exists. The journal supplies the facts of an `ended` one.
+    pub(super) fn acknowledge(
+        &mut self,
+        id: u64,
+        statement: &Acknowledgement,
+        ended: Option<&Facts>,
+    ) -> bool {
+        let of_rules = self.rules.iter_mut().map(|rule| &mut rule.incidents);
+        let mut all = of_rules.chain([&mut self.incidents]);
+        if all.any(|incidents| incidents.acknowledge(id, statement, &mut self.log)) {
+            self.outboxes.withdraw_reminders(&id.to_string());
+            return true;
+        }
+        // The incident can have ended after the caller has seen it open.
+        let recent = self.log.waiting().map(|record| &record.facts).rfind(|it| it.incident == id);
+        let Some(facts) = recent.or(ended).cloned() else { return false };
+        self.log.acknowledge(facts, statement.clone());
+        true
     }
 
     pub(super) fn unstarted(&self) -> Vec<Definition> {
@@ -129,12 +251,13 @@ impl State {
     }
 
     /// Passes the newest reading of each series to a new rule.
-    pub(super) fn start(&mut self, definition: &Definition, newest: &[Sample]) {
-        let is_waiting = |rule: &&mut Rule| !rule.is_started && rule.definition == *definition;
-        if let Some(rule) = self.rules.iter_mut().find(is_waiting) {
-            rule.is_started = true;
-            rule.take(newest, &self.clock, &mut self.outboxes);
-            rule.expire(&self.clock, &mut self.outboxes);
+    pub(super) fn start(&mut self, definition: &Definition, mut newest: Vec<Sample>) {
+        self.forgotten.filter(&mut newest);
+        if let Ok((rule, mut common)) = self.rule_mut(&definition.name)
+            && !rule.is_started
+            && rule.definition == *definition
+        {
+            rule.start(&newest, &mut common);
         }
     }
 
@@ -174,6 +297,9 @@ impl State {
         if selections.is_empty() {
             return;
         }
+        let Self { now, clock, outboxes, log, .. } = self;
+        let now = arrived.unwrap_or(*now);
+        let mut common = Common { now, clock, outboxes, log };
         for decoded in decode() {
             let series = decoded.series();
             for selection in &selections {
@@ -182,7 +308,7 @@ impl State {
                 let sample = Sample::new(stream, decoded.time, &series, &selection.selector, when);
                 if let Some(mut sample) = sample {
                     sample.arrived = arrived;
-                    rule.take(&[sample], &self.clock, &mut self.outboxes);
+                    rule.take(sample, &mut common);
                 }
             }
         }
@@ -190,6 +316,7 @@ impl State {
 
     /// Lets about a second pass.
     pub(super) fn handle_tick(&mut self, now: u64, queue_problem: Option<String>) {
+        self.now = now;
         let passed_ms = self.clock.tick(now);
         let ledger = self.health.check_ledger(passed_ms);
         let queue = self.health.check_queue(now, passed_ms, queue_problem);
@@ -198,12 +325,13 @@ impl State {
         let is_stalled = self.health.is_stalled();
         let checks: usize = self.rules.iter().map(|rule| rule.monitor.checks()).sum();
         let share = CHECKS_MAX / self.rules.len().max(1);
-        for rule in &mut self.rules {
+        let (rules, mut common) = self.split();
+        for rule in rules {
             rule.monitor.set_full(checks >= CHECKS_MAX && rule.monitor.checks() >= share);
             if is_stalled {
                 rule.monitor.excuse_standstill(passed_ms);
             }
-            rule.expire(&self.clock, &mut self.outboxes);
+            rule.expire(&mut common);
         }
     }
 
@@ -226,19 +354,39 @@ impl State {
         }
     }
 
+    pub(super) fn handle_problem(&mut self, now: u64, subject: &str, health: BackupHealth) {
+        if let Some(report) = self.health.check_problem(now, subject, health) {
+            self.report_to_all(report);
+        }
+    }
+
+    pub(super) fn handle_pruning(&mut self, now: u64, warning: Option<String>) {
+        if let Some(report) = self.health.check_pruning(now, warning) {
+            self.report_to_all(report);
+        }
+    }
+
     /// Forgets all that erased readings have supplied. A rule that loses a series begins again
     /// with the newest remaining readings, so that a sensor which then falls silent is reported.
     pub(super) fn erase(&mut self, erased: &dyn Erasures) {
-        for rule in &mut self.rules {
-            if rule.monitor.erase(erased) {
+        let (rules, mut common) = self.split();
+        for rule in rules {
+            if rule.change(Ending::Erased, &mut common, |monitor| monitor.erase(erased)) {
                 rule.is_started = false;
             }
         }
         self.outboxes.erase(erased);
+        self.log.erase(erased);
+        self.forgotten.erase(erased);
     }
 
     pub(super) fn report_to_all(&mut self, report: Report) {
-        self.outboxes.post_to_all(Notification::of_site(report));
+        let mut context = Context { rule: None, now: self.now, log: &mut self.log };
+        if let Some(dispatch) = self.incidents.handle(report, None, &mut context) {
+            let incident = IncidentRef::of(&dispatch);
+            let notification = Notification { incident, ..Notification::of_site(dispatch.report) };
+            self.outboxes.post_to_all(notification);
+        }
     }
 
     pub(super) fn listed(&self, rule: &Rule) -> ListedRule {
@@ -253,10 +401,12 @@ impl State {
         }
         ListedRule {
             rule: rule.definition.clone(),
-            open: rule.monitor.open_alarms().take(LISTED_ALARMS_MAX).collect(),
-            open_count: rule.monitor.open_alarms().count(),
+            open: rule.open_alarms().take(LISTED_ALARMS_MAX).collect(),
+            open_count: rule.incidents.open().count(),
             problems,
             receivers: rule.receivers.iter().filter_map(|it| self.outboxes.listed(it)).collect(),
+            reminders: rule.reminders.as_ref().map(Into::into),
+            paused_until: rule.incidents.paused_until,
         }
     }
 
@@ -278,55 +428,21 @@ impl State {
     fn position(&self, name: &str) -> Result<usize, usize> {
         self.rules.binary_search_by(|rule| rule.definition.name.as_str().cmp(name))
     }
+
+    fn split(&mut self) -> (&mut [Rule], Common<'_>) {
+        let Self { rules, now, clock, outboxes, log, .. } = self;
+        (rules, Common { now: *now, clock, outboxes, log })
+    }
+
+    fn rule_mut(&mut self, name: &str) -> Result<(&mut Rule, Common<'_>), Error> {
+        let position = self.position(name).ok();
+        let (rules, common) = self.split();
+        let rule = position.and_then(|position| rules.get_mut(position));
+        Ok((rule.ok_or_else(|| unknown_rule(name))?, common))
+    }
 }
 
-impl Rule {
-    pub(super) fn all_receivers(&self) -> impl Iterator<Item = &Receiver> {
-        self.receivers.iter()
-    }
-
-    fn take(&mut self, samples: &[Sample], clock: &Clock, outboxes: &mut Outboxes) {
-        self.unseen.retain(|field| !samples.iter().any(|sample| sample.has_field(field)));
-        let reports = self.monitor.take(samples, clock, &self.definition.when);
-        self.post(reports, outboxes);
-    }
-
-    fn expire(&mut self, clock: &Clock, outboxes: &mut Outboxes) {
-        if self.monitor.is_due(clock) {
-            let reports = self.monitor.expire(clock, &self.definition.when);
-            self.post(reports, outboxes);
-        }
-    }
-
-    fn post(&self, reports: Vec<Report>, outboxes: &mut Outboxes) {
-        let definition = &self.definition;
-        for report in reports {
-            let rule = Some(definition.name.clone());
-            let subject = definition.subject();
-            outboxes.post(Notification { rule, subject, report, incident: None }, &self.receivers);
-        }
-    }
-
-    fn problems(&self) -> Vec<String> {
-        let advice = "`weft read STREAM` shows tags and fields";
-        let mut problems = Vec::new();
-        if !self.is_started {
-            problems.push("earlier readings are not examined yet; see the site's log".to_owned());
-        } else if self.monitor.has_no_match() {
-            problems.push(format!("no reading matches; {advice}"));
-        } else {
-            let unseen = self.unseen.iter();
-            problems.extend(unseen.map(|it| format!("no reading has the field {it}; {advice}")));
-        }
-        problems.extend(self.monitor.skipped().map(|series| {
-            format!("{series} has no usable value; a limit needs a number, and --is a word")
-        }));
-        if self.monitor.has_overflow() {
-            problems.push(format!(
-                "some series are beyond the first {SERIES_MAX} or the limit of the site, or have \
-                 too long names; narrow the selection"
-            ));
-        }
-        problems
-    }
+fn unknown_rule(name: &str) -> Error {
+    Error::new(ErrorKind::NotFound, format!("the site has no alarm rule {name:?}"))
+        .next("`weft alarm list` shows the names")
 }

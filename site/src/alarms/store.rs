@@ -12,13 +12,9 @@ use tokio::{
     sync::{Mutex as AsyncMutex, watch},
     task::spawn_blocking,
 };
-use weft_registry::Retentions;
 use weft_sdk::Error;
 
-use super::{
-    now,
-    state::{Rule, State},
-};
+use super::{erasures::Applied, now, state::State};
 use crate::{
     backup::BackupHealth,
     folder::{Folder, read_optional, write_secret},
@@ -32,8 +28,9 @@ pub(crate) struct AlarmStore {
     writing: Mutex<()>,
     /// Without a rule, no task of the alarms runs.
     pub(super) has_rules: watch::Sender<bool>,
-    /// The erasures of which the file has nothing any more.
-    pub(super) erasures: AsyncMutex<Retentions>,
+    /// The number of the newest step of an incident that the file has.
+    pub(super) stored_records: watch::Sender<u64>,
+    pub(super) erasures: AsyncMutex<Applied>,
 }
 
 impl AlarmStore {
@@ -49,6 +46,8 @@ impl AlarmStore {
             Some(text) => serde_json::from_str(&text).map_err(invalid)?,
             None => State::new(now()),
         };
+        let stored_records = watch::Sender::new(state.log.recorded());
+        state.resume(now());
         state.outboxes.run = format!("{:.16}", String::from(new_secret()?.hash()));
         let has_rules = watch::Sender::new(!state.rules().is_empty());
         Ok(Arc::new(Self {
@@ -56,6 +55,7 @@ impl AlarmStore {
             state: state.into(),
             writing: Mutex::default(),
             has_rules,
+            stored_records,
             erasures: AsyncMutex::default(),
         }))
     }
@@ -74,28 +74,33 @@ impl AlarmStore {
         }
     }
 
+    /// Tells all receivers of a problem of the site, and of its end. `subject` follows the words
+    /// "the warning about the". A repeated call reports nothing.
+    pub(crate) fn report_problem(&self, subject: &str, health: BackupHealth) {
+        if self.has_rules() {
+            self.state().handle_problem(now(), subject, health);
+        }
+    }
+
     pub(super) fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Replaces the rule `name` by the result of `decide`. After an error, nothing has changed.
-    pub(super) async fn change(
+    /// Applies and stores the change of a person. After an error, nothing has changed.
+    pub(super) async fn change<T: Send + 'static>(
         self: &Arc<Self>,
-        name: String,
-        decide: impl FnOnce(&mut State) -> Result<Option<Rule>, Error> + Send + 'static,
-    ) -> Result<(), Error> {
+        change: impl FnOnce(&mut State) -> Result<T, Error> + Send + 'static,
+    ) -> Result<T, Error> {
         self.write_with(move |store| {
             let mut state = store.state();
-            let rule = decide(&mut state)?;
-            let outboxes = state.outboxes.clone();
-            let earlier = state.exchange(&name, rule);
-            if let Err(error) = write_secret(&store.path, &to_json(&state)) {
-                state.exchange(&name, earlier);
-                state.outboxes = outboxes;
-                return Err(error);
-            }
+            let mut changed = state.clone();
+            changed.now = now();
+            let result = change(&mut changed)?;
+            write_secret(&store.path, &to_json(&changed))?;
+            *state = changed;
             store.has_rules.send_replace(!state.rules().is_empty());
-            Ok(())
+            store.stored_records.send_replace(state.log.recorded());
+            Ok(result)
         })
         .await
     }
@@ -105,19 +110,22 @@ impl AlarmStore {
         self.write_with(|store| {
             let state = store.state();
             let reported = state.outboxes.reported;
+            let recorded = state.log.recorded();
             let text = to_json(&state);
             drop(state);
             let written = write_secret(&store.path, &text);
             store.state().outboxes.released = reported;
-            written
+            written?;
+            store.stored_records.send_replace(recorded);
+            Ok(())
         })
         .await
     }
 
-    async fn write_with(
+    async fn write_with<T: Send + 'static>(
         self: &Arc<Self>,
-        write: impl FnOnce(&Self) -> Result<(), Error> + Send + 'static,
-    ) -> Result<(), Error> {
+        write: impl FnOnce(&Self) -> Result<T, Error> + Send + 'static,
+    ) -> Result<T, Error> {
         let store = self.clone();
         let task = spawn_blocking(move || {
             let _writing = store.writing.lock().unwrap_or_else(PoisonError::into_inner);

@@ -7,8 +7,8 @@ use std::{collections::BTreeSet, convert::Infallible, time::Duration};
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 
-use super::{erasures, feed, now, receiver::Receiver, receivers};
-use crate::{site::Site, warnings};
+use super::{erasures, feed, incidents, now, receiver::Receiver, receivers};
+use crate::{backup::BackupHealth, site::Site, warnings};
 
 /// Interval at which deadlines pass, and new reports are stored and released.
 const TICK: Duration = Duration::from_secs(1);
@@ -21,10 +21,24 @@ const SAVE_INTERVAL_PER_RULE: Duration = Duration::from_millis(300);
 /// Interval at which a rule without its earlier readings tries again to get them.
 const START_INTERVAL: Duration = Duration::from_secs(60);
 
+/// Interval of the looks at the disk, and the time with room after which its alarm ends. A node
+/// that prunes makes the free space flap.
+const DISK_INTERVAL: Duration = Duration::from_secs(60);
+const DISK_RECOVERY: Duration = Duration::from_secs(3_600);
+
 const NOT_STORED: &str = "alarms are not stored, so a restart can repeat reports";
 
 /// Runs until the future is dropped.
 pub(crate) async fn run(site: &Site) -> Infallible {
+    // Incidents and forgotten sensors outlast the last rule.
+    tokio::select! {
+        never = apply_rules(site) => never,
+        never = incidents::write(site) => never,
+        never = erasures::follow(site) => never,
+    }
+}
+
+async fn apply_rules(site: &Site) -> Infallible {
     let mut has_rules = site.alarms.has_rules.subscribe();
     loop {
         // The site keeps the sender, so neither wait fails.
@@ -35,7 +49,7 @@ pub(crate) async fn run(site: &Site) -> Infallible {
             _ = has_rules.wait_for(|has_rules| !has_rules) => {}
             never = feed::follow(site) => match never {},
             never = start_rules(site) => match never {},
-            never = erasures::follow(site) => match never {},
+            never = watch_storage(site) => match never {},
             never = keep_time(site) => match never {},
         }
     }
@@ -61,6 +75,30 @@ async fn start_rules(site: &Site) -> Infallible {
             }
         }
         sleep(START_INTERVAL).await;
+    }
+}
+
+/// Warns before the site deletes proofs or the readings of partners for lack of room.
+async fn watch_storage(site: &Site) -> Infallible {
+    let Ok(settings) = site.settings() else { return std::future::pending().await };
+    let folder = &site.plan.folder;
+    site.alarms.state().handle_pruning(now(), warnings::pruning(folder, settings));
+    let mut seen_full: Option<Instant> = None;
+    loop {
+        let disk = match warnings::disk(folder) {
+            Some(warning) => {
+                seen_full = Some(Instant::now());
+                BackupHealth::Problem(warning)
+            }
+            None if seen_full.is_some_and(|at| at.elapsed() < DISK_RECOVERY) => {
+                BackupHealth::Pending
+            }
+            None => BackupHealth::Fine,
+        };
+        site.alarms.report_problem("disk", disk);
+        let copies = site.received.room_warning().map_or(BackupHealth::Fine, BackupHealth::Problem);
+        site.alarms.report_problem("copies of shared devices", copies);
+        sleep(DISK_INTERVAL).await;
     }
 }
 
@@ -109,6 +147,7 @@ fn is_save_due(site: &Site, saved_at: Instant) -> bool {
     let state = site.alarms.state();
     let rules = u32::try_from(state.rules().len()).unwrap_or(u32::MAX);
     state.outboxes.released < state.outboxes.reported
+        || *site.alarms.stored_records.borrow() < state.log.recorded()
         || saved_at.elapsed() >= SAVE_INTERVAL + SAVE_INTERVAL_PER_RULE * rules
 }
 

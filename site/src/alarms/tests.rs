@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 use weft_client::host::content::decode;
 use weft_sdk::ContentType;
+use weft_watch::{Sample, incidents::Acknowledgement};
 
 use super::{
     outbox::ENTRIES_MAX,
@@ -45,8 +46,8 @@ impl VirtualSite {
 
     fn add(&mut self, new: NewRule) {
         let name = new.rule.name.clone();
-        let rule = self.state.admit(new, Positions::default(), self.now).unwrap();
-        self.state.exchange(&name, Some(rule));
+        self.state.admit(&new.rule, new.replace, Positions::default()).unwrap();
+        self.state.edit(&name, new.into(), |_| true).unwrap();
     }
 
     fn send(&mut self, stream: &str, payload: &str) {
@@ -77,6 +78,14 @@ impl VirtualSite {
             outboxes.handle_attempt(&hook(receiver), entries, None);
         }
         texts
+    }
+
+    /// Takes the steps of incidents that wait for the journal.
+    fn steps(&mut self) -> Vec<String> {
+        let waiting = self.state.log.waiting();
+        let steps = waiting.map(|it| format!("{} {}", it.action.name(), it.facts.cause)).collect();
+        self.state.log.confirm(u64::MAX);
+        steps
     }
 
     fn reports(&mut self) -> Vec<String> {
@@ -178,7 +187,7 @@ fn a_reading_reaches_exactly_the_present_rules_of_its_stream() {
     for (name, stream) in [("a", "hall/+"), ("b", "hall/t/#"), ("c", "hall/tt"), ("z", "*/t")] {
         site.add(new_rule(name, stream, &when));
     }
-    site.state.exchange("m", None);
+    site.state.remove("m").unwrap();
     site.send("hall/t", "1");
     assert_eq!(site.receive("a", &["rule"]), ["a", "b", "z"]);
     site.state.handle_message("yard/h", None, || panic!("no rule needs this reading"));
@@ -241,12 +250,14 @@ async fn the_sample_opens_whole_and_a_failed_write_changes_nothing() {
     let sample = std::fs::read_to_string("../testing/compat/files/alarms.json").unwrap();
     std::fs::write(folder.alarms(), &sample).unwrap();
     let store = AlarmStore::open(&folder).unwrap();
-    assert!(store.state().rule("thaw").is_ok());
+    let parsed: State = serde_json::from_str(&sample).unwrap();
+    assert_eq!(json!(parsed), serde_json::from_str::<Value>(&sample).unwrap());
+    let opened = json!(*store.state());
 
     std::fs::remove_file(folder.alarms()).unwrap();
     std::fs::create_dir(folder.alarms()).unwrap();
-    store.change("thaw".to_owned(), |_| Ok(None)).await.unwrap_err();
-    assert_eq!(json!(*store.state()), serde_json::from_str::<Value>(&sample).unwrap());
+    store.change(|state| state.remove("thaw")).await.unwrap_err();
+    assert_eq!(json!(*store.state()), opened);
 }
 
 /// The erasure of `since..until` in all streams of the device `office`.
@@ -280,7 +291,7 @@ fn an_erasure_leaves_no_tag_or_value_of_its_readings_and_keeps_the_other_alarms(
     let stored = |site: &VirtualSite| serde_json::to_string(&site.state).unwrap();
     assert!(stored(&site).contains("SecretWord") && stored(&site).contains("1666.0"));
     for definition in site.state.unstarted() {
-        site.state.start(&definition, &[]);
+        site.state.start(&definition, Vec::new());
     }
     site.state.erase(&Erasure(since..since + 1));
     let text = stored(&site).replace("[\"Secret\"]", "the rule");
@@ -326,4 +337,94 @@ fn each_problem_of_a_device_is_reported_once_and_ends() {
     let reports = site.receive("b", &["event", "kind", "device", "subject"]).join("\n");
     let expected = "alarm device a quota\nalarm device b time\nrecovery device a quota";
     assert_eq!(reports, expected);
+}
+
+#[test]
+fn the_open_alarms_of_a_release_become_incidents_without_a_message_and_can_end() {
+    let sample = std::fs::read_to_string("../testing/compat/files/alarms.json").unwrap();
+    let mut site = VirtualSite::new(&json!({ "above": 0 }));
+    site.state = serde_json::from_str(&sample).unwrap();
+    let outboxes = json!(site.state.outboxes);
+    for _ in 0..2 {
+        site.state.resume(START);
+        site.state = serde_json::from_value(json!(site.state)).unwrap();
+    }
+    assert_eq!(json!(site.state.outboxes), outboxes);
+    assert_eq!(site.steps(), ["opened above", "opened silence"]);
+    site.send("home/freezer", r#"{"t":-20}"#);
+    assert_eq!(site.steps(), ["closed silence", "closed above"]);
+}
+
+#[test]
+fn the_sample_with_incidents_opens_whole() {
+    let sample = std::fs::read_to_string("../testing/compat/files/alarms-incidents.json").unwrap();
+    let mut state: State = serde_json::from_str(&sample).unwrap();
+    state.resume(START);
+    assert_eq!(json!(state), serde_json::from_str::<Value>(&sample).unwrap());
+}
+
+#[test]
+fn reminders_also_reach_the_second_receiver_until_the_acknowledgement() {
+    let mut site = VirtualSite::new(&json!({ "above": 0, "recover_after_ms": 0 }));
+    let second = Receiver::Named { name: "boss".to_owned() };
+    let reminders = Some(ListedReminders { every_ms: 60_000, to: vec!["boss".to_owned()] });
+    site.state.edit("m", RuleChange { reminders, ..RuleChange::default() }, |_| true).unwrap();
+    let waiting = |site: &VirtualSite| site.state.outboxes.listed(&second).unwrap().waiting;
+    site.send("hall/t", "1");
+    site.pass(59);
+    assert_eq!(waiting(&site), 0);
+    site.pass(200);
+    assert_eq!(waiting(&site), 1, "a newer reminder replaces one that waits");
+    assert_eq!(site.receive("a", &["event", "reminder"]), ["alarm", "alarm 4"]);
+
+    let id = site.state.log.last_id();
+    let statement = Acknowledgement { time: site.now, by: "night".to_owned(), note: None };
+    assert!(!site.state.acknowledge(id + 1, &statement, None));
+    assert!(site.state.acknowledge(id, &statement, None));
+    site.pass(600);
+    assert_eq!((waiting(&site), site.reports().len()), (0, 0));
+    site.send("hall/t", "-1");
+    assert_eq!(waiting(&site), 1);
+    assert_eq!(site.steps(), ["opened above", "acknowledged above", "closed above"]);
+}
+
+#[test]
+fn a_forgotten_sensor_stays_away_from_each_rule_until_it_sends_again() {
+    let when = json!({ "silence_ms": 10_000 });
+    let mut site = VirtualSite::new(&when);
+    let old = "air,id=111 t=1";
+    for payload in [old, "air,id=222 t=1"] {
+        site.send("radio/air", payload);
+    }
+    site.pass(20);
+    assert_eq!(site.reports().len(), 2);
+    let filter = parse_filter("radio/air").unwrap();
+    assert_eq!(site.state.forget(&filter, &"id=111".parse().unwrap()).len(), 1);
+
+    site.add(new_rule("later", "#", &when));
+    let stored = decode("radio/air", ContentType::TEXT, old.as_bytes(), START);
+    for rule in site.state.unstarted() {
+        let series = stored[0].series();
+        let sample = Sample::new("radio/air", START, &series, &rule.selector(), &rule.when);
+        site.state.start(&rule, Vec::from_iter(sample));
+    }
+    site.pass(20);
+    assert_eq!(site.state.open_incidents().count(), 1);
+    site.send("radio/air", old);
+    site.pass(20);
+    assert_eq!(site.state.open_incidents().count(), 3);
+}
+
+#[test]
+fn a_problem_of_the_site_is_an_incident_and_chosen_pruning_is_one_notice() {
+    use crate::backup::BackupHealth::{Fine, Pending, Problem};
+
+    let mut site = VirtualSite::new(&json!({ "above": 1 }));
+    for health in [Fine, Problem("full".to_owned()), Pending, Problem("fuller".to_owned()), Fine] {
+        site.state.handle_problem(site.now, "disk", health);
+        site.state.handle_pruning(site.now, Some("after 30 days".to_owned()));
+    }
+    let reports = site.receive("a", &["event", "subject"]);
+    assert_eq!(reports, ["notice pruning", "alarm disk", "recovery disk"]);
+    assert_eq!(site.steps(), ["opened site", "closed site"]);
 }

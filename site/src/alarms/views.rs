@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use serde::Serialize;
 use weft_client::host::StreamOrigin;
 use weft_sdk::{Tags, site::sales::device_of};
-use weft_watch::{OpenAlarm, Rules};
+use weft_watch::{OpenAlarm, Rules, Sensor};
 
-use super::definition::ListedRule;
-use crate::site::Site;
+use super::definition::{ListedAlarm, ListedRule};
+use crate::{site::Site, values::Descriptions};
 
 /// Open alarms, and rules, of one view. The others are only counted, or left out.
 const ALARMS_MAX: usize = 12;
@@ -29,10 +29,15 @@ pub(crate) struct OpenAlarms {
 #[derive(Serialize)]
 struct AlarmWithConditions {
     #[serde(flatten)]
-    alarm: OpenAlarm,
+    listed: ListedAlarm,
     /// `PARTNER/DEVICE` for a shared one.
     device: String,
     when: Rules,
+    /// The sensor and its value by their shown names, and the cause in words.
+    title: String,
+    text: String,
+    /// Whether the value is good again, but not for long enough yet.
+    recovering: bool,
 }
 
 /// The range of a series that raises no alarm.
@@ -42,30 +47,57 @@ pub(crate) struct Limits {
     max: Option<f64>,
 }
 
-/// The open alarms of the streams that begin with `prefix`.
+/// The open alarms of the streams that begin with `prefix`, the most urgent ones first.
 pub(crate) fn open_alarms(site: &Site, prefix: &str) -> OpenAlarms {
-    let state = site.alarms.state();
-    let mut open = OpenAlarms::default();
-    for rule in state.rules() {
-        for alarm in rule.monitor.open_alarms().filter(|it| it.sensor.stream.starts_with(prefix)) {
-            open.count += 1;
-            let stream = &alarm.sensor.stream;
+    let mut all = Vec::new();
+    for rule in site.alarms.state().rules() {
+        for listed in rule.open_alarms().filter(|it| it.alarm.sensor.stream.starts_with(prefix)) {
+            let stream = &listed.alarm.sensor.stream;
             let device = match site.received.copies.device_of(stream) {
                 Some(shared) => shared.full_name(),
                 None => device_of(stream).to_owned(),
             };
-            open.devices.insert(device.clone());
-            open.series.insert((stream.clone(), alarm.sensor.tags.clone()));
-            if open.first.len() < ALARMS_MAX {
-                open.first.push(AlarmWithConditions {
-                    alarm,
-                    device,
-                    when: rule.definition.when.clone(),
-                });
-            }
+            all.push(AlarmWithConditions {
+                recovering: rule.monitor.is_recovering(&listed.alarm),
+                listed,
+                device,
+                when: rule.definition.when.clone(),
+                title: String::new(),
+                text: String::new(),
+            });
         }
     }
-    open
+    let count = all.len();
+    let devices = all.iter().map(|it| it.device.clone()).collect();
+    let sensors = all.iter().map(|it| &it.listed.alarm.sensor);
+    let series = sensors.map(|it| (it.stream.clone(), it.tags.clone())).collect();
+    all.sort_by_key(|it| (it.listed.acknowledged_by.is_some(), it.listed.alarm.cause == "silence"));
+    all.truncate(ALARMS_MAX);
+    if count > 0 {
+        let descriptions = Descriptions::of(site);
+        all.iter_mut().for_each(|alarm| alarm.describe(&descriptions));
+    }
+    OpenAlarms { first: all, count, devices, series }
+}
+
+impl AlarmWithConditions {
+    fn describe(&mut self, descriptions: &Descriptions) {
+        let OpenAlarm { sensor: Sensor { stream, tags }, field, cause } = &self.listed.alarm;
+        let value = descriptions.value(stream, tags, field.as_deref().unwrap_or_default());
+        self.title =
+            if field.is_some() { value.title() } else { descriptions.sensor(stream, tags) };
+        let words = |states: &[String]| Vec::from_iter(states.iter().map(|it| value.state(it)));
+        self.text = match (cause.as_str(), &self.when) {
+            ("above", Rules { above: Some(limit), .. })
+            | ("below", Rules { below: Some(limit), .. }) => {
+                format!("{cause} {}", value.number(*limit))
+            }
+            ("state", Rules { is, .. }) if !is.is_empty() => words(is).join(" or "),
+            ("state", Rules { is_not, .. }) => format!("not {}", words(is_not).join(" or ")),
+            ("clock", _) => "wrong clock".to_owned(),
+            _ => "silent".to_owned(),
+        };
+    }
 }
 
 /// The rules that name the device of `prefix`, or match one of its `streams`. Each one counts only

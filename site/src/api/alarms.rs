@@ -1,17 +1,22 @@
-//! Alarm rules. These routes need no progress of the ledger.
+//! Alarm rules and incidents. These routes need no progress of the ledger.
 
 use std::sync::Arc;
 
 use axum::{
     Extension, Json,
-    extract::{Path, State},
+    extract::{Path, Query, State, rejection::QueryRejection},
 };
-use weft_sdk::site::credentials::CredentialKind;
+use weft_sdk::{Error, site::credentials::CredentialKind};
+use weft_watch::{Sensor, incidents::Acknowledgement};
 
 use super::{Answer, JsonBody};
 use crate::{
     access::caller::LoggedIn,
-    alarms::{self, ListedRule, NewRule},
+    alarms::{
+        self, IncidentPage, ListedIncident, ListedRule, NewAcknowledgement, NewRule, Pause,
+        RuleChange, SensorSelection,
+        incidents::{self, IncidentQuery},
+    },
     credentials,
     site::Site,
 };
@@ -42,4 +47,61 @@ pub(super) async fn remove(
     Path(name): Path<String>,
 ) -> Answer<ListedRule> {
     Ok(Json(alarms::remove(&site, name).await?))
+}
+
+pub(super) async fn edit(
+    State(site): State<Arc<Site>>,
+    Path(name): Path<String>,
+    Extension(login): Extension<LoggedIn>,
+    JsonBody(change): JsonBody<RuleChange>,
+) -> Answer<ListedRule> {
+    let edited = alarms::edit(&site, &name, change).await?;
+    // The last editor has decided which values go to whom.
+    credentials::record(&site, &login, CredentialKind::Alarm, &name)?;
+    Ok(Json(edited))
+}
+
+pub(super) async fn pause(
+    State(site): State<Arc<Site>>,
+    Path(name): Path<String>,
+    JsonBody(pause): JsonBody<Pause>,
+) -> Answer<ListedRule> {
+    Ok(Json(alarms::pause(&site, name, Some(pause)).await?))
+}
+
+pub(super) async fn resume(
+    State(site): State<Arc<Site>>,
+    Path(name): Path<String>,
+) -> Answer<ListedRule> {
+    Ok(Json(alarms::pause(&site, name, None).await?))
+}
+
+pub(super) async fn forget(
+    State(site): State<Arc<Site>>,
+    Extension(login): Extension<LoggedIn>,
+    JsonBody(selection): JsonBody<SensorSelection>,
+) -> Answer<Vec<Sensor>> {
+    Ok(Json(alarms::forget(&site, login.actor(), selection).await?))
+}
+
+pub(super) async fn list_incidents(
+    State(site): State<Arc<Site>>,
+    query: Result<Query<IncidentQuery>, QueryRejection>,
+) -> Answer<IncidentPage> {
+    Ok(Json(incidents::list(&site, &query.map_err(Error::usage)?.0).await?))
+}
+
+pub(super) async fn show_incident(
+    State(site): State<Arc<Site>>,
+    Path(id): Path<String>,
+) -> Answer<ListedIncident> {
+    Ok(Json(incidents::show(&site, &id).await?))
+}
+
+pub(super) async fn acknowledge(
+    State(site): State<Arc<Site>>,
+    Extension(login): Extension<LoggedIn>,
+    JsonBody(new): JsonBody<NewAcknowledgement>,
+) -> Answer<Acknowledgement> {
+    Ok(Json(incidents::acknowledge(&site, login.actor(), new).await?))
 }

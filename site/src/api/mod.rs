@@ -111,10 +111,6 @@ fn routes() -> Vec<Route> {
         Route::new(Method::POST, "/commands/signatures", keys::sign_command),
         Route::new(Method::POST, "/reports", reports::make),
         Route::new(Method::POST, "/reports/context", reports::context),
-        Route::new(Method::POST, "/alarms", alarms::add),
-        Route::new(Method::GET, "/alarms", alarms::list),
-        Route::new(Method::DELETE, "/alarms/{name}", alarms::remove),
-        Route::new(Method::POST, "/alarms/{name}/tests", alarms::test),
         Route::new(Method::POST, "/login-codes", logins::issue_code),
         Route::new(Method::POST, "/logins", logins::log_in),
         Route::new(Method::GET, "/logins", logins::list),
@@ -167,6 +163,7 @@ fn routes() -> Vec<Route> {
     ];
     routes.extend(routes_of_receivers());
     routes.extend(routes_of_readings());
+    routes.extend(routes_of_alarms());
     routes.extend(routes_of_values());
     routes.extend(routes_of_stamps());
     routes
@@ -178,6 +175,22 @@ fn routes_of_receivers() -> Vec<Route> {
         Route::new(Method::GET, "/receivers", receivers::list),
         Route::new(Method::DELETE, "/receivers/{name}", receivers::remove),
         Route::new(Method::POST, "/receivers/{name}/tests", receivers::test),
+    ]
+}
+
+fn routes_of_alarms() -> Vec<Route> {
+    vec![
+        Route::new(Method::POST, "/alarms", alarms::add),
+        Route::new(Method::GET, "/alarms", alarms::list),
+        Route::new(Method::PATCH, "/alarms/{name}", alarms::edit),
+        Route::new(Method::DELETE, "/alarms/{name}", alarms::remove),
+        Route::new(Method::POST, "/alarms/{name}/tests", alarms::test),
+        Route::new(Method::POST, "/alarms/{name}/pause", alarms::pause),
+        Route::new(Method::DELETE, "/alarms/{name}/pause", alarms::resume),
+        Route::new(Method::POST, "/forgotten-sensors", alarms::forget),
+        Route::new(Method::GET, "/incidents", alarms::list_incidents),
+        Route::new(Method::GET, "/incidents/{id}", alarms::show_incident),
+        Route::new(Method::POST, "/acknowledgements", alarms::acknowledge),
     ]
 }
 

@@ -38,9 +38,46 @@ pub(crate) struct RuleArgs {
     recover_after: u64,
 }
 
+/// The conditions that `weft alarm edit` changes.
+#[derive(Debug, clap::Args)]
+pub(crate) struct RuleChangeArgs {
+    /// Report a value above this limit
+    #[arg(long, value_name = "NUMBER", allow_negative_numbers = true, value_parser = parse_limit)]
+    above: Option<f64>,
+    /// Report a value below this limit
+    #[arg(long, value_name = "NUMBER", allow_negative_numbers = true, value_parser = parse_limit)]
+    below: Option<f64>,
+    /// Report these states in place of the present ones
+    #[arg(long, value_name = "STATE", allow_negative_numbers = true)]
+    is: Vec<String>,
+    /// Report each state except these
+    #[arg(long, value_name = "STATE", allow_negative_numbers = true, conflicts_with = "is")]
+    is_not: Vec<String>,
+    /// Report a sensor, or a named field, without a reading for this long
+    #[arg(long, value_name = "SPAN", value_parser = parse_silence)]
+    silence: Option<u64>,
+    /// Report a value only after it has stayed beyond its limit for this long
+    #[arg(long = "for", value_name = "SPAN", value_parser = parse_span)]
+    raise_after: Option<u64>,
+    /// Report the recovery only after the value has stayed within its limit for this long
+    #[arg(long, value_name = "SPAN", value_parser = parse_span)]
+    recover_after: Option<u64>,
+    /// Remove this condition; repeat it for several conditions
+    #[arg(long, value_name = "CONDITION", value_delimiter = ',')]
+    without: Vec<Condition>,
+}
+
+#[derive(Clone, Copy, Debug, clap::ValueEnum)]
+enum Condition {
+    Above,
+    Below,
+    State,
+    Silence,
+}
+
 impl RuleArgs {
     pub(crate) fn rules(&self) -> Result<Rules, Failure> {
-        let rules = Rules {
+        checked(Rules {
             above: self.above,
             below: self.below,
             is: self.is.clone(),
@@ -48,13 +85,42 @@ impl RuleArgs {
             silence_ms: self.silence,
             raise_after_ms: self.raise_after,
             recover_after_ms: self.recover_after,
-        };
-        let Err(cause) = rules.check() else { return Ok(rules) };
-        Err(Failure::usage(cause).next(match rules.swapped_limits() {
-            Some((above, below)) => format!("write --below {above} --above {below}"),
-            None => "correct --is or --is-not".to_owned(),
-        }))
+        })
     }
+}
+
+impl RuleChangeArgs {
+    pub(crate) fn apply(self, mut rules: Rules) -> Result<Rules, Failure> {
+        for condition in self.without {
+            match condition {
+                Condition::Above => rules.above = None,
+                Condition::Below => rules.below = None,
+                Condition::State => rules = Rules { is: Vec::new(), is_not: Vec::new(), ..rules },
+                Condition::Silence => rules.silence_ms = None,
+            }
+        }
+        if !self.is.is_empty() || !self.is_not.is_empty() {
+            rules.is = self.is;
+            rules.is_not = self.is_not;
+        }
+        checked(Rules {
+            above: self.above.or(rules.above),
+            below: self.below.or(rules.below),
+            silence_ms: self.silence.or(rules.silence_ms),
+            raise_after_ms: self.raise_after.unwrap_or(rules.raise_after_ms),
+            recover_after_ms: self.recover_after.unwrap_or(rules.recover_after_ms),
+            ..rules
+        })
+    }
+}
+
+fn checked(rules: Rules) -> Result<Rules, Failure> {
+    let Err(cause) = rules.check() else { return Ok(rules) };
+    Err(Failure::usage(cause).next(match rules.swapped_limits() {
+        Some((above, below)) => format!("write --below {above} --above {below}"),
+        None if rules.is.is_empty() && rules.is_not.is_empty() => "keep a condition".to_owned(),
+        None => "correct --is or --is-not".to_owned(),
+    }))
 }
 
 fn parse_limit(text: &str) -> Result<f64, &'static str> {

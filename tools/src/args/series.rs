@@ -26,17 +26,22 @@ impl SeriesArgs {
 
     /// Checks the arguments. Each of them can also be a list with commas.
     pub(crate) fn selector(&self) -> Result<Selector, Failure> {
-        let invalid = |error: TagsError| Failure::usage(error).during("--tag");
-        let mut tags = Tags::default();
-        for list in &self.tags {
-            for (name, value) in list.parse::<Tags>().map_err(invalid)?.iter() {
-                if tags.get(name).is_some_and(|earlier| earlier != value) {
-                    return Err(invalid(TagsError::Repeated(name.to_owned())));
-                }
-                tags.insert(name, value);
-            }
-        }
         let fields = self.fields.iter().flat_map(|list| table::parse_columns(list));
-        Ok(Selector::new(tags, fields.collect()))
+        Ok(Selector::new(parse_tags(&self.tags)?, fields.collect()))
     }
+}
+
+/// Reads the values of `--tag`.
+pub(crate) fn parse_tags(lists: &[String]) -> Result<Tags, Failure> {
+    let invalid = |error: TagsError| Failure::usage(error).during("--tag");
+    let mut tags = Tags::default();
+    for list in lists {
+        for (name, value) in list.parse::<Tags>().map_err(invalid)?.iter() {
+            if tags.get(name).is_some_and(|earlier| earlier != value) {
+                return Err(invalid(TagsError::Repeated(name.to_owned())));
+            }
+            tags.insert(name, value);
+        }
+    }
+    Ok(tags)
 }

@@ -1,16 +1,26 @@
-//! `weft alarm`: adds, lists, tests and removes the alarm rules of a site. Each is one request.
+//! `weft alarm`: adds, changes, lists, tests and removes the alarm rules of a site.
 
 use weft_client::host::content::foreign;
-use weft_sdk::Settings;
+use weft_sdk::{Error, ErrorKind, Settings};
 use weft_site::{
     SiteClient,
-    alarms::{Definition, ListedRule, NewRule, Receiver},
+    alarms::{
+        Definition, ListedAlarm, ListedReminders, ListedRule, NewRule, Pause, Receiver, RuleChange,
+        SensorSelection,
+    },
 };
-use weft_text::{format::span, labels::parse_name};
-use weft_watch::Rules;
+use weft_text::{
+    format::{date, span},
+    labels::parse_name,
+};
+use weft_watch::{Rules, Sensor};
 
 use crate::{
-    args::{receivers::ReceiverArgs, rules::RuleArgs, series::SeriesArgs},
+    args::{
+        receivers::ReceiverArgs,
+        rules::{RuleArgs, RuleChangeArgs, parse_span},
+        series::{SeriesArgs, parse_tags},
+    },
     failure::Failure,
     output::Output,
     target::open_client,
@@ -26,6 +36,26 @@ pub(crate) struct Args {
 enum Action {
     /// Store a rule, which the site applies from now on
     Add(Box<AddArgs>),
+    /// Change the given parts of a rule; its open incidents stay open, and are not reported again
+    Edit(Box<EditArgs>),
+    /// Send no messages of a rule for a time, as during a repair; its incidents are still recorded
+    Pause {
+        #[command(flatten)]
+        rule: RuleName,
+        /// Length of the pause, such as 2h; the alarms that are still open are reported at its end
+        #[arg(long = "for", value_name = "SPAN", value_parser = parse_span)]
+        span: u64,
+    },
+    /// End the pause of a rule now
+    Resume(RuleName),
+    /// End the incidents of a sensor that no longer exists; no rule watches it until it sends again
+    Forget {
+        /// Stream of the sensor, or a pattern
+        stream: String,
+        /// Tag of the sensor, such as id=111; repeat it for several tags
+        #[arg(long, value_name = "NAME=VALUE")]
+        tag: Vec<String>,
+    },
     /// List the rules, with their open alarms and their problems
     List,
     /// Send a test message to each receiver of a rule
@@ -52,9 +82,38 @@ struct AddArgs {
     rules: RuleArgs,
     #[command(flatten)]
     series: SeriesArgs,
-    /// Replace the rule with this name, which then reports its open alarms again
+    /// Replace the rule with this name, which keeps the open incidents that it still checks
     #[arg(long)]
     replace: bool,
+    #[command(flatten)]
+    delivery: DeliveryArgs,
+}
+
+#[derive(Debug, clap::Args)]
+#[command(after_help = "Any option that names a receiver replaces all receivers of the rule.")]
+struct EditArgs {
+    #[command(flatten)]
+    rule: RuleName,
+    /// Watch this stream or pattern
+    #[arg(long)]
+    stream: Option<String>,
+    #[command(flatten)]
+    rules: RuleChangeArgs,
+    #[command(flatten)]
+    series: SeriesArgs,
+    #[command(flatten)]
+    delivery: DeliveryArgs,
+}
+
+#[derive(Debug, clap::Args)]
+struct DeliveryArgs {
+    /// Repeat an alarm at this interval, such as 15m, until somebody acknowledges it; 0s for never
+    #[arg(long, value_name = "SPAN", value_parser = parse_span)]
+    remind_every: Option<u64>,
+    /// Send the reminders to this receiver too; repeat it for several receivers
+    #[arg(long, value_name = "RECEIVER", value_parser = parse_name, value_delimiter = ',')]
+    #[arg(requires = "remind_every")]
+    remind_to: Vec<String>,
     /// Send to this receiver of `weft receiver add`; repeat it for several receivers
     #[arg(long, value_name = "RECEIVER", value_parser = parse_name, value_delimiter = ',')]
     to: Vec<String>,
@@ -66,6 +125,22 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let site = open_client(Settings::default(), output)?.internal().require_site()?;
     match args.action {
         Action::Add(args) => add(&site, *args, output).await,
+        Action::Edit(args) => edit(&site, *args, output).await,
+        Action::Pause { rule: RuleName { name }, span } => {
+            let pause = Pause { for_ms: span };
+            let paused: ListedRule = site.post(&["alarms", &name, "pause"], &pause).await?;
+            output.show(&paused, || describe(&paused))
+        }
+        Action::Resume(RuleName { name }) => {
+            let resumed: ListedRule = site.delete(&["alarms", &name, "pause"], &[]).await?;
+            output.show(&resumed, || describe(&resumed))
+        }
+        Action::Forget { stream, tag } => {
+            let selection = SensorSelection { stream, tags: parse_tags(&tag)? };
+            let sensors: Vec<Sensor> = site.post(&["forgotten-sensors"], &selection).await?;
+            let line = |it: &Sensor| format!("forgot {}", foreign::line(&it.name_with(None)));
+            sensors.iter().try_for_each(|sensor| output.show(sensor, || line(sensor)))
+        }
         Action::List => list(&site, output).await,
         Action::Test(RuleName { name }) => test(&site, &name, output).await,
         Action::Remove(RuleName { name }) => {
@@ -76,13 +151,12 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
 }
 
 async fn add(site: &SiteClient, args: AddArgs, output: Output) -> Result<(), Failure> {
-    let AddArgs { name, stream, rules, series, replace, to, receivers } = args;
+    let AddArgs { name, stream, rules, series, replace, delivery } = args;
     let series = series.selector()?;
     let when = rules.rules()?;
     let rule = Definition { name, stream, tags: series.tags, fields: series.fields, when };
-    let mut receivers = receivers.into_receivers(output)?;
-    receivers.extend(to.into_iter().map(|name| Receiver::Named { name }));
-    let new = NewRule { rule, receivers, replace };
+    let (receivers, reminders) = delivery.into_parts(output)?;
+    let new = NewRule { rule, receivers, replace, reminders };
     let added: ListedRule = site.post(&["alarms"], &new).await?;
     output.show(&added, || describe(&added))?;
     if added.receivers.is_empty() {
@@ -92,6 +166,33 @@ async fn add(site: &SiteClient, args: AddArgs, output: Output) -> Result<(), Fai
         output.note(&format!("note: check the delivery with `weft alarm test {}`", new.rule.name));
     }
     Ok(())
+}
+
+async fn edit(site: &SiteClient, args: EditArgs, output: Output) -> Result<(), Failure> {
+    let EditArgs { rule: RuleName { name }, stream, rules, series, delivery } = args;
+    let all: Vec<ListedRule> = site.get(&["alarms"]).await?;
+    let Some(present) = all.into_iter().find(|listed| listed.rule.name == name) else {
+        let error = Error::new(ErrorKind::NotFound, format!("the site has no alarm rule {name:?}"));
+        return Err(error.next("`weft alarm list` shows the names").into());
+    };
+    let mut rule = present.rule;
+    rule.when = rules.apply(rule.when)?;
+    rule.stream = stream.unwrap_or(rule.stream);
+    let series = series.selector()?;
+    if !series.tags.is_empty() {
+        rule.tags = series.tags;
+    }
+    if !series.fields.is_empty() {
+        rule.fields = series.fields;
+    }
+    let (receivers, mut reminders) = delivery.into_parts(output)?;
+    if let Some(new) = reminders.as_mut().filter(|new| new.every_ms > 0 && new.to.is_empty()) {
+        new.to = present.reminders.unwrap_or_default().to;
+    }
+    let receivers = (!receivers.is_empty()).then_some(receivers);
+    let change = RuleChange { rule: Some(rule), receivers, keep_unnamed: false, reminders };
+    let edited: ListedRule = site.patch(&["alarms", &name], &change).await?;
+    output.show(&edited, || describe(&edited))
 }
 
 async fn list(site: &SiteClient, output: Output) -> Result<(), Failure> {
@@ -118,12 +219,30 @@ async fn test(site: &SiteClient, name: &str, output: Output) -> Result<(), Failu
         .next("check the receiver, or set it with `weft alarm add --replace`"))
 }
 
+impl DeliveryArgs {
+    fn into_parts(
+        self,
+        output: Output,
+    ) -> Result<(Vec<Receiver>, Option<ListedReminders>), Failure> {
+        let mut receivers = self.receivers.into_receivers(output)?;
+        receivers.extend(self.to.into_iter().map(|name| Receiver::Named { name }));
+        let to = self.remind_to;
+        Ok((receivers, self.remind_every.map(|every_ms| ListedReminders { every_ms, to })))
+    }
+}
+
 fn describe(listed: &ListedRule) -> String {
-    let ListedRule { rule, open, open_count, problems, receivers } = listed;
+    let ListedRule { rule, open, open_count, problems, receivers, reminders, paused_until } =
+        listed;
     let mut lines = vec![format!("{}: {}, {}", rule.name, rule.subject(), conditions(&rule.when))];
-    for alarm in open {
+    lines.extend(paused_until.map(|until| format!("  PAUSED   until {}", date(until))));
+    for ListedAlarm { alarm, incident, start, acknowledged_by } in open {
         let series = alarm.sensor.name_with(alarm.field.as_ref());
-        lines.push(format!("  ALARM    {series}: {}", alarm.cause));
+        let mut line = format!("  ALARM    {series}: {}", alarm.cause);
+        line.extend(start.map(|start| format!(" since {}", date(start))));
+        line.extend(incident.map(|id| format!(", incident {id}")));
+        line.extend(acknowledged_by.as_ref().map(|by| format!(", acknowledged by {by}")));
+        lines.push(line);
     }
     if *open_count > open.len() {
         lines.push(format!("  ALARM    {} more", open_count - open.len()));
@@ -137,6 +256,10 @@ fn describe(listed: &ListedRule) -> String {
                 format!("  problem  {name} fails: {problem}; waiting reports: {}", receiver.waiting)
             }
         });
+    }
+    if let Some(ListedReminders { every_ms, to }) = reminders {
+        let also = if to.is_empty() { String::new() } else { format!(", also {}", to.join(", ")) };
+        lines.push(format!("  reminds  every {}{also}", span(*every_ms)));
     }
     Vec::from_iter(lines.iter().map(|line| foreign::line(line))).join("\n")
 }

@@ -26,6 +26,7 @@ pub(crate) mod get;
 pub(crate) mod grant;
 pub(crate) mod history;
 pub(crate) mod import;
+pub(crate) mod incident;
 pub(crate) mod init;
 pub(crate) mod invite;
 pub(crate) mod key;

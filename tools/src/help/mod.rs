@@ -56,7 +56,7 @@ const GROUPS: [(&str, Groups); 2] = [
             ("Start", "up login credentials dev faucet context completions"),
             (
                 "Readings",
-                "post streams value time-zone read tail watch alarm receiver import export forward \
+                "post streams value time-zone read tail watch alarm incident receiver import export forward \
                  sql",
             ),
             ("Devices", "device command gateway peer firmware"),

@@ -94,6 +94,14 @@ impl SiteClient {
         self.call("GET", path, &[], None).await
     }
 
+    pub async fn get_with<T: DeserializeOwned>(
+        &self,
+        path: &[&str],
+        query: &[(&'static str, String)],
+    ) -> Result<T, Error> {
+        self.call("GET", path, query, None).await
+    }
+
     pub async fn post<T: DeserializeOwned>(
         &self,
         path: &[&str],
@@ -101,6 +109,15 @@ impl SiteClient {
     ) -> Result<T, Error> {
         let body = serde_json::to_vec(body).map_err(Error::usage)?;
         self.call("POST", path, &[], Some(body)).await
+    }
+
+    pub async fn patch<T: DeserializeOwned>(
+        &self,
+        path: &[&str],
+        body: &(impl Serialize + Sync),
+    ) -> Result<T, Error> {
+        let body = serde_json::to_vec(body).map_err(Error::usage)?;
+        self.call("PATCH", path, &[], Some(body)).await
     }
 
     /// The role of the login.
@@ -142,8 +159,7 @@ impl SiteClient {
         member: &str,
         change: &MemberChange,
     ) -> Result<Changed<ListedPartner>, Error> {
-        let body = serde_json::to_vec(change).map_err(Error::usage)?;
-        self.call("PATCH", &["members", member], &[], Some(body)).await
+        self.patch(&["members", member], change).await
     }
 
     pub async fn delete<T: DeserializeOwned>(

@@ -126,6 +126,11 @@ impl Log {
         *self == Self::default()
     }
 
+    /// The id of the newest incident.
+    pub const fn last_id(&self) -> u64 {
+        self.last_id
+    }
+
     /// The number of the newest record.
     pub const fn recorded(&self) -> u64 {
         self.recorded

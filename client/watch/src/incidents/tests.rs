@@ -106,8 +106,9 @@ impl Rule {
 
     /// The messages since the last call, up to their first comma.
     fn told(&mut self) -> Vec<String> {
-        let text = |Dispatch { report, is_reminder, .. }| {
-            let event = if is_reminder { "Reminder".into() } else { format!("{:?}", report.event) };
+        let text = |Dispatch { report, reminder, .. }| {
+            let event =
+                if reminder > 0 { "Reminder".into() } else { format!("{:?}", report.event) };
             format!("{event} {}", report.text().split(',').next().unwrap())
         };
         self.sent.drain(..).map(text).collect()
@@ -337,7 +338,7 @@ proptest! {
         }
         let incidents = rule.history().into_iter().map(|it| (it.facts.start, it.facts.end));
         prop_assert_eq!(Vec::from_iter(incidents), excursions);
-        let events = rule.sent.iter().filter(|it| !it.is_reminder).map(|it| it.report.event);
+        let events = rule.sent.iter().filter(|it| it.reminder == 0).map(|it| it.report.event);
         for (event, expected) in events.zip([Event::Alarm, Event::Recovery].into_iter().cycle()) {
             prop_assert_eq!(event, expected);
         }

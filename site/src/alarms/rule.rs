@@ -1,0 +1,212 @@
+//! Rule: one stored rule with its monitor and its open incidents, without I/O.
+
+use serde::{Deserialize, Serialize};
+use weft_watch::{
+    Clock, Event, Monitor, Report, SERIES_MAX, Sample, Sensor,
+    incidents::{Context, Dispatch, Ending, Incidents, Log, Watch},
+};
+
+use super::{
+    definition::{Definition, ListedAlarm},
+    outbox::{IncidentRef, Notification, Outboxes},
+    receiver::Receiver,
+};
+
+#[derive(Clone, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Rule {
+    pub(super) definition: Definition,
+    pub(super) receivers: Vec<Receiver>,
+    pub(super) monitor: Monitor,
+    /// Whether the monitor has had the newest readings from before the rule.
+    pub(super) is_started: bool,
+    /// The named fields that no reading has had.
+    unseen: Vec<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) reminders: Option<Reminders>,
+    #[serde(default, skip_serializing_if = "Incidents::is_unused")]
+    pub(super) incidents: Incidents,
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Reminders {
+    pub(super) every_ms: u64,
+    /// Those that get the reminders besides the receivers of the rule.
+    pub(super) receivers: Vec<Receiver>,
+}
+
+/// The parts of the state that all rules share.
+pub(super) struct Common<'a> {
+    pub(super) now: u64,
+    pub(super) clock: &'a Clock,
+    pub(super) outboxes: &'a mut Outboxes,
+    pub(super) log: &'a mut Log,
+}
+
+impl Rule {
+    pub(super) fn new(definition: Definition) -> Self {
+        Self {
+            unseen: definition.fields.clone(),
+            definition,
+            receivers: Vec::new(),
+            monitor: Monitor::default(),
+            is_started: false,
+            reminders: None,
+            incidents: Incidents::default(),
+        }
+    }
+
+    pub(super) fn all_receivers(&self) -> impl Iterator<Item = &Receiver> + Clone {
+        self.receivers.iter().chain(self.reminders.iter().flat_map(|it| &it.receivers))
+    }
+
+    pub(super) fn take(&mut self, sample: Sample, common: &mut Common<'_>) {
+        self.unseen.retain(|field| !sample.has_field(field));
+        let reports = self.monitor.take(&[sample], common.clock, &self.definition.when);
+        self.handle(reports, common);
+    }
+
+    /// Takes the newest reading of each series.
+    pub(super) fn start(&mut self, newest: &[Sample], common: &mut Common<'_>) {
+        self.is_started = true;
+        self.unseen.retain(|field| !newest.iter().any(|sample| sample.has_field(field)));
+        let reports = self.monitor.take_stored(newest, common.clock, &self.definition.when);
+        self.handle(reports, common);
+        self.expire(common);
+    }
+
+    /// Sends all that is due by the clock.
+    pub(super) fn expire(&mut self, common: &mut Common<'_>) {
+        if self.monitor.is_due(common.clock) {
+            let reports = self.monitor.expire(common.clock, &self.definition.when);
+            self.handle(reports, common);
+        }
+        let remind_ms = self.reminders.as_ref().map(|it| it.every_ms);
+        let watch =
+            Watch { monitor: &self.monitor, clock: common.clock, rules: &self.definition.when };
+        for dispatch in self.incidents.tick(common.now, remind_ms, watch) {
+            self.post(dispatch, common.outboxes);
+        }
+    }
+
+    /// Continues under `definition`, with the sensors that it selects and for which `exists` holds.
+    pub(super) fn redefine(
+        &mut self,
+        definition: Definition,
+        exists: impl Fn(&Sensor) -> bool,
+        common: &mut Common<'_>,
+    ) {
+        let before = self.definition.when.clone();
+        let filter = definition.filter().ok();
+        self.change(Ending::RuleChanged, common, |monitor| {
+            let is_selected = |it: &Sensor| filter.as_ref().is_some_and(|f| f.matches(&it.stream));
+            monitor.forget(|sensor| !is_selected(sensor) || !exists(sensor));
+            monitor.adapt(&before, &definition.when, &definition.selector());
+        });
+        self.unseen.clone_from(&definition.fields);
+        self.definition = definition;
+        self.is_started = false;
+    }
+
+    /// Applies `change` to the monitor, and ends the incidents whose alarms it drops.
+    pub(super) fn change<T>(
+        &mut self,
+        ending: Ending,
+        common: &mut Common<'_>,
+        change: impl FnOnce(&mut Monitor) -> T,
+    ) -> T {
+        let before = common.log.recorded();
+        let mut context = common.context(Some(&self.definition.name));
+        let result = self.incidents.change(&mut self.monitor, ending, &mut context, change);
+        for closed in common.log.waiting().rev().take_while(|record| record.number > before) {
+            common.outboxes.withdraw_reminders(&closed.facts.incident.to_string());
+        }
+        result
+    }
+
+    /// Gives the open alarms of a release their incidents.
+    pub(super) fn adopt(&mut self, common: &mut Common<'_>) {
+        let watch =
+            Watch { monitor: &self.monitor, clock: common.clock, rules: &self.definition.when };
+        self.incidents.adopt(watch, &mut common.context(Some(&self.definition.name)));
+    }
+
+    pub(super) fn open_alarms(&self) -> impl Iterator<Item = ListedAlarm> {
+        self.incidents.open().filter_map(|(alarm, incident)| {
+            Some(ListedAlarm {
+                alarm: alarm?.clone(),
+                incident: Some(incident.facts.incident),
+                start: (!incident.facts.began_earlier).then_some(incident.facts.start),
+                acknowledged_by: incident.acknowledgement.as_ref().map(|it| it.by.clone()),
+            })
+        })
+    }
+
+    pub(super) fn problems(&self) -> Vec<String> {
+        let advice = "`weft read STREAM` shows tags and fields";
+        let mut problems = Vec::new();
+        if !self.is_started {
+            problems.push("earlier readings are not examined yet; see the site's log".to_owned());
+        } else if self.monitor.has_no_match() {
+            problems.push(format!("no reading matches; {advice}"));
+        } else {
+            let unseen = self.unseen.iter();
+            problems.extend(unseen.map(|it| format!("no reading has the field {it}; {advice}")));
+        }
+        problems.extend(self.monitor.skipped().map(|series| {
+            format!("{series} has no usable value; a limit needs a number, and --is a word")
+        }));
+        if self.monitor.has_overflow() {
+            problems.push(format!(
+                "some series are beyond the first {SERIES_MAX} or the limit of the site, or have \
+                 too long names; narrow the selection"
+            ));
+        }
+        problems
+    }
+
+    fn handle(&mut self, reports: Vec<Report>, common: &mut Common<'_>) {
+        for report in reports {
+            let mut context = common.context(Some(&self.definition.name));
+            if let Some(dispatch) = self.incidents.handle(report, Some(&self.monitor), &mut context)
+            {
+                self.post(dispatch, common.outboxes);
+            }
+        }
+    }
+
+    fn post(&self, dispatch: Dispatch, outboxes: &mut Outboxes) {
+        let Dispatch { report, reminder, is_escalated, .. } = dispatch.clone();
+        let incident = IncidentRef::of(&dispatch);
+        // A receiver that is down needs only the newest reminder, and none after the recovery.
+        if let Some(incident) = &incident
+            && is_escalated
+            && (reminder > 0 || report.event == Event::Recovery)
+        {
+            outboxes.withdraw_reminders(&incident.id);
+        }
+        let count = if is_escalated { usize::MAX } else { self.receivers.len() };
+        let receivers = Vec::from_iter(self.all_receivers().take(count).cloned());
+        let rule = Some(self.definition.name.clone());
+        let subject = self.definition.subject();
+        outboxes.post(Notification { rule, subject, report, incident }, &receivers);
+    }
+}
+
+impl Common<'_> {
+    pub(super) const fn context<'b>(&'b mut self, rule: Option<&'b str>) -> Context<'b> {
+        Context { rule, now: self.now, log: self.log }
+    }
+}
+
+impl IncidentRef {
+    pub(super) fn of(dispatch: &Dispatch) -> Option<Self> {
+        let facts = dispatch.incident.as_ref()?;
+        Some(Self {
+            id: facts.incident.to_string(),
+            start: facts.start,
+            reminder: dispatch.reminder,
+        })
+    }
+}
