@@ -23,7 +23,14 @@ use weft_sdk::{ChangeResult, Client, CountOptions, Error, ErrorKind};
 use crate::site::stalled_since;
 
 /// Maximum streams of a device that get a count by themselves.
-pub(crate) const STREAMS_PER_DEVICE: usize = 32;
+pub(crate) const STREAMS_PER_DEVICE: usize = 1_000;
+
+/// Streams of a device that get a count as long as [`BALANCE_KEPT`] remains.
+pub(crate) const FIRST_STREAMS: usize = 32;
+
+/// Further streams get one only while the balance is this multiple of the bonds of all counts.
+/// Otherwise a few devices with endless topics could lock all of the owner's money.
+const BALANCE_PER_BOND: u64 = 3;
 
 /// Balance that counts leave to the owner, for the bonds of devices and shares.
 const BALANCE_KEPT: u64 = 1_000_000;
@@ -59,7 +66,16 @@ struct State {
     /// The streams with a running or an ended count, by device; `None` until they are read.
     counted: Option<BTreeMap<String, BTreeSet<String>>>,
     paused_until: Option<Instant>,
+    /// The devices for whose next count the money was lacking.
+    refused_until: BTreeMap<String, Instant>,
     uncounted: BTreeSet<String>,
+}
+
+/// The money for new counts.
+#[derive(Clone, Copy)]
+struct Funds {
+    balance: u64,
+    bond: u64,
 }
 
 impl Counter {
@@ -106,7 +122,7 @@ impl Counter {
         // A stream without a device is one of the gateway itself.
         let streams = streams.iter().map(StreamName::as_str).filter(|name| name.contains('/'));
         let streams = BTreeSet::from_iter(streams);
-        if self.state().select(&streams).is_some_and(|new| new.is_empty()) {
+        if !self.state().may_start(&streams) {
             return;
         }
         let _turn = self.turn.lock().await;
@@ -118,7 +134,7 @@ impl Counter {
                 tracing::warn!(%error, "new streams get no count for ten minutes");
                 let mut state = self.state();
                 state.paused_until = Some(Instant::now() + GIVE_UP_TIME);
-                state.select(&streams);
+                state.may_start(&streams);
                 return;
             }
             sleep(RETRY_PAUSE).await;
@@ -139,16 +155,11 @@ impl Counter {
             self.state().counted = Some(BTreeMap::new());
             self.note_counted(counts.iter().map(|count| count.stream.as_str()));
         }
-        let new = self.state().select(streams).unwrap_or_default();
+        let bond = network.config.decoded().params.dust.0.saturating_mul(BOND_IN_DUST);
+        let balance = self.client.balance().await?;
+        let new = self.state().select(streams, Funds { balance, bond });
         if new.is_empty() {
             return Ok(());
-        }
-        let bond = network.config.decoded().params.dust.0.saturating_mul(BOND_IN_DUST);
-        let needed = bond.saturating_mul(new.len() as u64).saturating_add(BALANCE_KEPT);
-        if self.client.balance().await? < needed {
-            return Err(Error::new(ErrorKind::Refused, "the balance of the owner is too low")
-                .with_code(LOW_BALANCE)
-                .next("send money to the address of `weft address`"));
         }
         self.client.count_streams(&new, &self.options).await?;
         self.note_counted(new);
@@ -157,28 +168,69 @@ impl Counter {
 }
 
 impl State {
-    /// Returns those of `streams` that get a count now, and notes the others that lack one. `None`
-    /// if the present counts must be read first.
-    fn select<'a>(&mut self, streams: &BTreeSet<&'a str>) -> Option<Vec<&'a str>> {
+    /// Whether one of `streams` can get a count now. Notes those that cannot, and lack one.
+    fn may_start(&mut self, streams: &BTreeSet<&str>) -> bool {
         let is_paused = self.paused_until.is_some_and(|until| Instant::now() < until);
-        let Some(counted) = &self.counted else { return is_paused.then(Vec::new) };
-        let mut added = BTreeMap::<_, usize>::new();
-        let mut new = Vec::new();
-        for &stream in streams {
-            let device = device_of(stream);
-            let known = counted.get(device);
-            if known.is_some_and(|known| known.contains(stream)) {
-                continue;
-            }
-            let added = added.entry(device).or_default();
-            if !is_paused && known.map_or(0, BTreeSet::len) + *added < STREAMS_PER_DEVICE {
-                *added += 1;
-                new.push(stream);
-            } else if self.uncounted.len() < EXAMPLES_MAX && self.uncounted.insert(stream.into()) {
-                tracing::warn!(stream, "a stream gets no count; `weft doctor` names the cause");
+        if self.counted.is_none() {
+            return !is_paused;
+        }
+        let mut may_start = false;
+        for stream in self.lacking(streams) {
+            let has_room = self.number_of(device_of(stream)) < STREAMS_PER_DEVICE;
+            let is_refused = self
+                .refused_until
+                .get(device_of(stream))
+                .is_some_and(|until| Instant::now() < *until);
+            if is_paused || is_refused || !has_room {
+                self.note_uncounted(stream);
+            } else {
+                may_start = true;
             }
         }
-        Some(new)
+        may_start
+    }
+
+    /// Returns those of `streams` that get a count now, and notes the others that lack one.
+    fn select<'a>(&mut self, streams: &BTreeSet<&'a str>, funds: Funds) -> Vec<&'a str> {
+        let present = self.counted.iter().flatten().map(|(_, all)| all.len()).sum::<usize>();
+        let mut numbers = BTreeMap::new();
+        let mut new = Vec::new();
+        for stream in self.lacking(streams) {
+            let device = device_of(stream);
+            let number = numbers.entry(device).or_insert_with(|| self.number_of(device));
+            let bonds = |counts: usize| funds.bond.saturating_mul(counts as u64);
+            let kept = match *number {
+                ..FIRST_STREAMS => BALANCE_KEPT,
+                _ => bonds(present + new.len() + 1).saturating_mul(BALANCE_PER_BOND),
+            };
+            let needed = bonds(new.len() + 1).saturating_add(kept.max(BALANCE_KEPT));
+            if *number < STREAMS_PER_DEVICE && needed <= funds.balance {
+                *number += 1;
+                new.push(stream);
+            } else {
+                self.refused_until.insert(device.to_owned(), Instant::now() + GIVE_UP_TIME);
+                self.note_uncounted(stream);
+            }
+        }
+        new
+    }
+
+    fn lacking<'a>(&self, streams: &BTreeSet<&'a str>) -> Vec<&'a str> {
+        let has_count = |stream: &str| {
+            let known = self.counted.as_ref().and_then(|all| all.get(device_of(stream)));
+            known.is_some_and(|known| known.contains(stream))
+        };
+        streams.iter().copied().filter(|stream| !has_count(stream)).collect()
+    }
+
+    fn number_of(&self, device: &str) -> usize {
+        self.counted.as_ref().and_then(|all| all.get(device)).map_or(0, BTreeSet::len)
+    }
+
+    fn note_uncounted(&mut self, stream: &str) {
+        if self.uncounted.len() < EXAMPLES_MAX && self.uncounted.insert(stream.into()) {
+            tracing::warn!(stream, "a stream gets no count; `weft doctor` names the cause");
+        }
     }
 }
 
@@ -200,19 +252,37 @@ fn device_of(stream: &str) -> &str {
 mod tests {
     use super::*;
 
+    const BOND: u64 = 10_000;
+
+    /// The numbers of new counts for a hub with 2,000 new topics, and for a probe with one.
+    fn select(state: &mut State, balance: u64) -> [usize; 2] {
+        let known = BTreeMap::from([("hub".to_owned(), BTreeSet::from(["hub/old".to_owned()]))]);
+        state.counted = Some(known);
+        let topics = Vec::from_iter((0..2_000).map(|number| format!("hub/{number}")));
+        let streams = topics.iter().map(String::as_str).chain(["hub/old", "probe/temp"]).collect();
+        let new = state.select(&streams, Funds { balance, bond: BOND });
+        assert!(!new.contains(&"hub/old"));
+        ["hub/", "probe/"].map(|device| new.iter().filter(|it| it.starts_with(device)).count())
+    }
+
     #[test]
     fn a_device_with_endless_topics_gets_a_limited_number_of_counts() {
-        let known = BTreeMap::from([("hub".to_owned(), BTreeSet::from(["hub/old".to_owned()]))]);
-        let mut state = State { counted: Some(known), ..State::default() };
-        let topics = Vec::from_iter((0..1_000).map(|number| format!("hub/{number}")));
-        let streams = topics.iter().map(String::as_str).chain(["hub/old", "probe/temp"]).collect();
-
-        let new = state.select(&streams).unwrap();
-        assert_eq!(new.iter().filter(|it| it.starts_with("hub/")).count(), STREAMS_PER_DEVICE - 1);
-        assert!(new.contains(&"probe/temp") && !new.contains(&"hub/old"));
+        let mut state = State::default();
+        assert_eq!(select(&mut state, 100_000_000), [STREAMS_PER_DEVICE - 1, 1]);
         assert_eq!(state.uncounted.len(), EXAMPLES_MAX);
 
+        let streams = BTreeSet::from(["other/temp"]);
+        assert!(state.may_start(&streams));
         state.paused_until = Some(Instant::now() + GIVE_UP_TIME);
-        assert_eq!(state.select(&streams), Some(Vec::new()));
+        assert!(!state.may_start(&streams));
+    }
+
+    #[test]
+    fn many_topics_leave_the_money_to_the_owner_and_to_other_devices() {
+        let mut state = State::default();
+        assert_eq!(select(&mut state, 403 * BOND), [100, 1]);
+        assert!(!state.may_start(&BTreeSet::from(["hub/new"])));
+        assert!(state.may_start(&BTreeSet::from(["other/temp"])));
+        assert_eq!(select(&mut State::default(), BALANCE_KEPT + 2 * BOND), [2, 0]);
     }
 }

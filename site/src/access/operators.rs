@@ -10,7 +10,7 @@ use weft_sdk::{Error, NewDevice, site::credentials::LoginRole};
 use super::caller::LoggedIn;
 use crate::{
     api::devices::records,
-    counter::{BOND_IN_DUST, STREAMS_PER_DEVICE},
+    counter::{BOND_IN_DUST, FIRST_STREAMS},
     site::Site,
 };
 
@@ -18,8 +18,9 @@ use crate::{
 const OPERATOR_MEMBERS: [&str; 7] =
     ["enabled", "token", "input", "reset_input", "shown_name", "remove", "commands"];
 
-/// The bonds that a device can lock by itself: its own, that of its name, and those of its counts.
-const BONDS_PER_DEVICE: u64 = 2 + STREAMS_PER_DEVICE as u64;
+/// The bonds that a device can lock by itself: its own, that of its name, and those of its first
+/// counts. The counter limits the bonds of further counts by the balance.
+const BONDS_PER_DEVICE: u64 = 2 + FIRST_STREAMS as u64;
 
 impl LoggedIn {
     /// Checks any change of an existing device.
