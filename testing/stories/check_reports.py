@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import math
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 from model import NEVER, Reading
-from rules import Case, Rule, Violation
+from rules import Rule, Violation
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -25,16 +26,37 @@ def time_outside(readings: list[Reading], since: int, until: int) -> int:
     )
 
 
-def compare_report(report: Any, readings: list[Reading]) -> Iterator[Violation]:
+def is_inserted(reading: Reading, earlier: list[Reading]) -> bool:
+    """Whether the time of a reading can lie between those of the readings that came before."""
+    has_older = any(it.earliest <= reading.latest for it in earlier)
+    return has_older and any(it.latest >= reading.earliest for it in earlier)
+
+
+def compare_findings(report: Any, sent: list[Reading], owner: str) -> Iterator[Violation]:
+    """Compares with all readings that the stream ever got, in their order."""
+    topics = {finding["topic"] for finding in report["findings"]}
+    has_insertion = any(is_inserted(it, sent[:index]) for index, it in enumerate(sent))
+    proved = report["owner"] and report["owner"]["address"]
+    for holds, text in (
+        # Each period of a story begins before its sites do.
+        ("Late count" in topics and report["tone"] != "good", "hides that the count began late"),
+        ("Future" not in topics, "has readings from the future, which a site must correct"),
+        ("Inserted" not in topics or has_insertion, "calls readings inserted that came in order"),
+        (proved == owner, f"proves the owner {proved}, not {owner}"),
+    ):
+        if not holds:
+            yield Violation(Rule.FINDINGS, f"the report {text}: {report['findings']}")
+
+
+def compare_report(report: Any, readings: list[Reading], *, is_damaged: bool) -> Iterator[Violation]:
     """Compares a report that calls its evidence complete."""
     figures = report["figures"]
     since = figures["period"]["from"]
     until = figures["period"]["to"]
-    cases = frozenset[Case]()
 
     def differs(name: str, shown: object, expected: object) -> Violation:
         text = f"the report says {report['verdict']!r}, with {name} {shown}, not {expected}"
-        return Violation(Rule.FIGURES, text, cases)
+        return Violation(Rule.FIGURES, text)
 
     possible = [it for it in readings if it.touches(since, until)]
     values = [it.value for it in possible if it.is_certain and it.is_within(since, until)]
@@ -54,14 +76,20 @@ def compare_report(report: Any, readings: list[Reading]) -> Iterator[Violation]:
         if not math.isclose(shown, expected):
             yield differs(name, shown, expected)
 
+    earlier = [it for it in readings if it.latest < since]
+    held = series["held"]
+    if held is None and (is_damaged or not all(it.is_certain for it in earlier)):
+        readings = possible
+    elif held and all(it.latest < held["time"] for it in earlier):
+        # The count also has the readings of an earlier device with this name.
+        readings = [*possible, replace(possible[0], value=held["value"], earliest=held["time"])]
     outside = time_outside(readings, since, until)
-    without_start = time_outside(possible, since, until)
-    tolerance = sum(it.latest - it.earliest for it in possible)
-    omits_start = abs(series["outside_ms"] - without_start) <= tolerance
-    if omits_start and outside != without_start:
-        cases = frozenset([Case.BEGINS_OUTSIDE])
-    if abs(series["outside_ms"] - outside) > tolerance:
+    uncertainty = sum(it.latest - it.earliest for it in possible)
+    tolerance = report["settings"]["choices"]["tolerance_ms"] or 0
+    is_too_long = any(it["to"] - it["from"] > tolerance for it in series["excursions"])
+    is_exceeded = "Limits exceeded" in report["verdict"]
+    if abs(series["outside_ms"] - outside) > uncertainty:
         yield differs("the ms outside the limits", series["outside_ms"], outside)
-    elif report["verdict"].startswith("Limits exceeded") != (outside > 0):
+    elif (is_too_long and not is_exceeded) or (is_exceeded and not outside):
         text = f"the report says {report['verdict']!r} of {outside} ms outside the limits"
-        yield Violation(Rule.FIGURES, text, cases)
+        yield Violation(Rule.FIGURES, text)

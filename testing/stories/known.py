@@ -28,15 +28,4 @@ class Fault:
         return self.case.name.lower().replace("_", "-")
 
 
-KNOWN = (
-    Fault(
-        Case.BEGINS_OUTSIDE,
-        (Rule.FIGURES,),
-        """
-        add_device site=acme device=truck kind=private
-        send_late site=acme device=truck stream=air degrees=-4 hours=9 form=influx
-        send_late site=acme device=truck stream=air degrees=-18 hours=5 form=influx
-        report site=acme stream=truck/air hours=7 length=4 witness=acme by=acme
-        """,
-    ),
-)
+KNOWN: tuple[Fault, ...] = ()

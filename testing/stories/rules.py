@@ -32,6 +32,7 @@ class Rule(Enum):
     REJOIN = "network: a site that rejoins lists each of its payments that is lost"
     COMMITTEE = "network: an approved change of the validators takes effect"
     FIGURES = "reports: verdict and figures follow from the readings"
+    FINDINGS = "reports: the owner is proved, and each doubt about the record has its finding"
     LISTS = "honesty: the lists of a site show the effect of each successful request"
     DOCTOR = "honesty: the doctor of a site without a working ledger says so"
     WARNED = "honesty: a site warns of a used-up quota, and of a sensor with a wrong clock"
@@ -45,8 +46,6 @@ IMMEDIATE |= {Rule.ONE_HISTORY, Rule.REFUSAL, Rule.RENEWED, Rule.HIDDEN}
 
 class Case(Enum):
     """A circumstance that the model knows. It never changes what the model expects."""
-
-    BEGINS_OUTSIDE = "the value at the start of a report is outside the limits"
 
 
 @dataclass(frozen=True)

@@ -10,7 +10,7 @@ from check_access import check_holders, check_routes, mqtt_login, principals, va
 from check_copies import check_copy, check_nobody_else, copied
 from check_network import check_doctor, settle
 from check_readings import ROWS_MAX, Expectation, Row, check_partner, check_stream, prove
-from check_reports import LIMIT, compare_report
+from check_reports import LIMIT, compare_findings, compare_report
 from clock import HOUR
 from lab import LOOPBACK, Machine
 from model import NEVER, VISITOR, Company, Kind, Reading, Right, Share
@@ -238,7 +238,9 @@ def report(story: Story) -> None:
     is_past = since_s < until_s < story.lab.start_s
     file = f"../report{story.number()}"
     period = ("--since", str(since_s), "--until", str(until_s) if is_past else "now")
-    ended = user.weft("proof", stream, *period, f"--max={LIMIT}", "--out", f"{file}.html")
+    tolerance = story.pick("tolerance", [0, 0, 3, 6])
+    limits = (f"--max={LIMIT}", *([f"--tolerance={tolerance}h"] if tolerance else []))
+    ended = user.weft("proof", stream, *period, *limits, "--out", f"{file}.html")
 
     stored = company.folder.of_stream(stream)
     is_damaged = stream in company.folder.damaged
@@ -248,14 +250,18 @@ def report(story: Story) -> None:
     ended.ok()
     witness.weft("committee", "save", f"{file}.toml").ok()
     auditor = story.lab.machines[VISITOR]
-    verified = auditor.weft("verify", f"{file}.html", "--committee", f"{file}.toml", "--json")
+    committee = ("--committee", f"{file}.toml")
+    verified = auditor.weft("verify", f"{file}.html", *committee, *limits, "--json")
     if verified.code in REFUSALS and is_damaged:
         return
     [shown] = verified.ok().lines()
     if shown["complete"]:
         sent = story.world.sent
         readings = [sent[it.value] if it.is_certain else it for it in stored]
-        for violation in compare_report(shown, readings):
+        for violation in compare_report(shown, readings, is_damaged=is_damaged):
+            story.report(violation)
+        of_stream = [it for it in sent.values() if it.stream == stream]
+        for violation in compare_findings(shown, of_stream, story.accounts[company.name]):
             story.report(violation)
     elif not is_damaged:
         story.report(Violation(Rule.FIGURES, f"an intact stream gets {shown['verdict']!r}"))
