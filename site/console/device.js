@@ -7,6 +7,7 @@ import { changeDevice, devicePath, findDevice, get, remove } from "./api.js";
 import { askToReplaceToken, replaceToken } from "./connection.js";
 import { askToDescribe } from "./describe.js";
 import { askForReport, saveCsv } from "./downloads.js";
+import { askToErase } from "./erasure.js";
 import { ask, button, confirm, field, item, list, section } from "./forms.js";
 import { History } from "./history.js";
 import { showNotice } from "./login.js";
@@ -105,7 +106,7 @@ class DevicePage {
         !isOwn && this.#shareSection(),
         isOwn && isOperator
           && section("Rights", null, page.list(rightsPath(name), (all) => rightList(name, all))),
-        isChangeable && section("Settings", null, this.#settings.element)));
+        isChangeable && section("Settings", this.#eraseButton(), this.#settings.element)));
     const reload = page.poll(POLL_MS, async () => {
       const filter = this.#search.value.trim();
       this.#device = await get(devicePath(name), { filter, sensors: true });
@@ -180,8 +181,15 @@ class DevicePage {
     return askToDescribe(this.#device.name, quantities[0], quantities);
   }
 
+  #eraseButton() {
+    const streams = () => [...new Set(this.#history.quantities.map(({ stream }) => stream))];
+    return hasRole("owner") && this.#device.private
+      && button("Erase readings", () => askToErase(this.#device.name, streams()), "small");
+  }
+
   #askForReport() {
-    askForReport(this.#device.shown_name ?? this.#device.name, this.#chart());
+    const title = this.#device.shown_name ?? this.#device.name;
+    askForReport(title, this.#chart(), this.#context.status.time_zone);
   }
 }
 

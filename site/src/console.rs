@@ -31,6 +31,7 @@ static ASSETS: &[Asset] = &assets![
     "describe.js" SCRIPT,
     "device.js" SCRIPT,
     "downloads.js" SCRIPT,
+    "erasure.js" SCRIPT,
     "forms.js" SCRIPT,
     "guest.html" HTML,
     "guest.js" SCRIPT,

@@ -1,18 +1,32 @@
 //! Reports: makes the file of `weft proof --out FILE.html`, for the console and for schedules.
 
+use std::path::PathBuf;
+
+use data_encoding::BASE64;
 use serde::{Deserialize, Serialize};
 use weft_client::host::time_text::parse_span;
-use weft_registry::TRUSTED_FILE;
+use weft_core::codec::Encode as _;
+use weft_registry::{ErasedSpan, TRUSTED_FILE};
 use weft_report::{Choices, Report, ReportOptions};
 use weft_sdk::{
     Error, ErrorKind, ReadOptions, Tags,
     argument::parse_optional,
     counts::PATIENCE,
+    files::committee_file,
     internal::read::ReportFile,
-    site::reports::{ReportContext, ReportSubject},
+    site::{
+        reports::{JournalChunks, LostProof, ReportContext, ReportSubject},
+        sales::device_of,
+    },
 };
 
-use crate::{api::readings::prove_waiting, site::Site};
+use crate::{
+    api::{devices::find_record, readings::prove_waiting},
+    journal,
+    readings::failure,
+    site::Site,
+    values::Descriptions,
+};
 
 /// The members are the options of `weft proof`.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -56,9 +70,8 @@ pub(crate) async fn make(site: &Site, request: ReportRequest) -> Result<MadeRepo
     let shared = site.received.source_of(&request.stream);
     let is_shared = shared.is_some();
     let unproved = if is_shared { None } else { prove_waiting(site).await.err() };
-    // After a recovery file, proofs begin at the committee that the owner has trusted for the site.
-    let trusted = site.plan.registry.with_file_name(TRUSTED_FILE);
-    let trusted = trusted.exists().then_some(trusted.as_path());
+    let trusted = trusted_file(site);
+    let trusted = trusted.as_deref();
     // The owner's gateway supplies the evidence, so the report has its present erasures.
     let (stream, place) = shared.unzip();
     let stream = stream.as_deref().unwrap_or(&request.stream);
@@ -84,8 +97,72 @@ pub(crate) fn require_turn(site: &Site) -> Result<(), Error> {
 }
 
 pub(crate) async fn context(site: &Site, subject: &ReportSubject) -> Result<ReportContext, Error> {
-    let is_own = subject.owner.as_ref() == Some(&site.owner);
-    Ok(ReportContext { company: is_own.then(|| site.name().to_owned()), ..<_>::default() })
+    let ReportSubject { stream, owner, field, tags } = subject;
+    let Some(owner) = owner else { return Ok(ReportContext::default()) };
+    let mut context = ReportContext::default();
+    let described = if *owner == site.owner {
+        context.company = Some(site.name().to_owned());
+        context.journal = journal_chunks(site, device_of(stream)).await?;
+        stream.clone()
+    } else if let Some(partner) = site.members.roster().name_of_account(owner) {
+        context.company = Some(partner.to_owned());
+        format!("{partner}/{stream}")
+    } else {
+        return Ok(context);
+    };
+    if let Some(field) = field {
+        let value = Descriptions::of(site).value(&described, tags, field);
+        context.value_name = Some(value.name).filter(|name| !field.starts_with(name));
+        context.unit = value.unit;
+    }
+    Ok(context)
+}
+
+/// The committee file under which each report of this site verifies.
+pub(crate) async fn committee_file(site: &Site) -> Result<String, Error> {
+    let trusted = trusted_file(site);
+    Ok(committee_file::select_or_genesis(site.node_client(), trusted.as_deref()).await?.to_string())
+}
+
+/// The readings that stay after the erasure of `span`, but lose their proof.
+pub(crate) async fn preview_erasure(
+    site: &Site,
+    device: &str,
+    span: &ErasedSpan,
+) -> Result<Vec<LostProof>, Error> {
+    let device = find_record(site, device).await?.name;
+    if span.since >= span.until {
+        return Err(Error::usage("the span is empty").next("select a start before its end"));
+    }
+    let live = &site.parts()?.live;
+    let mut streams = live.streams(&format!("{device}/")).await.map_err(failure)?;
+    streams.retain(|stream| span.stream.as_ref().is_none_or(|erased| erased == stream));
+    let mut all = Vec::new();
+    for stream in streams {
+        let lost = live.preview_erasure(&stream, span.since..span.until).await.map_err(failure)?;
+        all.extend(lost.map(|lost| LostProof {
+            stream,
+            readings: lost.readings,
+            since: lost.times.start,
+            until: lost.times.end,
+        }));
+    }
+    Ok(all)
+}
+
+/// After a recovery file, proofs begin at the committee that the owner has trusted for the site.
+fn trusted_file(site: &Site) -> Option<PathBuf> {
+    Some(site.plan.registry.with_file_name(TRUSTED_FILE)).filter(|file| file.exists())
+}
+
+/// `None` for a device without entries, and for one that another gateway of the owner serves.
+async fn journal_chunks(site: &Site, device: &str) -> Result<Option<JournalChunks>, Error> {
+    let (stream, chunks) = match journal::chunks_of(site, device).await {
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
+        found => found?,
+    };
+    let chunks = Vec::from_iter(chunks.iter().map(|chunk| BASE64.encode(&chunk.to_bytes())));
+    Ok((!chunks.is_empty()).then(|| JournalChunks { stream, issuer: site.gateway.clone(), chunks }))
 }
 
 impl ReportRequest {

@@ -140,6 +140,8 @@ VIEWER = (
     "POST /site/v1/reports/context",
     "GET /site/v1/incidents*",
     "POST /site/v1/acknowledgements",
+    "GET /site/v1/reports/committee-file",
+    "POST /site/v1/devices/{name}/erasure-previews",
     *(
         f"GET /site/v1/{name}"
         for name in (
@@ -202,6 +204,7 @@ def body_of(route: str, stream: str) -> Any:
         "POST /site/v1/readings/search": {"stream": stream, "since": 0},
         "POST /site/v1/readings/rows": {"selection": {"stream": stream}},
         "POST /site/v1/reports": {"stream": stream},
+        "POST /site/v1/devices/{name}/erasure-previews": {"since": 0, "until": 1},
         "POST /site/v1/reports/context": {"stream": stream},
         "POST /site/v1/imports": {"bytes": 1},
         "POST /site/v1/shares/acceptances": {"device": f"acme/{device}", "accepted": False},

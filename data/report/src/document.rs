@@ -17,6 +17,9 @@ pub const STYLE: &str = include_str!("report.css");
 /// Maximum rows of a list of periods. A longer list shows its longest periods.
 const ROWS_MAX: usize = 12;
 
+/// Maximum incidents and notes in the document. The proof has the later ones too.
+const JOURNAL_ROWS_MAX: usize = 500;
+
 impl Report {
     pub fn document(&self) -> Element {
         let series = self.figures.series.iter().map(|series| series_section(self, series));
@@ -28,6 +31,7 @@ impl Report {
             .children(excursions(self, "Excursions", |one| !one.is_tolerated))
             .children(excursions(self, "Tolerated excursions", |one| one.is_tolerated))
             .children(gaps(self))
+            .children(journal(self))
             .children([evidence(self), method(self)])
             .children(self.id.as_deref().map(instructions))
     }
@@ -167,6 +171,20 @@ fn gaps(report: &Report) -> Option<Element> {
     period_list(report, "Gaps", &Vec::from_iter(rows))
 }
 
+fn journal(report: &Report) -> Option<Element> {
+    let entries = report.journal_entries();
+    let title = match entries.len() {
+        0 => return None,
+        1..=JOURNAL_ROWS_MAX => "Incidents and notes".to_owned(),
+        count => format!("Incidents and notes: the first {JOURNAL_ROWS_MAX} of {}", grouped(count)),
+    };
+    let rows = entries.iter().take(JOURNAL_ROWS_MAX).map(|(when, sentences)| {
+        let sentences = sentences.iter().map(|text| element("p").text(text));
+        element("div").child(element("dt").text(when)).child(element("dd").children(sentences))
+    });
+    Some(section(&title).child(element("dl").class("facts").children(rows)))
+}
+
 /// A table of periods, which can have peaks. `None` without rows.
 fn period_list(report: &Report, title: &str, rows: &[(Period, Option<f64>)]) -> Option<Element> {
     let (_, first_peak) = rows.first()?;
@@ -208,7 +226,7 @@ fn evidence(report: &Report) -> Element {
     }
     let halts = if halts.is_empty() { "None".to_owned() } else { halts.join("; ") };
     let certified = format!("{}, in commit {commit}.", clock.time(report.evidence.commit_time));
-    section("Evidence").child(element("dl").class("facts").children([
+    let facts = element("dl").class("facts").children([
         fact("Proof covers", &report.coverage()),
         fact("Delay", &delay),
         fact("Ledger halts", &format!("{halts}.")),
@@ -217,7 +235,17 @@ fn evidence(report: &Report) -> Element {
         fact("Validators", &validators.join(" ")).class("id"),
         fact("Genesis", genesis).class("id"),
         fact("Recorded by", issuer).class("id"),
-    ]))
+    ]);
+    let journal = match &report.journal {
+        Some(journal) => format!(
+            "Proved like the readings, up to {}. The author can leave out notes that were written \
+             after the period.",
+            clock.time(journal.until)
+        ),
+        None => "Not included, so this report says nothing about incidents and notes.".to_owned(),
+    };
+    let journal = report.review.is_some().then(|| fact("Journal", &journal));
+    section("Evidence").child(facts.children(journal))
 }
 
 fn method(report: &Report) -> Element {

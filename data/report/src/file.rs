@@ -8,8 +8,8 @@ use serde::{Serialize, Serializer};
 use weft_core::{digest::Hasher, epoch::Trust, keys::Verify};
 
 use crate::{
-    Evidence, Owner, Report, ReportError, STYLE, Settings, Stamps, element::element, log::Log,
-    report::Annexes,
+    Evidence, Journal, Owner, Report, ReportError, STYLE, Settings, Stamps, element::element,
+    log::Log, report::Annexes,
 };
 
 /// Maximum size of an attached proof, in bytes. A browser verifies a file of up to 64 MiB.
@@ -222,8 +222,10 @@ impl Attachments {
             return Ok(report);
         }
         let Report { evidence, log, settings, .. } = &report;
+        let owner = Owner::read(&self.owner, &report, trust, verify)?;
         let annexes = Annexes {
-            owner: Owner::read(&self.owner, &report, trust, verify)?,
+            journal: Journal::read(&self.journal, &report, owner.as_ref(), trust, verify)?,
+            owner,
             stamps: Stamps::read(&self.stamps, evidence, log, settings)?,
         };
         Ok(report.reviewed(annexes))

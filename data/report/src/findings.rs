@@ -3,10 +3,13 @@
 //! Invariant: a report with a warning is not green.
 
 use serde::Serialize;
+use weft_formats::foreign;
 
 use crate::{
-    Figures, Report, Settings,
+    Figures, Journal, Period, Report, Settings,
     figures::{Point, SERIES_MAX, Series, total_ms},
+    incidents::{Incident, Note},
+    journal::FileDigest,
     log::LATE_MS,
     stamps,
     text::{counted, duration, grouped},
@@ -73,8 +76,66 @@ impl Report {
             warnings.filter_map(|(topic, text)| Some(Finding::warning(topic, text?))),
         );
         all.extend(self.tolerated().map(|text| Finding::remark("Tolerated", text)));
+        all.extend(self.journal_summary().map(|text| Finding::remark("Journal", text)));
         all.extend(self.review.is_some().then(|| stamps::finding(self)));
         all
+    }
+
+    /// Each incident and each note on the device, as a heading with its sentences.
+    pub fn journal_entries(&self) -> Vec<(String, Vec<String>)> {
+        let Some(journal) = &self.journal else { return Vec::new() };
+        let clock = &self.settings.clock;
+        let incidents = journal.incidents.iter().map(|incident| {
+            let when = match incident.end {
+                Some(to) => clock.period(Period { from: incident.start, to }),
+                None => format!("Since {}", clock.time(incident.start)),
+            };
+            let notes = incident.notes.iter().map(|note| self.note("Acknowledged", note));
+            (when, [self.incident(incident)].into_iter().chain(notes).collect())
+        });
+        let notes = journal.notes.iter();
+        let notes = notes.map(|note| ("On the device".to_owned(), vec![self.note("Noted", note)]));
+        incidents.chain(notes).collect()
+    }
+
+    fn incident(&self, Incident { rule, cause, limit, ending, .. }: &Incident) -> String {
+        let mut text = format!("Alarm \"{}\": {cause}", foreign::name(rule));
+        if let Some(limit) = limit {
+            let series = self.figures.series.first().filter(|_| self.figures.series.len() == 1);
+            text += &format!(" {}", self.quantity(series, *limit));
+        }
+        if let Some(ending) = ending.as_deref().filter(|ending| *ending != "recovered") {
+            text += &format!("; ended as \"{}\"", ending.replace('_', " "));
+        }
+        text + "."
+    }
+
+    fn note(&self, verb: &str, Note { recorded, by, text, file }: &Note) -> String {
+        let by = by.as_deref().map_or("the site".to_owned(), foreign::name);
+        let time = self.settings.clock.time(*recorded);
+        let mut sentence = format!("{verb} by {by}, on the ledger since {time}");
+        if let Some(text) = text {
+            sentence += &format!(": \"{}\"", text.replace(['\n', '\r'], " "));
+        }
+        if let Some(FileDigest { name, sha256 }) = file {
+            sentence += &format!(", with the file {} (SHA-256 {sha256})", foreign::name(name));
+        }
+        sentence + "."
+    }
+
+    fn journal_summary(&self) -> Option<String> {
+        let Journal { incidents, notes, complete, .. } = self.journal.as_ref()?;
+        let explained = incidents.iter().flat_map(|incident| &incident.notes);
+        let notes = notes.len() + explained.filter(|note| note.text.is_some()).count();
+        let mut text = format!(
+            "The site has recorded {} and {} for this period.",
+            counted(incidents.len(), "incident", "incidents"),
+            counted(notes, "note", "notes")
+        );
+        if !complete {
+            text += " The proof leaves out a part of the journal.";
+        }
+        (incidents.len() + notes > 0 || !complete).then_some(text)
     }
 
     fn future(&self) -> Option<String> {

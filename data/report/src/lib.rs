@@ -8,6 +8,7 @@
 //! review     the rules that format 2 adds: start, future and inserted readings, tolerance
 //! evidence   the part of the ledger that a proof covers, and its signers
 //! owner      the proved owner of the device
+//! incidents  the incidents and notes of the period, from the `journal` of a site
 //! stamps     the time stamps of an outside authority
 //! report     joins these, and states the verdict
 //! findings   the sentences that a reader must not miss
@@ -31,6 +32,7 @@ mod evidence;
 mod figures;
 pub mod file;
 mod findings;
+mod incidents;
 pub mod journal;
 pub mod log;
 mod owner;
@@ -51,6 +53,7 @@ pub use self::{
     figures::{Figures, Series},
     file::Format,
     findings::{Finding, Tone},
+    incidents::Journal,
     owner::Owner,
     report::Report,
     review::Review,

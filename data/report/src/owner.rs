@@ -11,7 +11,7 @@ use serde::Serialize;
 use weft_core::{
     address::Address,
     codec::Decode as _,
-    device::{Actions, Device, Grant, GrantState, Receiver},
+    device::{AccountRef, Actions, Device, Grant, GrantState, Receiver},
     digest::KeyId,
     epoch::Trust,
     keys::Verify,
@@ -31,6 +31,8 @@ pub struct Owner {
     pub since: u64,
     /// Whether each entry of the period was committed since then.
     pub owns_all_readings: bool,
+    #[serde(skip)]
+    pub(crate) claim: AccountRef,
 }
 
 impl Owner {
@@ -64,6 +66,7 @@ impl Owner {
             device: device.id.text(trust.kind),
             since: device.since.as_millis(),
             owns_all_readings: !earlier.any(|entry| log.concerns(entry, settings.period)),
+            claim: device.reference(),
         }))
     }
 }

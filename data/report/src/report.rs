@@ -6,8 +6,8 @@ use serde::Serialize;
 use weft_formats::foreign;
 
 use crate::{
-    Choices, Evidence, Figures, Finding, Format, Owner, ReportError, Review, Settings, Stamps,
-    Tone,
+    Choices, Evidence, Figures, Finding, Format, Journal, Owner, ReportError, Review, Settings,
+    Stamps, Tone,
     figures::{Series, unit_symbol},
     log::{Log, Row},
     text::{Clock, counted, duration, number},
@@ -28,6 +28,7 @@ pub struct Report {
     #[serde(flatten)]
     pub evidence: Evidence,
     pub owner: Option<Owner>,
+    pub journal: Option<Journal>,
     pub stamps: Stamps,
     pub settings: Settings,
     pub figures: Figures,
@@ -41,6 +42,7 @@ pub struct Report {
 #[derive(Default)]
 pub(crate) struct Annexes {
     pub(crate) owner: Option<Owner>,
+    pub(crate) journal: Option<Journal>,
     pub(crate) stamps: Stamps,
 }
 
@@ -71,10 +73,10 @@ impl Report {
     }
 
     /// Adds the rules and the attachments of format 2.
-    pub(crate) fn reviewed(mut self, Annexes { owner, stamps }: Annexes) -> Self {
+    pub(crate) fn reviewed(mut self, Annexes { owner, journal, stamps }: Annexes) -> Self {
         let choices = &self.settings.choices;
         let review = Some(Review::new(&mut self.figures, &self.log, &self.evidence, choices));
-        Self { review, owner, stamps, ..self }.assessed()
+        Self { review, owner, journal, stamps, ..self }.assessed()
     }
 
     /// All entries of the proof.
@@ -224,6 +226,7 @@ impl Report {
             format: None,
             evidence,
             owner: None,
+            journal: None,
             stamps: Stamps::default(),
             settings,
             figures,

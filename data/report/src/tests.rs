@@ -1,5 +1,6 @@
 //! Tests of the figures with made-up logs, and of files with the proof of a real network.
 
+mod incidents;
 mod review;
 
 use jiff::tz::TimeZone;

@@ -9,6 +9,7 @@
 //! follower   the readings in the order of their arrival
 //! catch_up   the readings that a follower has missed
 //! chunks     the final chunks, for history tables and connectors
+//! erasure    the readings that an erasure would leave without a proof
 //! journal    the streams that the site writes itself
 //! repeats    the readings that the write API compares with new points
 //! ```
@@ -19,6 +20,7 @@
 
 mod catch_up;
 mod chunks;
+mod erasure;
 mod follower;
 mod journal;
 mod parts;
@@ -46,6 +48,7 @@ use weft_series::FurtherSeries;
 
 use self::reader::LiveReader;
 pub use self::{
+    erasure::LostProof,
     follower::LiveFollower,
     journal::{JournalHandle, JournalRecord},
     parts::{LiveOutline, LivePart, LoadedPart},

@@ -80,7 +80,7 @@ impl LiveReadings {
     }
 
     /// Finds the times of further chunks for one turn. Returns whether all are known.
-    async fn index(&self, scope: Arc<Scope>) -> Result<bool, LiveError> {
+    pub(super) async fn index(&self, scope: Arc<Scope>) -> Result<bool, LiveError> {
         let turn = self.with_reader(move |reader| {
             let layout = reader.scanner.wait(reader.scanner.store.layout(&scope.stream, None))?;
             match reader.segments(&scope, &layout) {

@@ -296,6 +296,8 @@ pub(crate) const TABLE: &[Row] = &[
             "POST /site/v1/reports",
             "GET /site/v1/receivers",
             "POST /site/v1/reports/context",
+            "GET /site/v1/reports/committee-file",
+            "POST /site/v1/devices/{name}/erasure-previews",
             "GET /site/v1/alarms",
         ],
     },

@@ -111,6 +111,8 @@ fn routes() -> Vec<Route> {
         Route::new(Method::POST, "/commands/signatures", keys::sign_command),
         Route::new(Method::POST, "/reports", reports::make),
         Route::new(Method::POST, "/reports/context", reports::context),
+        Route::new(Method::GET, "/reports/committee-file", reports::committee_file),
+        Route::new(Method::POST, "/devices/{name}/erasure-previews", reports::preview_erasure),
         Route::new(Method::POST, "/login-codes", logins::issue_code),
         Route::new(Method::POST, "/logins", logins::log_in),
         Route::new(Method::GET, "/logins", logins::list),

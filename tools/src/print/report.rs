@@ -24,7 +24,11 @@ pub(crate) fn summary(report: &Report) -> String {
     for finding in report.findings() {
         text += &line(&finding.topic.to_lowercase(), &finding.text);
     }
-    text + &figure_lines(figures, clock)
+    text += &figure_lines(figures, clock);
+    for (when, sentences) in report.journal_entries() {
+        text += &line("entry", &format!("{when}: {}", sentences.join(" ")));
+    }
+    text
 }
 
 pub(crate) fn figure_lines(figures: &Figures, clock: &Clock) -> String {

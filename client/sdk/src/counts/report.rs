@@ -19,7 +19,7 @@ use weft_core::{
     codec::Encode as _, count::RangeProof, epoch::Trust, keys::HostVerifier, time::Time,
 };
 use weft_report::{
-    Choices, Figures, Period, Report, ReportError, ReportOptions, Settings,
+    Figures, Period, Report, ReportError, ReportOptions, Settings,
     file::{Draft, PROOF_BYTES_MAX},
     log::{HALT_LEAD_MS, LATE_MS, Log},
     text::{Clock, counted},
@@ -29,7 +29,7 @@ use weft_text::format::{date, quote};
 use super::{
     download::RangeParts,
     manage::list,
-    report_parts::{first_needed, prove_owner},
+    report_parts::{first_needed, prove_journal, prove_owner},
     stamps::{self, OfferedStamps, StampSource},
     verified::verify,
 };
@@ -58,6 +58,8 @@ pub struct PendingReport {
     draft: Draft,
     settings: Settings,
     bounds: Bounds,
+    query: Query,
+    patience: Duration,
     verifier: &'static [u8],
     trust: Trust,
     remarks: Vec<String>,
@@ -147,8 +149,9 @@ pub(crate) async fn begin(
     let proof = search.cut(scan, &stamps).await?;
 
     let bounds = Bounds { since, until, zone: query.zone.clone() };
+    let query = query.clone();
     let drafting =
-        spawn_blocking(move || PendingReport::new(proof, &stamps, trust, bounds, options));
+        spawn_blocking(move || PendingReport::new(proof, &stamps, query, trust, bounds, options));
     let mut pending = drafting.await.map_err(Error::failed)??;
     pending.remarks = remarks;
     if let Some(owner) = owner {
@@ -272,6 +275,7 @@ impl PendingReport {
     fn new(
         proof: Vec<u8>,
         stamps: &OfferedStamps,
+        query: Query,
         trust: Trust,
         bounds: Bounds,
         options: ReportOptions,
@@ -299,18 +303,41 @@ impl PendingReport {
             subject.tags = series.tags.clone();
             states_unit = series.unit.is_some();
         }
-        let verifier = options.verifier;
-        let remarks = Vec::new();
-        Ok(Self { subject, states_unit, draft, settings, bounds, verifier, trust, remarks })
+        Ok(Self {
+            subject,
+            states_unit,
+            draft,
+            settings,
+            bounds,
+            query,
+            patience: options.patience,
+            verifier: options.verifier,
+            trust,
+            remarks: Vec::new(),
+        })
     }
 
     /// The choices of the author take precedence over `context`.
     pub async fn write(mut self, context: ReportContext) -> Result<ReportFile, Error> {
-        let Choices { company, value_name, unit, .. } = &mut self.settings.choices;
-        *company = company.take().or(context.company);
-        *value_name = value_name.take().or(context.value_name);
-        if unit.is_none() && !self.states_unit {
-            *unit = context.unit;
+        let mut named = self.settings.choices.clone();
+        named.company = named.company.or(context.company);
+        named.value_name = named.value_name.or(context.value_name);
+        if !self.states_unit {
+            named.unit = named.unit.or(context.unit);
+        }
+        match named.check() {
+            Ok(()) => self.settings.choices = named,
+            Err(error) => self.remarks.push(format!("note: the site's names are omitted: {error}")),
+        }
+        if let Some(journal) = context.journal {
+            let period = self.settings.period;
+            match prove_journal(&self.query, journal, period, &self.trust, self.patience).await {
+                Ok(proof) => self.draft.journal = proof,
+                Err(error) => {
+                    let cause = error.cause();
+                    self.remarks.push(format!("warning: the report lacks the journal: {cause}"));
+                }
+            }
         }
         spawn_blocking(move || self.finish()).await.map_err(Error::failed)?
     }
@@ -378,6 +405,12 @@ fn notes(report: &Report) -> Vec<String> {
             "note: the proof in the file also reveals content of {} that no chart shows, such as \
                  texts and other fields",
             counted(revealed_others, "reading", "readings")
+        ));
+    }
+    if let Some(journal) = report.journal.as_ref().filter(|it| it.revealed_others > 0) {
+        notes.push(format!(
+            "note: the proof in the file also reveals {} in the journal of this device",
+            counted(journal.revealed_others, "other entry", "other entries")
         ));
     }
     if report.figures.readings == 0 {

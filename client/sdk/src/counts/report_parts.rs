@@ -1,16 +1,31 @@
-//! Parts of a report besides the readings of its period: the owner, and the value at the start.
+//! Parts of a report besides the readings of its period: owner, starting value and journal.
 
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
-use weft_client::host::{SeriesFilter, TimeQuery, content::Decoded};
-use weft_core::{codec::Encode as _, epoch::Trust, time::Time};
-use weft_report::Choices;
+use data_encoding::BASE64;
+use weft_client::host::{
+    SeriesFilter, TimeQuery,
+    content::{CLOCK_AHEAD_MAX, Decoded},
+};
+use weft_core::{
+    codec::{Decode as _, Encode as _},
+    count::RangeProof,
+    epoch::Trust,
+    market::batch::Chunk,
+    time::Time,
+};
+use weft_report::{Choices, Journal, Period, journal::Entry};
 
+use super::{download::RangeParts, manage::list};
 use crate::{
-    Error, Notes,
+    Error, Notes, ReadOptions,
     devices::await_certified,
     query::{MergedQuery, Query, Selector},
+    site::reports::JournalChunks,
 };
+
+/// Maximum size of the proof of a journal, in bytes, so that a browser still verifies the file.
+const JOURNAL_BYTES_MAX: usize = 1 << 20;
 
 /// The spans before a period that are searched in turn for its starting value, in hours. Beyond the
 /// last one, the report states that the value is unknown.
@@ -46,6 +61,52 @@ pub(super) async fn prove_owner(
     let Some(published) = found else { return Ok(None) };
     let proof = await_certified(patience, || node.grant_proof(published.grant)).await?;
     Ok(Some(OwnerProof { address: published.owner.text(trust.kind), bytes: proof.to_bytes() }))
+}
+
+/// The range proof of a journal, which opens the entries that a report of `query` needs.
+pub(super) async fn prove_journal(
+    query: &Query,
+    journal: JournalChunks,
+    period: Period,
+    trust: &Trust,
+    patience: Duration,
+) -> Result<Vec<u8>, Error> {
+    let JournalChunks { stream, issuer, chunks } = journal;
+    let decode = |text: &String| Chunk::from_bytes(&BASE64.decode(text.as_bytes()).ok()?).ok();
+    let chunks = Vec::from_iter(chunks.iter().filter_map(decode));
+    let readings = chunks.iter().flat_map(Chunk::readings);
+    let entries = Vec::from_iter(readings.filter_map(|reading| Entry::parse(&reading.bytes)));
+    let needed = Journal::needed(&entries, query.stream.as_str(), period);
+    let mut chunks = BTreeMap::from_iter(chunks.into_iter().map(|chunk| (chunk.root(), chunk)));
+
+    let node = &query.selector.node;
+    let count = list(node, &issuer, Some(&stream)).await?.pop();
+    let count = count.ok_or_else(|| Error::failed("the journal is not counted"))?;
+    let since = needed.from.saturating_sub(CLOCK_AHEAD_MAX.as_millis()).max(count.provable_since);
+    let options = ReadOptions { sealed: true, ..ReadOptions::default() };
+    let query = &Query::new(node.clone(), &stream, &options, None).await?;
+    let rest = Some((Some(Time::from_millis(since)), None));
+    let mut parts =
+        RangeParts { query, trust, issuer: &issuer, rest, patience, notes: Notes::NONE };
+    let mut whole = None::<RangeProof>;
+    while let Some((mut part, _)) = parts.next().await? {
+        for entry in part.readings_mut() {
+            let Some(batch) = entry.sealed_batch() else { continue };
+            if batch.first.as_millis() < needed.to && batch.last.as_millis() >= needed.from {
+                entry.chunk = chunks.remove(&batch.plain_root);
+            }
+        }
+        match &mut whole {
+            Some(whole) => whole.append(part),
+            None => whole = Some(part),
+        }
+    }
+    let bytes = whole.expect("a span has a first part").to_bytes();
+    if bytes.len() > JOURNAL_BYTES_MAX {
+        let limit = JOURNAL_BYTES_MAX >> 20;
+        return Err(Error::usage(format!("its proof exceeds {limit} MiB; shorten the period")));
+    }
+    Ok(bytes)
 }
 
 /// The measurement time from which a report needs each reading, for a period that begins at `from`.

@@ -1,4 +1,4 @@
-//! JSON types of the route `/site/v1/reports/context`.
+//! JSON types of the routes for reports, and for the proofs that an erasure destroys.
 
 use serde::{Deserialize, Serialize};
 use weft_client::host::series::Tags;
@@ -23,4 +23,24 @@ pub struct ReportContext {
     pub company: Option<String>,
     pub value_name: Option<String>,
     pub unit: Option<String>,
+    pub journal: Option<JournalChunks>,
+}
+
+/// The stream with the incidents and notes of a device.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct JournalChunks {
+    pub stream: String,
+    pub issuer: String,
+    /// The plaintext of each batch, in Base64.
+    pub chunks: Vec<String>,
+}
+
+/// The readings of a stream that an erasure would keep, but leave without a proof.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct LostProof {
+    pub stream: String,
+    pub readings: u64,
+    /// The time of the first one, and the time after the last one.
+    pub since: u64,
+    pub until: u64,
 }

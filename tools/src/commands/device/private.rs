@@ -3,11 +3,11 @@
 use std::net::SocketAddr;
 
 use serde_json::json;
-use weft_client::host::{machine_time, time_text};
+use weft_client::host::{content::foreign, machine_time, time_text};
 use weft_core::time::Time;
 use weft_gateway::device::DeviceName;
 use weft_registry::{ErasedSpan, RetentionChange};
-use weft_sdk::Client;
+use weft_sdk::{Client, ErrorKind, site::reports::LostProof};
 use weft_text::{
     format::{date, time_span},
     parse::parse_start,
@@ -86,11 +86,11 @@ pub(super) async fn erase(client: &Client, args: EraseArgs, output: Output) -> R
     let span =
         ErasedSpan::new(stream, since.unwrap_or_default(), until.unwrap_or_else(machine_time));
     let described = describe(&name, &span);
+    let unproved = describe_lost_proofs(client, &name, &span).await?;
     let preview = format!(
         "erase      {described}\n\
          with them  all other readings of their messages, such as those of one SenML pack\n\
-         unproved   the other readings of their chunks, so that reports of that time fail: one day \
-         of an import, or the whole span of a backlog that arrived at once\n\
+         {unproved}\n\
          kept by    earlier backups, and readers and buyers who have a copy\n\
          not erased the EPCIS events of a company, which stay in its trace store and its backups"
     );
@@ -129,6 +129,34 @@ pub(super) async fn retention(
         };
         let spans = erased.iter().map(|span| format!("\nerased     {}", describe(&name, span)));
         format!("device     {name}\nretention  {keep}{}", String::from_iter(spans))
+    })
+}
+
+/// The lines on the readings that stay, but lose their proof. Only a site can name them.
+async fn describe_lost_proofs(
+    client: &Client,
+    name: &DeviceName,
+    span: &ErasedSpan,
+) -> Result<String, Failure> {
+    let general = "unproved   the other readings of their chunks, so that reports of that time fail: \
+                   one day of an import, or the whole span of a backlog that arrived at once";
+    let Some(site) = client.internal().site() else { return Ok(general.to_owned()) };
+    let path = ["devices", name.as_str(), "erasure-previews"];
+    let all: Vec<LostProof> = match site.post(&path, span).await {
+        // A site of 0.3.0 lacks the route.
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(general.to_owned()),
+        answer => answer?,
+    };
+    let mut lines = String::new();
+    for LostProof { stream, readings, since, until } in &all {
+        let times = time_span(&(Time::from_millis(*since)..Time::from_millis(*until)));
+        let stream = foreign::name(stream);
+        lines +=
+            &format!("unproved   {stream} {times}: {readings} other readings lose their proof\n");
+    }
+    Ok(match all.is_empty() {
+        true => "unproved   no other reading; a later report of the span is incomplete".to_owned(),
+        false => lines + "reports    of those times will be incomplete, so write yours first",
     })
 }
 

@@ -46,3 +46,47 @@ fn a_report_has_each_late_reading_of_its_period_and_no_other_chunk() {
     std::fs::write(&file, html.replace("<dd>-6<", "<dd>-16<")).unwrap();
     site.run("verify site.html").fails(6, &["was changed", "-16"]);
 }
+
+#[test]
+#[ignore = "long"]
+fn a_report_has_its_starting_value_its_owner_and_its_notes() {
+    let site = TestSite::start("--set gateway.queue.proof_interval=1h");
+    let freezer = site.add_sensor("freezer");
+    import(&site, &freezer, &[(0, -18)]);
+    import(&site, &freezer, &[(1, -4)]);
+    import(&site, &freezer, &[(6, -18), (12, -18)]);
+    let note = r#"{"text":"Door repaired"}"#;
+    let path = "/site/v1/devices/freezer/notes";
+    assert_eq!(site.http("POST", path, &site.login(), note).unwrap().0 / 100, 2);
+
+    let proof = "proof freezer/t --since 2025-12-01T05:00 --max -15";
+    let strict = site.value(&format!("{proof} --out strict.html"));
+    assert_eq!(strict["figures"]["series"][0]["outside_ms"], 3_600_000);
+    assert!(strict["verdict"].as_str().unwrap().starts_with("Limits exceeded"), "{strict}");
+    assert_eq!(strict["journal"]["notes"][0]["text"], "Door repaired");
+    let tolerant = site.value(&format!("{proof} --tolerance 5h --out tolerant.html"));
+    assert_eq!(tolerant["figures"]["series"][0]["excursions"][0]["is_tolerated"], true);
+
+    let owner = site.value("address")["address"].as_str().unwrap().to_owned();
+    let gateway = strict["issuer"].as_str().unwrap();
+    site.run(&format!("verify strict.html --owner {owner} --max -15 --field v")).ok();
+    site.run(&format!("verify strict.html --owner {gateway}")).fails(6, &["another owner"]);
+    site.run("verify strict.html --max -16").fails(6, &["wider limits"]);
+    site.run("verify strict.html --field w").fails(6, &["another series"]);
+    site.run("verify tolerant.html --max -15").fails(6, &["tolerance of 5 h"]);
+    site.run("verify tolerant.html --max -15 --tolerance 5h").ok();
+}
+
+#[test]
+#[ignore = "long"]
+fn an_erasure_first_names_the_readings_that_lose_their_proof() {
+    let site = TestSite::start("--set gateway.queue.proof_interval=1h");
+    let freezer = site.add_sensor("freezer");
+    import(&site, &freezer, &[(0, -18)]);
+    import(&site, &freezer, &[(2, -18), (8, 85), (20, -18)]);
+
+    let erase = "device erase freezer --since 2025-12-01T08:00 --until 2025-12-01T09:00";
+    let named = ["freezer/t from 2025-12-01 02:00", "until 2025-12-01 20:00", "2 other readings"];
+    site.run(erase).fails(2, &named);
+    site.run("device erase freezer --until 2025-12-01T01:00").fails(2, &["no other reading"]);
+}
