@@ -248,7 +248,14 @@ impl<'a> Database<'a> {
             // With a token for the device, a measurement without points is empty and not closed.
             Err(error) if !name.contains('/') && !exists(source, name)? => {
                 let own = self.streams_of(name);
-                own.first().and_then(|own| require(own).ok()).ok_or_else(|| Error::of(error))
+                // A writer can use any database, so its name is a natural mistake in a dashboard.
+                own.first().and_then(|own| require(own).ok()).ok_or_else(|| {
+                    Error::of(format!(
+                        "the database {:?} is no device that the token opens; set the database to \
+                         the name of the device that writes {name:?}. Otherwise: {error}",
+                        self.name
+                    ))
+                })
             }
             result => result.map_err(Error::of),
         }
