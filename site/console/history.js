@@ -97,7 +97,8 @@ export class History {
       this.#select(selectorOf(first));
     }
     this.#showButtons();
-    const version = JSON.stringify([first.time, first.limits, first.title, first.text, first.states]);
+    const { time, limits, title, text, states } = first;
+    const version = JSON.stringify([time, limits, title, text, states]);
     if (version !== this.#version) this.#reload();
     this.#version = version;
   }

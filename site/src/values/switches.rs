@@ -13,10 +13,10 @@ use super::sensors::{NewestReading, Presentation};
 
 #[derive(Debug, Serialize)]
 pub(crate) struct SwitchState {
-    pub(super) text: String,
+    text: String,
     /// The value of the command that leads to this state, if one does.
     pub(super) value: Option<String>,
-    pub(super) sensor: Option<String>,
+    sensor: Option<String>,
     time: u64,
 }
 
@@ -54,6 +54,7 @@ fn state_of(
     let is_feedback = |reading: &NewestReading, value: &NamedValue, _: &Presentation| {
         feedback.as_ref().is_some_and(|Feedback { levels, field }| {
             format!("{}/", reading.stream).contains(levels.as_str())
+                && !super::is_housekeeping(&reading.stream)
                 && value.name.eq_ignore_ascii_case(field)
         })
     };

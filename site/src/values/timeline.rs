@@ -26,7 +26,7 @@ pub(crate) struct Timeline {
     pub(super) spans: VecDeque<Span>,
     until: u64,
     /// Whether earlier spans are left out. The totals still have them.
-    pub(super) is_cut: bool,
+    is_cut: bool,
     /// The time in each state, in ms.
     pub(super) totals: BTreeMap<String, u64>,
 }
