@@ -75,7 +75,9 @@ def name_bridge(tab: Tab, site: Site) -> None:
         tab.fill(f"room_{THERMOMETERS}", MARKUP)
         tab.click("Save")
         assert tab.clicks <= TAPS_MAX
-        expect(tiles.filter(has_text="Kühlraum 10")).to_contain_text(re.compile("Temperature.*-3.5 °C"))
+        expect(tiles.filter(has_text="Kühlraum 10")).to_contain_text(
+            re.compile("Temperature.*-3.5 °C")
+        )
         expect(tiles.filter(has_text="Door 2")).to_contain_text("closed")
     tab.look("bridge")
     tab.fill("Find a device", "kühlraum 55")

@@ -187,6 +187,9 @@ class Folder:
     receivers: dict[str, str] = field(default_factory=dict)
     # The file with the secret of the key for which the site encrypts its backups.
     backup_key: str | None = None
+    # The described unit of each stream or pattern, and the zone that the owner has chosen.
+    units: dict[str, str] = field(default_factory=dict)
+    time_zone: str | None = None
 
     def reserve(self, company: str, name: str) -> None:
         """Lets a name select one company, whatever names the others claim."""
@@ -369,6 +372,11 @@ class Company:
         """Adds a device. Earlier sales and reader tokens cover it only at the owner's request."""
         folder = self.folder
         folder.devices[device.name] = device
+        folder.units = {
+            pattern: unit
+            for pattern, unit in folder.units.items()
+            if not pattern.startswith(f"{device.name}/")
+        }
         if inherits and device.name in folder.sales:
             folder.sales[device.name] = Right(device.name, device.generation)
         for credential in self.credentials.values():

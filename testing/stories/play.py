@@ -31,6 +31,7 @@ from model import Kind
 from program import PATIENCE, StepError
 from rules import Rule, Violation
 from steps_receivers import check_receivers
+from steps_values import check_descriptions
 from story import STEPS, NotApplicableError, Story, ViolationError
 
 LENGTH = 35
@@ -206,6 +207,7 @@ def _review(story: Story) -> None:
             continue
         check_lists(story, company)
         check_receivers(story, company)
+        check_descriptions(story, company)
         if company in world.live():
             check_balances(story, company)
         if not company.is_on_island:

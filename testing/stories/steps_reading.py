@@ -17,6 +17,7 @@ from model import NEVER, VISITOR, Company, Kind, Reading, Right, Share
 from rules import Rule, Violation
 from steps_access import confirmed, visitable
 from steps_devices import active_devices, new_reading, private_devices, send_now
+from steps_values import check_unit
 from story import Story, step
 
 if TYPE_CHECKING:
@@ -31,6 +32,7 @@ def read_everywhere(story: Story, company: Company, stream: str) -> None:
     """Reads a stream as its owner, as each holder of a credential, and at each other site."""
     is_live = company in story.world.live()
     check_stream(story, company, stream, is_proved=is_live)
+    check_unit(story, company, company, stream)
     if is_live and not company.is_on_island:
         check_holders(story, company, stream)
     for other in story.world.companies.values():
@@ -38,6 +40,7 @@ def read_everywhere(story: Story, company: Company, stream: str) -> None:
         if is_live and is_near and other is not company and not other.has_other_history:
             check_partner(story, company, other, stream)
             check_copy(story, company, other, stream)
+            check_unit(story, company, other, stream)
 
 
 @step("always", 2)
