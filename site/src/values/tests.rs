@@ -21,6 +21,9 @@ use super::{
 const HOUR_MS: u64 = 3_600_000;
 const NOW: u64 = 1_000 * HOUR_MS;
 
+/// Streams with their payloads.
+type Messages = &'static [(&'static str, &'static str)];
+
 fn parse<T: serde::de::DeserializeOwned>(value: Value) -> T {
     serde_json::from_value(value).unwrap()
 }
@@ -59,7 +62,7 @@ fn home(descriptions: &Descriptions, messages: &[(&str, &str)]) -> String {
 
 #[test]
 fn home_has_the_measurements_of_each_sensor_without_a_description() {
-    let cases: [(&[(&str, &str)], &str); 8] = [
+    let cases: [(Messages, &str); 8] = [
         (&[("freezer/temp", "-18.5")], "temp -18.5"),
         (
             &[
@@ -196,7 +199,7 @@ fn a_sensor_is_overdue_by_its_own_rhythm_unless_the_owner_sets_a_limit() {
 #[test]
 fn a_switch_has_the_newest_state_of_its_own_relay() {
     let chosen = described(json!([{"stream": "d/io", "field": "k2", "switch": "power"}]));
-    let cases: [(&str, &[(&str, &str)], Option<&str>); 7] = [
+    let cases: [(&str, Messages, Option<&str>); 7] = [
         (
             "cmnd/a/POWER",
             &[
