@@ -14,6 +14,7 @@ import { showDevice } from "./device.js";
 import { toast } from "./forms.js";
 import { showHome } from "./home.js";
 import { showAlarms, showIncident } from "./incidents.js";
+import { showJournal } from "./journal.js";
 import { logIn, showInsecure, showLoggedOut, showNotice, takeWantedPage } from "./login.js";
 import { showMoney } from "./money.js";
 import { LivePage, byId } from "./page.js";
@@ -36,6 +37,7 @@ const PAGES = {
   incident: showIncident,
   device: showDevice,
   values: showValues,
+  journal: showJournal,
   money: showMoney,
   site: showSite,
 };

@@ -10,6 +10,7 @@ import { askForReport, saveCsv } from "./downloads.js";
 import { askToErase } from "./erasure.js";
 import { ask, button, confirm, field, item, list, section } from "./forms.js";
 import { History } from "./history.js";
+import { noteSection } from "./journal.js";
 import { showNotice } from "./login.js";
 import { slot } from "./page.js";
 import { quantitiesOf } from "./quantities.js";
@@ -102,6 +103,7 @@ class DevicePage {
         section("Alarms", isOperator
           && button("Set an alarm", () => askForAlarm(name, this.#history.quantities), "small"),
         this.#ruleList.element),
+        isOwn && noteSection(page, name),
         isOwn && hasRole("owner") && this.#ownerSections(),
         !isOwn && this.#shareSection(),
         isOwn && isOperator

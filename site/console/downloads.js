@@ -59,7 +59,7 @@ export function askToExport(site) {
  * Returns a complete file, with and without its end mark.
  * @type {(path: string, query: object) => Promise<{whole: Blob, rows: Blob, prunedBefore: number}>}
  */
-async function download(path, query) {
+export async function download(path, query) {
   const answer = await request("GET", path, { query: { ...query, end_mark: true } });
   const whole = await answer.blob().catch(() => new Blob());
   if (await whole.slice(-END_MARK.length).text() !== END_MARK) {

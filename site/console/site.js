@@ -30,10 +30,13 @@ export function showSite({ page, status }) {
   const isDemo = status.demo_node !== null;
   const isOwner = hasRole("owner");
   page.show(
-    el("div", { class: "title" }, el("h1", {}, "Site"), isOwner && el("div", { class: "row" },
-      !isDemo && button("Download backup", () => downloadBackup(status.name)),
-      button("Export readings", () => askToExport(status.name)),
-      el("a", { class: "button", href: status.demo_node ?? "explorer" }, "Open explorer"))),
+    el("div", { class: "title" }, el("h1", {}, "Site"), el("div", { class: "row" },
+      el("a", { class: "button", href: "#/journal" }, "Open journal"),
+      isOwner && [
+        !isDemo && button("Download backup", () => downloadBackup(status.name)),
+        button("Export readings", () => askToExport(status.name)),
+        el("a", { class: "button", href: status.demo_node ?? "explorer" }, "Open explorer"),
+      ])),
     isDemo && el("p", { class: "notice" }, sentence("this is a demo. For partners, sales, backups"
       + " and logins from other machines, start a site with `weft up`")),
     health(page, status),

@@ -40,6 +40,7 @@ static ASSETS: &[Asset] = &assets![
     "imports.js" SCRIPT,
     "incidents.js" SCRIPT,
     "index.html" HTML,
+    "journal.js" SCRIPT,
     "login.js" SCRIPT,
     "money.js" SCRIPT,
     "page.js" SCRIPT,

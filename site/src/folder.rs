@@ -15,6 +15,7 @@
 //! shared/          copies of the devices of partners       received.toml accepted shares
 //! values.toml      descriptions of values, and the time zone
 //! stamps/          time stamps on all counts               stamps.toml   their authority
+//! journal.toml     the settings as the journal has recorded them; the gateway has its entries
 //! abandoned/       ledgers that the site has left after a second history
 //! ```
 
@@ -238,6 +239,14 @@ impl Folder {
 
     pub(crate) fn members(&self) -> PathBuf {
         self.0.join("members.toml")
+    }
+
+    pub(crate) fn journal(&self) -> PathBuf {
+        self.0.join("journal.toml")
+    }
+
+    pub(crate) fn journal_claims(&self) -> PathBuf {
+        self.0.join("journal-claims.toml")
     }
 
     pub(crate) fn scanned(&self) -> PathBuf {

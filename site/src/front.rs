@@ -187,10 +187,12 @@ async fn dispatch(
             call_node(site, request).await
         }
         Part::Node | Part::Gateway => {
-            let Some(login) = login else { return Ok(call(front.gateway.clone(), request).await) };
+            let gateway = GatewayRoutes(front.gateway.clone());
+            let Some(login) = login else {
+                return Ok(devices::record(site, request, |it| gateway.call(it)).await);
+            };
             let operator = OperatorToken::beside(&site.plan.registry).load_or_create()?;
             replace_token(&mut request, &operator)?;
-            let gateway = GatewayRoutes(front.gateway.clone());
             let site = site.clone();
             let login = login.clone();
             // A new token must get its origin also if the caller leaves.

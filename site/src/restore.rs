@@ -27,7 +27,7 @@ use crate::{
     backup::{self, BackupState},
     first_start::open_members,
     folder::{Folder, cannot_use, read_optional, remove_file},
-    later_payments,
+    journal, later_payments,
     members::{Roster, replaced},
     renewal,
     sales::Sales,
@@ -97,6 +97,7 @@ pub fn restore(
         let is_renewing = renewal::resume_restored(&draft)?;
         notes = end_access(&draft, time)?;
         StampStore::of(&draft).adopt(&StampStore::of(folder))?;
+        journal::note_restore(&draft, time)?;
         if is_renewing {
             notes.push(
                 "note: the backup is from the middle of a renewal, which the site now completes; \

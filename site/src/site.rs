@@ -45,6 +45,7 @@ use crate::{
     history::{self, History},
     hosts::own_hosts,
     imports::Imports,
+    journal::{self, Recorder},
     members::{self, Members, Network},
     owner::{self, Signer},
     public_url::PublicUrl,
@@ -121,6 +122,7 @@ pub struct Site {
     pub(crate) sales: Arc<Sales>,
     pub(crate) rights: Arc<Rights>,
     pub(crate) imports: Imports,
+    pub(crate) journal: Recorder,
     pub(crate) received: Arc<Received>,
     pub(crate) values: Values,
     /// One permit, because a report can take some hundred megabytes of memory.
@@ -235,6 +237,7 @@ impl Site {
             reads: Arc::new(tokio::sync::Semaphore::new(crate::readings::READS_MAX)),
             links: tokio::sync::Semaphore::new(1),
             imports: Imports::new(),
+            journal: Recorder::open(&plan.folder)?,
             reports: tokio::sync::Semaphore::new(1),
             approvals: tokio::sync::Semaphore::new(1),
             certificate,
@@ -394,6 +397,7 @@ impl Site {
             never = Box::pin(stamps::run(self)) => never,
             never = Box::pin(owner::run(self)), if self.settings().is_ok() => never,
             never = Box::pin(values::partners::run(self)), if self.settings().is_ok() => never,
+            never = Box::pin(journal::run(self)), if self.settings().is_ok() => never,
             never = Box::pin(received::run(self)), if self.settings().is_ok() => never,
         }
     }

@@ -8,6 +8,7 @@
 mod definition;
 mod delivery;
 mod erasures;
+mod facts;
 mod feed;
 mod forgotten;
 mod health;
@@ -49,6 +50,7 @@ pub use self::{
 };
 pub(crate) use self::{
     erasures::{forget_erased, forget_erased_in},
+    facts::facts,
     feed::rewind,
     mail::Mail,
     receivers::Receivers,

@@ -110,7 +110,6 @@ impl Receivers {
     }
 
     /// All that the journal may know of each receiver. No erasure reaches it, so it gets no address.
-    #[expect(dead_code, reason = "for the journal")]
     pub(crate) fn facts(&self) -> BTreeMap<String, Value> {
         let facts = |it: &Setup| json!({ "kind": it.receiver.kind(), "revision": it.revision });
         self.0.get().receivers.iter().map(|(name, setup)| (name.clone(), facts(setup))).collect()

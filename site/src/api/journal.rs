@@ -12,6 +12,7 @@ use axum::{
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use serde::Deserialize;
 use weft_client::host::{
+    content::transfer::LINES_END,
     machine_time,
     time_text::{self, TimeZone},
 };
@@ -43,6 +44,9 @@ pub(super) struct JournalParams {
     before: Option<u64>,
     #[serde(default)]
     limit: usize,
+    /// Whether a CSV file ends with the mark of a complete export.
+    #[serde(default)]
+    end_mark: bool,
 }
 
 pub(super) async fn list(
@@ -50,7 +54,11 @@ pub(super) async fn list(
     Extension(login): Extension<LoggedIn>,
     params: Result<Query<JournalParams>, QueryRejection>,
 ) -> Answer<JournalPage> {
-    let (query, _) = params.map_err(Error::usage)?.0.parse(&login)?;
+    let (query, _) = params.map_err(Error::usage)?.0.parse(&site, &login)?;
+    // The first page has each change that the caller has seen complete.
+    if query.until.is_none() && query.has_kind(|kind| !journal::is_of_devices(kind)) {
+        journal::catch_up(&site).await;
+    }
     Ok(Json(journal::read(&site, &query, login.role).await?))
 }
 
@@ -60,8 +68,11 @@ pub(super) async fn table(
     Extension(login): Extension<LoggedIn>,
     params: Result<Query<JournalParams>, QueryRejection>,
 ) -> Result<Response, Refusal> {
-    let (query, zone) = params.map_err(Error::usage)?.0.parse(&login)?;
+    let Query(params) = params.map_err(Error::usage)?;
+    let end = params.end_mark.then(|| Ok(format!("{LINES_END}\n").into_bytes()));
+    let (query, zone) = params.parse(&site, &login)?;
     let query = JournalQuery { limit: usize::MAX, ..query };
+    journal::catch_up(&site).await;
     let first = journal::read(&site, &query, login.role).await?;
     let later = stream::try_unfold(first.next, move |until| {
         let site = site.clone();
@@ -79,7 +90,7 @@ pub(super) async fn table(
     let pages = stream::iter([Ok::<_, io::Error>(first)]).chain(later);
     let rows = pages.and_then(move |page| std::future::ready(encode(&page, &zone)));
     let head = format!("{}\n", CSV_COLUMNS.join(",")).into_bytes();
-    let body = Body::from_stream(stream::iter([Ok(head)]).chain(rows));
+    let body = Body::from_stream(stream::iter([Ok(head)]).chain(rows).chain(stream::iter(end)));
     Ok(([(CONTENT_TYPE, "text/csv; charset=utf-8")], body).into_response())
 }
 
@@ -93,10 +104,10 @@ pub(super) async fn add_note(
 }
 
 impl JournalParams {
-    fn parse(self, login: &LoggedIn) -> Result<(JournalQuery, TimeZone), Error> {
+    fn parse(self, site: &Site, login: &LoggedIn) -> Result<(JournalQuery, TimeZone), Error> {
         let zone = self.zone.as_deref().map(Intervals::parse_zone).transpose();
         let zone = zone.map_err(|error| Error::usage(error).during("zone"))?;
-        let zone = zone.unwrap_or(TimeZone::UTC);
+        let zone = zone.unwrap_or_else(|| site.time_zone());
         let parse_time = |name: &str, text: Option<String>| {
             let time = text.map(|text| time_text::parse_past(&text, machine_time(), &zone));
             let time = time.transpose().map_err(|error| Error::usage(error).during(name))?;

@@ -8,7 +8,7 @@ use axum::{
 };
 use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
 use weft_client::host::commands::{CommandQuery, CommandRequest};
-use weft_core::{codec::Encode as _, keys::Sign as _};
+use weft_core::{codec::Encode as _, digest::BodyId, keys::Sign as _};
 use weft_keys::{Key, genesis_file};
 use weft_sdk::{
     Error, ErrorKind,
@@ -20,7 +20,7 @@ use weft_sdk::{
 };
 
 use super::{Answer, JsonBody};
-use crate::{access::caller::LoggedIn, site::Site};
+use crate::{access::caller::LoggedIn, journal, site::Site};
 
 pub(super) async fn show(
     State(site): State<Arc<Site>>,
@@ -49,6 +49,9 @@ pub(super) async fn sign(
     let signature = open(&site, &name)?.sign(&message).map_err(Error::failed)?;
     if name == "owner" {
         site.signer.note_message(&message);
+        if let Ok(body) = message.as_slice().try_into() {
+            journal::note_signature(&site, BodyId(body), None)?;
+        }
         site.signatures.add(signature.as_bytes(), &login);
     }
     Ok(Json(HexBytes { bytes: HEXLOWER.encode(signature.as_bytes()) }))

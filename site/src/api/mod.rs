@@ -43,20 +43,20 @@ use std::sync::Arc;
 use axum::{
     Json, Router,
     body::{Body, Bytes, to_bytes},
-    extract::{FromRequest, Request},
+    extract::{FromRequest, Request, State},
     handler::Handler,
     http::{
         HeaderValue, Method, StatusCode,
         header::{CACHE_CONTROL, CONTENT_TYPE, WWW_AUTHENTICATE},
     },
-    middleware::{Next, from_fn},
+    middleware::{Next, from_fn_with_state},
     response::{IntoResponse, Response},
     routing::{MethodFilter, MethodRouter, on},
 };
 use serde::de::DeserializeOwned;
 use weft_sdk::{Error, ErrorKind, site::api::SiteProblem};
 
-use crate::{access::table, site::Site};
+use crate::{access::table, journal::attend, site::Site};
 
 const ROOT: &str = "/site/v1";
 
@@ -263,8 +263,9 @@ impl Route {
 pub(crate) fn router(site: Arc<Site>) -> Router {
     // The front would take such a route for another one whose path has a parameter in its place.
     let listed = routes().into_iter().filter(|route| table::row_of(&route.name()).is_some());
-    let add = |router: Router<_>, Route { path, handler, .. }| {
-        router.route(&format!("{ROOT}{path}"), handler.route_layer(from_fn(complete)))
+    let add = |router: Router<_>, route: Route| {
+        let layer = from_fn_with_state((site.clone(), route.name()), complete);
+        router.route(&format!("{ROOT}{}", route.path), route.handler.route_layer(layer))
     };
     let unknown = async || Refusal(unknown_route());
     let router = listed.fold(Router::new(), add);
@@ -276,12 +277,17 @@ pub(crate) fn unknown_route() -> Error {
         .next(format!("GET {ROOT}/openapi.json lists the routes"))
 }
 
-async fn complete(request: Request, next: Next) -> Result<Response, Refusal> {
-    let is_change = request.method() != Method::GET;
+async fn complete(
+    State((site, route)): State<(Arc<Site>, String)>,
+    request: Request,
+    next: Next,
+) -> Result<Response, Refusal> {
+    let is_change = request.method() != Method::GET && request.method() != Method::HEAD;
+    let attended = async move { attend(&site, route, request, |it| next.run(it)).await };
     let mut response = match is_change {
         // A change also completes if its caller leaves.
-        true => tokio::spawn(next.run(request)).await.map_err(Error::failed)?,
-        false => next.run(request).await,
+        true => tokio::spawn(attended).await.map_err(Error::failed)?,
+        false => attended.await,
     };
     response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
     Ok(response)

@@ -1,5 +1,7 @@
 //! Changes of devices that a login sends to the management routes of the gateway.
 
+use std::sync::Arc;
+
 use axum::{body::Body, extract::Request, http::Method, response::Response};
 use percent_encoding::percent_decode_str;
 use serde::{Deserialize, de::IgnoredAny};
@@ -9,7 +11,7 @@ use super::{GatewayRoutes, read_while_logged_in};
 use crate::{
     access::caller::LoggedIn,
     api::{devices::find_record, rights},
-    credentials,
+    credentials, journal,
     site::Site,
 };
 
@@ -21,7 +23,7 @@ struct TokenMember {
 /// Passes a request to the gateway. Applies the limits of an operator to a change of a device, and
 /// notes the creator of a new token.
 pub(super) async fn pass_on(
-    site: &Site,
+    site: &Arc<Site>,
     login: &LoggedIn,
     gateway: GatewayRoutes,
     request: Request,
@@ -40,9 +42,24 @@ pub(super) async fn pass_on(
         rights::check_name(site, &name).await?;
     }
     let has_token = serde_json::from_slice(&body).is_ok_and(|it: TokenMember| it.token.is_some());
-    let response = gateway.call(Request::from_parts(head, Body::from(body))).await;
+    let mut request = Request::from_parts(head, Body::from(body));
+    request.extensions_mut().insert(login.clone());
+    let response = record(site, request, |request| gateway.call(request)).await;
     if has_token && response.status().is_success() {
         credentials::record(site, login, CredentialKind::Device, &name)?;
     }
     Ok(response)
+}
+
+/// Runs the `handler` of a request for the gateway. The journal records a change of a device.
+pub(super) async fn record<F: Future<Output = Response>>(
+    site: &Arc<Site>,
+    request: Request,
+    handler: impl FnOnce(Request) -> F,
+) -> Response {
+    if !request.uri().path().starts_with("/admin/devices/") {
+        return handler(request).await;
+    }
+    let route = format!("{} /admin/devices/{{name}}", request.method());
+    Box::pin(journal::attend(site, route, request, handler)).await
 }

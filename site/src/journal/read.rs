@@ -89,7 +89,7 @@ impl JournalQuery {
             && (self.device.is_none() || self.device == entry.device)
     }
 
-    fn has_kind(&self, test: impl Fn(&str) -> bool) -> bool {
+    pub(crate) fn has_kind(&self, test: impl Fn(&str) -> bool) -> bool {
         self.kinds.is_empty() || self.kinds.iter().any(|kind| test(kind))
     }
 }

@@ -63,7 +63,10 @@ fn shown(name: &str, value: Option<&Value>) -> String {
         None | Some(Value::Null) => "none".to_owned(),
         Some(Value::String(text)) => text.clone(),
         Some(Value::Number(number))
-            if let ("since" | "until" | "start" | "end", Some(ms)) = (name, number.as_u64()) =>
+            if let (
+                "since" | "until" | "start" | "end" | "paused_until" | "backup_time",
+                Some(ms),
+            ) = (name, number.as_u64()) =>
         {
             date(ms)
         }

@@ -71,7 +71,7 @@ struct Scanned {
 /// The sequences that the ledger had used at one commit: all below `end`, except the gaps.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct UsedSequences {
+pub(crate) struct UsedSequences {
     commit: u64,
     end: u64,
     gaps: Vec<Range<u64>>,
@@ -328,13 +328,21 @@ const fn is_kept(found_at: u64, now: u64) -> bool {
 }
 
 impl UsedSequences {
-    fn of(ledger: &LedgerAccount) -> Self {
+    pub(crate) fn of(ledger: &LedgerAccount) -> Self {
         let gaps = ledger.gaps.iter().map(|gap| gap.first..gap.end).collect();
         Self { commit: ledger.commit, end: ledger.consumed.min(INTEGER_MAX), gaps }
     }
 
+    /// The state of a scan that has come from `earlier` up to the sequence `next`.
+    pub(crate) fn up_to(&self, next: u64, earlier: &Self) -> Self {
+        let below = self.gaps.iter().map(|gap| gap.start..gap.end.min(next));
+        let above = earlier.gaps.iter().map(|gap| gap.start.max(next)..gap.end);
+        let gaps = below.chain(above).filter(|gap| !gap.is_empty()).collect();
+        Self { commit: self.commit, end: earlier.end.max(next), gaps }
+    }
+
     /// The sequences that are used here and unused in `earlier`, ascending.
-    fn without(&self, earlier: &Self) -> Vec<Range<u64>> {
+    pub(crate) fn without(&self, earlier: &Self) -> Vec<Range<u64>> {
         let mut ranges = Vec::new();
         for unused in earlier.gaps.iter().cloned().chain(Some(earlier.end..self.end)) {
             let end = unused.end.min(self.end);
@@ -372,7 +380,11 @@ mod tests {
             now in btree_set(0..24_u64, 0..20),
         ) {
             let scanned = Vec::from_iter(used(&now).without(&used(&before)).into_iter().flatten());
-            prop_assert_eq!(scanned, Vec::from_iter(now.difference(&before).copied()));
+            prop_assert_eq!(&scanned, &Vec::from_iter(now.difference(&before).copied()));
+            for (done, last) in (1..).zip(&scanned) {
+                let rest = used(&now).without(&used(&now).up_to(last + 1, &used(&before)));
+                prop_assert_eq!(&Vec::from_iter(rest.into_iter().flatten())[..], &scanned[done..]);
+            }
         }
     }
 

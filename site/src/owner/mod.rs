@@ -57,7 +57,7 @@ use weft_sdk::{
     },
 };
 
-pub(crate) use self::{change::change, sweep::run};
+pub(crate) use self::{change::change, later::UsedSequences, sweep::run};
 use self::{
     ids::{Attempt, Claim, Decision},
     later::{LaterPayments, moves_money},
@@ -250,6 +250,7 @@ async fn sign(site: &Site, mut order: Order) -> Result<Signed, Error> {
         }
     }
     let sealed = lock.seal(&order).await?;
+    crate::journal::note_signature(site, sealed.body.id(), Some(&order.payload))?;
     // The store of the seller keeps its batches.
     if sealed.body.readings().next().is_none() {
         lock.journal.replace(&Record::new(sealed.clone(), summary, order.once))?;
@@ -319,6 +320,7 @@ impl<'a> SigningLock<'a> {
         let counter = account.stored_next(poster.genesis()).unwrap_or(0);
         let state = poster.node().account_state(&site.owner).await?;
         site.signer.later.begin(counter, &state.account.ledger)?;
+        crate::journal::begin(site, &state.account.ledger)?;
         let journal = Journal::of(key, poster);
         let mut lock = Self { site, poster, account, journal, state, counter, foreign };
         lock.note_foreign();

@@ -204,6 +204,13 @@ impl Renewal {
         }
     }
 
+    /// The id of the newest keys, once the owner has confirmed them.
+    pub(crate) fn confirmed_id(&self) -> Option<String> {
+        let stages = self.file.get();
+        let is_confirmed = !stages.id.is_empty() && stages.in_stage(Stage::Created).is_empty();
+        is_confirmed.then(|| stages.id.clone())
+    }
+
     pub(crate) fn warning(&self) -> Option<String> {
         let Progress { open, obstacle, .. } = self.progress();
         let names = Vec::from_iter(open.iter().map(|secret| secret.name())).join(", ");

@@ -12,7 +12,7 @@ mod record;
 #[cfg(test)]
 mod tests;
 
-use std::{io, path::PathBuf, sync::Arc};
+use std::{collections::BTreeMap, io, path::PathBuf, sync::Arc};
 
 use weft_client::host::machine_time;
 use weft_core::{
@@ -110,6 +110,13 @@ impl Rights {
                 Some(device) => !self.grant_covers(grant, device.address),
                 None => !self.record.get().grant_covers_all(&terms_of(grant)),
             }
+    }
+
+    /// The withheld tokens and the inherited Grants of each device that has some.
+    pub(crate) fn exceptions(&self) -> BTreeMap<String, BTreeMap<&'static str, Vec<String>>> {
+        let record = self.record.get();
+        let all = record.devices.iter().map(|(name, device)| (name.clone(), device.exceptions()));
+        all.filter(|(_, lists)| !lists.is_empty()).collect()
     }
 
     /// Notes a reader token that was just created.

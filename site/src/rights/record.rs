@@ -66,6 +66,15 @@ pub(super) struct GrantTerms {
 }
 
 impl KnownDevice {
+    pub(super) fn exceptions(&self) -> BTreeMap<&'static str, Vec<String>> {
+        let lists = [
+            ("withheld_tokens", &self.withheld_tokens),
+            ("inherited_grants", &self.inherited_grants),
+        ];
+        let filled = lists.into_iter().filter(|(_, list)| !list.is_empty());
+        filled.map(|(name, list)| (name, list.iter().cloned().collect())).collect()
+    }
+
     fn is_covered_by(&self, grant: &GrantTerms) -> bool {
         let is_for_this_device = !grant.is_for_all_devices && !self.is_successor;
         is_for_this_device

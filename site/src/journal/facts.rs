@@ -1,0 +1,341 @@
+//! Facts: the stored settings of a site, in the form in which the journal compares them.
+//!
+//! Invariants: a fact changes only when somebody changes the setting, so it has no state of
+//! operation. A secret, a payload or the value of a tag appears only as a hidden digest.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use tokio::task::spawn_blocking;
+use weft_registry::{DeviceRecord, Registry, TokenHash};
+use weft_sdk::{Error, site::sales::device_of};
+
+use super::changes::{Fact, Facts};
+use crate::{
+    alarms,
+    api::{devices::records, shares, tokens},
+    site::Site,
+    values,
+};
+
+/// A group of facts that is read at once. `journal.toml` has these names.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Source {
+    Settings,
+    TimeZone,
+    Devices,
+    Erasures,
+    Rights,
+    Values,
+    Receivers,
+    Rules,
+    Codes,
+    Logins,
+    Tokens,
+    Tickets,
+    Members,
+    Shares,
+    Acceptances,
+    Sales,
+    Backups,
+    Downloads,
+    Renewals,
+}
+
+/// The word for one kind of difference, and whether that difference gets an entry.
+#[derive(Clone, Copy)]
+pub(super) enum Action {
+    Always(&'static str),
+    /// Without a login, the difference is the side effect of a change that has an entry.
+    OfLogin(&'static str),
+    Never,
+}
+
+impl Source {
+    pub(super) const ALL: [Self; 19] = [
+        Self::Settings,
+        Self::TimeZone,
+        Self::Devices,
+        Self::Erasures,
+        Self::Rights,
+        Self::Values,
+        Self::Receivers,
+        Self::Rules,
+        Self::Codes,
+        Self::Logins,
+        Self::Tokens,
+        Self::Tickets,
+        Self::Members,
+        Self::Shares,
+        Self::Acceptances,
+        Self::Sales,
+        Self::Backups,
+        Self::Downloads,
+        Self::Renewals,
+    ];
+
+    /// The kind of the entries, and the actions for a new, a changed and a missing fact.
+    pub(super) const fn wording(self) -> (&'static str, [Action; 3]) {
+        use Action::{Always, Never, OfLogin};
+        let usual = [Always("added"), Always("changed"), Always("removed")];
+        match self {
+            Self::Settings | Self::TimeZone => ("setting", [Always("changed"); 3]),
+            Self::Devices => ("device", usual),
+            // A wider span takes the place of those that it covers.
+            Self::Erasures => ("erasure", [Always("erased"), Never, Never]),
+            Self::Rights => ("share", [OfLogin("rights extended"); 3]),
+            Self::Values => ("value", usual),
+            Self::Receivers => ("receiver", usual),
+            Self::Rules => ("rule", usual),
+            Self::Codes => {
+                ("login", [Always("code issued"), Always("code replaced"), OfLogin("code ended")])
+            }
+            Self::Logins => ("login", [Always("added"), Always("replaced"), Always("ended")]),
+            Self::Tokens => ("token", usual),
+            Self::Tickets => {
+                ("member", [Always("invited"), Always("invited again"), OfLogin("ticket ended")])
+            }
+            Self::Members => ("member", usual),
+            Self::Shares => ("share", [Always("added"), Always("changed"), Always("ended")]),
+            Self::Acceptances => ("share", [Always("answered"), Always("answered"), Never]),
+            Self::Sales => ("sale", [Always("added"), Always("changed"), Always("ended")]),
+            Self::Backups => ("backup", usual),
+            Self::Downloads => ("backup", [Always("downloaded"), Never, Never]),
+            Self::Renewals => ("key", [Always("renewal confirmed"), Never, Never]),
+        }
+    }
+
+    pub(super) async fn read(self, site: &Site) -> Result<Facts, Error> {
+        let access = site.access.get();
+        Ok(match self {
+            Self::Settings => settings(site)?,
+            Self::TimeZone => named([("time zone", json!(site.values.chosen_zone()))]),
+            Self::Devices => devices(site).await?,
+            Self::Erasures => records(site).await?.iter().flat_map(erasures).collect(),
+            Self::Rights => rights(site),
+            Self::Values => descriptions(site),
+            Self::Receivers => named(site.receivers.facts()),
+            Self::Rules => alarms::facts(site),
+            Self::Codes => named(access.login_codes.iter().map(|(name, code)| {
+                (name, json!({ "role": code.role, "until": code.until, "#code": digest(&code.secret) }))
+            })),
+            Self::Logins => named(access.logins.iter().map(|(name, login)| {
+                (name, json!({ "role": login.role, "#token": digest(&login.token) }))
+            })),
+            Self::Tokens => named(tokens::stored(site)?.iter().map(|token| {
+                (&token.name, json!({ "read": token.read, "all": token.all, "until": token.until }))
+            })),
+            Self::Tickets => named(access.tickets.iter().map(|(name, ticket)| {
+                let balance = ticket.balance.to_string();
+                let secret = digest(&ticket.secret);
+                (name, json!({ "balance": balance, "until": ticket.until, "#ticket": secret }))
+            })),
+            Self::Members => members(site),
+            Self::Shares => given_shares(site).await?,
+            Self::Acceptances => site.received.choice_facts(),
+            Self::Sales => sales(site),
+            Self::Backups => backups(site),
+            Self::Downloads => {
+                let state = site.backups.state.get();
+                let fact = Fact::new("site", json!({ "encrypted": state.key.is_some() }));
+                state.downloads.iter().map(|time| (time.to_string(), fact.clone())).collect()
+            }
+            Self::Renewals => {
+                let confirmed = site.renewal.confirmed_id();
+                confirmed.iter().map(|id| (digest(id), Fact::new("site", json!({})))).collect()
+            }
+        })
+    }
+}
+
+/// The value of a [hidden](super::changes::HIDDEN) member.
+pub(crate) fn digest(secret: &impl Serialize) -> String {
+    format!("{:.16}", String::from(TokenHash::of(json!(secret).to_string().as_bytes())))
+}
+
+/// The device that a stream or a pattern names, if it names one.
+pub(crate) fn of_stream(fact: Fact, stream: &str) -> Fact {
+    let device = device_of(stream);
+    if device.contains(['*', '+', '#']) { fact } else { fact.of_device(device) }
+}
+
+/// Facts whose key is their subject.
+fn named(all: impl IntoIterator<Item = (impl AsRef<str>, Value)>) -> Facts {
+    let fact = |name: &str, value| (name.to_owned(), Fact::new(name, value));
+    all.into_iter().map(|(name, value)| fact(name.as_ref(), value)).collect()
+}
+
+/// Takes the member `name` out of an object.
+fn take(object: &mut Value, name: &str) -> Value {
+    object.as_object_mut().and_then(|members| members.remove(name)).unwrap_or_default()
+}
+
+/// The members of all `objects` in one.
+fn joined(objects: impl IntoIterator<Item = Value>) -> Value {
+    let members = objects.into_iter().filter_map(|object| match object {
+        Value::Object(members) => Some(members),
+        _ => None,
+    });
+    Value::Object(members.flatten().collect())
+}
+
+fn settings(site: &Site) -> Result<Facts, Error> {
+    let mut stored = json!(site.settings()?);
+    let mut all =
+        BTreeMap::from(["name", "host", "ports"].map(|it| (it.to_owned(), take(&mut stored, it))));
+    all.retain(|_, value| !value.is_null());
+    let set: BTreeMap<String, String> =
+        serde_json::from_value(take(&mut stored, "set")).map_err(Error::failed)?;
+    for (key, text) in set {
+        // A URL can have a password before its host.
+        let is_secret = ["token", "secret", "password"].iter().any(|word| key.contains(word));
+        let is_hidden = is_secret || text.contains('@');
+        all.insert(key, if is_hidden { json!({ "#value": digest(&text) }) } else { text.into() });
+    }
+    Ok(named(all))
+}
+
+/// A removed device has no fact, although its record stays.
+async fn devices(site: &Site) -> Result<Facts, Error> {
+    let path = site.plan.registry.clone();
+    let registry = spawn_blocking(move || Registry::load(&path)).await.map_err(Error::failed)??;
+    let fact = |record: DeviceRecord| {
+        let token = registry.devices.get(&record.name).map(|entry| digest(&entry.token));
+        let commands = record.commands.as_ref().map(|it| &it.commands);
+        let reports = record.reports.iter().filter(|(_, report)| report.end > 0);
+        let mut input = json!(record.input);
+        let reply = take(&mut input, "reply");
+        let own = json!({
+            "#token": token,
+            "shown_name": record.shown_name,
+            "private": record.private,
+            "address": record.claim.as_ref().map(|claim| &claim.address),
+            "retention": record.retention.as_ref().and_then(|it| it.keep_ms).map(weft_text::format::span),
+            "commands": Vec::from_iter(commands.iter().flat_map(|all| all.keys())),
+            "#definitions": commands.map(digest),
+            "#reply": (!reply.is_null()).then(|| digest(&reply)),
+            "agreements": BTreeMap::from_iter(reports.map(|(stream, it)| (stream, &it.agreement))),
+            "trace_partners": Vec::from_iter(record.partners.keys()),
+            "trace_sources": Vec::from_iter(record.sources.keys()),
+        });
+        let mut entry = json!(record.entry);
+        let quota = take(&mut entry, "quota");
+        let name = record.name.as_str();
+        (name.to_owned(), Fact::new(name, joined([own, entry, quota, input])).of_device(name))
+    };
+    Ok(records(site).await?.into_iter().filter(|record| !record.removed).map(fact).collect())
+}
+
+fn erasures(record: &DeviceRecord) -> Vec<(String, Fact)> {
+    let name = record.name.as_str();
+    let Some(retention) = &record.retention else { return Vec::new() };
+    let facts = retention.erased.iter().map(|span| {
+        let subject = span.stream.as_deref().unwrap_or(name);
+        let key = format!("{} {subject} {} {}", retention.claim.address, span.since, span.until);
+        let value = json!({ "since": span.since, "until": span.until });
+        (key, Fact::new(subject, value).of_device(name))
+    });
+    facts.collect()
+}
+
+/// The rights that leave a device out, and the earlier Grants that it has inherited.
+fn rights(site: &Site) -> Facts {
+    let mut all = site.rights.exceptions();
+    for (pattern, sale) in &site.sales.get().sales {
+        for device in &sale.withheld {
+            all.entry(device.clone())
+                .or_default()
+                .entry("withheld_sales")
+                .or_default()
+                .push(pattern.clone());
+        }
+    }
+    let fact = |name: &str, lists| (name.to_owned(), Fact::new(name, json!(lists)).of_device(name));
+    all.iter().map(|(name, lists)| fact(name, lists)).collect()
+}
+
+fn descriptions(site: &Site) -> Facts {
+    let facts = values::own_descriptions(site).into_iter().map(|description| {
+        let mut value = json!(description);
+        let selection = ["stream", "field", "tags"].map(|name| take(&mut value, name));
+        let subject = match selection[1].as_str() {
+            Some(field) => format!("{} {field}", description.stream),
+            None => description.stream.clone(),
+        };
+        let tags = json!({ "tags": Vec::from_iter(description.tags.iter().map(|(name, _)| name)) });
+        (
+            digest(&selection),
+            of_stream(Fact::new(&subject, joined([value, tags])), &description.stream),
+        )
+    });
+    facts.collect()
+}
+
+fn members(site: &Site) -> Facts {
+    let roster = site.members.roster();
+    let facts = roster.others().map(|member| {
+        let value = json!({
+            "name": member.name,
+            "account": member.card.owner,
+            "linked": member.is_linked,
+            "blocked": member.is_blocked,
+            "validator": roster.is_validator(&member.card.node.id),
+        });
+        (member.card.owner.clone(), Fact::new(&member.name, value))
+    });
+    facts.collect()
+}
+
+/// The ledger has the shares, without those that the site has ended ahead of it.
+async fn given_shares(site: &Site) -> Result<Facts, Error> {
+    site.history.require_rejoined()?;
+    let roster = site.members.roster();
+    let facts = shares::given(site).await?.into_iter().map(|share| {
+        // A member can get another name, or drop out.
+        let member = roster.find(&share.partner).ok().filter(|_| !share.link);
+        let receiver = member.map_or(&share.partner, |member| &member.card.owner);
+        let key = format!("{} {receiver}", share.address);
+        let shown = share.guest.as_ref().unwrap_or(&share.partner);
+        let value = json!({
+            "link": share.link,
+            "since": share.since,
+            "until": share.until,
+            "commands": share.commands,
+            "suspended": share.suspended,
+        });
+        (key, of_stream(Fact::new(&format!("{} with {shown}", share.device), value), &share.device))
+    });
+    Ok(facts.collect())
+}
+
+fn sales(site: &Site) -> Facts {
+    let stored = site.sales.get();
+    let mut facts = Facts::new();
+    for (pattern, sale) in &stored.sales {
+        let mut terms = json!(sale.terms);
+        take(&mut terms, "stream");
+        let ended = Vec::from_iter(stored.ended.iter().filter(|it| sale.terms.covers(it)));
+        let price = sale.terms.price.to_string();
+        let state = json!({ "price": price, "ended": ended, "suspended": sale.is_suspended });
+        facts.insert(
+            pattern.clone(),
+            of_stream(Fact::new(pattern, joined([terms, state])), pattern),
+        );
+    }
+    facts
+}
+
+fn backups(site: &Site) -> Facts {
+    let state = site.backups.state.get();
+    let key = state.key.iter().map(|key| ("key", json!({ "public_key": key })));
+    let schedule = state.schedule.iter().map(|schedule| {
+        let mut stored = json!(schedule);
+        (
+            "schedule",
+            json!({ "folder": take(&mut stored, "folder"), "keep": take(&mut stored, "keep") }),
+        )
+    });
+    named(key.chain(schedule))
+}
