@@ -12,10 +12,10 @@ use crate::{
     commands::{
         address, agree, alarm, backup, balance, bench, clock, command, committee, completions,
         config, context, count, credentials, dev, device, doctor, export, faucet, firmware,
-        forward, gateway, get, grant, history, import, incident, init, invite, key, label, login,
-        market, network, node, org, peer, post, proof, read, receiver, recovery, renew, restore,
-        rotate, send, share, sql, stamp, statement, status, streams, tail, token, trace, up, value,
-        verify, watch,
+        forward, gateway, get, grant, history, import, incident, init, invite, journal, key, label,
+        login, market, network, node, org, peer, post, proof, read, receiver, recovery, renew,
+        restore, rotate, send, share, sql, stamp, statement, status, streams, tail, token, trace,
+        up, value, verify, watch,
     },
     failure::Failure,
     help,
@@ -127,6 +127,10 @@ pub(crate) enum Command {
     Incident(incident::Args),
     /// Set up the e-mail addresses, chats and webhooks that get the alarms of your site
     Receiver(receiver::Args),
+    /// Show who did what at your site: incidents, notes, and changes with their old and new values
+    Journal(journal::Args),
+    /// Add a note on a device to the journal, such as a calibration with its certificate
+    Note(journal::NoteArgs),
     /// Give the values of your site names, units and words for their states
     Value(value::Args),
     /// Show or set the time zone of your site's messages and reports

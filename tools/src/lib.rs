@@ -145,6 +145,8 @@ async fn run(command: Command, output: Output) -> Result<(), Failure> {
         Command::Forward(args) => forward::run(args, output).await,
         Command::Sql(args) => sql::run(args, output),
         Command::Tail(args) => tail::run(args, output).await,
+        Command::Journal(args) => commands::journal::run(args, output).await,
+        Command::Note(args) => commands::journal::add_note(args, output).await,
         Command::Value(args) => commands::value::run(args, output).await,
         Command::TimeZone(args) => commands::value::run_zone(args, output).await,
         Command::Receiver(args) => commands::receiver::run(args, output).await,

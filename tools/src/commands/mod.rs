@@ -29,6 +29,7 @@ pub(crate) mod import;
 pub(crate) mod incident;
 pub(crate) mod init;
 pub(crate) mod invite;
+pub(crate) mod journal;
 pub(crate) mod key;
 pub(crate) mod label;
 pub(crate) mod login;

@@ -138,7 +138,7 @@ fn list(folder: &Path, prefix: &str, found: &mut Vec<(PathBuf, String)>) -> Resu
     Ok(())
 }
 
-fn hash_file(path: &Path) -> io::Result<(u64, Vec<u8>)> {
+pub(crate) fn hash_file(path: &Path) -> io::Result<(u64, Vec<u8>)> {
     let mut file = File::open(path)?;
     let before = file.metadata()?;
     let mut context = Context::new(&SHA256);

@@ -53,13 +53,13 @@ const GROUPS: [(&str, Groups); 2] = [
     (
         "weft",
         &[
-            ("Start", "up login credentials dev faucet context completions"),
+            ("Start", "up login credentials journal dev faucet context completions"),
             (
                 "Readings",
                 "post streams value time-zone read tail watch alarm incident receiver import export forward \
                  sql",
             ),
-            ("Devices", "device command gateway peer firmware"),
+            ("Devices", "device note command gateway peer firmware"),
             ("Sharing, sale and payment", "invite share grant token market agree"),
             ("Goods", "trace"),
             ("Accounts", "address balance send history statement label key rotate recovery org"),
