@@ -25,6 +25,7 @@ use crate::{
 pub(super) enum Source {
     Settings,
     TimeZone,
+    Stamps,
     Devices,
     Erasures,
     Rights,
@@ -54,9 +55,10 @@ pub(super) enum Action {
 }
 
 impl Source {
-    pub(super) const ALL: [Self; 19] = [
+    pub(super) const ALL: [Self; 20] = [
         Self::Settings,
         Self::TimeZone,
+        Self::Stamps,
         Self::Devices,
         Self::Erasures,
         Self::Rights,
@@ -82,6 +84,7 @@ impl Source {
         let usual = [Always("added"), Always("changed"), Always("removed")];
         match self {
             Self::Settings | Self::TimeZone => ("setting", [Always("changed"); 3]),
+            Self::Stamps => ("setting", usual),
             Self::Devices => ("device", usual),
             // A wider span takes the place of those that it covers.
             Self::Erasures => ("erasure", [Always("erased"), Never, Never]),
@@ -112,6 +115,7 @@ impl Source {
         Ok(match self {
             Self::Settings => settings(site)?,
             Self::TimeZone => named([("time zone", json!(site.values.chosen_zone()))]),
+            Self::Stamps => named(site.stamps.fact().map(|it| ("time-stamp authority", it))),
             Self::Devices => devices(site).await?,
             Self::Erasures => records(site).await?.iter().flat_map(erasures).collect(),
             Self::Rights => rights(site),

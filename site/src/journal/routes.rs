@@ -11,7 +11,8 @@ use serde::Deserialize;
 use super::{
     facts::Source::{
         self, Acceptances, Backups, Codes, Devices, Downloads, Erasures, Logins, Members,
-        Receivers, Renewals, Rights, Rules, Sales, Shares, Tickets, TimeZone, Tokens, Values,
+        Receivers, Renewals, Rights, Rules, Sales, Shares, Stamps, Tickets, TimeZone, Tokens,
+        Values,
     },
     recorder::{Turn, observe},
 };
@@ -64,6 +65,10 @@ const EFFECTS: &[(Effect, &[&str])] = &[
     (
         Effect::Changes(&[Receivers]),
         &["POST /site/v1/receivers", "DELETE /site/v1/receivers/{name}"],
+    ),
+    (
+        Effect::Changes(&[Stamps]),
+        &["POST /site/v1/stamp-authority", "DELETE /site/v1/stamp-authority"],
     ),
     (Effect::Changes(&[Values]), &["POST /site/v1/descriptions"]),
     (Effect::Changes(&[TimeZone]), &["POST /site/v1/time-zone"]),
@@ -121,6 +126,7 @@ const EFFECTS: &[(Effect, &[&str])] = &[
             "POST /site/v1/reports",
             "POST /site/v1/reports/context",
             "POST /site/v1/flush",
+            "POST /site/v1/stamps",
             "POST /site/v1/connections",
             "POST /site/v1/reach-checks",
             "POST /site/v1/renewal/plan",
