@@ -1,8 +1,9 @@
 //! Facts of the alarm rules, which the journal compares.
 
 use serde_json::{Value, json};
+use weft_text::format::span;
 
-use super::{receiver::Receiver, state::Rule};
+use super::{receiver::Receiver, rule::Rule};
 use crate::{
     journal::{Fact, Facts, digest, of_stream},
     site::Site,
@@ -15,13 +16,17 @@ pub(crate) fn facts(site: &Site) -> Facts {
 
 fn fact(rule: &Rule) -> Fact {
     let definition = &rule.definition;
+    let reminded = rule.reminders.as_ref().map_or(&[][..], |reminders| &reminders.receivers);
     let mut value = json!({
         "stream": definition.stream,
         "fields": definition.fields,
         "tags": Vec::from_iter(definition.tags.iter().map(|(name, _)| name)),
         "#tag_values": digest(&definition.tags),
         "receivers": labels(&rule.receivers),
-        "#receiver_details": digest(&rule.receivers),
+        "#receiver_details": digest(&(&rule.receivers, reminded)),
+        "remind_every": rule.reminders.as_ref().map(|reminders| span(reminders.every_ms)),
+        "reminded": labels(reminded),
+        "paused_until": rule.incidents.paused_until,
     });
     if let (Value::Object(members), Value::Object(when)) = (&mut value, json!(definition.when)) {
         members.extend(when);

@@ -52,7 +52,16 @@ const EFFECTS: &[(Effect, &[&str])] = &[
         ],
     ),
     (Effect::ChangesDevice(&[Rights]), &["POST /site/v1/devices/{name}/rights"]),
-    (Effect::Changes(&[Rules]), &["POST /site/v1/alarms", "DELETE /site/v1/alarms/{name}"]),
+    (
+        Effect::Changes(&[Rules]),
+        &[
+            "POST /site/v1/alarms",
+            "PATCH /site/v1/alarms/{name}",
+            "DELETE /site/v1/alarms/{name}",
+            "POST /site/v1/alarms/{name}/pause",
+            "DELETE /site/v1/alarms/{name}/pause",
+        ],
+    ),
     (
         Effect::Changes(&[Shares]),
         &[
@@ -114,7 +123,12 @@ const EFFECTS: &[(Effect, &[&str])] = &[
     ),
     (
         Effect::Writes,
-        &["POST /site/v1/devices/{name}/notes", "POST /site/v1/imports/{id}/confirmation"],
+        &[
+            "POST /site/v1/devices/{name}/notes",
+            "POST /site/v1/acknowledgements",
+            "POST /site/v1/forgotten-sensors",
+            "POST /site/v1/imports/{id}/confirmation",
+        ],
     ),
     (
         Effect::None,
