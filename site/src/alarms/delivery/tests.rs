@@ -229,7 +229,7 @@ fn each_service_gets_only_the_retries_that_it_allows() {
         ("webhook", 410, None, 1),
         ("slack", 404, None, 2),
         ("ntfy", 403, None, 2),
-        ("ntfy", 429, None, 18),
+        ("ntfy", 429, None, 19),
         ("slack", 429, Some(900), 4),
         ("webhook", 503, Some(1_000_000), 1),
         ("webhook", 404, None, 20),

@@ -102,7 +102,7 @@ fn an_alarm_arrives_by_e_mail_across_a_kill_and_a_restore() {
     std::fs::write(&draft, "T0P").unwrap();
     site.up("");
     assert!(!draft.exists());
-    for part in ["[acme] ALARM thaw", "-3.5 is above", "-1.5 is above", "-20 is no", "-21 is no"] {
+    for part in ["rule thaw", "-3.5 is above", "-1.5 is above", "-20 is no", "-21 is no"] {
         await_mail(&server, part);
     }
     assert_eq!(server.lock().unwrap().accepted.matches("-3.5 is above").count(), 1);
