@@ -37,6 +37,15 @@ struct Room {
     bytes: usize,
 }
 
+/// One of the reports that share a message.
+struct Batched<'a> {
+    entry: &'a Entry,
+    /// Its place in the outbox.
+    position: usize,
+    /// The time of the recovery, if the same message has that of this alarm.
+    ended: Option<u64>,
+}
+
 /// The most urgent one first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Urgency {
@@ -60,8 +69,9 @@ impl Writer {
     /// The released content, with the text and the link that a person would get.
     pub(super) fn webhook(&self, entry: &Entry) -> Content {
         let mut content = entry.content();
-        content.insert("text", self.line(entry));
-        if let Some(link) = self.link(&[entry]) {
+        let report = Batched { entry, position: 0, ended: None };
+        content.insert("text", self.line(&report));
+        if let Some(link) = self.link(&[report]) {
             content.insert("link", link);
         }
         content
@@ -89,18 +99,17 @@ impl Writer {
         let ranked = rank(entries);
         let mut shown = Vec::new();
         let mut bytes = 0;
-        for (position, entry) in ranked.iter().take(room.lines) {
-            let line = shorten(&self.line(entry));
+        for report in ranked.iter().take(room.lines) {
+            let line = shorten(&self.line(report));
             bytes += line.len();
             if bytes > room.bytes {
                 break;
             }
-            shown.push((*position, line));
+            shown.push((report.position, line));
         }
         if let Some(further) = shown.get_mut(1..) {
             further.sort_by_key(|(position, _)| Reverse(*position));
         }
-        let ranked = Vec::from_iter(ranked.into_iter().map(|(_, entry)| entry));
         let mut lines = Vec::from_iter(shown.into_iter().map(|(_, line)| line));
         lines.extend(count_omitted(ranked.get(lines.len()..).unwrap_or_default()));
         ChatMessage {
@@ -111,8 +120,8 @@ impl Writer {
         }
     }
 
-    fn title(&self, ranked: &[&Entry]) -> Option<String> {
-        let (first, further) = ranked.split_first()?;
+    fn title(&self, ranked: &[Batched<'_>]) -> Option<String> {
+        let (Batched { entry: first, .. }, further) = ranked.split_first()?;
         let mut title = format!("[{}] {}", self.site, label(first));
         if let Some(rule) = &first.rule {
             title += &format!(" {rule}");
@@ -129,21 +138,21 @@ impl Writer {
     }
 
     /// Leads to the incident of the most urgent report, or to all if another one is as urgent.
-    fn link(&self, ranked: &[&Entry]) -> Option<String> {
+    fn link(&self, ranked: &[Batched<'_>]) -> Option<String> {
         let console = self.console_url.as_ref()?;
         let first = ranked.first()?;
-        let mut as_urgent = ranked.iter().take_while(|entry| urgency(entry) == urgency(first));
-        let id = incident_of(first).filter(|id| as_urgent.all(|it| incident_of(it) == Some(id)));
-        Some(
-            id.map_or_else(
-                || format!("{console}#/alarms"),
-                |id| format!("{console}#/incident/{id}"),
-            ),
-        )
+        let mut as_urgent = ranked.iter().take_while(|report| report.class() == first.class());
+        match incident_of(first.entry) {
+            Some(id) if as_urgent.all(|report| incident_of(report.entry) == Some(id)) => {
+                Some(format!("{console}#/incident/{id}"))
+            }
+            _ => Some(format!("{console}#/alarms")),
+        }
     }
 
     /// Has the time, because a delivery can be hours late.
-    fn line(&self, entry: &Entry) -> String {
+    fn line(&self, report: &Batched<'_>) -> String {
+        let entry = report.entry;
         let mut facts = Vec::new();
         match &entry.incident {
             Some(incident) if entry.is_reminder() => {
@@ -153,6 +162,7 @@ impl Writer {
             _ if entry.is_silence() && entry.is_alarm() => {}
             _ => facts.push(self.time(entry.report.time)),
         }
+        facts.extend(report.ended.map(|end| format!("ended {}", self.time(end))));
         facts.extend(entry.rule.as_ref().map(|rule| format!("rule {rule}")));
         let line = format!("{} {} ({})", label(entry), self.sentence(entry), facts.join(", "));
         foreign::line(&line).into_owned()
@@ -214,24 +224,43 @@ impl Writer {
     }
 }
 
-/// The entries with their positions, in the order in which they get room.
-fn rank(entries: &[Entry]) -> Vec<(usize, &Entry)> {
-    let mut turns = BTreeMap::new();
-    let mut keyed = Vec::new();
-    for (position, entry) in entries.iter().enumerate().rev() {
-        let turn: &mut usize = turns.entry((urgency(entry), &entry.rule)).or_default();
-        keyed.push(((urgency(entry), *turn), position, entry));
-        *turn += 1;
+impl Batched<'_> {
+    /// An alarm that has ended yields to those that last.
+    fn class(&self) -> (Urgency, bool) {
+        (urgency(self.entry), self.ended.is_some())
     }
-    // The sort is stable, so the newest one comes first among equals.
-    keyed.sort_by_key(|(key, ..)| *key);
-    keyed.into_iter().map(|(_, position, entry)| (position, entry)).collect()
 }
 
-fn count_omitted(ranked: &[&Entry]) -> Option<String> {
+/// The entries in the order in which they get room.
+fn rank(entries: &[Entry]) -> Vec<Batched<'_>> {
+    let mut ends = BTreeMap::new();
+    let mut counts = BTreeMap::<_, usize>::new();
+    let mut turns = Vec::new();
+    for (position, entry) in entries.iter().enumerate().rev() {
+        let mut report = Batched { entry, position, ended: None };
+        match incident_of(entry) {
+            Some(id) if entry.is_alarm() => report.ended = ends.get(id).copied(),
+            Some(id) if entry.report.event == Event::Recovery => {
+                ends.insert(id, entry.report.time);
+            }
+            _ => {}
+        }
+        let count = counts.entry((report.class(), &entry.rule)).or_default();
+        turns.push((*count, report));
+        *count += 1;
+    }
+    // In each turn, a quiet rule comes first. The sort is stable, so the newest report breaks ties.
+    turns.sort_by_key(|(turn, report)| {
+        let entry = report.entry;
+        (report.class(), *turn, counts.get(&(report.class(), &entry.rule)).copied())
+    });
+    turns.into_iter().map(|(_, report)| report).collect()
+}
+
+fn count_omitted(ranked: &[Batched<'_>]) -> Option<String> {
     let mut counts = BTreeMap::<Urgency, usize>::new();
-    for entry in ranked {
-        *counts.entry(urgency(entry)).or_default() += 1;
+    for report in ranked {
+        *counts.entry(urgency(report.entry)).or_default() += 1;
     }
     let parts = counts.into_iter().map(|(urgency, count)| {
         let (one, many) = match urgency {

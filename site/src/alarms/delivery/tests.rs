@@ -285,6 +285,25 @@ fn a_message_leads_with_the_alarm_of_a_value_and_links_to_its_incident() {
     );
 }
 
+#[test]
+fn a_quiet_rule_and_a_lasting_alarm_come_before_newer_noise() {
+    let of_incident = |id: &str, rule, event| Notification {
+        incident: Some(IncidentRef { id: id.to_owned(), start: START, reminder: 0 }),
+        ..limit(rule, event, "box", START)
+    };
+    let entries = entries_of([
+        of_incident("1", "leak", Event::Alarm),
+        of_incident("2", "hall", Event::Alarm),
+        of_incident("3", "hall", Event::Alarm),
+        of_incident("4", "door", Event::Alarm),
+        of_incident("4", "door", Event::Recovery),
+    ]);
+    let message = writer().chat(&entries);
+    assert!(message.lines[0].ends_with("rule leak)"), "{:?}", message.lines);
+    assert!(message.lines[2].ends_with("ended Fri 15 Jan 09:00 CET, rule door)"));
+    assert!(message.link.unwrap().ends_with("#/alarms"));
+}
+
 /// Five power cuts in a day, with a thaw and a leak at any time after each of the first four.
 #[derive(Debug)]
 struct BadDay {
