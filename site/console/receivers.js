@@ -59,8 +59,9 @@ export async function receiverChoice(label, key, selected = [],
     && textIfNone && note(textIfNone));
   options.addEventListener("change", showReach);
   showReach();
-  const add = () => askForReceiver(undefined, (added) => {
-    options.append(option(added, true));
+  const add = () => askForReceiver(undefined, (saved) => {
+    options.querySelector(`[name="${key}:${saved.name}"]`)?.closest("label").remove();
+    options.append(option(saved, true));
     showReach();
   });
   return {
@@ -101,9 +102,9 @@ async function test(name) {
 /**
  * The dialog stays open until a test message arrives, so that the owner can correct a mistake.
  * @param {Receiver} [present] the one to replace
- * @param {(added: Receiver) => void} [handleAdded]
+ * @param {(saved: Receiver) => void} [handleSaved]
  */
-function askForReceiver(present, handleAdded) {
+function askForReceiver(present, handleSaved) {
   const stored = new Set(present ? [present.name] : []);
   const kinds = [...KINDS.filter(([kind]) => kind === present?.kind),
     ...KINDS.filter(([kind]) => kind !== present?.kind)];
@@ -116,10 +117,10 @@ function askForReceiver(present, handleAdded) {
     action: "Save and test",
     submit: async (values) => {
       const name = present?.name ?? plainName(values.name);
-      const isStored = stored.has(name);
-      const saved = await post("receivers", { name, receiver: setupOf(values), replace: isStored });
+      const saved =
+        await post("receivers", { name, receiver: setupOf(values), replace: stored.has(name) });
       stored.add(name);
-      if (!isStored) handleAdded?.(saved);
+      handleSaved?.(saved);
       await test(name);
     },
   });

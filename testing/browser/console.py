@@ -13,6 +13,7 @@ from pathlib import Path
 import console_guards as guards
 import console_jobs as jobs
 import console_money as money
+import console_receivers as receivers
 import console_roles as roles
 import console_values as values
 import layout
@@ -40,6 +41,7 @@ def check_site(run: Run, program: Path, folder: Path) -> None:
             tab.look(f"{route or 'home'}-empty")
         thermometer = jobs.add_thermometer(tab)
         jobs.set_alarm(tab, site, thermometer)
+        receivers.check_receivers(tab, site)
         relay = jobs.switch_relay(tab, site)
         jobs.host_guest(tab, site, relay)
         guards.check_lost_answer(tab, site, relay)

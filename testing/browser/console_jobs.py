@@ -9,6 +9,7 @@ from pathlib import Path
 
 import layout
 from console_money import pay_member
+from console_receivers import add_in_form
 from console_site import MARKUP, Site, Tab, other_server
 from playwright.sync_api import expect
 from program import poll
@@ -40,19 +41,18 @@ def add_thermometer(tab: Tab) -> str:
 
 
 def set_alarm(tab: Tab, site: Site, token: str) -> None:
-    """The alarm reaches a webhook and Home."""
+    """The alarm reaches a phone and Home."""
     with other_server() as (url, messages), tab.job("set an alarm"):
         tab.click("Cold room")
         tab.click("Set an alarm")
         tab.choose("Value", "temp")
         tab.fill("Above", "25")
-        tab.choose("Tell me", "Webhook")
-        tab.fill("URL", url)
+        add_in_form(tab, "Phone", url)
         tab.look("alarm")
         tab.click("Set alarm")
         expect(tab.region("Alarms")).to_contain_text("temp is above 25")
         site.send(token, "cold-room/temp", 26.5)
-        assert "26.5" in str(poll("the alarm", lambda: messages))
+        poll("the alarm", lambda: "26.5" in str(messages))
         tab.click("Home")
         expect(tab.region("1 open alarm")).to_contain_text("Cold room: temp went above 25")
 

@@ -14,7 +14,7 @@ from playwright.sync_api import expect
 FRAME = {"Home", "Site", "Log out"}
 DESCRIBE = {"Describe", "Names and units"}
 CHART = {"Download CSV", "Save a report", "Alarms"}
-SITE = {"Partners", "Validators", "Time zone", "Alarms"}
+SITE = {"Partners", "Validators", "Time zone", "Receivers", "Alarms"}
 VIEWER = {"device/pump": CHART, "device/public": CHART, "site": SITE}
 OPERATOR = {
     "device/pump": CHART
@@ -22,7 +22,7 @@ OPERATOR = {
     | {"Add", "Switches", "On", "Add a switch", "Remove", "Set an alarm", "Rights"}
     | {"Settings", "Rename", "New token", "Disable"},
     "device/public": CHART | DESCRIBE | {"Add", "Switches", "On", "Set an alarm", "Rights"},
-    "site": SITE | {"Add", "Test", "Remove"},
+    "site": SITE | {"Add", "Test", "Remove", "Add a receiver", "Change"},
 }
 ROLE_REFUSAL = {"code": "role", "detail": "owner is needed for a device that an agreement reads"}
 

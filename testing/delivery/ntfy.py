@@ -2,7 +2,7 @@
 
 130 sensors fall silent five times, and a rule flaps all the while. A thaw and a leak between the
 power cuts must each arrive within a minute. The day is compressed into minutes, so the quota of the
-site gets no refills.
+site gets no refills, and the noise uses up its routine part first.
 """
 
 from __future__ import annotations
@@ -27,6 +27,8 @@ TOPIC = "night"
 SENSORS = 130
 POWER_CUTS = 5
 SILENCE_S = 6
+# The messages that a site sends at once. Later ones need its reserve.
+ROUTINE_MESSAGES = 20
 LIMITS = (
     "--visitor-message-daily-limit=250",
     "--visitor-request-limit-burst=60",
@@ -145,12 +147,17 @@ class Shop:
         events = map(json.loads, self.phone.read_text().split("\n")[:-1])
         return [it for it in events if it["event"] == "message" and part in it["message"]]
 
+    def await_messages(self, part: str, count: int) -> None:
+        """Waits until the phone has more than so many messages with this text."""
+        subject = f"message {count + 1} with {part!r}"
+        self.live_until(subject, lambda: len(self.messages(part)) > count, has_power=True)
+
     def await_alarm(self, reading: str, text: str) -> float:
         """Sends a reading, and returns the seconds until the phone has a further such alarm."""
         before = len(self.messages(text))
         start = time.monotonic()
         self.write(reading)
-        self.live_until(text, lambda: len(self.messages(text)) > before, has_power=True)
+        self.await_messages(text, before)
         return time.monotonic() - start
 
 
@@ -158,6 +165,8 @@ def live_through_the_day(shop: Shop) -> None:
     """Cuts the power five times, with a thaw and a leak after each of the first four cuts."""
     delays = []
     thaw = "ALARM Kühlraum 1: Temperature -6.5 °C is above -15 °C"
+    for count in range(1, ROUTINE_MESSAGES + 1):
+        shop.await_messages("", count)
     for cut in range(1, POWER_CUTS + 1):
         shop.await_silent(SENSORS)
         shop.await_silent(0)
