@@ -8,8 +8,8 @@ use weft_core::{digest::NodeId, market::objects::Listing};
 /// Future of [`Dial::dial`].
 pub type DialFuture<'a> = Pin<Box<dyn Future<Output = Result<Connection, DialError>> + Send + 'a>>;
 
-/// Opens QUIC connections with the protocol [`ALPN`](crate::frame::ALPN). The remote end must prove the
-/// requested key.
+/// Opens QUIC connections with the protocol [`ALPN`](crate::frame::ALPN). The remote end must prove
+/// the requested key.
 pub trait Dial: Send + Sync {
     /// Connects to the endpoint `id` at `address`.
     fn dial(&self, id: NodeId, address: SocketAddr) -> DialFuture<'_>;
