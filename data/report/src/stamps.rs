@@ -138,18 +138,18 @@ pub(crate) fn finding(report: &Report) -> Finding {
     let Report { stamps, settings: Settings { period, clock, .. }, .. } = report;
     let Some(until) = stamps.until else {
         let text = format!(
-            "No outside authority has stamped these readings. So this report cannot rule out that \
-             {forgers} replaced them afterwards, or kept a second record."
+            "This report has no time stamp of an outside authority. So it cannot rule out that \
+             {forgers} replaced the readings afterwards, or kept a second record."
         );
         return Finding::remark("Not stamped", text);
     };
     let is_whole = until >= period.to && stamps.unstamped_readings == 0;
     let mut text = format!(
-        "According to {} of {}, the record up to {} was fixed within {}, and each {}reading within \
-         {}.",
+        "According to {} of {}, each moment of the period{} was stamped within {}, and each {}\
+         reading within {}.",
         counted(stamps.count, "time stamp", "time stamps"),
         stamps.signer_names(),
-        clock.time(until),
+        if until < period.to { format!(" up to {}", clock.time(until)) } else { String::new() },
         duration(stamps.moment_wait_ms),
         if is_whole { "" } else { "stamped " },
         duration(stamps.reading_wait_ms),
@@ -165,8 +165,10 @@ pub(crate) fn finding(report: &Report) -> Finding {
         text += &format!(" {early} stamped before the stated time, and so not measured then.");
     }
     text += &format!(
-        " Stamps cannot rule out that {forgers} changed readings before their stamp, or kept a \
-         second record from the start. Only weft verify --stamp-authority checks the stamps."
+        " They cannot rule out that {forgers} changed readings before their stamp, dropped \
+         readings that arrived after {}, or kept a second record from the start. Only \
+         weft verify --stamp-authority checks the stamps.",
+        clock.time(until)
     );
     match (stamps.early_readings, is_whole) {
         (1.., _) => Finding::warning("Stamped early", text),
