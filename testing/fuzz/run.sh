@@ -18,7 +18,7 @@ for proof in $corpus/proofs/*_* $corpus/proofs/transfer; do
     tail -c +115 "$proof" >"$corpus/wire/${proof##*/}"
 done
 cp modules/templates/compiled/*.wasm $corpus/module
-cp data/stamp/samples/*.tsr testing/compat/files/*.stamps $corpus/stamps
+cp data/stamp/samples/*.tsr testing/compat/files/stamped/*.stamps $corpus/stamps
 printf '[{"bn":"a","bt":1.7e9,"u":"Cel","v":21.4},{"t":-5,"vs":"x"}]' >$corpus/formats/senml
 printf '\201\243\000\141t\002\371\115\140\006\040' >$corpus/formats/cbor
 printf '{"engine":{"rpm":9e2,"on":true},"list":[1,"2"]}' >$corpus/formats/json

@@ -249,4 +249,8 @@ def _arguments(story: Story, company: Company, stream: str) -> dict[str, str]:
         "generation": "1",
         "next": "0",
         "offset": "0",
+        "count": "0" * 64,
+        "since": "0",
+        "until": "1",
+        "committed": "0",
     }

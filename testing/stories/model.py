@@ -190,6 +190,7 @@ class Folder:
     # The described unit of each stream or pattern, and the zone that the owner has chosen.
     units: dict[str, str] = field(default_factory=dict)
     time_zone: str | None = None
+    is_stamped: bool = False
 
     def reserve(self, company: str, name: str) -> None:
         """Lets a name select one company, whatever names the others claim."""

@@ -33,6 +33,7 @@ class Rule(Enum):
     COMMITTEE = "network: an approved change of the validators takes effect"
     FIGURES = "reports: verdict and figures follow from the readings"
     FINDINGS = "reports: the owner is proved, and each doubt about the record has its finding"
+    STAMPED = "reports: a time stamp covers each earlier reading, and is in each later backup"
     LISTS = "honesty: the lists of a site show the effect of each successful request"
     DOCTOR = "honesty: the doctor of a site without a working ledger says so"
     WARNED = "honesty: a site warns of a used-up quota, and of a sensor with a wrong clock"

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING
 
 import changes
 import first_day
+import forgery
 import sites
 import stages
 from checks import check_all, require_bundle
@@ -111,6 +112,7 @@ def main() -> int:
     parser.add_argument("--short", action="store_true", help="one validator in place of four")
     parser.add_argument("--changes", action="store_true", help="only the table of changes")
     parser.add_argument("--sites", action="store_true", help="only the year of two sites")
+    parser.add_argument("--forgery", action="store_true", help="only the forged reports")
     parser.add_argument("--keep", type=Path, help="new folder that keeps the aged network")
     args = parser.parse_args()
     if args.keep:
@@ -119,6 +121,8 @@ def main() -> int:
     try:
         if args.changes:
             run_changes(args.program, folder, args.seed)
+        elif args.forgery:
+            forgery.run(args.program, folder)
         elif args.sites:
             sites.run(args.program, folder)
         else:

@@ -56,7 +56,6 @@ class Authority:
         self.folder = folder
         self.variables = variables
         self.root = folder / "root.pem"
-        self.requests = 0
         # Replaces each answer. `None` stands for a failure of the server.
         self.change: Callable[[bytes], bytes | None] = lambda answer: answer
         if self.root.exists():
@@ -98,7 +97,6 @@ class Authority:
 
         class Handler(BaseHTTPRequestHandler):
             def do_POST(self) -> None:
-                authority.requests += 1
                 request = self.rfile.read(int(self.headers["Content-Length"]))
                 is_query = self.headers["Content-Type"] == "application/timestamp-query"
                 answer = authority.change(authority.answer(request)) if is_query else None

@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/syscall.h>
+#include <sys/time.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -56,6 +57,24 @@ int clock_gettime(clockid_t clock, struct timespec *time)
     if (!result && (clock == CLOCK_MONOTONIC || clock == CLOCK_BOOTTIME))
         *time = add(*time, offsets->passed);
     return result;
+}
+
+/* OpenSSL reads the clock with these two, for time stamps and for certificates. */
+int gettimeofday(struct timeval *time, void *zone)
+{
+    struct timespec now;
+    int result = clock_gettime(CLOCK_REALTIME, &now);
+    *time = (struct timeval){now.tv_sec, now.tv_nsec / 1000};
+    return result;
+}
+
+time_t time(time_t *copy)
+{
+    struct timespec now;
+    clock_gettime(CLOCK_REALTIME, &now);
+    if (copy)
+        *copy = now.tv_sec;
+    return now.tv_sec;
 }
 
 /* Rust's timed waits give the kernel a deadline on the monotonic clock, which must be its own. */

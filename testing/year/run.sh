@@ -1,7 +1,8 @@
 #!/bin/sh
 # Runs the test of a year; see README.md.
 #
-#     sh testing/year/run.sh PROGRAM [--seed N] [--short | --changes | --sites] [--keep FOLDER]
+#     sh testing/year/run.sh PROGRAM [--seed N] [--keep FOLDER]
+#         [--short | --changes | --sites | --forgery]
 set -eu
 here=$(cd "$(dirname "$0")" && pwd)
 PYTHONPATH=$here/../compat exec python3 -B "$here" "$@"

@@ -20,6 +20,7 @@ from plant import PATIENCE
 from ports import reserve_ports
 from program import StepError, Weft, ask, poll
 from service import Service
+from stamps import HourlyStamps
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -269,12 +270,14 @@ def run(program: Path, folder: Path) -> None:
         year.pass_days(days, secrets)
         year.check(secrets)
         backups.check(days)
+        stamps.check(year.day())
         seconds = time.monotonic() - start
         print(f"day {year.day():3.0f}  {name:<18} ok  {seconds:4.0f} s", flush=True)
 
     try:
         secrets = year.set_up()
         backups = DailyBackups(year.farm.weft, STREAM)
+        stamps = HourlyStamps(year.farm.weft, year.clock, STREAM)
         for day in CHECK_DAYS:
             check("sites", max(day - year.day(), 0))
         for site in sites:

@@ -172,6 +172,27 @@ fn the_running_tally_is_that_of_the_ledger() {
     assert!(PROOF.windows(bytes.len()).any(|found| found == bytes));
 }
 
+/// A site has written these files, with stamps of `openssl ts`.
+#[test]
+fn the_released_samples_are_valid() {
+    let folder = "../../testing/compat/files/stamped";
+    let read = |name| std::fs::read(format!("{folder}/{name}")).unwrap();
+    let mut root = TrustedAuthorities::default();
+    root.add(&read("root.pem")).unwrap();
+    let mut tokens = Vec::new();
+    let end = Segment::read(&read("2027-01.000.stamps"), |stamp| {
+        assert!(Token::parse(&stamp.token()).unwrap().stamps(&stamp.batch.message()));
+        tokens.push(stamp.token());
+    });
+    assert!(end.is_some());
+
+    let trust = String::from_utf8(read("committee.toml")).unwrap().parse().unwrap();
+    let (evidence, log) = Evidence::verify(&read("report.range"), &trust, &DeviceVerifier).unwrap();
+    let list = StampList::from_bytes(&read("report.stamps")).unwrap();
+    assert_eq!(CountHistory::new(&evidence, &log).check(&list, Some(&root)), Ok(()));
+    assert_eq!(list.stamps.iter().filter(|it| tokens.contains(&list.token(it))).count(), 4);
+}
+
 #[test]
 fn a_report_gets_the_first_stamp_on_each_moment_and_on_each_wanted_entry() {
     let history = hourly(12);
