@@ -112,7 +112,14 @@ function valueEditor(quantities, selector) {
     inputOf(name).value ||= usual;
     targets.forEach((target, at) => target && (inputOf(target).value ||= rest[at]));
   };
-  const patches = () => patchesOf([selector], changes(before, read()));
+  const patches = () => {
+    const now = read();
+    const changed = changes(before, now);
+    // A name or a unit would bring a measurement to Home, although its box is empty.
+    const staysOff = ("name" in changed || "unit" in changed) && !now.home
+      && first.order < DIAGNOSTIC_ORDER;
+    return patchesOf([selector], staysOff ? { ...changed, home: false } : changed);
+  };
   return { element: fields, suggest, patches };
 }
 

@@ -1,7 +1,7 @@
 // Quantities: the newest value of each series of a device, as the site describes it.
 
 import { el } from "../shared/dom.js";
-import { fieldName, valueText } from "../shared/values.js";
+import { fieldName } from "../shared/values.js";
 import { age, untrusted } from "../shared/words.js";
 import { seriesKey } from "../streams/readings.js";
 import { menu } from "./forms.js";
@@ -120,12 +120,6 @@ export const withUnit = (label, quantity) =>
 export const withoutNoise = (value) =>
   (!Number.isInteger(value) && Math.fround(Number(value.toPrecision(7))) === value
     ? Number(value.toPrecision(7)) : value);
-
-/** @param {Value} value */
-export const isNumber = (value) => value.value !== undefined;
-
-/** @param {Value} value */
-export const shownValue = (value) => valueText(value);
 
 /** The value in large type, with a smaller unit. @param {Quantity} quantity */
 export function figureOf({ value, text, unit, isState, limits: { min, max } }) {

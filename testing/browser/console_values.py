@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import json
 import re
 import time
 
 from console_site import MARKUP, Site, Tab
 from playwright.sync_api import expect
+from program import poll
 
 THERMOMETERS = 56
 DOORS = 4
@@ -22,6 +24,7 @@ def check_values(tab: Tab, site: Site) -> None:
     name_bridge(tab, site)
     follow_door(tab, site)
     describe_one(tab, site)
+    describe_offer(site)
     show_relay(tab, site)
     set_zone(tab, site)
     for name in ("zigbee", "boiler"):
@@ -117,6 +120,29 @@ def describe_one(tab: Tab, site: Site) -> None:
     expect(tab.region("Chart")).to_contain_text("Kühlraum 3: Core")
     listed = site.call("GET", "values?stream=zigbee/%23")
     assert [value["text"] for value in listed if value["name"] == "Core"] == ["-5.25 °C"]
+
+
+def describe_offer(site: Site) -> None:
+    """An offer follows the descriptions of its stream, which only an owner can change."""
+    stream = "zigbee/zigbee2mqtt/door_1"
+    site.call("POST", "sales", {"stream": stream, "price": 1})
+
+    def offers() -> str:
+        return site.weft.run("market", "list").ok().out.decode()
+
+    assert "Door 1" in offers()
+    assert "contact: Contact, 0 = open, 1 = closed." in offers()
+    link = site.weft.run("login", "--browser", "describer", "--role=operator").ok().out.decode()
+    code = link.split()[0].partition("#login=")[2]
+    login = json.loads(site.ask("", "POST", "/site/v1/logins", {"secret": code}).body)["token"]
+    patch = {"stream": "zigbee/#", "field": "contact"}
+    for change, is_allowed in (({"name": "Gate"}, False), ({"home": True}, True)):
+        answer = site.ask(login, "POST", "/site/v1/descriptions", [patch | change])
+        assert (answer.status == 200) == is_allowed, answer
+    site.call("POST", "descriptions", [patch | {"name": "Gate"}])
+    poll("the new description", lambda: "contact: Gate" in offers())
+    site.call("DELETE", f"sales?stream={stream}")
+    site.call("DELETE", "logins/describer")
 
 
 def show_relay(tab: Tab, site: Site) -> None:

@@ -49,6 +49,8 @@ pub(crate) struct ShownValue {
     pub(crate) name: String,
     pub(crate) unit: Option<String>,
     pub(super) field: String,
+    /// Whether a description has its name or its unit.
+    pub(super) is_described: bool,
     pub(super) kind: Option<ValueKind>,
     pub(super) words: BTreeMap<String, String>,
     pub(super) home: Option<bool>,
@@ -130,6 +132,7 @@ impl Descriptions {
             name: own().find_map(|it| it.name.clone()).unwrap_or_else(|| name.to_owned()),
             unit: own().find_map(|it| it.unit.clone()).or(sent_unit.map(guess::symbol)),
             field: field.to_owned(),
+            is_described: own().any(|it| it.name.is_some() || it.unit.is_some()),
             kind: own().find_map(kind_of),
             words: own().map(|it| &it.words).find(|it| !it.is_empty()).cloned().unwrap_or_default(),
             home: all.iter().find_map(|it| it.home),

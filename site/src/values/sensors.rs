@@ -192,7 +192,7 @@ impl Presentation {
     }
 }
 
-/// The defaults do not depend on descriptions, so hiding one value brings no other one up.
+/// The default of a value depends on no other description, so hiding one brings no other one up.
 fn choose_for_home(readings: Vec<&mut NewestReading>) {
     let values = readings.iter().flat_map(|reading| &reading.values);
     let mut ranked = Vec::from_iter(values.map(|value| (Rank::of(value), value.name.clone())));
@@ -208,7 +208,9 @@ fn choose_for_home(readings: Vec<&mut NewestReading>) {
     for reading in readings {
         for (value, shown) in reading.values.iter().zip(&mut reading.shown) {
             let is_usual = ranked.iter().any(|(_, field)| *field == value.name);
-            shown.home = shown.described.home.unwrap_or(is_usual || guess::is_low_battery(value));
+            let is_named = shown.described.is_described && Rank::of(value) != Rank::Diagnostic;
+            let is_telling = is_usual || is_named || guess::is_low_battery(value);
+            shown.home = shown.described.home.unwrap_or(is_telling);
         }
     }
 }

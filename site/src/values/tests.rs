@@ -118,6 +118,16 @@ fn each_property_comes_from_the_most_specific_description_in_any_order() {
 }
 
 #[test]
+fn a_name_brings_a_measurement_to_home_but_no_battery() {
+    let all = described(json!([
+        {"stream": "d/#", "field": "t", "name": "Load"},
+        {"stream": "d/#", "field": "battery", "unit": "%"},
+    ]));
+    let messages = [("d/air", r#"{"t":4,"u":5,"battery":90,"contact":true}"#)];
+    assert_eq!(home(&all, &messages), "Load 4, contact yes");
+}
+
+#[test]
 fn a_partner_describes_only_its_own_devices_and_yields_to_the_owner() {
     let mut all = described(json!([
         {"stream": "#", "field": "t", "name": "Own", "unit": "K"},
