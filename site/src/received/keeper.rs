@@ -160,6 +160,7 @@ impl Keeper<'_> {
         let admitted = offers.iter().filter(|offer| offer.admission == Admission::Admitted);
         let admitted = Vec::from_iter(admitted);
         let catalog = self.update_catalog(&admitted, &refusals).await?;
+        received.compared.get_or_init(|| ());
 
         let kept = BTreeSet::from_iter(catalog.copies.iter().map(|copy| copy.number));
         self.copies.retain(|number, _| kept.contains(number));

@@ -27,10 +27,12 @@ pub struct SharedPlace {
     /// Address of the device.
     pub device: String,
     pub gateway: FixedPeer,
+    /// The name of the owner, if its site does not answer.
+    pub away: Option<String>,
 }
 
 impl From<SharedPlace> for SavedShare {
-    fn from(SharedPlace { device, gateway }: SharedPlace) -> Self {
+    fn from(SharedPlace { device, gateway, .. }: SharedPlace) -> Self {
         Self { device, grant: None, gateway }
     }
 }

@@ -21,6 +21,10 @@ use crate::{
     site::{api::SiteReading, reports::ReportContext, rows::SiteRow},
 };
 
+/// Longest wait for a certified state while the owner of a stream is away, and may have been the
+/// only validator. A ledger at rest commits three times in 8 s.
+const AWAY_PATIENCE: Duration = Duration::from_secs(8);
+
 /// The rows of a query, oldest first. A sealed batch that the key cannot open is a row too.
 pub struct Rows {
     pub(in crate::client) query: Query,
@@ -163,12 +167,31 @@ impl Internal<'_> {
         place: Option<SharedPlace>,
         selection: &ReadOptions,
         committee: Option<&Path>,
-        options: ReportOptions,
+        mut options: ReportOptions,
         stamps: Option<&dyn StampSource>,
     ) -> Result<PendingReport, Error> {
         let (mut query, trust) = self.proof_query(stream, selection, committee).await?;
+        let away = match &place {
+            Some(place) => place.away.clone(),
+            None => query.site_with_copy().await.map(|(_, partner)| partner),
+        };
         query.private.place = place;
-        Box::pin(report::begin(&query, trust, options, stamps, self.client.notes)).await
+        // Public readings need no owner, so the attempt is worth a moment.
+        if away.is_some() {
+            options.patience = options.patience.min(AWAY_PATIENCE);
+        }
+        let pending = report::begin(&query, trust, options, stamps, self.client.notes);
+        match (Box::pin(pending).await, away) {
+            (Err(error), Some(partner))
+                if matches!(error.kind(), ErrorKind::Unreachable | ErrorKind::Refused) =>
+            {
+                let cause = format!("{partner} is away, and a report needs the proof of its site");
+                Err(Error::new(ErrorKind::Unreachable, cause).next(
+                    "retry when that site is back; charts and exports use your copy meanwhile",
+                ))
+            }
+            (pending, _) => pending,
+        }
     }
 
     /// Sends the readings that wait at a site. Returns the query and the trusted committee.

@@ -25,7 +25,7 @@ use weft_text::{
 
 use super::Internal;
 use crate::{
-    ALL_ISSUERS, Error, ErrorKind, SeriesSelector, Share,
+    ALL_ISSUERS, Error, ErrorKind, ReadOptions, SeriesSelector, Share,
     devices::resolver::Issuer,
     private::opener::{BatchOpener, SealedRecord},
     query::{Selector, issuers::FollowFilter},
@@ -72,6 +72,14 @@ impl Internal<'_> {
     ) -> Result<(), E> {
         let notes = self.client.notes;
         let mut selected = self.tail_filter(stream, options).await?;
+        if selected.selector.issuer.is_some()
+            && let Ok(query) = self.client.query(stream, &ReadOptions::default()).await
+            && let Some((_, partner)) = query.site_with_copy().await
+        {
+            notes.note(&format!(
+                "warning: {partner} is away, so the tail waits for it; `weft read` has your copy"
+            ));
+        }
         let stream = selected.single();
         let mut opener = None;
         if !options.is_sealed {
