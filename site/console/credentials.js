@@ -34,10 +34,10 @@ const SHOWN = 10;
 const KINDS = {
   login: "Login", code: "Unused login link", ticket: "Invitation", link: "Guest link",
   share: "Share", reader: "Reader token", query: "Query tokens", device: "Device token",
-  alarm: "Alarm rule", receiver: "Receiver",
+  alarm: "Alarm rule", receiver: "Receiver", schedule: "Scheduled reports",
 };
 /** These stay after the end of their login, because they would otherwise fail unnoticed. */
-const LASTING_KINDS = ["device", "share", "alarm", "receiver"];
+const LASTING_KINDS = ["device", "share", "alarm", "receiver", "schedule"];
 
 /** @param {Credential} credential */
 const kindOf = ({ kind }) => KINDS[kind] ?? capitalized(kind);
@@ -92,7 +92,7 @@ function entry(credential, ...side) {
   const { kind, name, role, opens, creator, until, last_use: lastUse } = credential;
   const facts = [
     creator && `created by ${creator}`,
-    !["share", "alarm", "receiver"].includes(kind)
+    !["share", "alarm", "receiver", "schedule"].includes(kind)
       && (lastUse ? `last used ${when(lastUse)}` : "no known use"),
     until ? `ends ${when(until)}` : "no end",
   ];

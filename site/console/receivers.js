@@ -65,7 +65,7 @@ export async function receiverChoice(label, key, selected = [],
     showReach();
   });
   return {
-    field: el("fieldset", { class: "receivers" }, el("legend", {}, label), options, reach,
+    field: el("fieldset", { class: "choices" }, el("legend", {}, label), options, reach,
       el("div", { class: "row" }, button("Add a receiver", add, "small"))),
     /** @param {Record<string, string>} values */
     read: (values) => Object.keys(values).filter((name) => name.startsWith(`${key}:`))

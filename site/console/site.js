@@ -14,6 +14,7 @@ import { slot } from "./page.js";
 import { askToInvite, partnerList } from "./partners.js";
 import { receiverSection } from "./receivers.js";
 import { saleList } from "./sales.js";
+import { scheduleSection } from "./schedules.js";
 import { hasRole } from "./session.js";
 import { shareList } from "./shares.js";
 import { stampSection } from "./stamps.js";
@@ -49,6 +50,7 @@ export function showSite({ page, status }) {
       isOwner && !isDemo && [
         backupSection(page, status.name),
         stampSection(page),
+        scheduleSection(page),
         section("For sale", null,
           page.list("sales", (all) => [saleList(all), resume("sales", all)])),
       ],

@@ -51,6 +51,7 @@ static ASSETS: &[Asset] = &assets![
     "receivers.js" SCRIPT,
     "rights.js" SCRIPT,
     "sales.js" SCRIPT,
+    "schedules.js" SCRIPT,
     "session.js" SCRIPT,
     "shares.js" SCRIPT,
     "site.js" SCRIPT,

@@ -22,6 +22,7 @@ use crate::{
     access::{Access, caller::LoggedIn, readers::query_key},
     alarms,
     api::{devices::records, links, shares, tokens},
+    scheduled_reports,
     site::Site,
 };
 
@@ -107,6 +108,7 @@ pub(crate) async fn end(
         }),
         CredentialKind::Alarm => alarms::remove(site, key).await.map(drop),
         CredentialKind::Receiver => alarms::receivers::remove(site, &key).map(drop),
+        CredentialKind::Schedule => scheduled_reports::remove(site, &key).map(drop),
         CredentialKind::Share => shares::end_with_grant(site, &key).await,
         CredentialKind::Reader | CredentialKind::Query => remove_token(site, kind, &key).await,
     }?;
@@ -257,6 +259,11 @@ async fn of_own_stores(site: &Site) -> Result<Vec<Credential>, Error> {
     for receiver in alarms::receivers::list(site) {
         let opens = format!("the messages of its rules, as {}", receiver.description);
         all.push(Credential::new(CredentialKind::Receiver, &receiver.name, opens));
+    }
+    for listed in scheduled_reports::list(site) {
+        let places = Vec::from_iter(listed.deliveries.iter().map(|it| it.to.to_string()));
+        let opens = format!("reports of each {}, {}", listed.every, places.join(", "));
+        all.push(Credential::new(CredentialKind::Schedule, &listed.name, opens));
     }
     let records = records(site).await?;
     all.extend(of_queries(site, &records).await?);

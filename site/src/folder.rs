@@ -299,6 +299,10 @@ impl Folder {
         self.0.join("backups.toml")
     }
 
+    pub(crate) fn report_schedules(&self) -> PathBuf {
+        self.0.join("report-schedules.toml")
+    }
+
     pub(crate) fn last_backup(&self) -> PathBuf {
         self.0.join("last-backup")
     }

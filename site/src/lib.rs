@@ -49,6 +49,8 @@ mod reports;
 pub mod restore;
 mod rights;
 mod sales;
+pub mod schedule;
+pub mod scheduled_reports;
 mod settings;
 mod signers;
 mod site;

@@ -166,7 +166,7 @@ async fn journal_chunks(site: &Site, device: &str) -> Result<Option<JournalChunk
 }
 
 impl ReportRequest {
-    fn options(&self) -> Result<ReportOptions, Error> {
+    pub(crate) fn options(&self) -> Result<ReportOptions, Error> {
         let span_ms = |name, text: &Option<String>| {
             let parse = |text: &str| parse_span(text).ok_or("use a span such as 90s, 30m or 2h");
             let span = parse_optional(name, text.as_deref(), parse)?;

@@ -31,6 +31,7 @@ use crate::{
     members::{Roster, replaced},
     renewal,
     sales::Sales,
+    scheduled_reports::ScheduledReports,
     settings::SiteSettings,
     site::Site,
     stamps::store::StampStore,
@@ -90,6 +91,7 @@ pub fn restore(
     let later_members =
         folder.as_owner(|| Ok(read_optional(&folder.members()).unwrap_or_default()))?;
     let later_backups = folder.as_owner(|| Ok(BackupState::open(folder).ok()))?.map(|it| it.get());
+    let later_reports = folder.as_owner(|| Ok(ScheduledReports::open(folder).ok()))?;
     let mut notes = Vec::new();
     let mut roster = Arc::default();
     install(backup, std::slice::from_ref(&place), |draft| {
@@ -107,6 +109,7 @@ pub fn restore(
         }
         roster = restore_members(&draft, later_members.as_deref(), &mut notes)?;
         notes.extend(restore_backups(&draft, later_backups.as_deref())?);
+        notes.extend(ScheduledReports::open(&draft)?.restore(later_reports.as_ref())?);
         if AlarmStore::open(&draft).is_ok_and(|alarms| alarms.has_rules()) {
             notes.push(
                 "note: the alarm rules of the backup apply at once, also those that you have \

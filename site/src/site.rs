@@ -54,6 +54,7 @@ use crate::{
     restore,
     rights::Rights,
     sales::{self, Sales},
+    scheduled_reports::{self, ScheduledReports},
     settings::SiteSettings,
     signers::Signers,
     stamps::{self, Stamps},
@@ -104,6 +105,7 @@ pub struct Site {
     pub(crate) alarms: Arc<AlarmStore>,
     pub(crate) receivers: Receivers,
     pub(crate) backups: Arc<Backups>,
+    pub(crate) scheduled_reports: ScheduledReports,
     /// The client of the owner's account, with full access to the node.
     pub(crate) client: Client,
     pub(crate) owner: String,
@@ -212,6 +214,7 @@ impl Site {
             alarms: AlarmStore::open(&plan.folder)?,
             receivers: Receivers::open(&plan.folder)?,
             backups: Backups::open(&plan.folder)?,
+            scheduled_reports: ScheduledReports::open(&plan.folder)?,
             counter: Arc::new(Counter::new(
                 client.clone(),
                 node.handle(),
@@ -393,6 +396,7 @@ impl Site {
             never = upkeep => never,
             never = tls::follow(self) => never,
             never = Box::pin(backup::schedule::run(self)) => never,
+            never = Box::pin(scheduled_reports::run(self)) => never,
             never = Box::pin(credentials::run(self)) => never,
             never = Box::pin(stamps::run(self)) => never,
             never = Box::pin(owner::run(self)), if self.settings().is_ok() => never,

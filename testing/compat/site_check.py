@@ -164,7 +164,9 @@ def check_kept_policy(farm: Weft, facts: dict[str, str]) -> None:
     farm.run("import", "export.lp", "--yes").ok()
     rows = farm.run("--json", "read", "meter/#", "--since=2023-01-01", "--live").ok().lines()
     streams = sorted(row["stream"] for row in rows if "load" in row["stream"])
-    require("streams of the policies", streams, ["meter/load", "meter/load", "meter/rp.hourly/load"])
+    require(
+        "streams of the policies", streams, ["meter/load", "meter/load", "meter/rp.hourly/load"]
+    )
 
 
 def check_backup(users: Users, facts: dict[str, str], clock: Any) -> None:

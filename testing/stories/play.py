@@ -20,7 +20,8 @@ import steps_companies
 import steps_money
 import steps_outages
 import steps_reading
-import steps_renewal
+import steps_renewal  # noqa: F401
+import steps_schedules  # noqa: F401
 import steps_stamps  # noqa: F401
 from check_access import check_credentials, check_routes, principals
 from check_lists import check_balances, check_lists, check_offers

@@ -19,6 +19,7 @@ from network import CLOCK_TOLERANCE
 from plant import PATIENCE
 from ports import reserve_ports
 from program import StepError, Weft, ask, poll
+from scheduled_reports import MonthlyReports
 from service import Service
 from stamps import HourlyStamps
 
@@ -271,6 +272,7 @@ def run(program: Path, folder: Path) -> None:
         year.check(secrets)
         backups.check(days)
         stamps.check(year.day())
+        reports.check()
         seconds = time.monotonic() - start
         print(f"day {year.day():3.0f}  {name:<18} ok  {seconds:4.0f} s", flush=True)
 
@@ -278,6 +280,8 @@ def run(program: Path, folder: Path) -> None:
         secrets = year.set_up()
         backups = DailyBackups(year.farm.weft, STREAM)
         stamps = HourlyStamps(year.farm.weft, year.clock, STREAM)
+        year.send(secrets)
+        reports = MonthlyReports(year.farm.weft, STREAM, year.clock)
         for day in CHECK_DAYS:
             check("sites", max(day - year.day(), 0))
         for site in sites:

@@ -14,8 +14,8 @@ use crate::{
         config, context, count, credentials, dev, device, doctor, export, faucet, firmware,
         forward, gateway, get, grant, history, import, incident, init, invite, journal, key, label,
         login, market, network, node, org, peer, post, proof, read, receiver, recovery, renew,
-        restore, rotate, send, share, sql, stamp, statement, status, streams, tail, token, trace,
-        up, value, verify, watch,
+        restore, rotate, schedule, send, share, sql, stamp, statement, status, streams, tail,
+        token, trace, up, value, verify, watch,
     },
     failure::Failure,
     help,
@@ -135,6 +135,8 @@ pub(crate) enum Command {
     Value(value::Args),
     /// Show or set the time zone of your site's messages and reports
     TimeZone(value::ZoneArgs),
+    /// Let your site send reports each month, week or day, into a folder or by e-mail
+    Schedule(schedule::Args),
     /// Show a transaction
     Get(get::Args),
     /// Show the address of an account

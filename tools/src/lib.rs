@@ -46,8 +46,8 @@ use self::{
     commands::{
         address, agree, balance, bench, clock, command, committee, completions, config, context,
         dev, device, doctor, export, faucet, firmware, forward, gateway, get, grant, history, init,
-        key, label, node, org, peer, post, proof, read, recovery, rotate, send, sql, statement,
-        status, streams, tail, token, trace, verify, watch,
+        key, label, node, org, peer, post, proof, read, recovery, rotate, schedule, send, sql,
+        statement, status, streams, tail, token, trace, verify, watch,
     },
     failure::Failure,
     output::Output,
@@ -159,6 +159,7 @@ async fn run(command: Command, output: Output) -> Result<(), Failure> {
         Command::Label(args) => label::run(args, output).await,
         Command::Balance(args) => balance::run(args, output).await,
         Command::Send(args) => args.run(async |args| send::run(args, output).await).await,
+        Command::Schedule(args) => schedule::run(args, output).await,
         Command::Rotate(args) => rotate::run(args, output).await,
         Command::History(args) => history::run(args, output).await,
         Command::Statement(args) => statement::run(args, output).await,

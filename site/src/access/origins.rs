@@ -106,7 +106,8 @@ impl Access {
                 | CredentialKind::Share
                 | CredentialKind::Device
                 | CredentialKind::Alarm
-                | CredentialKind::Receiver => {}
+                | CredentialKind::Receiver
+                | CredentialKind::Schedule => {}
             }
         }
         self.origins = origins;
@@ -146,7 +147,8 @@ impl Access {
             | CredentialKind::Query
             | CredentialKind::Device
             | CredentialKind::Alarm
-            | CredentialKind::Receiver => true,
+            | CredentialKind::Receiver
+            | CredentialKind::Schedule => true,
         });
         self.origins = origins;
     }

@@ -417,6 +417,15 @@ pub(crate) const TABLE: &[Row] = &[
         ],
     },
     Row {
+        subject: "scheduled reports, which take readings out of the site for good",
+        open_to: &[OWNER],
+        routes: &[
+            "POST /site/v1/report-schedules",
+            "GET /site/v1/report-schedules",
+            "DELETE /site/v1/report-schedules/{name}",
+        ],
+    },
+    Row {
         subject: "changing members and validators",
         open_to: &[OWNER],
         routes: &[

@@ -29,7 +29,7 @@ const SUBMIT_TIME: Duration = Duration::from_secs(600);
 const QUIT_TIME: Duration = Duration::from_secs(2);
 
 /// Maximum size of the attachments of one e-mail. Base64 makes them 25 MB, a common limit.
-const ATTACHMENT_BYTES_MAX: usize = 18_000_000;
+pub(crate) const ATTACHMENT_BYTES_MAX: usize = 18_000_000;
 
 /// The name in `EHLO` of a machine without a domain. RFC 5321 allows no bare host name.
 const ADDRESS_LITERAL: &str = "[127.0.0.1]";

@@ -52,7 +52,7 @@ pub(crate) use self::{
     erasures::{forget_erased, forget_erased_in},
     facts::facts,
     feed::rewind,
-    mail::Mail,
+    mail::{ATTACHMENT_BYTES_MAX, Attachment, Mail},
     receivers::Receivers,
     shared::{SharedErasures, all_readings_of, forget_shared, without_shared},
     store::AlarmStore,

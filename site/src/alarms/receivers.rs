@@ -96,14 +96,12 @@ impl Receivers {
     }
 
     /// Fails unless `name` is an e-mail address.
-    #[expect(dead_code, reason = "for scheduled reports")]
     pub(crate) fn check_mailbox(&self, name: &str) -> Result<(), Error> {
         self.mailbox(name).map(drop)
     }
 
     /// Makes one attempt, outside the outbox and the quota of the alarms. The caller retries, and
     /// first waits for the pause in the error.
-    #[expect(dead_code, reason = "for scheduled reports")]
     pub(crate) async fn send_mail(&self, name: &str, mail: &Mail) -> Result<(), FailedAttempt> {
         let mailbox = self.mailbox(name).map_err(|it| FailedAttempt::new(it.cause().to_owned()))?;
         Mailer::new(&mailbox).map_err(FailedAttempt::new)?.send(mail).await
@@ -166,6 +164,7 @@ pub(crate) fn add(site: &Site, new: NewReceiver) -> Result<NamedReceiver, Error>
     new.receiver.open().map_err(invalid)?;
     site.receivers.0.update(|stored| stored.insert(new))?;
     site.alarms.state().outboxes.resume(&Receiver::Named { name: name.clone() });
+    site.scheduled_reports.retry();
     show(site, &name)
 }
 
@@ -186,7 +185,7 @@ pub(crate) async fn test(site: &Site, name: &str) -> Result<NamedReceiver, Error
 /// Removes a receiver that nothing uses, and returns its last state.
 pub(crate) fn remove(site: &Site, name: &str) -> Result<NamedReceiver, Error> {
     let listed = show(site, name)?;
-    if let Some((first, further)) = users(&listed).split_first() {
+    if let Some((first, further)) = users(site, &listed).split_first() {
         let others = if further.is_empty() { "" } else { ", among others" };
         let cause = format!("{name} is the receiver of {first}{others}");
         return Err(Error::new(ErrorKind::Refused, cause).next(
@@ -224,8 +223,10 @@ async fn send(site: &Site, receiver: &Receiver, entries: Vec<Entry>) -> Result<(
 }
 
 /// Names all that would fail without this receiver.
-fn users(receiver: &NamedReceiver) -> Vec<String> {
-    receiver.rules.iter().map(|rule| format!("the alarm rule {rule}")).collect()
+fn users(site: &Site, receiver: &NamedReceiver) -> Vec<String> {
+    let rules = receiver.rules.iter().map(|rule| format!("the alarm rule {rule}"));
+    let schedules = site.scheduled_reports.using(&receiver.name).into_iter();
+    rules.chain(schedules.map(|name| format!("the schedule {name}"))).collect()
 }
 
 fn show(site: &Site, name: &str) -> Result<NamedReceiver, Error> {

@@ -27,6 +27,7 @@ pub(crate) mod readings;
 mod received;
 mod receivers;
 mod renewal;
+mod report_schedules;
 mod reports;
 pub(crate) mod rights;
 mod sales;
@@ -212,6 +213,9 @@ fn routes_of_readings() -> Vec<Route> {
         Route::new(Method::GET, "/journal.csv", journal::table),
         Route::new(Method::POST, "/devices/{name}/notes", journal::add_note),
         Route::new(Method::POST, "/flush", readings::flush),
+        Route::new(Method::POST, "/report-schedules", report_schedules::add),
+        Route::new(Method::GET, "/report-schedules", report_schedules::list),
+        Route::new(Method::DELETE, "/report-schedules/{name}", report_schedules::remove),
         Route::new(Method::POST, "/imports", imports::begin),
         Route::new(Method::GET, "/imports/{id}", imports::show),
         Route::new(Method::DELETE, "/imports/{id}", imports::end),

@@ -30,7 +30,7 @@ use weft_registry::OperatorToken;
 use weft_registry::Retentions;
 use weft_sdk::{Error, ErrorKind, site::SiteClient};
 
-pub use self::schedule::{FOLDER_NOT_ALLOWED, ListedSchedule, NewSchedule};
+pub use self::schedule::{ListedSchedule, NewSchedule};
 pub(crate) use self::{
     schedule::{BackupHealth, Backups},
     state::BackupState,

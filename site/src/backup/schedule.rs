@@ -4,24 +4,19 @@
 
 use std::{
     convert::Infallible,
-    fs, io,
+    fs,
     path::{Path, PathBuf},
-    sync::{Arc, Mutex, PoisonError},
+    sync::Arc,
     thread,
-    time::Duration,
 };
 
 use serde::{Deserialize, Serialize};
-use tokio::{
-    sync::{Notify, oneshot},
-    task::spawn_blocking,
-    time::{Instant, timeout},
-};
+use tokio::{sync::oneshot, task::spawn_blocking};
 use weft_client::host::machine_time;
 use weft_durable::DiskSpace;
 use weft_node::config::ByteSize;
-use weft_sdk::{Error, site::finder::SERVICE_FOLDER};
-use weft_text::{files::canonical_path, format::date};
+use weft_sdk::Error;
+use weft_text::format::date;
 
 use super::{
     Erased,
@@ -31,21 +26,10 @@ use super::{
 use crate::{
     archive::{Backup, Draft, PublicBackupKey},
     folder::Folder,
+    schedule::{Attempts, folder::TargetFolder},
     site::Site,
     state_file::StateFile,
 };
-
-/// Code of the refusal of a folder that the unit of the system service must allow first.
-pub const FOLDER_NOT_ALLOWED: &str = "folder_not_allowed";
-
-/// The folders that the unit replaces or hides. A backup in its `/tmp` would end with the process.
-const HIDDEN_FROM_SERVICE: [&str; 6] = ["/tmp", "/var/tmp", "/dev", "/run", "/home", "/root"];
-
-/// Pause between two looks at the clock, which can jump.
-const POLL: Duration = Duration::from_secs(5);
-
-/// Pause after a failure.
-const RETRY_PAUSE: Duration = Duration::from_secs(3_600);
 
 /// Share of the site's own disk that a backup leaves free. The node prunes below 10 %.
 const FREE_PERCENT_MIN: u64 = 12;
@@ -74,15 +58,7 @@ pub struct ListedSchedule {
 /// The backups of a running site.
 pub(crate) struct Backups {
     pub(crate) state: StateFile<BackupState>,
-    /// Not in the file, because a full disk is one of the causes. A start tries again anyway.
-    failure: Mutex<Option<Failure>>,
-    wakeup: Notify,
-}
-
-#[derive(Clone)]
-struct Failure {
-    text: String,
-    retry_at: Instant,
+    attempts: Attempts<()>,
 }
 
 /// The state of the schedule for the alarms.
@@ -98,13 +74,13 @@ pub(crate) enum BackupHealth {
 impl Backups {
     pub(crate) fn open(folder: &Folder) -> Result<Arc<Self>, Error> {
         let state = BackupState::open(folder)?;
-        Ok(Arc::new(Self { state, failure: Mutex::default(), wakeup: Notify::new() }))
+        Ok(Arc::new(Self { state, attempts: Attempts::new() }))
     }
 
     pub(crate) fn health(&self) -> BackupHealth {
         let state = self.state.get();
         let Some(schedule) = &state.schedule else { return BackupHealth::Fine };
-        if let Some(Failure { text, .. }) = self.failure() {
+        if let Some(text) = self.attempts.failure(&()) {
             return BackupHealth::Problem(format!("the daily backup has failed: {text}"));
         }
         match missed_warning(schedule) {
@@ -118,7 +94,7 @@ impl Backups {
         let schedule = self.state.get().schedule.clone()?;
         Some(ListedSchedule {
             due: schedule.is_due(now()),
-            failure: self.failure().map(|failure| failure.text),
+            failure: self.attempts.failure(&()),
             folder: schedule.folder,
             keep: schedule.keep,
             last: schedule.last,
@@ -127,16 +103,7 @@ impl Backups {
 
     /// Ends the pause after a failure, because the owner has changed something.
     pub(crate) fn retry(&self) {
-        self.set_failure(None);
-        self.wakeup.notify_one();
-    }
-
-    fn failure(&self) -> Option<Failure> {
-        self.failure.lock().unwrap_or_else(PoisonError::into_inner).clone()
-    }
-
-    fn set_failure(&self, failure: Option<Failure>) {
-        *self.failure.lock().unwrap_or_else(PoisonError::into_inner) = failure;
+        self.attempts.retry();
     }
 
     /// Writes `backup`, and then deletes the files that it makes dispensable. Blocks.
@@ -149,7 +116,8 @@ impl Backups {
             return Err(Error::failed(format!("{} exists", file.display())).next("check the clock"));
         }
         backup.write_checked(file, Some(key))?;
-        let written = WrittenFile::of(file).map_err(|error| unusable(site, folder, &error))?;
+        let written =
+            WrittenFile::of(file).map_err(|error| target_folder(site, folder).unusable(&error))?;
         let time = backup.manifest.time;
         super::record(site, time)?;
         let keep = self.state.update(|state| {
@@ -189,25 +157,23 @@ pub(crate) async fn run(site: &Site) -> Infallible {
     let backups = &site.backups;
     loop {
         let state = backups.state.get();
-        let is_paused = backups.failure().is_some_and(|it| Instant::now() < it.retry_at);
         if let Some(key) = &state.key
             && let Some(schedule) = &state.schedule
             && schedule.is_due(now())
-            && !is_paused
+            && !backups.attempts.is_paused(&())
         {
             // The receivers hear of a missed backup, however fast it is made up.
             site.alarms.report_backups(backups.health());
             let failure = attempt(site, schedule, key).await.err().map(|error| {
                 tracing::warn!(%error, "the daily backup has failed");
-                Failure { text: error.to_string(), retry_at: Instant::now() + RETRY_PAUSE }
+                error.to_string()
             });
             // A failure says nothing about a folder that the owner has chosen meanwhile.
             let present = backups.state.get().schedule.clone();
             let is_current = present.is_some_and(|it| it.folder == schedule.folder);
-            backups.set_failure(if is_current { failure } else { None });
+            backups.attempts.record((), if is_current { failure } else { None });
         }
-        // A timeout begins the next look, too.
-        let _ = timeout(POLL, backups.wakeup.notified()).await;
+        backups.attempts.await_turn().await;
     }
 }
 
@@ -223,7 +189,7 @@ pub(crate) async fn set(site: &Site, new: NewSchedule) -> Result<Vec<String>, Er
             .next(format!("select a number from 1 to {KEEP_MAX}")));
     }
     let own = site.plan.folder.clone();
-    let prepared = spawn_blocking(move || prepare_folder(&own, &folder));
+    let prepared = spawn_blocking(move || target_folder(&own, &folder).prepare());
     let folder = prepared.await.map_err(Error::failed)??;
     let mut notes = Vec::new();
     if is_same_disk(site.plan.folder.path(), &folder) {
@@ -272,43 +238,10 @@ fn file_name(site: &str, time: u64) -> String {
     format!("{site}-{}.backup", second.replace(' ', "-").replace(':', ""))
 }
 
-/// Creates a missing folder, but not its parent, which can be a disk that is not mounted.
-/// Returns the path without links.
-fn prepare_folder(site: &Folder, folder: &Path) -> Result<PathBuf, Error> {
-    if !folder.is_absolute() {
-        return Err(Error::usage(format!("{} is no absolute path", folder.display()))
-            .next("name the whole path on the machine of the site"));
-    }
-    let failed = |error| unusable(site, folder, &error);
-    let resolved = match (canonical_path(folder), folder.parent().zip(folder.file_name())) {
-        (Ok(resolved), _) => resolved,
-        (Err(_), Some((parent, name))) => match canonical_path(parent) {
-            Ok(parent) => parent.join(name),
-            Err(_) => folder.to_owned(),
-        },
-        (Err(error), None) => return Err(failed(error)),
-    };
-    let refuse = |cause: &str| {
-        Error::usage(format!("{} is {cause}", folder.display()))
-            .next("select a folder on another disk, such as /mnt/backups/weft")
-    };
-    if canonical_path(site.path()).is_ok_and(|own| resolved.starts_with(own)) {
-        return Err(refuse("a part of the site"));
-    }
-    if is_service(site) && HIDDEN_FROM_SERVICE.iter().any(|it| resolved.starts_with(it)) {
-        return Err(refuse("hidden from the system service"));
-    }
-    if !resolved.is_dir() {
-        fs::create_dir(&resolved).map_err(failed)?;
-        weft_durable::sync_parent(&resolved).map_err(failed)?;
-    }
-    tempfile::NamedTempFile::new_in(&resolved).map_err(failed)?;
-    Ok(resolved)
-}
-
 /// Refuses a folder that is gone, and a backup for which the node would delete its proofs.
 fn require_room(site: &Folder, folder: &Path, bytes: u64) -> Result<(), Error> {
-    tempfile::NamedTempFile::new_in(folder).map_err(|error| unusable(site, folder, &error))?;
+    tempfile::NamedTempFile::new_in(folder)
+        .map_err(|error| target_folder(site, folder).unusable(&error))?;
     let Some(DiskSpace { free, total, .. }) = DiskSpace::of(folder) else { return Ok(()) };
     // A small file changes nothing for the node, and a site with a full disk needs its backups.
     let can_cause_pruning = is_same_disk(site.path(), folder) && bytes > total / 1_000;
@@ -326,20 +259,8 @@ fn require_room(site: &Folder, folder: &Path, bytes: u64) -> Result<(), Error> {
     Ok(())
 }
 
-fn unusable(site: &Folder, folder: &Path, error: &io::Error) -> Error {
-    let folder = folder.display();
-    let error = Error::usage(format!("cannot write to {folder}: {error}"));
-    if !is_service(site) {
-        return error.next("check that its disk is mounted, or run `weft backup schedule FOLDER`");
-    }
-    error.with_code(FOLDER_NOT_ALLOWED).next(format!(
-        "check that its disk is mounted, and run `sudo weft backup schedule {folder}` on the \
-         machine of the site"
-    ))
-}
-
-fn is_service(site: &Folder) -> bool {
-    site.path() == Path::new(SERVICE_FOLDER)
+fn target_folder<'a>(site: &'a Folder, folder: &'a Path) -> TargetFolder<'a> {
+    TargetFolder { site, path: folder, command: "weft backup schedule".to_owned() }
 }
 
 fn is_same_disk(one: &Path, other: &Path) -> bool {

@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use jiff::tz::TimeZone;
 use serde::{Deserialize, Serialize};
 use weft_sdk::Error;
 
@@ -9,6 +10,7 @@ use super::rotation::WrittenFile;
 use crate::{
     archive::PublicBackupKey,
     folder::Folder,
+    schedule::Interval,
     state_file::{State, StateFile},
 };
 
@@ -16,7 +18,6 @@ use crate::{
 const DOWNLOADS_MAX: usize = 20;
 
 const HOUR_MS: u64 = 3_600_000;
-const DAY_MS: u64 = 24 * HOUR_MS;
 
 /// The time in UTC at which a day of the schedule begins.
 const DAY_START_MS: u64 = 2 * HOUR_MS;
@@ -99,7 +100,8 @@ impl BackupState {
 impl Schedule {
     /// Also after the clock was set back by days, which would suspend the backups otherwise.
     pub(super) fn is_due(&self, now: u64) -> bool {
-        let day = |time: u64| time.saturating_sub(DAY_START_MS) / DAY_MS;
+        let day =
+            |time: u64| Interval::Day.period_at(time.saturating_sub(DAY_START_MS), &TimeZone::UTC);
         self.last.is_none_or(|last| day(last) != day(now))
     }
 
@@ -117,7 +119,7 @@ mod tests {
     use super::*;
     use crate::archive::BackupKey;
 
-    const START: u64 = 20_000 * DAY_MS + DAY_START_MS;
+    const START: u64 = 20_000 * 24 * HOUR_MS + DAY_START_MS;
 
     fn scheduled() -> BackupState {
         let mut state = BackupState::default();

@@ -32,6 +32,7 @@ pub(super) enum Source {
     Values,
     Receivers,
     Rules,
+    Schedules,
     Codes,
     Logins,
     Tokens,
@@ -55,7 +56,7 @@ pub(super) enum Action {
 }
 
 impl Source {
-    pub(super) const ALL: [Self; 20] = [
+    pub(super) const ALL: [Self; 21] = [
         Self::Settings,
         Self::TimeZone,
         Self::Stamps,
@@ -65,6 +66,7 @@ impl Source {
         Self::Values,
         Self::Receivers,
         Self::Rules,
+        Self::Schedules,
         Self::Codes,
         Self::Logins,
         Self::Tokens,
@@ -92,6 +94,7 @@ impl Source {
             Self::Values => ("value", usual),
             Self::Receivers => ("receiver", usual),
             Self::Rules => ("rule", usual),
+            Self::Schedules => ("schedule", usual),
             Self::Codes => {
                 ("login", [Always("code issued"), Always("code replaced"), OfLogin("code ended")])
             }
@@ -122,6 +125,7 @@ impl Source {
             Self::Values => descriptions(site),
             Self::Receivers => named(site.receivers.facts()),
             Self::Rules => alarms::facts(site),
+            Self::Schedules => named(site.scheduled_reports.facts()),
             Self::Codes => named(access.login_codes.iter().map(|(name, code)| {
                 (name, json!({ "role": code.role, "until": code.until, "#code": digest(&code.secret) }))
             })),

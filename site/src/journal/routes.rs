@@ -11,8 +11,8 @@ use serde::Deserialize;
 use super::{
     facts::Source::{
         self, Acceptances, Backups, Codes, Devices, Downloads, Erasures, Logins, Members,
-        Receivers, Renewals, Rights, Rules, Sales, Shares, Stamps, Tickets, TimeZone, Tokens,
-        Values,
+        Receivers, Renewals, Rights, Rules, Sales, Schedules, Shares, Stamps, Tickets, TimeZone,
+        Tokens, Values,
     },
     recorder::{Turn, observe},
 };
@@ -79,6 +79,10 @@ const EFFECTS: &[(Effect, &[&str])] = &[
         Effect::Changes(&[Stamps]),
         &["POST /site/v1/stamp-authority", "DELETE /site/v1/stamp-authority"],
     ),
+    (
+        Effect::Changes(&[Schedules]),
+        &["POST /site/v1/report-schedules", "DELETE /site/v1/report-schedules/{name}"],
+    ),
     (Effect::Changes(&[Values]), &["POST /site/v1/descriptions"]),
     (Effect::Changes(&[TimeZone]), &["POST /site/v1/time-zone"]),
     (Effect::Changes(&[Acceptances]), &["POST /site/v1/shares/acceptances"]),
@@ -99,7 +103,7 @@ const EFFECTS: &[(Effect, &[&str])] = &[
         &["POST /site/v1/logins", "DELETE /site/v1/logins/{name}", "DELETE /site/v1/session"],
     ),
     (
-        Effect::Changes(&[Logins, Codes, Tickets, Tokens, Shares, Rules]),
+        Effect::Changes(&[Logins, Codes, Tickets, Tokens, Shares, Rules, Receivers, Schedules]),
         &["DELETE /site/v1/credentials/{kind}/{name}"],
     ),
     (

@@ -46,6 +46,7 @@ pub(crate) mod recovery;
 pub(crate) mod renew;
 pub(crate) mod restore;
 pub(crate) mod rotate;
+pub(crate) mod schedule;
 pub(crate) mod send;
 pub(crate) mod share;
 pub(crate) mod sql;

@@ -5,3 +5,4 @@ pub(crate) mod gateway;
 pub(crate) mod logs;
 pub(crate) mod node;
 pub(crate) mod system;
+pub(crate) mod target_folder;

@@ -59,7 +59,7 @@ pub(crate) async fn await_status(is_ready: fn(&SiteStatus) -> bool) -> Result<Si
 
 /// Creates a missing `folder` for the user of the service, lets the unit write to it, and restarts
 /// the service. An existing folder keeps its owner, because it can have the files of others.
-pub(crate) async fn allow_backups_in(folder: &Path, output: Output) -> Result<(), Failure> {
+pub(super) async fn allow_writes_to(folder: &Path, output: Output) -> Result<(), Failure> {
     let name = folder.display();
     let resolved = create_for_service(folder).map_err(|error| {
         Failure::usage(format!("cannot give {name} to the service: {error}")).next(
@@ -93,7 +93,7 @@ fn add_to_drop_in(setting: &str) -> io::Result<()> {
         Ok(text) if text.lines().any(|line| line == setting) => return Ok(()),
         Ok(text) => text,
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
-            "# Written by `weft backup schedule`.\n[Service]".to_owned()
+            "# Written by `weft backup schedule` and `weft schedule`.\n[Service]".to_owned()
         }
         Err(error) => return Err(error),
     };

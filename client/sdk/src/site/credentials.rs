@@ -49,6 +49,8 @@ pub enum CredentialKind {
     Alarm,
     /// A named receiver, which gets the values of its rules.
     Receiver,
+    /// A schedule of reports.
+    Schedule,
 }
 
 /// An entry of `GET /credentials`.
@@ -111,7 +113,7 @@ impl LoginRole {
 }
 
 impl CredentialKind {
-    const ALL: [Self; 10] = [
+    const ALL: [Self; 11] = [
         Self::Login,
         Self::Code,
         Self::Ticket,
@@ -122,6 +124,7 @@ impl CredentialKind {
         Self::Device,
         Self::Alarm,
         Self::Receiver,
+        Self::Schedule,
     ];
 
     pub const fn name(self) -> &'static str {
@@ -136,12 +139,13 @@ impl CredentialKind {
             Self::Device => "device",
             Self::Alarm => "alarm",
             Self::Receiver => "receiver",
+            Self::Schedule => "schedule",
         }
     }
 
     /// These stay valid after the end of their login, and after a restore.
     pub const fn outlasts_login(self) -> bool {
-        matches!(self, Self::Device | Self::Share | Self::Alarm | Self::Receiver)
+        matches!(self, Self::Device | Self::Share | Self::Alarm | Self::Receiver | Self::Schedule)
     }
 }
 

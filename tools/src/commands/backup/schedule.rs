@@ -1,19 +1,15 @@
 //! `weft backup schedule` and `weft backup status`: the daily backups of a site.
 
-use std::{
-    path::{Path, PathBuf},
-    time::Duration,
-};
+use std::{path::PathBuf, time::Duration};
 
 use tokio::time::sleep;
 use weft_site::{
     SiteClient,
-    backup::{BackupStatus, FOLDER_NOT_ALLOWED, NewSchedule},
-    finder::{self, SERVICE_FOLDER},
+    backup::{BackupStatus, NewSchedule},
 };
 use weft_text::format::date;
 
-use crate::{failure::Failure, output::Output, service::system};
+use crate::{failure::Failure, output::Output, service::target_folder};
 
 /// Number of backups that a new schedule keeps.
 const KEEP_DEFAULT: u16 = 7;
@@ -35,25 +31,16 @@ pub(super) struct Args {
 }
 
 pub(super) async fn run(args: Args, site: &SiteClient, output: Output) -> Result<(), Failure> {
-    let Some(mut folder) = args.folder else {
+    let Some(folder) = args.folder else {
         return show(&site.delete::<BackupStatus>(&["backup-schedule"], &[]).await?, output);
     };
-    let own = finder::folder_at(site.url());
-    if own.is_some() {
-        folder = std::path::absolute(folder).map_err(Failure::usage)?;
-    }
+    let folder = target_folder::resolve(site, folder)?;
     // A repeat without --keep must not delete backups.
     let before = site.get::<BackupStatus>(&["backups"]).await?.schedule;
     let keep = args.keep.or(before.map(|schedule| schedule.keep)).unwrap_or(KEEP_DEFAULT);
     let new = NewSchedule { folder, keep };
-    let is_service = own.as_deref() == Some(Path::new(SERVICE_FOLDER));
-    let mut status: BackupStatus = match site.post(&["backup-schedule"], &new).await {
-        Err(error) if is_service && error.code() == Some(FOLDER_NOT_ALLOWED) => {
-            system::allow_backups_in(&new.folder, output).await?;
-            site.post(&["backup-schedule"], &new).await?
-        }
-        result => result?,
-    };
+    let request = async || site.post(&["backup-schedule"], &new).await;
+    let mut status: BackupStatus = target_folder::allow(site, &new.folder, request, output).await?;
     status.notes.iter().for_each(|note| output.note(note));
     while let Some(schedule) = status.schedule.as_ref().filter(|schedule| schedule.due) {
         if let Some(failure) = &schedule.failure {

@@ -15,6 +15,7 @@ mod renewal;
 mod reports;
 mod rights;
 mod sales;
+mod schedules;
 mod shared;
 mod witness;
 
