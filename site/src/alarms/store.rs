@@ -9,7 +9,7 @@ use std::{
 };
 
 use tokio::{
-    sync::{Mutex as AsyncMutex, watch},
+    sync::{Mutex as AsyncMutex, OwnedMutexGuard, watch},
     task::spawn_blocking,
 };
 use weft_sdk::Error;
@@ -30,6 +30,8 @@ pub(crate) struct AlarmStore {
     pub(super) has_rules: watch::Sender<bool>,
     /// The number of the newest step of an incident that the file has.
     pub(super) stored_records: watch::Sender<u64>,
+    /// Held while steps move from the file to the journal.
+    moving: Arc<AsyncMutex<()>>,
     pub(super) erasures: AsyncMutex<Applied>,
 }
 
@@ -56,12 +58,19 @@ impl AlarmStore {
             writing: Mutex::default(),
             has_rules,
             stored_records,
+            moving: Arc::default(),
             erasures: AsyncMutex::default(),
         }))
     }
 
     pub(crate) fn has_rules(&self) -> bool {
         *self.has_rules.borrow()
+    }
+
+    /// Keeps the steps of incidents in their place. A snapshot copies the file and the journal at
+    /// different moments, and could otherwise find a step in neither.
+    pub(crate) async fn hold_history(&self) -> OwnedMutexGuard<()> {
+        self.moving.clone().lock_owned().await
     }
 
     pub(crate) fn warnings(&self) -> Vec<String> {

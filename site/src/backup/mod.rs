@@ -199,7 +199,9 @@ pub(crate) async fn take_running(site: &Site, erased: Erased) -> Result<Backup, 
         sleep(SEAL_TIME).await;
     }
     let folder = site.plan.folder.clone();
-    let pause = site.sales.pause();
+    // A journal that takes no entries must not prevent the backup.
+    let history = timeout(FLUSH_TIME, site.alarms.hold_history()).await.ok();
+    let pause = (site.sales.pause(), history);
     spawn_blocking(move || take(&folder, erased, || drop(pause))).await.map_err(Error::failed)?
 }
 

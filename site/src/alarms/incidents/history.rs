@@ -149,6 +149,7 @@ async fn write_batch(site: &Site, records: &[Record], failures: u32) -> Result<(
         let device = own.map(|stream| device_of(stream).to_owned());
         entries.push(Entry { device, ..entry_of(record, readings) });
     }
+    let _turn = site.alarms.hold_history().await;
     journal::write(site, entries).await?;
     site.alarms.state().log.confirm(records.last().map_or(0, |record| record.number));
     site.alarms.save().await
