@@ -11,6 +11,7 @@ import time
 from pathlib import Path
 
 import console_guards as guards
+import console_incidents as incidents
 import console_jobs as jobs
 import console_money as money
 import console_receivers as receivers
@@ -74,6 +75,7 @@ def check_site(run: Run, program: Path, folder: Path) -> None:
         guards.check_rooms(tab, site)
         jobs.find_gap(tab, site)
         values.check_values(tab, site)
+        incidents.check_incidents(tab, site)
         guards.check_fleet(tab, site, 1000 if run.is_full else 30)
     tab.sees("The site does not answer")
     tab.look("stopped")

@@ -109,6 +109,8 @@ def check_settings(farm: Weft) -> None:
     limits = {it["rule"]["name"]: it["rule"]["when"]["above"] for it in rules}
     require("alarm rules", limits, {"thaw": -15})
     require("open alarms", [alarm["stream"] for alarm in rules[0]["open"]], [SHARED])
+    incidents = call(farm, "GET", "incidents?rule=thaw")["incidents"]
+    require("open incidents", [it["stream"] for it in incidents if it["open"]], [SHARED])
 
 
 def check_own_readings(farm: Weft) -> None:

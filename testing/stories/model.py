@@ -18,6 +18,8 @@ if TYPE_CHECKING:
     from collections import Counter
     from collections.abc import Collection
 
+    from model_incidents import Watch
+
 HOUR_MS = 3_600_000
 NEVER = 2**63
 # The account and the machine of a person without a site.
@@ -191,6 +193,8 @@ class Folder:
     units: dict[str, str] = field(default_factory=dict)
     time_zone: str | None = None
     is_stamped: bool = False
+    # The alarm rules, by their device.
+    watches: dict[str, Watch] = field(default_factory=dict)
 
     def reserve(self, company: str, name: str) -> None:
         """Lets a name select one company, whatever names the others claim."""

@@ -17,6 +17,7 @@ from random import Random
 
 import steps_access
 import steps_companies
+import steps_incidents  # noqa: F401
 import steps_money
 import steps_outages
 import steps_reading
@@ -24,6 +25,7 @@ import steps_renewal  # noqa: F401
 import steps_schedules  # noqa: F401
 import steps_stamps  # noqa: F401
 from check_access import check_credentials, check_routes, principals
+from check_incidents import check_incidents
 from check_lists import check_balances, check_lists, check_offers
 from check_network import check_doctor, check_members, settle
 from check_readings import prove
@@ -230,6 +232,7 @@ def _conclude(story: Story) -> None:
         story.lab.idle(LISTING_S)
     for company in world.live():
         check_offers(story, company)
+        check_incidents(story, company)
         for stream in company.folder.streams():
             steps_reading.read_everywhere(story, company, stream)
         for credential in list(company.credentials.values()):

@@ -35,6 +35,7 @@ class Rule(Enum):
     FINDINGS = "reports: the owner is proved, and each doubt about the record has its finding"
     STAMPED = "reports: a time stamp covers each earlier reading, and is in each later backup"
     SCHEDULE = "reports: a schedule sends each ended period once"
+    INCIDENTS = "incidents: each excursion is one incident, with its peak and its notes"
     LISTS = "honesty: the lists of a site show the effect of each successful request"
     DOCTOR = "honesty: the doctor of a site without a working ledger says so"
     WARNED = "honesty: a site warns of a used-up quota, and of a sensor with a wrong clock"

@@ -5,12 +5,14 @@ from __future__ import annotations
 import json
 import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from plant import PATIENCE
 from program import StepError, poll
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from program import Weft
 
 KEEP = 2
@@ -20,6 +22,25 @@ MISSED_DAYS = 1.25
 FOREIGN = "farm-2000-01-01-020000.backup"
 
 
+def receive(kind: str, handle: Callable[[Any], None]) -> str:
+    """Starts a webhook for the reports of one kind. Returns the option that sends to it."""
+
+    class Receiver(BaseHTTPRequestHandler):
+        def do_POST(self) -> None:
+            data = json.loads(self.rfile.read(int(self.headers["Content-Length"])))["data"]
+            if data["kind"] == kind:
+                handle(data)
+            self.send_response(204)
+            self.end_headers()
+
+        def log_message(self, *_: object) -> None:
+            pass
+
+    server = ThreadingHTTPServer(("127.0.0.1", 0), Receiver)
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    return f"--post=http://127.0.0.1:{server.server_port}/"
+
+
 class DailyBackups:
     """The folder of the schedule, and a receiver of its alarms."""
 
@@ -27,22 +48,7 @@ class DailyBackups:
         self.owner = owner
         self.folder = owner.folder / "backups"
         self.events: list[str] = []
-        events = self.events
-
-        class Receiver(BaseHTTPRequestHandler):
-            def do_POST(self) -> None:
-                data = json.loads(self.rfile.read(int(self.headers["Content-Length"])))["data"]
-                if data["kind"] == "backup":
-                    events.append(data["event"])
-                self.send_response(204)
-                self.end_headers()
-
-            def log_message(self, *_: object) -> None:
-                pass
-
-        server = ThreadingHTTPServer(("127.0.0.1", 0), Receiver)
-        threading.Thread(target=server.serve_forever, daemon=True).start()
-        hook = f"--post=http://127.0.0.1:{server.server_port}/"
+        hook = receive("backup", lambda data: self.events.append(data["event"]))
         owner.run("alarm", "add", "watched", stream, "--is=never", hook).ok()
         self.folder.mkdir()
         (self.folder / FOREIGN).write_text("not of the schedule")

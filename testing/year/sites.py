@@ -15,6 +15,7 @@ import bills
 from checks import compare
 from clock import DAY, Clock
 from daily_backups import DailyBackups
+from incidents import Incidents
 from network import CLOCK_TOLERANCE
 from plant import PATIENCE
 from ports import reserve_ports
@@ -273,11 +274,13 @@ def run(program: Path, folder: Path) -> None:
         backups.check(days)
         stamps.check(year.day())
         reports.check()
+        incidents.check(days)
         seconds = time.monotonic() - start
         print(f"day {year.day():3.0f}  {name:<18} ok  {seconds:4.0f} s", flush=True)
 
     try:
         secrets = year.set_up()
+        incidents = Incidents(year.farm.weft, STREAM)
         backups = DailyBackups(year.farm.weft, STREAM)
         stamps = HourlyStamps(year.farm.weft, year.clock, STREAM)
         year.send(secrets)

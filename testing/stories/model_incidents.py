@@ -1,0 +1,45 @@
+"""Model of an alarm rule: each excursion of its stream is one incident."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+
+# A value above it is an excursion.
+LIMIT = 0
+
+
+@dataclass
+class Excursion:
+    """The values in a row that were above the limit."""
+
+    values: list[float]
+    # None while it lasts.
+    ending: str | None = None
+    notes: list[str] = field(default_factory=list)
+
+
+@dataclass
+class Watch:
+    """A rule on a stream to which only the steps of alarms send."""
+
+    name: str
+    stream: str
+    excursions: list[Excursion] = field(default_factory=list)
+
+    def lasting(self) -> Excursion | None:
+        """Returns the excursion that has not ended."""
+        return next((it for it in self.excursions if it.ending is None), None)
+
+    def take(self, value: float) -> None:
+        """Takes the newest value."""
+        if value <= LIMIT:
+            self.end("recovered")
+        elif lasting := self.lasting():
+            lasting.values.append(value)
+        else:
+            self.excursions.append(Excursion([value]))
+
+    def end(self, ending: str) -> None:
+        """Ends the present excursion."""
+        if lasting := self.lasting():
+            lasting.ending = ending
