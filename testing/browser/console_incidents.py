@@ -38,8 +38,8 @@ def _acknowledge_at_night(owner: Tab, site: Site, link: str) -> None:
     phone = Tab(owner.run, link)
     phone.sees("The alarm opens once this browser is logged in")
     phone.look("incident-login")
-    secret = site.call("POST", "login-codes", {"name": "night", "role": "viewer"})["secret"]
-    phone.fill("Login link", f"{site.url}/console#login={secret}")
+    code = site.call("POST", "login-codes", {"name": "night", "role": "viewer"})
+    phone.fill("Login link", code["links"][0])
     phone.click("Continue")
     expect(phone.region("Facts")).to_contain_text("12.5")
     phone.look("incident")

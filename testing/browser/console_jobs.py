@@ -54,7 +54,7 @@ def set_alarm(tab: Tab, site: Site, token: str) -> None:
         site.send(token, "cold-room/temp", 26.5)
         poll("the alarm", lambda: "26.5" in str(messages))
         tab.click("Home")
-        expect(tab.region("1 open alarm")).to_contain_text("Cold room: temp went above 25")
+        expect(tab.region("1 open alarm")).to_contain_text("Cold room: temp is above 25")
 
 
 def switch_relay(tab: Tab, site: Site) -> str:
@@ -243,7 +243,7 @@ def approve_proposal(tab: Tab, site: Site) -> None:
 def save_report(tab: Tab, site: Site) -> None:
     """The program accepts the saved file."""
     with tab.job("save a report"):
-        tab.click("Cold room", tab.region("1 open alarm"))
+        tab.click("Cold room")
         tab.sees("readings from")
         tab.click("Save a report")
         expect(tab.page.get_by_label("Highest allowed")).to_have_value("25")

@@ -11,7 +11,7 @@ from console_site import Site, Tab
 from playwright.sync_api import expect
 
 # All that a role has on each page, beside the frame and the tiles of the devices.
-FRAME = {"Home", "Site", "Log out"}
+FRAME = {"Home", "Alarms", "Site", "Log out"}
 DESCRIBE = {"Describe", "Names and units"}
 CHART = {"Download CSV", "Save a report", "Alarms"}
 SITE = {"Partners", "Validators", "Time zone", "Receivers", "Alarms"}
