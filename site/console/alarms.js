@@ -69,7 +69,9 @@ export function openAlarms({ first, count }) {
   const items = first.map((alarm) => {
     const { incident, title, text, start, acknowledged_by: person, recovering } = alarm;
     const link = el("a", { href: incidentHref(incident) }, untrusted(title));
-    return item([link, " is ", untrusted(text), start !== null && ` since ${when(start)}`], [
+    const state = start === null ? [" is ", untrusted(text)]
+      : [" has been ", untrusted(text), ` since ${when(start)}`];
+    return item([link, ...state], [
       person && ["Acknowledged by ", untrusted(person)],
       recovering && `The value is good again. The alarm ends after ${duration(
         alarm.when.recover_after_ms)} of good readings.`,
@@ -132,8 +134,8 @@ const failuresOf = ({ receivers }) =>
 export const askToPause = (name) => ask(`Pause the rule ${name}`, {
   fields: [
     menu("For", "for_ms", PAUSES_MS.map((ms) => [String(ms), duration(ms)])),
-    note("The rule sends no alarms for any of its sensors, but still records their incidents. At the"
-      + " end, it reports those that are open."),
+    note("The rule sends no alarms for any of its sensors, but still records their incidents."
+      + " At the end, it reports those that are open."),
   ],
   action: "Pause rule",
   submit: async (values) => {
@@ -173,7 +175,8 @@ function conditionFields(quantity) {
     return sideBySide(numberField(withUnit("Above", quantity), "above"),
       numberField(withUnit("Below", quantity), "below"));
   }
-  return quantity.states.length > 1 ? menu("Is", "state", [...quantity.states, ["", "No alarm for a state"]])
+  const options = [...quantity.states, ["", "No alarm for a state"]];
+  return quantity.states.length > 1 ? menu("Is", "state", options)
     : field("Is", { name: "state", placeholder: "open" });
 }
 

@@ -58,7 +58,8 @@ const ENDINGS = {
 const needsPerson = ({ open, acknowledgements }) => open && acknowledgements.length === 0;
 
 /** A thaw comes before a hundred silent sensors. @param {Incident} incident */
-const rankOf = (incident) => Number(!needsPerson(incident)) * 2 + Number(incident.cause === "silence");
+const rankOf = (incident) =>
+  Number(!needsPerson(incident)) * 2 + Number(incident.cause === "silence");
 
 /** @param {import("./app.js").Context} context */
 export function showAlarms({ page, query }) {
@@ -71,7 +72,8 @@ export function showAlarms({ page, query }) {
   page.show(
     el("div", { class: "title" },
       el("h1", {}, "Alarms", device && [" of ", untrusted(device)]),
-      el("div", { class: "row" }, el("a", { class: "button", href: "#/site" }, "Rules and receivers"))),
+      el("div", { class: "row" },
+        el("a", { class: "button", href: "#/site" }, "Rules and receivers"))),
     open.element, section("History", search, ended.element));
 
   let openIds = "";
@@ -142,7 +144,7 @@ function openSection({ incidents, next }) {
   const askForAll = () => ask(`Acknowledge ${counted(waiting.length, "incident")}`, {
     fields: [noteBox(false)],
     action: "Acknowledge",
-    submit: async (values) => void await post("acknowledgements", { incidents: waiting, ...values }),
+    submit: (values) => post("acknowledgements", { incidents: waiting, ...values }),
   });
   const items = incidents.toSorted((a, b) => rankOf(a) - rankOf(b)).map(incidentItem);
   if (next) items.push(item("and older ones", []));
@@ -205,7 +207,8 @@ function factsOf(incident) {
     ["End", !incident.open && (end === null ? "Unknown" : [when(end),
       end > start && !incident.began_earlier && `, after ${duration(end - start)}`,
       el("small", { class: "hint" }, ENDINGS[ending ?? ""])])],
-    ["Device", device && el("a", { href: deviceHref(device, stream ?? undefined) }, untrusted(device))],
+    ["Device",
+      device && el("a", { href: deviceHref(device, stream ?? undefined) }, untrusted(device))],
     ["Rule", rule],
   ];
   return el("section", { class: "panel form", "aria-label": "Facts" },

@@ -54,7 +54,7 @@ def set_alarm(tab: Tab, site: Site, token: str) -> None:
         site.send(token, "cold-room/temp", 26.5)
         poll("the alarm", lambda: "26.5" in str(messages))
         tab.click("Home")
-        expect(tab.region("1 open alarm")).to_contain_text("Cold room: temp is above 25")
+        expect(tab.region("1 open alarm")).to_contain_text("Cold room: temp has been above 25")
 
 
 def switch_relay(tab: Tab, site: Site) -> str:

@@ -76,7 +76,7 @@ pub(crate) async fn add(site: &Site, new: NewRule) -> Result<ListedRule, Error> 
     store(site, definition, new.into(), admit).await
 }
 
-/// Changes a rule. Its open incidents stay open and are not reported again, if it still checks them.
+/// Changes a rule. The open incidents that it still checks stay, and are not reported again.
 pub(crate) async fn edit(site: &Site, name: &str, change: RuleChange) -> Result<ListedRule, Error> {
     let present = show(site, name)?.rule;
     let definition = change.rule.clone().unwrap_or(present);

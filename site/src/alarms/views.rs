@@ -94,7 +94,7 @@ impl AlarmWithConditions {
             }
             ("state", Rules { is, .. }) if !is.is_empty() => words(is).join(" or "),
             ("state", Rules { is_not, .. }) => format!("not {}", words(is_not).join(" or ")),
-            ("clock", _) => "wrong clock".to_owned(),
+            ("clock", _) => "on a wrong clock".to_owned(),
             _ => "silent".to_owned(),
         };
     }

@@ -318,7 +318,7 @@ proptest! {
     /// Values, pauses, acknowledgements and restarts in any order.
     #[test]
     fn each_excursion_is_one_incident(steps in prop::collection::vec((0..12_i32, 0..6_u8), 1..40)) {
-        let mut rule = Rule::new(Rules { above: Some(8.0), recover_after_ms: 0, ..Rules::default() });
+        let mut rule = Rule::new(Rules { below: None, recover_after_ms: 0, ..fridge() });
         rule.remind_ms = Some(3_000);
         let mut excursions: Vec<(u64, Option<u64>)> = Vec::new();
         for (value, deed) in steps {
