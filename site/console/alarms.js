@@ -225,9 +225,9 @@ function timeFields(present) {
   /** @param {number | null | undefined} ms */
   const minutes = (ms) => (ms ? String(ms / MINUTE_MS) : "");
   return sideBySide(
-    numberField("For at least (minutes)", "delay",
+    numberField("For (minutes)", "delay",
       { min: 0, placeholder: "0", value: minutes(present?.raise_after_ms) }),
-    numberField("Or silent for (minutes)", "silence",
+    numberField("Or silent (minutes)", "silence",
       { min: 0, value: minutes(present?.silence_ms) }));
 }
 

@@ -165,14 +165,18 @@ function historyList({ incidents, next, asked, before }) {
 /** @param {Incident} incident */
 function incidentItem(incident) {
   const { id, title, text, peak, cause, acknowledgements } = incident;
-  const link = el("a", { href: incidentHref(id) }, untrusted(title));
+  const link = el("a", { class: "incident-title", href: incidentHref(id) }, untrusted(title));
   const peakText = peak && cause !== "state" && `peak ${peak.text}`;
   const facts = [periodOf(incident), peakText].filter(Boolean).join(" · ");
   const notes = acknowledgements.filter((it) => it.note).slice(0, 3)
-    .map((it) => el("span", { class: "said" }, untrusted(it.by), ": ", untrusted(it.note)));
+    .map((it) => el("span", { class: "said" }, untrusted(it.by), ": ", linesOf(it.note ?? "")));
   return item([link, el("div", {}, causeText(text))], [untrusted(facts), ...notes],
     (incident.open || acknowledgements.length > 0) && statePill(incident, true));
 }
+
+/** @param {string} text */
+const linesOf = (text) =>
+  text.split(/\r?\n/).flatMap((line, at) => [at > 0 && el("br"), untrusted(line)]);
 
 /** Texts of the site have commands, and the state of a sensor is the text of a stranger. */
 const causeText = (/** @type {string} */ text) =>
@@ -238,7 +242,7 @@ function noteForm(id, isFirst) {
 
 /** @param {Acknowledgement[]} all */
 const noteList = (all) => all.length > 0 && section("Notes", null, list(all.map((it, at) =>
-  item(it.note ? el("span", { class: "said" }, untrusted(it.note)) : note("No note"),
+  item(it.note ? el("span", { class: "said" }, linesOf(it.note)) : note("No note"),
     [[at === 0 ? "Acknowledged by " : "Added by ", untrusted(it.by), `, ${when(it.time)}`]])), ""));
 
 /** @param {Pick<Incident, "rule" | "open" | "cause" | "stream" | "tags" | "title">} incident */

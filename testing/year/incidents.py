@@ -29,7 +29,7 @@ class Incidents:
         owner.run("alarm", "pause", RULE, "--for=20h").ok()
 
     def check(self, days: float) -> None:
-        """The first jump brings the alarm, the second a reminder, and after the note none follows."""
+        """The first jump brings the alarm, and the second a reminder. None follows the note."""
         self.jumps += days >= 1
         expected = [0, 1][: self.jumps]
         poll(f"the messages {expected}", lambda: self.reminders == expected, PATIENCE)

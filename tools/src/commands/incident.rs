@@ -138,8 +138,9 @@ fn describe(incident: &ListedIncident) -> String {
         lines.push(format!("  end      {}, after {length}: {}", date(end), reason(ending)));
     }
     for Acknowledgement { time, by, note } in &incident.acknowledgements {
-        let note = note.as_deref().unwrap_or("acknowledged");
-        lines.push(format!("  note     {} {by}: {note}", date(*time)));
+        let mut note = note.as_deref().unwrap_or("acknowledged").lines();
+        lines.push(format!("  note     {} {by}: {}", date(*time), note.next().unwrap_or_default()));
+        lines.extend(note.map(|line| format!("           {line}")));
     }
     Vec::from_iter(lines.iter().map(|line| foreign::line(line))).join("\n")
 }
