@@ -245,6 +245,7 @@ def _arguments(story: Story, company: Company, stream: str) -> dict[str, str]:
         "index": str(newest.get("commit") or 1),
         "epoch": "1",
         "kind": "reader",
+        "field": FIELD,
         "format": "jsonl",
         "generation": "1",
         "next": "0",

@@ -133,7 +133,7 @@ impl Monitor {
         self.sensors.trigger(alarm).is_some_and(|trigger| trigger.deadline().is_some())
     }
 
-    /// An open alarm as a report with the newest value. `None` while its recovery is under way.
+    /// An open alarm as a report with the newest value. `None` while that value is no cause of it.
     pub(crate) fn restate(
         &self,
         alarm: &OpenAlarm,

@@ -28,7 +28,7 @@ pub(crate) struct Trigger {
     /// The worst number of the present excursion.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) peak: Option<Peak>,
-    /// The newest value of the present excursion.
+    /// The newest value, if it is beyond the limit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     last: Option<Point>,
 }
@@ -160,9 +160,9 @@ impl Trigger {
         }
     }
 
-    /// The newest value of a raised alarm, unless its recovery has begun.
+    /// The newest value of a raised alarm, unless that value is no longer beyond its limit.
     pub(crate) fn present(&self) -> Option<&Point> {
-        if self.is_raised && self.pending.is_none() { self.last.as_ref() } else { None }
+        if self.is_raised { self.last.as_ref() } else { None }
     }
 
     /// The observed time after which the pending change holds.
@@ -177,7 +177,6 @@ impl Trigger {
         if self.is_raised {
             return Some(Change { first, peak: None });
         }
-        self.last = None;
         Some(Change { first, peak: self.peak.take() })
     }
 
@@ -220,9 +219,9 @@ impl Trigger {
 
     fn follow_excursion(&mut self, point: &Point, side: Option<Side>) {
         if !point.is_beyond {
+            self.last = None;
             if !self.is_raised {
                 self.peak = None;
-                self.last = None;
             }
             return;
         }

@@ -160,6 +160,9 @@ impl Writer {
             }
             // The sentence has the time that matters.
             _ if entry.is_silence() && entry.is_alarm() => {}
+            // A wrong clock has stated that time.
+            Some(incident) if entry.report.time < incident.start => {}
+            _ if matches!(entry.report.finding, Finding::Backlog { .. }) => {}
             _ => facts.push(self.time(entry.report.time)),
         }
         facts.extend(report.ended.map(|end| format!("ended {}", self.time(end))));
@@ -203,8 +206,8 @@ impl Writer {
             }
             Finding::Backlog { since, until, streams } => format!(
                 "readings that arrived more than a day late had excursions from {} to {}, in {}",
-                self.time(*since),
-                self.time(*until),
+                self.format(*since, "%-d %b %Y"),
+                self.format(*until, "%-d %b %Y"),
                 streams.join(", ")
             ),
             _ => match sensor_of(entry) {
@@ -218,9 +221,13 @@ impl Writer {
 
     /// The zone tells the two hours apart that the end of summer time repeats.
     fn time(&self, time_ms: u64) -> String {
+        self.format(time_ms, "%a %-d %b %H:%M %Z")
+    }
+
+    fn format(&self, time_ms: u64, pattern: &str) -> String {
         let time = Timestamp::from_millisecond(i64::try_from(time_ms).unwrap_or(i64::MAX));
         let local = time.unwrap_or(Timestamp::UNIX_EPOCH).to_zoned_datetime(self.zone.clone());
-        local.strftime("%a %-d %b %H:%M %Z").to_string()
+        local.strftime(pattern).to_string()
     }
 }
 

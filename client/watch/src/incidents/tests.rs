@@ -212,6 +212,16 @@ fn a_value_beyond_the_other_limit_is_no_recovery() {
 }
 
 #[test]
+fn no_reminder_states_a_value_that_is_over() {
+    let mut rule = Rule::new(fridge());
+    rule.remind_ms = Some(MINUTE);
+    rule.send("9.5");
+    rule.send("0.5");
+    rule.pass(MINUTE);
+    assert_eq!(rule.told()[2..], ["Reminder t=0.5 is below 2"]);
+}
+
+#[test]
 fn a_clock_that_stays_wrong_is_an_incident_and_hides_no_thaw() {
     for behind in [60 * MINUTE, 1_000 * DAY] {
         let mut rule = Rule::new(Rules { silence_ms: Some(10 * MINUTE), ..fridge() });
