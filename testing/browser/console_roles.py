@@ -22,7 +22,7 @@ OPERATOR = {
     | {"Add", "Switches", "On", "Add a switch", "Remove", "Set an alarm", "Rights"}
     | {"Settings", "Rename", "New token", "Disable"},
     "device/public": CHART | DESCRIBE | {"Add", "Switches", "On", "Set an alarm", "Rights"},
-    "site": SITE | {"Add", "Test", "Remove", "Add a receiver", "Change"},
+    "site": SITE | {"Add", "Test", "Remove", "Add a receiver", "Change", "Edit", "Pause"},
 }
 ROLE_REFUSAL = {"code": "role", "detail": "owner is needed for a device that an agreement reads"}
 

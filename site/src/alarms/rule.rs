@@ -32,7 +32,7 @@ pub(super) struct Rule {
 #[serde(deny_unknown_fields)]
 pub(super) struct Reminders {
     pub(super) every_ms: u64,
-    /// Those that get the reminders besides the receivers of the rule.
+    /// The receivers that get the reminders besides those of the rule.
     pub(super) receivers: Vec<Receiver>,
 }
 

@@ -44,7 +44,7 @@ pub(super) struct State {
     /// Sorted by name.
     rules: Vec<Rule>,
     pub(super) outboxes: Outboxes,
-    /// Those about the site itself.
+    /// The incidents of the site itself.
     #[serde(default, skip_serializing_if = "Incidents::is_unused")]
     incidents: Incidents,
     #[serde(default, skip_serializing_if = "Log::is_unused")]

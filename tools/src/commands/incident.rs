@@ -39,7 +39,7 @@ enum Action {
         /// Numbers of the incidents
         #[arg(required = true, value_name = "ID")]
         ids: Vec<u64>,
-        /// What you found and did; it stays in the journal for good
+        /// Note on the cause and the repair, which stays in the journal for good
         #[arg(long, value_name = "TEXT")]
         note: Option<String>,
     },

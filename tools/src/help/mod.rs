@@ -56,8 +56,8 @@ const GROUPS: [(&str, Groups); 2] = [
             ("Start", "up login credentials journal dev faucet context completions"),
             (
                 "Readings",
-                "post streams value time-zone read tail watch alarm incident receiver import export forward \
-                 sql",
+                "post streams value time-zone read tail watch alarm incident receiver import \
+                 export forward sql",
             ),
             ("Devices", "device note command gateway peer firmware"),
             ("Sharing, sale and payment", "invite share grant token market agree"),
