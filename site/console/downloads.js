@@ -127,7 +127,7 @@ const limitFields = (quantity, { min, max }) => [
   sideBySide(numberField(withUnit("Lowest allowed", quantity), "min", { value: min }),
     numberField(withUnit("Highest allowed", quantity), "max", { value: max })),
   field("Tolerance in minutes", { name: "tolerance", type: "number", min: 0, max: 1440 },
-    "Excuses excursions up to this length, such as defrosts. The report lists each one."),
+    "Excuses excursions up to this length, such as defrosts. The report lists them."),
 ];
 
 /** @type {(options: object, value: string) => Promise<unknown[]>} */

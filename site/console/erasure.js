@@ -2,7 +2,7 @@
 
 import { el } from "../shared/dom.js";
 import { untrusted } from "../shared/words.js";
-import { devicePath, post, request } from "./api.js";
+import { changeDevice, devicePath, post } from "./api.js";
 import { ask, field, menu, note, sideBySide, toast } from "./forms.js";
 import { counted, topicOf } from "./wording.js";
 
@@ -56,8 +56,7 @@ function confirmErasure(device, span, lost) {
     action: "Erase",
     isDangerous: true,
     submit: async () => {
-      const path = `/admin/devices/${encodeURIComponent(device)}`;
-      await request("PATCH", path, { body: { erase: span } });
+      await changeDevice(device, { erase: span });
       toast("The readings are erased.");
     },
   });

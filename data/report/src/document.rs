@@ -17,6 +17,9 @@ pub const STYLE: &str = include_str!("report.css");
 /// Maximum rows of a list of periods. A longer list shows its longest periods.
 const ROWS_MAX: usize = 12;
 
+/// The same for tolerated excursions: a month with six defrosts a day.
+const TOLERATED_ROWS_MAX: usize = 200;
+
 /// Maximum incidents and notes in the document. The proof has the later ones too.
 const JOURNAL_ROWS_MAX: usize = 500;
 
@@ -28,8 +31,7 @@ impl Report {
             .class("report")
             .children([heading, result(self), key_figures(self)])
             .children(series)
-            .children(excursions(self, "Excursions", |one| !one.is_tolerated))
-            .children(excursions(self, "Tolerated excursions", |one| one.is_tolerated))
+            .children(excursions(self))
             .children(gaps(self))
             .children(journal(self))
             .children([evidence(self), method(self)])
@@ -159,16 +161,20 @@ fn series_section(report: &Report, series: &Series) -> Element {
     part.child(chart::draw(series, &name, &report.settings)).child(legend)
 }
 
-fn excursions(report: &Report, title: &str, is_listed: fn(&Excursion) -> bool) -> Option<Element> {
-    let series = report.figures.series.first()?;
-    let listed = series.excursions.iter().filter(|one| is_listed(one));
-    let rows = listed.map(|one| (one.period, Some(one.peak)));
-    period_list(report, title, &Vec::from_iter(rows))
+fn excursions(report: &Report) -> impl Iterator<Item = Element> {
+    let all = report.figures.series.iter().flat_map(|series| &series.excursions);
+    let (tolerated, others): (Vec<_>, Vec<_>) = all.partition(|one| one.is_tolerated);
+    let list = |title, excursions: Vec<&Excursion>, rows_max| {
+        let rows = excursions.iter().map(|one| (one.period, Some(one.peak)));
+        period_list(report, title, &Vec::from_iter(rows), rows_max)
+    };
+    let tolerated = list("Tolerated excursions", tolerated, TOLERATED_ROWS_MAX);
+    list("Excursions", others, ROWS_MAX).into_iter().chain(tolerated)
 }
 
 fn gaps(report: &Report) -> Option<Element> {
     let rows = report.figures.continuity.gaps.iter().map(|gap| (*gap, None));
-    period_list(report, "Gaps", &Vec::from_iter(rows))
+    period_list(report, "Gaps", &Vec::from_iter(rows), ROWS_MAX)
 }
 
 fn journal(report: &Report) -> Option<Element> {
@@ -179,21 +185,25 @@ fn journal(report: &Report) -> Option<Element> {
         count => format!("Incidents and notes: the first {JOURNAL_ROWS_MAX} of {}", grouped(count)),
     };
     let rows = entries.iter().take(JOURNAL_ROWS_MAX).map(|(when, sentences)| {
-        let sentences = sentences.iter().map(|text| element("p").text(text));
-        element("div").child(element("dt").text(when)).child(element("dd").children(sentences))
+        element("p").child(element("b").text(when).text(": ")).text(&sentences.join(" "))
     });
-    Some(section(&title).child(element("dl").class("facts").children(rows)))
+    Some(section(&title).children(rows))
 }
 
 /// A table of periods, which can have peaks. `None` without rows.
-fn period_list(report: &Report, title: &str, rows: &[(Period, Option<f64>)]) -> Option<Element> {
+fn period_list(
+    report: &Report,
+    title: &str,
+    rows: &[(Period, Option<f64>)],
+    rows_max: usize,
+) -> Option<Element> {
     let (_, first_peak) = rows.first()?;
     let names = ["From", "To", "Duration"].into_iter().chain(first_peak.map(|_| "Peak"));
     let head = element("tr").children(names.map(|name| element("th").text(name)));
 
     let mut lengths = Vec::from_iter(rows.iter().map(|(period, _)| period.length_ms()));
     lengths.sort_unstable();
-    let mut longest = lengths.split_off(rows.len().saturating_sub(ROWS_MAX));
+    let mut longest = lengths.split_off(rows.len().saturating_sub(rows_max));
     let clock = &report.settings.clock;
     let mut body = element("tbody");
     for (period, peak) in rows {
@@ -205,8 +215,8 @@ fn period_list(report: &Report, title: &str, rows: &[(Period, Option<f64>)]) -> 
         body = body.child(element("tr").children(cells));
     }
     let title = match rows.len() {
-        ..=ROWS_MAX => title.to_owned(),
-        count => format!("{title}: the {ROWS_MAX} longest of {}", grouped(count)),
+        count if count <= rows_max => title.to_owned(),
+        count => format!("{title}: the {rows_max} longest of {}", grouped(count)),
     };
     Some(section(&title).child(element("table").child(element("thead").child(head)).child(body)))
 }

@@ -114,13 +114,13 @@ impl Report {
         let by = by.as_deref().map_or("the site".to_owned(), foreign::name);
         let time = self.settings.clock.time(*recorded);
         let mut sentence = format!("{verb} by {by}, on the ledger since {time}");
-        if let Some(text) = text {
-            sentence += &format!(": \"{}\"", text.replace(['\n', '\r'], " "));
-        }
         if let Some(FileDigest { name, sha256 }) = file {
             sentence += &format!(", with the file {} (SHA-256 {sha256})", foreign::name(name));
         }
-        sentence + "."
+        match text {
+            Some(text) => format!("{sentence}: \"{}\"", text.replace(['\n', '\r'], " ")),
+            None => sentence + ".",
+        }
     }
 
     fn journal_summary(&self) -> Option<String> {

@@ -1,4 +1,4 @@
-//! Review: the rules of format 2, which use the order of commits and the readings around the period.
+//! Review: the rules of format 2, which use the order of commits and the nearby readings.
 //!
 //! Invariant: a report is never green when a reader who knew all of its proof would object. Leaving
 //! a reading out of the proof, or adding one to the ledger later, never makes it green.

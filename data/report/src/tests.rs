@@ -6,8 +6,10 @@ mod review;
 use jiff::tz::TimeZone;
 use proptest::prelude::*;
 use weft_core::{
+    address::Address,
     codec::{Decode as _, Encode as _},
     count::{CountedReading, RangeProof},
+    digest::KeyId,
     epoch::Trust,
     halt::Halt,
     keys::DeviceVerifier,
@@ -17,7 +19,7 @@ use weft_core::{
 };
 
 use crate::{
-    Choices, Evidence, Figures, Period, Report, ReportError, Settings,
+    Choices, Evidence, Figures, Journal, Owner, Period, Report, ReportError, Settings,
     file::{self, Draft},
     log::Log,
     report::Annexes,
@@ -243,6 +245,44 @@ fn the_samples_of_format_1_stay_valid() {
     for name in ["report.html", "report-series.html"] {
         file::verify(read(name).as_bytes(), &trust, &DeviceVerifier).unwrap();
     }
+}
+
+/// The sample has a starting value, an insertion, a tolerance, an owner, a journal, and an
+/// invisible character. If this test fails after a release, the changed rule needs a new version.
+#[test]
+fn the_sample_of_format_2_stays_valid() {
+    let trust = include_str!("../../../testing/compat/files/report-2.toml").parse().unwrap();
+    let html = std::fs::read_to_string("../../testing/compat/files/report-2.html").unwrap();
+    let report = file::verify(html.as_bytes(), &trust, &DeviceVerifier).unwrap();
+    assert!(report.owner.is_some() && report.figures.series[0].held.is_some());
+    assert_eq!(report.journal.unwrap().incidents.len(), 3);
+    assert!(html.starts_with(&file::self_check(&html, &DeviceVerifier).unwrap()));
+}
+
+#[test]
+fn the_owner_and_the_journal_must_be_of_the_stream() {
+    let trust = include_str!("../../../testing/compat/files/report-2.toml").parse().unwrap();
+    let html = include_str!("../../../testing/compat/files/report-2.html");
+    let attachment = |name| {
+        let digits = html.split(&format!("id=\"{name}\">")).nth(1).unwrap().split('<').next();
+        data_encoding::BASE64.decode(digits.unwrap().as_bytes()).unwrap()
+    };
+    let owner = attachment("owner");
+    let report = file::verify(html.as_bytes(), &trust, &DeviceVerifier).unwrap();
+    let read = |change: fn(&mut Evidence)| {
+        let mut report = report.clone();
+        change(&mut report.evidence);
+        Owner::read(&owner, &report, &trust, &DeviceVerifier).map(|owner| owner.is_some())
+    };
+    assert_eq!(read(|_| ()), Ok(true));
+    assert!(read(|evidence| evidence.stream.insert(0, 'x')).is_err());
+    assert!(read(|evidence| evidence.issuer.push('x')).is_err());
+    assert_eq!(read(|evidence| evidence.payer = Address::of(KeyId([1; 32]))), Ok(false));
+
+    let journal = |name| {
+        Journal::read(&attachment(name), &report, report.owner.as_ref(), &trust, &DeviceVerifier)
+    };
+    assert!(journal("journal").is_ok() && journal("proof").is_err());
 }
 
 #[test]

@@ -10,11 +10,13 @@ use serde::Deserialize;
 use tokio::task::spawn_blocking;
 use weft_core::device::DeviceState;
 use weft_registry::{
-    CommandChange, CommandDefinition, CommandName, DeviceFiles, DeviceRecord, QuotaChange,
+    CommandChange, CommandDefinition, CommandName, DeviceFiles, DeviceRecord, ErasedSpan,
+    QuotaChange, RetentionChange,
 };
 use weft_sdk::{
     Command, CommandReport, CountOptions, DeviceToken, DisableReason, Error, ErrorKind,
     ListedDevice, NewDevice, StreamCount,
+    site::credentials::LoginRole,
     site::{api::CountRequest, credentials::CredentialKind},
 };
 
@@ -28,6 +30,8 @@ pub(super) enum DeviceUpdate {
     Enabled(bool),
     ShownName(String),
     Quota(QuotaChange),
+    /// Erases readings for good.
+    Erase(ErasedSpan),
     /// Defines each command, or removes it with `None`.
     Commands(BTreeMap<CommandName, Option<CommandDefinition>>),
 }
@@ -93,6 +97,11 @@ pub(super) async fn change(
         }
         DeviceUpdate::Quota(change) => {
             site.client.internal().set_device_quota(&record.name, change).await?;
+        }
+        DeviceUpdate::Erase(span) => {
+            login.require(LoginRole::Owner, "an erasure")?;
+            let change = RetentionChange::erasing(span);
+            site.client.internal().change_retention(&record.name, change).await?;
         }
         DeviceUpdate::Commands(commands) => {
             let mut change = CommandChange::default();

@@ -143,6 +143,7 @@ const EFFECTS: &[(Effect, &[&str])] = &[
             "POST /site/v1/readings/signatures",
             "POST /site/v1/reports",
             "POST /site/v1/reports/context",
+            "POST /site/v1/devices/{name}/erasure-previews",
             "POST /site/v1/flush",
             "POST /site/v1/stamps",
             "POST /site/v1/connections",

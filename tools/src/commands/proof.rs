@@ -110,7 +110,7 @@ struct ReportArgs {
     /// Highest permitted value
     #[arg(long, value_name = "NUMBER", allow_hyphen_values = true, alias = "above")]
     max: Option<f64>,
-    /// Longest excursion that is excused, such as 15m for defrosts; the report lists each one
+    /// Longest excursion that is excused, such as 15m for defrosts; the report lists them
     #[arg(long, value_name = "SPAN", value_parser = parse_span)]
     tolerance: Option<u64>,
     /// Longest permitted time without a reading, such as 30m [default: 2.5 times the median

@@ -193,6 +193,7 @@ impl Args {
         check.zone.clone_from(&self.zone);
         check.issuer.clone_from(&self.issuer);
         check.stream.clone_from(&self.stream);
+        check.owner.clone_from(&self.required.owner);
         check
     }
 

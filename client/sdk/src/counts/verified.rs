@@ -54,6 +54,10 @@ pub struct RangeCheck {
     #[doc(hidden)]
     #[serde(skip)]
     pub zone: Option<TimeZone>,
+    /// For a report: the address or label of the account that must own the device.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub owner: Option<String>,
 }
 
 /// A verified statement: the file has all that `issuer` committed to `stream` in the span.
@@ -198,7 +202,24 @@ impl RangeCheck {
                 "omit {SINCE} and {UNTIL} to see which; ask for a complete report"
             )));
         }
+        self.compare_owner(&report)?;
         Ok(report)
+    }
+
+    fn compare_owner(&self, report: &Report) -> Result<(), Error> {
+        let Some(required) = &self.owner else { return Ok(()) };
+        let required = resolve_offline(required)?;
+        let cause = match &report.owner {
+            None => "the report does not prove the owner of its device".to_owned(),
+            Some(owner) if !owner.address.eq_ignore_ascii_case(&required) => {
+                format!("the device has another owner: {}", owner.address)
+            }
+            Some(owner) if !owner.owns_all_readings => {
+                "the report has readings from before the owner had the device".to_owned()
+            }
+            Some(_) => return Ok(()),
+        };
+        Err(Error::new(ErrorKind::NotProven, cause).next("ask for the required report"))
     }
 
     fn compare(&self, range: &Claim<'_>) -> Result<(), Error> {

@@ -81,7 +81,7 @@ fn a_report_shows_the_incidents_of_its_series_and_period_with_their_later_notes(
     assert_eq!(when, "2026-12-03 00:00 to 2026-12-04 00:00");
     assert_eq!(sentences[0], r#"Alarm "warm": above 5; ended as "rule removed"."#);
     assert!(sentences[1].starts_with("Acknowledged by night,"));
-    assert!(sentences[1].ends_with(r#""Door closed"."#));
+    assert!(sentences[1].ends_with(r#""Door closed""#));
 }
 
 #[test]

@@ -7,7 +7,7 @@ use weft_client::host::{content::foreign, machine_time, time_text};
 use weft_core::time::Time;
 use weft_gateway::device::DeviceName;
 use weft_registry::{ErasedSpan, RetentionChange};
-use weft_sdk::{Client, ErrorKind, site::reports::LostProof};
+use weft_sdk::Client;
 use weft_text::{
     format::{date, time_span},
     parse::parse_start,
@@ -138,21 +138,17 @@ async fn describe_lost_proofs(
     name: &DeviceName,
     span: &ErasedSpan,
 ) -> Result<String, Failure> {
-    let general = "unproved   the other readings of their chunks, so that reports of that time fail: \
-                   one day of an import, or the whole span of a backlog that arrived at once";
-    let Some(site) = client.internal().site() else { return Ok(general.to_owned()) };
-    let path = ["devices", name.as_str(), "erasure-previews"];
-    let all: Vec<LostProof> = match site.post(&path, span).await {
-        // A site of 0.3.0 lacks the route.
-        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(general.to_owned()),
-        answer => answer?,
+    let Some(all) = client.internal().preview_erasure(name, span).await? else {
+        return Ok("unproved   the other readings of their chunks, so that reports of that time \
+                   fail: one day of an import, or the whole span of a backlog that arrived at once"
+            .to_owned());
     };
     let mut lines = String::new();
-    for LostProof { stream, readings, since, until } in &all {
-        let times = time_span(&(Time::from_millis(*since)..Time::from_millis(*until)));
-        let stream = foreign::name(stream);
-        lines +=
-            &format!("unproved   {stream} {times}: {readings} other readings lose their proof\n");
+    for lost in &all {
+        let times = time_span(&(Time::from_millis(lost.since)..Time::from_millis(lost.until)));
+        let stream = foreign::name(&lost.stream);
+        let count = lost.readings;
+        lines += &format!("unproved   {stream} {times}: {count} other readings lose their proof\n");
     }
     Ok(match all.is_empty() {
         true => "unproved   no other reading; a later report of the span is incomplete".to_owned(),

@@ -1,7 +1,6 @@
 //! Requirements of an auditor: the choices of a report's author that the auditor does not accept.
 
 use weft_report::{Choices, Report, text::duration};
-use weft_sdk::devices::names::resolve_offline;
 
 use crate::{
     args::{rules::parse_span, series::SeriesArgs},
@@ -13,7 +12,7 @@ use crate::{
 pub(super) struct Requirements {
     /// Require this address or label as the proved owner of the device
     #[arg(long, value_name = "ADDRESS")]
-    owner: Option<String>,
+    pub(super) owner: Option<String>,
     /// Require this lower limit, or a stricter one
     #[arg(long, value_name = "NUMBER", allow_hyphen_values = true)]
     min: Option<f64>,
@@ -46,9 +45,7 @@ impl Requirements {
             return Err(Failure::usage("a limit is no finite number"));
         }
         let max_gap_ms = report.figures.continuity.max_gap_ms;
-        let cause = if let Some(cause) = self.other_owner(report)? {
-            cause
-        } else if let Some(name) = self.other_series(report)? {
+        let cause = if let Some(name) = self.other_series(report)? {
             format!("the report is of another series: {name}")
         } else if !self.accepts(&report.settings.choices) {
             format!("the report has wider limits than required: {}", report.limits())
@@ -71,21 +68,6 @@ impl Requirements {
         self.min.is_none_or(|required| choices.min.is_some_and(|min| min >= required))
             && self.max.is_none_or(|required| choices.max.is_some_and(|max| max <= required))
             && tolerance_ms.is_none_or(|accepted| choices.tolerance_ms.unwrap_or(0) <= accepted)
-    }
-
-    fn other_owner(&self, report: &Report) -> Result<Option<String>, Failure> {
-        let Some(required) = &self.owner else { return Ok(None) };
-        let required = resolve_offline(required)?;
-        Ok(match &report.owner {
-            None => Some("the report does not prove the owner of its device".to_owned()),
-            Some(owner) if !owner.address.eq_ignore_ascii_case(&required) => {
-                Some(format!("the device has another owner: {}", owner.address))
-            }
-            Some(owner) if !owner.owns_all_readings => {
-                Some("the report has readings from before the owner had the device".to_owned())
-            }
-            Some(_) => None,
-        })
     }
 
     fn other_series(&self, report: &Report) -> Result<Option<String>, Failure> {

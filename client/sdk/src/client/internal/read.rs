@@ -6,6 +6,7 @@ use std::{path::Path, time::Duration};
 
 use weft_client::host::{FinalReading, StreamFilter, StreamPage, TimeQuery, series::SeriesPage};
 use weft_core::epoch::Trust;
+use weft_registry::{DeviceName, ErasedSpan};
 use weft_report::ReportOptions;
 use weft_text::parse::wildcard_filter;
 
@@ -18,7 +19,11 @@ use crate::{
     files::committee_file,
     private::SharedPlace,
     query::{MergedQuery, Query, Selector},
-    site::{api::SiteReading, reports::ReportContext, rows::SiteRow},
+    site::{
+        api::SiteReading,
+        reports::{LostProof, ReportContext},
+        rows::SiteRow,
+    },
 };
 
 /// Longest wait for a certified state while the owner of a stream is away, and may have been the
@@ -191,6 +196,20 @@ impl Internal<'_> {
                 ))
             }
             (pending, _) => pending,
+        }
+    }
+
+    /// The readings that an erasure would leave without a proof. Only a site can name them.
+    pub async fn preview_erasure(
+        &self,
+        device: &DeviceName,
+        span: &ErasedSpan,
+    ) -> Result<Option<Vec<LostProof>>, Error> {
+        let Some(site) = self.site() else { return Ok(None) };
+        match site.post(&["devices", device.as_str(), "erasure-previews"], span).await {
+            // A site of 0.3.0 lacks the route.
+            Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+            answer => answer.map(Some),
         }
     }
 
