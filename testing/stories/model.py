@@ -6,6 +6,7 @@ restore takes back only the first, unless no other member has the newer ledger. 
 
 from __future__ import annotations
 
+from collections import Counter
 from copy import deepcopy
 from dataclasses import dataclass, field, replace
 from enum import Enum
@@ -15,7 +16,6 @@ from typing import TYPE_CHECKING
 from rules import Case
 
 if TYPE_CHECKING:
-    from collections import Counter
     from collections.abc import Collection
 
     from model_incidents import Watch
@@ -195,6 +195,9 @@ class Folder:
     is_stamped: bool = False
     # The alarm rules, by their device.
     watches: dict[str, Watch] = field(default_factory=dict)
+    # The number of entries by kind, action and subject, and the objects that they have added.
+    journal: Counter[tuple[str, str, str]] = field(default_factory=Counter)
+    journaled: set[tuple[str, str]] = field(default_factory=set)
 
     def reserve(self, company: str, name: str) -> None:
         """Lets a name select one company, whatever names the others claim."""

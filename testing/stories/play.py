@@ -34,6 +34,7 @@ from lab import FOLDER, FUNCTIONS, UNSHARE, Lab
 from model import Kind
 from program import PATIENCE, StepError
 from rules import Rule, Violation
+from steps_journal import check_journal
 from steps_receivers import check_receivers
 from steps_values import check_descriptions
 from story import STEPS, NotApplicableError, Story, ViolationError
@@ -211,6 +212,7 @@ def _review(story: Story) -> None:
             continue
         check_lists(story, company)
         check_receivers(story, company)
+        check_journal(story, company)
         check_descriptions(story, company)
         if company in world.live():
             check_balances(story, company)

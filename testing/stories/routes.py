@@ -136,6 +136,7 @@ VIEWER = (
     "GET /site/v1/shared-devices/*",
     *(f"GET /site/v1/{name}" for name in ("values", "states", "descriptions")),
     "GET /site/v1/stamps*",
+    "GET /site/v1/journal*",
     "POST /site/v1/flush",
     "POST /site/v1/reports",
     "POST /site/v1/reports/context",
@@ -161,6 +162,7 @@ OPERATOR = (
     "* /site/v1/devices",
     "* /site/v1/devices/{name}",
     "POST /site/v1/devices/{name}/tokens",
+    "POST /site/v1/devices/{name}/notes",
     "GET /site/v1/devices/{name}/rights",
     "PATCH /admin/devices/{name}",
 )

@@ -37,6 +37,7 @@ class Rule(Enum):
     SCHEDULE = "reports: a schedule sends each ended period once"
     INCIDENTS = "incidents: each excursion is one incident, with its peak and its notes"
     LISTS = "honesty: the lists of a site show the effect of each successful request"
+    JOURNAL = "honesty: each change is in the journal once, with its login"
     DOCTOR = "honesty: the doctor of a site without a working ledger says so"
     WARNED = "honesty: a site warns of a used-up quota, and of a sensor with a wrong clock"
     WORKS = "honesty: a request that the guides describe succeeds, and the site keeps running"

@@ -5,6 +5,7 @@ mod alarms;
 mod answers;
 mod backup;
 mod export;
+mod journal;
 mod kills;
 mod owner;
 mod partners;
