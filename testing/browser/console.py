@@ -13,6 +13,7 @@ from pathlib import Path
 import console_guards as guards
 import console_incidents as incidents
 import console_jobs as jobs
+import console_journal as journal
 import console_money as money
 import console_receivers as receivers
 import console_roles as roles
@@ -76,6 +77,7 @@ def check_site(run: Run, program: Path, folder: Path) -> None:
         jobs.find_gap(tab, site)
         values.check_values(tab, site)
         incidents.check_incidents(tab, site)
+        journal.check_journal(tab, site)
         guards.check_fleet(tab, site, 1000 if run.is_full else 30)
     tab.sees("The site does not answer")
     tab.look("stopped")
