@@ -142,8 +142,8 @@ function entryItem(entry) {
   const values = valueLines(entry).map((line) => el("small", { class: "hint" }, line));
   const isFolded = values.length > OPEN_VALUES_MAX;
   return item([el("b", {}, capitalized(kind)), " ", name, `: ${action}`,
-    note && quoted(note),
-    isFolded ? el("details", {}, el("summary", {}, "Details"), values) : values],
+    ...(note ? quoted(note) : []),
+    ...(isFolded ? [el("details", {}, el("summary", {}, "Details"), values)] : values)],
   [fileLine(entry)], origin(entry));
 }
 

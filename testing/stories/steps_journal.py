@@ -170,7 +170,7 @@ def kill_during_changes(story: Story) -> None:
     answered = finish(script).err.count("null")
     host.up()
 
-    # The request under way can have taken effect or not.
+    # The last request can have taken effect or not.
     shown = story.get(company, path)["shown_name"] or ""
     made = int(shown.removeprefix(stem)) if shown.startswith(stem) else 0
     names = [(it.get("new", {}).get("shown_name") or "", it) for it in _entries(story, company)]

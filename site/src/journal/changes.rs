@@ -15,7 +15,7 @@ use super::{
     facts::{Action, Source},
 };
 
-/// The mark before the name of a member that stands for a secret. Entries show only that it changed.
+/// The mark of a member that stands for a secret. Entries show only that it has changed.
 pub(super) const HIDDEN: char = '#';
 
 /// The facts of one source, each under a key that outlasts its changes.
@@ -245,7 +245,9 @@ mod tests {
         ) {
             const NAMES: [&str; 3] = ["a", "b", "c"];
             let mut values = [0; 3];
-            let facts = |values: &[u32; 3]| devices(&[0, 1, 2].map(|at| (NAMES[at], json!(values[at]))));
+            let facts = |values: &[u32; 3]| {
+                devices(&[0, 1, 2].map(|at| (NAMES[at], json!(values[at]))))
+            };
             let mut known = facts(&values);
             let mut claims = Vec::<Claim>::new();
             let mut at_start = [None; 3];
@@ -270,10 +272,11 @@ mod tests {
                     if let Some(old) = at_start[at].take().filter(|old| *old != values[at]) {
                         expected.push(json!([NAMES[at], NAMES[at], old, values[at]]));
                     }
-                    claims.iter_mut().filter(|it| it.by == NAMES[at]).for_each(|it| it.request = None);
+                    let own = claims.iter_mut().filter(|it| it.by == NAMES[at]);
+                    own.for_each(|it| it.request = None);
                 }
                 let entries = compare(Source::Devices, &mut known, &facts(&values), &claims);
-                found.extend(entries.into_iter().map(|it| json!([it.by, it.subject, it.old, it.new])));
+                found.extend(entries.iter().map(|it| json!([it.by, it.subject, it.old, it.new])));
                 claims.retain(|claim| claim.request.is_some());
             }
             prop_assert_eq!(found, expected);

@@ -127,7 +127,8 @@ impl Source {
             Self::Rules => alarms::facts(site),
             Self::Schedules => named(site.scheduled_reports.facts()),
             Self::Codes => named(access.login_codes.iter().map(|(name, code)| {
-                (name, json!({ "role": code.role, "until": code.until, "#code": digest(&code.secret) }))
+                let secret = digest(&code.secret);
+                (name, json!({ "role": code.role, "until": code.until, "#code": secret }))
             })),
             Self::Logins => named(access.logins.iter().map(|(name, login)| {
                 (name, json!({ "role": login.role, "#token": digest(&login.token) }))
@@ -213,6 +214,7 @@ async fn devices(site: &Site) -> Result<Facts, Error> {
         let token = registry.devices.get(&record.name).map(|entry| digest(&entry.token));
         let commands = record.commands.as_ref().map(|it| &it.commands);
         let reports = record.reports.iter().filter(|(_, report)| report.end > 0);
+        let keep_ms = record.retention.as_ref().and_then(|it| it.keep_ms);
         let mut input = json!(record.input);
         let reply = take(&mut input, "reply");
         let own = json!({
@@ -220,7 +222,7 @@ async fn devices(site: &Site) -> Result<Facts, Error> {
             "shown_name": record.shown_name,
             "private": record.private,
             "address": record.claim.as_ref().map(|claim| &claim.address),
-            "retention": record.retention.as_ref().and_then(|it| it.keep_ms).map(weft_text::format::span),
+            "retention": keep_ms.map(weft_text::format::span),
             "commands": Vec::from_iter(commands.iter().flat_map(|all| all.keys())),
             "#definitions": commands.map(digest),
             "#reply": (!reply.is_null()).then(|| digest(&reply)),

@@ -1,7 +1,7 @@
 //! Ledger entries: the payments and other decisions that the owner's account has put into effect.
 //!
-//! The ledger is their source, so a refused or a repeated body has no entry, and a body from another
-//! holder of the key has one. The site adds only the login for which it has signed.
+//! The ledger is their source, so a refused or a repeated body has no entry, and a body from
+//! another holder of the key has one. The site adds only the login for which it has signed.
 //!
 //! Invariant: id and time of an entry follow from its body, so a second pass writes nothing new.
 

@@ -2,13 +2,13 @@
 //!
 //! ```text
 //! journal.toml          the facts as the journal has them, and the entries on their way into it
-//! journal-claims.toml   the requests under way, the signers of open bodies, the place in the ledger
+//! journal-claims.toml   the running requests, the signers of bodies, the place in the ledger
 //! ```
 //!
-//! No handler calls the journal for a change, so none can forget it, and no kill separates the two.
+//! No handler calls the journal for a change, so none can forget it, and no kill parts the two.
 //!
-//! Invariants: a claim is on disk before its request begins, and leaves after its entries. One write
-//! stores a fact with its entry. An entry keeps its id until the queue has it, which drops a repeat.
+//! Invariants: a claim is on disk before its request begins, and leaves after its entries. One
+//! write stores a fact with its entry. An entry keeps its id, so that the queue drops a repeat.
 
 use std::{
     collections::BTreeMap,
@@ -49,7 +49,7 @@ const PAUSE: Duration = Duration::from_secs(2);
 
 /// Longest wait for a request that claims the same facts. Both then share their entries, because
 /// the end of a login or of a share must not wait for the ledger.
-const TURN_TIME: Duration = Duration::from_secs(2);
+const OVERLAP_TIME: Duration = Duration::from_secs(2);
 
 /// Longest read of one source, and of the ledger.
 const READ_TIME: Duration = Duration::from_secs(5);
@@ -91,7 +91,7 @@ impl State for Known {}
 impl State for Notes {}
 
 /// The claims of a running request. The drop ends them.
-pub(super) struct Turn {
+pub(super) struct ClaimGuard {
     site: Arc<Site>,
     request: u64,
 }
@@ -137,9 +137,9 @@ impl Recorder {
         }
     }
 
-    /// Adds `wanted` once no running request claims the same facts, or after [`TURN_TIME`].
-    async fn await_turn(&self, wanted: Vec<Claim>) {
-        let deadline = Instant::now() + TURN_TIME;
+    /// Adds `wanted` once no running request claims the same facts, or after [`OVERLAP_TIME`].
+    async fn await_overlaps(&self, wanted: Vec<Claim>) {
+        let deadline = Instant::now() + OVERLAP_TIME;
         loop {
             let released = self.has_released.notified();
             {
@@ -156,9 +156,9 @@ impl Recorder {
     }
 }
 
-impl Turn {
+impl ClaimGuard {
     /// Records the earlier changes of `sources`, and claims the next ones for the login `by`.
-    pub(super) async fn take(
+    pub(super) async fn begin(
         site: &Arc<Site>,
         by: &str,
         sources: &[Source],
@@ -172,11 +172,11 @@ impl Turn {
             device: device.map(str::to_owned),
             request: Some(request),
         };
-        let turn = Self { site: site.clone(), request };
+        let guard = Self { site: site.clone(), request };
         observe(site, sources).await;
-        recorder.await_turn(sources.iter().map(claim).collect()).await;
+        recorder.await_overlaps(sources.iter().map(claim).collect()).await;
         recorder.store_claims();
-        turn
+        guard
     }
 
     /// Records the changes of the request, before the next one on the same facts begins.
@@ -185,7 +185,7 @@ impl Turn {
     }
 }
 
-impl Drop for Turn {
+impl Drop for ClaimGuard {
     fn drop(&mut self) {
         let recorder = &self.site.journal;
         end_claims(&mut recorder.claims(), self.request);

@@ -14,7 +14,7 @@ use super::{
         Receivers, Renewals, Rights, Rules, Sales, Schedules, Shares, Stamps, Tickets, TimeZone,
         Tokens, Values,
     },
-    recorder::{Turn, observe},
+    recorder::{ClaimGuard, observe},
 };
 use crate::{access::caller::LoggedIn, api::read_body, site::Site};
 
@@ -206,9 +206,9 @@ pub(crate) async fn attend<F: Future<Output = Response>>(
         Some(Effect::ChangesDevice(_)) => named_device(&route, &mut request).await,
         _ => None,
     };
-    let turn = Box::pin(Turn::take(site, &actor, sources, device.as_deref())).await;
+    let guard = Box::pin(ClaimGuard::begin(site, &actor, sources, device.as_deref())).await;
     let response = ACTOR.scope(actor, handler(request)).await;
-    Box::pin(turn.finish(sources)).await;
+    Box::pin(guard.finish(sources)).await;
     response
 }
 
