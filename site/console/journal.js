@@ -6,7 +6,7 @@ import { saveFile } from "../shared/download.js";
 import { untrusted } from "../shared/words.js";
 import { devicePath, get, post } from "./api.js";
 import { download } from "./downloads.js";
-import { ask, button, field, item, list, menu, section, toast } from "./forms.js";
+import { ask, button, field, item, list, menu, section, textBox, toast } from "./forms.js";
 import { slot } from "./page.js";
 import { hasRole } from "./session.js";
 import { capitalized, deviceHref, when } from "./wording.js";
@@ -39,7 +39,7 @@ const KINDS = [["", "Everything"], ["incident", "Incidents"], ["note", "Notes"],
   ["erasure,import", "Erasures and imports"]];
 const KINDS_OF_OWNERS = [["share,sale", "Shares and sales"], ["money,agreement", "Money"],
   ["member", "Members"], ["login,token,key", "Logins and keys"],
-  ["backup,setting", "Backups and settings"]];
+  ["backup,setting,schedule", "Backups and settings"]];
 const PERIODS = [["", "All time"], ["1d", "Last 24 hours"], ["7d", "Last 7 days"],
   ["31d", "Last 31 days"], ["366d", "Last year"]];
 
@@ -62,7 +62,7 @@ export function showJournal({ page, status, name }) {
     next !== null && el("p", { class: "more" }, button("Show earlier entries", showMore))]);
   const reload = page.poll(POLL_MS, async () => entries.show(await read(selection, count)));
   const filters = el("div", { class: "pair" },
-    menu("Entries", "kind", hasRole("owner") ? [...KINDS, ...KINDS_OF_OWNERS] : KINDS),
+    menu("Kind", "kind", hasRole("owner") ? [...KINDS, ...KINDS_OF_OWNERS] : KINDS),
     menu("Period", "since", PERIODS));
   filters.addEventListener("change", (/** @type {Event} */ { target }) => {
     const select = /** @type {HTMLSelectElement} */ (target);
@@ -117,7 +117,7 @@ function askForNote(device) {
   const picker = field("File (optional)", { type: "file" }, "Such as a certificate. The journal"
     + " records its name and its SHA-256 digest. Keep the file yourself.");
   ask("Add a note", {
-    fields: [field("Note", { name: "text", required: true, maxlength: 2000, spellcheck: "true" },
+    fields: [textBox("Note", { name: "text", required: true, maxlength: 2000 },
       "Nobody can change or erase a note, and reports of this device show it."), picker],
     action: "Add note",
     submit: async ({ text }) => {

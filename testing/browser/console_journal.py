@@ -33,7 +33,7 @@ def check_journal(tab: Tab, site: Site) -> None:
     tab.sees("Login")
     tab.look("journal")
 
-    tab.choose("Entries", "Notes")
+    tab.choose("Kind", "Notes")
     expect(tab.region("Entries").get_by_role("listitem")).to_have_count(1)
     with tab.page.expect_download() as download:
         tab.click("Download CSV")
