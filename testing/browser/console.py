@@ -19,6 +19,7 @@ import console_receivers as receivers
 import console_roles as roles
 import console_values as values
 import layout
+from console_schedules import schedule_reports
 from console_site import PATIENCE_MS, Run, Site, Tab
 from playwright.sync_api import expect, sync_playwright
 
@@ -57,6 +58,7 @@ def check_site(run: Run, program: Path, folder: Path) -> None:
         )
         jobs.include_device(tab, site)
         jobs.save_report(tab, site)
+        schedule_reports(tab, site)
         jobs.import_file(tab, site)
         jobs.approve_proposal(tab, site)
         if run.is_full:

@@ -39,7 +39,7 @@ use crate::{
     metrics::Metrics,
     preflight::Tls,
     private::{ChunkStore, DeletionRules},
-    queue::{Backlog, CurrentStore, Incoming},
+    queue::{Backlog, CurrentStore, Incoming, StoreError},
     repeats::{PublicPoints, StoredPoints},
     signed::Lookup,
     start_error::StartError,
@@ -108,10 +108,7 @@ impl Shared {
             clock.clone(),
         );
         let ingest = Arc::new(ingest);
-        let current = CurrentStore::open(config.gateway.data_dir.clone());
-        let current = Arc::new(current.map_err(|error| not_opened(config, &error))?);
-        let problems = current.store().and_then(|store| store.problems());
-        ingest.problems.restore(problems.map_err(|error| not_opened(config, &error))?);
+        let current = open_queue(config, &ingest).map_err(|error| not_opened(config, &error))?;
         let connections = Connections::new(current.clone(), metrics.clone(), clock.clone());
         let connections = Arc::new(connections.with_rewinds(host.rewind_since.clone()));
         let own = OwnDevices::new(key.signs_for(), devices.clone());
@@ -270,4 +267,11 @@ fn bind(what: &'static str, address: SocketAddr) -> Result<(SocketAddr, TcpListe
     let failed = |cause| StartError::Listen { what, address, cause };
     let listener = bind_tcp(address).and_then(TcpListener::from_std).map_err(failed)?;
     Ok((listener.local_addr().map_err(failed)?, listener))
+}
+
+/// Opens the queue, and continues the warnings about devices that it has kept.
+fn open_queue(config: &Config, ingest: &Ingest) -> Result<Arc<CurrentStore>, StoreError> {
+    let current = CurrentStore::open(config.gateway.data_dir.clone())?;
+    ingest.problems.restore(current.store()?.problems()?);
+    Ok(Arc::new(current))
 }

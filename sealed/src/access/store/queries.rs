@@ -28,8 +28,8 @@ const SECRET: u8 = b'k';
 /// Maximum number of remembered receipts. A query writes a forgotten one again.
 const RECENT_MAX: usize = 65_536;
 
-/// Number of the later chunks that the receipt of a copy also covers. Each receipt costs the owner a
-/// transaction for its root. With a period, that would exceed the cost of a slow sensor's readings.
+/// Number of the later chunks that the receipt of a copy also covers. Each receipt costs the owner
+/// a signed root. With a period, those roots would cost more than the readings of a slow sensor.
 const COPY_CHUNKS_AHEAD: u64 = 255;
 
 /// The newest receipts that cover later reads, by stream, reader and Grant.

@@ -2,7 +2,7 @@
 //!
 //! Invariant: a private stream is added only for a reader token that opens its name, and only if
 //! the request selects no other sensor. Its public part is that of the same device. For the
-//! shared stream `PARTNER/STREAM` that part is in `STREAM`, as any account can post under the other.
+//! shared stream `PARTNER/STREAM` that part is in `STREAM`, as anybody can post under the other.
 
 use std::{cell::RefCell, collections::BTreeSet, iter, ops::Range};
 
