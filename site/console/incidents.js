@@ -126,7 +126,7 @@ export async function showIncident({ page, name }) {
     }
   };
   show(first);
-  page.show(el("div", { class: "view incident" },
+  page.show(el("div", { class: "incident" },
     el("div", { class: "title" }, el("h1", {}, untrusted(first.title)), state),
     facts.element, entry.element, notes.element, actions.element, el("p", {}, all)));
   page.poll(POLL_MS, async () => show(await load()));

@@ -135,7 +135,8 @@ fn describe(incident: &ListedIncident) -> String {
     }
     if let Some((end, ending)) = incident.end.zip(incident.ending) {
         let length = span(end.saturating_sub(*start));
-        lines.push(format!("  end      {}, after {length}: {}", date(end), reason(ending)));
+        let after = if incident.began_earlier { "after more than" } else { "after" };
+        lines.push(format!("  end      {}, {after} {length}: {}", date(end), reason(ending)));
     }
     for Acknowledgement { time, by, note } in &incident.acknowledgements {
         let mut note = note.as_deref().unwrap_or("acknowledged").lines();
