@@ -1,7 +1,7 @@
 //! Shared follower: returns the new readings of the copies in the order of their arrival.
 //!
 //! A position is the arrival number of a chunk, and then the index of a reading in that chunk.
-//! Chunks with old history have no arrival number, so no follower gets them.
+//! Chunks that are no news have no arrival number, so no follower gets them.
 //!
 //! Invariant: each wanted reading below the position was returned, unless it was deleted first.
 

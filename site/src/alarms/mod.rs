@@ -199,12 +199,17 @@ async fn store(
     show(site, &definition.name)
 }
 
-/// Lets a new rule find the sensors that are silent or beyond their limit already.
-async fn start(site: &Site, definition: &Definition, devices: &[DeviceRecord]) {
+/// Lets a new rule find the sensors that are silent or beyond their limit already. Returns whether
+/// their readings could be read.
+async fn start(site: &Site, definition: &Definition, devices: &[DeviceRecord]) -> bool {
     match feed::newest(site, definition, devices).await {
-        Ok(newest) => site.alarms.state().start(definition, newest),
+        Ok(newest) => {
+            site.alarms.state().start(definition, newest);
+            true
+        }
         Err(error) => {
             tracing::warn!(rule = definition.name, %error, "cannot read the newest readings");
+            false
         }
     }
 }

@@ -147,7 +147,9 @@ impl Rule {
         let advice = "`weft read STREAM` shows tags and fields";
         let mut problems = Vec::new();
         if !self.is_started {
-            problems.push("earlier readings are not examined yet; see the site's log".to_owned());
+            problems.push(
+                "examining the earlier readings; if this lasts, see the site's log".to_owned(),
+            );
         } else if self.monitor.has_no_match() {
             problems.push(format!("no reading matches; {advice}"));
         } else {

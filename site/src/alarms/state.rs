@@ -22,6 +22,7 @@ use super::{
     outbox::{IncidentRef, Notification, Outboxes},
     receiver::Receiver,
     rule::{Common, Rule},
+    shared,
 };
 use crate::{backup::BackupHealth, readings::follow::Positions};
 
@@ -248,6 +249,18 @@ impl State {
     pub(super) fn unstarted(&self) -> Vec<Definition> {
         let unstarted = self.rules.iter().filter(|rule| !rule.is_started);
         unstarted.map(|rule| rule.definition.clone()).collect()
+    }
+
+    /// Lets the rules that select one of these shared streams examine the newest readings again.
+    pub(super) fn restart_rules_of_shared(&mut self, streams: &BTreeSet<String>) {
+        if streams.is_empty() {
+            return;
+        }
+        for rule in &mut self.rules {
+            if shared::selects_any(&rule.definition, streams) {
+                rule.is_started = false;
+            }
+        }
     }
 
     /// Passes the newest reading of each series to a new rule.

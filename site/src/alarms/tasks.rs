@@ -2,7 +2,11 @@
 //!
 //! Invariant: the log gets no reading.
 
-use std::{collections::BTreeSet, convert::Infallible, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    convert::Infallible,
+    time::Duration,
+};
 
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
@@ -64,17 +68,31 @@ pub(crate) async fn stop(site: &Site) {
     }
 }
 
-/// Completes the rules whose request a kill or an error has cut short.
+/// Passes the newest readings to the rules that lack them: after a request that was cut short, an
+/// erasure, or the arrival of a partner's history.
 async fn start_rules(site: &Site) -> Infallible {
+    let mut next_attempts = BTreeMap::new();
     loop {
+        let filled = site.received.take_filled();
+        site.alarms.state().restart_rules_of_shared(&filled);
+        next_attempts.retain(|_, next| Instant::now() < *next);
         let unstarted = site.alarms.state().unstarted();
         for definition in unstarted {
-            match feed::devices(site, &definition).await {
+            if next_attempts.contains_key(&definition.name) {
+                continue;
+            }
+            let is_read = match feed::devices(site, &definition).await {
                 Ok(devices) => super::start(site, &definition, &devices).await,
-                Err(error) => tracing::warn!(%error, "alarm rules cannot read the devices"),
+                Err(error) => {
+                    tracing::warn!(%error, "alarm rules cannot read the devices");
+                    false
+                }
+            };
+            if !is_read {
+                next_attempts.insert(definition.name, Instant::now() + START_INTERVAL);
             }
         }
-        sleep(START_INTERVAL).await;
+        sleep(TICK).await;
     }
 }
 

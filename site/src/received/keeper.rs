@@ -13,13 +13,13 @@ use tokio::{
     time::{Instant, sleep, timeout},
 };
 use weft_client::host::{NameScope, StreamPattern, machine_time};
-use weft_core::{digest::BodyId, time::Time, tx::StreamName};
+use weft_core::{digest::BodyId, tx::StreamName};
 use weft_gateway::shared::SharedDevice;
 use weft_market::access::Deletion;
 use weft_sdk::{Error, query::is_sealed, site::api::CopyState};
 
 use super::{
-    catalog::{Catalog, FetchResults},
+    catalog::{Catalog, Comparison, CopyRecord},
     fetch::{Fetch, OwnerGateway},
     lock,
     offers::{self, Admission, NameCache, Offer},
@@ -54,6 +54,8 @@ struct Keeper<'a> {
     tasks: JoinSet<Infallible>,
     /// Whether the store has no copy that the catalog lacks.
     is_clean: bool,
+    /// The last commit before the previous comparison with the ledger.
+    previous_commit: Option<u64>,
 }
 
 #[derive(Default)]
@@ -94,6 +96,7 @@ async fn follow_ledger(site: &Site) -> Infallible {
         copies: BTreeMap::new(),
         tasks: JoinSet::new(),
         is_clean: false,
+        previous_commit: None,
     };
     let mut logged = String::new();
     loop {
@@ -155,11 +158,13 @@ impl Keeper<'_> {
 
         // Before the ledger is read: a Grant that a new one replaces is refused too.
         let refusals = lock(&received.progress).refused.clone();
+        let commit = self.site.node_client().status().await?.finality.committed;
         let offers = offers::find(self.site, &mut self.names).await?;
         lock(&received.offers).clone_from(&offers);
         let admitted = offers.iter().filter(|offer| offer.admission == Admission::Admitted);
         let admitted = Vec::from_iter(admitted);
-        let catalog = self.update_catalog(&admitted, &refusals).await?;
+        let catalog = self.update_catalog(&admitted, &refusals, commit).await?;
+        self.previous_commit = Some(commit);
         received.compared.get_or_init(|| ());
 
         let kept = BTreeSet::from_iter(catalog.copies.iter().map(|copy| copy.number));
@@ -168,7 +173,6 @@ impl Keeper<'_> {
         {
             let mut progress = lock(&received.progress);
             progress.streams.retain(|number, _| kept.contains(number));
-            progress.newest.retain(|number, _| kept.contains(number));
             progress.refused.retain(|number, _| !refusals.contains_key(number));
         }
         if !self.is_clean {
@@ -184,7 +188,7 @@ impl Keeper<'_> {
                 self.list_streams(offer, &device).await?;
             }
             let count = counts.entry(&offer.owner).or_default();
-            self.start_fetches(offer, &device, Time::from_millis(record.news), count);
+            self.start_fetches(offer, &device, count);
         }
         for (owner, gateway) in &self.gateways {
             gateway.set_stream_count(counts.get(owner.as_str()).copied().unwrap_or(0));
@@ -197,17 +201,19 @@ impl Keeper<'_> {
         &mut self,
         offers: &[&Offer],
         refusals: &BTreeMap<u32, BodyId>,
+        commit: u64,
     ) -> Result<Catalog, Error> {
         let received = &self.site.received;
         let before = received.catalog.get();
         let is_offered =
             |id: &BodyId| offers.iter().any(|it| it.grants.iter().any(|(grant, _)| grant == id));
         let refused = refusals.iter().filter(|(_, grant)| is_offered(grant));
-        let results = FetchResults {
+        let comparison = Comparison {
             refused: refused.map(|(number, _)| *number).collect(),
-            newest: lock(&received.progress).newest.clone(),
+            previous_commit: self.previous_commit.unwrap_or(commit),
+            now: machine_time().as_millis(),
         };
-        let catalog = before.follow(offers, &results, machine_time().as_millis());
+        let mut catalog = before.follow(offers, &comparison);
         let devices = catalog.devices();
         // First, so that an ended share is hidden even if the disk is full.
         received.copies.set_devices(devices.clone());
@@ -215,6 +221,15 @@ impl Keeper<'_> {
             return Ok(catalog);
         }
         self.is_clean = false;
+
+        for (offer, record) in offers.iter().zip(&mut catalog.copies) {
+            let replaced = before.copy_of(offer).filter(|earlier| earlier.number != record.number);
+            if let Some(replaced) = replaced.and_then(CopyRecord::device) {
+                // After a failure of the store, followers get some readings again.
+                record
+                    .add_followed(received.copies.next_chunks(&replaced).await.unwrap_or_default());
+            }
+        }
 
         // Before the catalog, which names each device whose values the stored alarms can have.
         let mut ended = before.devices();
@@ -268,13 +283,7 @@ impl Keeper<'_> {
 
     /// Starts each missing fetch, and replaces those whose share has changed. `count` has the
     /// streams of the partner so far.
-    fn start_fetches(
-        &mut self,
-        offer: &Offer,
-        device: &Arc<SharedDevice>,
-        news: Time,
-        count: &mut usize,
-    ) {
+    fn start_fetches(&mut self, offer: &Offer, device: &Arc<SharedDevice>, count: &mut usize) {
         let site = self.site;
         let open = || Arc::new(OwnerGateway::new(site, offer.readers.clone()));
         let gateway = self.gateways.entry(offer.owner.clone()).or_insert_with(open);
@@ -309,7 +318,6 @@ impl Keeper<'_> {
                 stream: stream.clone(),
                 grant,
                 since,
-                news,
             };
             let task = self.tasks.spawn(fetch.run());
             let running =
