@@ -11,7 +11,7 @@ use axum::{
     extract::Request,
     response::{IntoResponse as _, Response},
 };
-use weft_client::host::BodyPosition;
+use weft_client::host::{BodyPosition, ReadRights};
 use weft_core::{
     address::Address,
     count::CountedStream,
@@ -29,6 +29,7 @@ use crate::{
         context::Api,
         http::problem::Problem,
         middleware::access::{identify, presented_token},
+        services::reader::Reader,
         services::visitors,
     },
     lock::lock,
@@ -84,6 +85,25 @@ impl NodeHandle {
             let reader = identify(&api, Some(&token)).await;
             reader.require_token().map_err(Problem::into_response)?;
             Ok(if reader.reads_all() { TokenReach::All } else { TokenReach::Streams })
+        })
+    }
+
+    /// The readings outside the ledger that the token of a request opens, as in `/query`. `None`
+    /// if the request has no token.
+    pub fn token_rights(
+        &self,
+        request: &Request,
+    ) -> Option<impl Future<Output = ReadRights> + use<>> {
+        let token = presented_token(request)?;
+        let api = self.api.get().and_then(Weak::upgrade);
+        Some(async move {
+            let Some(api) = api else { return ReadRights::default() };
+            match identify(&api, Some(&token)).await {
+                reader @ Reader::Token { .. } => reader.local_rights(),
+                Reader::Unrestricted | Reader::Grant(_) | Reader::Unknown(_) => {
+                    ReadRights::default()
+                }
+            }
         })
     }
 

@@ -27,7 +27,7 @@ use axum::{
 use futures_util::{StreamExt as _, stream};
 use hyper::service::Service as _;
 use hyper_util::service::TowerToHyperService;
-use weft_client::host::market::BuyerRoutes;
+use weft_client::host::{ReadRights, market::BuyerRoutes};
 use weft_gateway::hosted::has_gateway_token;
 use weft_node::Visitor;
 use weft_registry::OperatorToken;
@@ -160,8 +160,15 @@ async fn dispatch(
         "/" if is_lasting => return Ok(Redirect::temporary("console").into_response()),
         "/explorer" => *request.uri_mut() = Uri::from_static("/"),
         "/metrics" if is_lasting && is_get => return Ok(metrics(front, request).await),
-        "/v1/readings.csv" if is_lasting && is_get && login.is_some() => {
-            if let Some(table) = Box::pin(api::export::private_table(site, uri.clone())).await? {
+        "/v1/readings.csv" if is_lasting && is_get => {
+            let of_token = site.node.token_rights(&request);
+            let rights = match (login, of_token) {
+                (Some(_), _) => ReadRights::LOGIN,
+                (None, Some(rights)) => rights.await,
+                (None, None) => ReadRights::default(),
+            };
+            let table = api::export::private_table(site, uri.clone(), rights);
+            if let Some(table) = Box::pin(table).await? {
                 return Ok(table);
             }
         }

@@ -4,7 +4,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    num::NonZeroU32,
+    num::{NonZeroU32, NonZeroU64},
     sync::Arc,
 };
 
@@ -15,7 +15,7 @@ use axum::{
 };
 use serde::Deserialize;
 use weft_client::host::{
-    SeriesParams, StreamFilter, codes,
+    ReadRights, SeriesParams, StreamFilter, codes,
     content::{
         table::{CellStyle, WIDE_COLUMNS, parse_columns},
         transfer::LineWriter,
@@ -35,7 +35,7 @@ use super::{
     readings::parse_filter,
 };
 use crate::{
-    readings::{self, Omissions, Rows, Scope, SiteStream, StreamSearch},
+    readings::{self, Omissions, Order, RowQuery, Rows, Scope, SiteStream, StreamSearch},
     site::Site,
 };
 
@@ -80,6 +80,8 @@ struct TableParams {
     until: Option<String>,
     at: Option<String>,
     last: Option<NonZeroU32>,
+    order: Option<Order>,
+    every: Option<NonZeroU64>,
     per: Option<Per>,
     tags: Option<String>,
     fields: Option<String>,
@@ -91,6 +93,8 @@ struct TableParams {
     _final: Option<String>,
     #[serde(rename = "protocol")]
     _protocol: Option<String>,
+    #[serde(rename = "access_token")]
+    _access_token: Option<String>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Deserialize)]
@@ -110,7 +114,8 @@ enum TextStyle {
 /// The readings of a file.
 struct Selection {
     filter: StreamFilter,
-    query: LiveQuery,
+    query: RowQuery,
+    rights: ReadRights,
     /// Whether the public streams of other companies count too.
     has_ledger: bool,
 }
@@ -145,10 +150,14 @@ pub(super) async fn content(
     Ok(Download { rows, encoder, has_end_mark: end_mark }.respond().await?)
 }
 
-/// Answers a login's `/v1/readings.csv` if it selects a private or a shared stream, of which the node
-/// has only digests. `None` leaves the request to the node.
-pub(crate) async fn private_table(site: &Arc<Site>, uri: Uri) -> Result<Option<Response>, Error> {
-    if !selects_local_streams(site, &uri).await? {
+/// Answers `/v1/readings.csv` if it selects a private or a shared stream that `rights` open. The
+/// node has only their digests. `None` leaves the request to the node.
+pub(crate) async fn private_table(
+    site: &Arc<Site>,
+    uri: Uri,
+    rights: ReadRights,
+) -> Result<Option<Response>, Error> {
+    if !selects_local_streams(site, &uri, &rights).await? {
         return Ok(None);
     }
     let Query(params) = Query::<TableParams>::try_from_uri(&uri).map_err(|error| {
@@ -157,12 +166,12 @@ pub(crate) async fn private_table(site: &Arc<Site>, uri: Uri) -> Result<Option<R
              issuer or caller",
         )
     })?;
-    let selection = params.selection()?;
+    let selection = params.selection(rights)?;
     let (streams, omissions) = selection.streams(site).await?;
-    let mut rows = Rows::open(site, streams, selection.query.clone().into()).await?;
+    let mut rows = Rows::open(site, streams, selection.query.clone()).await?;
     let is_partial = params.partial.as_deref().is_some_and(|it| !matches!(it, "0" | "false"));
     if selection.has_ledger && !is_partial {
-        require_stored(&mut rows, selection.query.since).await?;
+        require_stored(&mut rows, selection.query.selection.since).await?;
     }
     let style = match params.text {
         None => CellStyle::Guarded,
@@ -185,7 +194,7 @@ pub(crate) async fn private_table(site: &Arc<Site>, uri: Uri) -> Result<Option<R
     Ok(Some(response))
 }
 
-async fn selects_local_streams(site: &Site, uri: &Uri) -> Result<bool, Error> {
+async fn selects_local_streams(site: &Site, uri: &Uri, rights: &ReadRights) -> Result<bool, Error> {
     let params = Query::<BTreeMap<String, String>>::try_from_uri(uri);
     let params = params.map(|query| query.0).unwrap_or_default();
     let stream = params.get("stream").map_or("", String::as_str);
@@ -194,7 +203,7 @@ async fn selects_local_streams(site: &Site, uri: &Uri) -> Result<bool, Error> {
         return Ok(false);
     }
     let streams = readings::local(site)?.streams(&filter).await.map_err(readings::failure)?;
-    Ok(!streams.is_empty())
+    Ok(streams.iter().any(|stream| rights.opens(stream.name(), stream.origin())))
 }
 
 /// Refuses a range of which the node has deleted a part, as the node itself does.
@@ -214,7 +223,7 @@ fn named_device(stream: &str) -> Option<&str> {
 }
 
 impl TableParams {
-    fn selection(&self) -> Result<Selection, Error> {
+    fn selection(&self, rights: ReadRights) -> Result<Selection, Error> {
         let now = machine_time();
         let time = |name, text: &Option<String>| {
             let time = SeriesParams::time(name, text.as_deref(), now, &TimeZone::UTC);
@@ -230,15 +239,22 @@ impl TableParams {
             selector: selector.map_err(Error::usage)?,
             ..LiveQuery::default()
         };
+        let order = self.order.unwrap_or_default();
+        let query = RowQuery { order, every_ms: self.every, ..query.into() };
         let has_ledger = named_device(&self.stream).is_none();
-        Ok(Selection { filter: parse_filter(&self.stream)?, query, has_ledger })
+        Ok(Selection { filter: parse_filter(&self.stream)?, query, rights, has_ledger })
     }
 }
 
 impl Selection {
     fn of_devices(stream: &str, since: Option<u64>, until: Option<u64>) -> Result<Self, Error> {
-        let query = LiveQuery { since, until, ..LiveQuery::default() };
-        Ok(Self { filter: parse_filter(stream)?, query, has_ledger: false })
+        let query = LiveQuery { since, until, ..LiveQuery::default() }.into();
+        Ok(Self {
+            filter: parse_filter(stream)?,
+            query,
+            rights: ReadRights::LOGIN,
+            has_ledger: false,
+        })
     }
 
     async fn streams(&self, site: &Site) -> Result<(Vec<SiteStream>, Omissions), Error> {
@@ -251,16 +267,19 @@ impl Selection {
             // A device without readings has an empty file, and an unknown one an error.
             find_record(site, device).await?;
         }
+        streams.retain(|stream| self.rights.opens(&stream.name, stream.origin()));
         let mut omissions = Omissions::default();
         if self.has_ledger {
-            omissions = readings::add_ledger_streams(site, &self.filter, &mut streams).await?;
+            omissions =
+                readings::add_ledger_streams(site, &self.filter, &self.rights, &mut streams)
+                    .await?;
         }
         Ok((streams, omissions))
     }
 
     async fn open(&self, site: &Arc<Site>) -> Result<Rows, Error> {
         let (streams, _) = self.streams(site).await?;
-        Rows::open(site, streams, self.query.clone().into()).await
+        Rows::open(site, streams, self.query.clone()).await
     }
 
     /// The columns `first`, and then all fields. The header needs a read of its own, which must be

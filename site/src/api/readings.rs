@@ -90,7 +90,8 @@ pub(super) async fn rows(
     let streams = StreamSearch::new(&filter, &devices, Scope::Local).run(&site).await?;
     let selection = LiveQuery { proved_only, ..selection_of(selection) };
     let rows =
-        Rows::open(&site, streams, RowQuery { selection, with_positions: positions }).await?;
+        Rows::open(&site, streams, RowQuery { with_positions: positions, ..selection.into() })
+            .await?;
     devices.retain(|device| device.claim.is_some() && device.has_private_readings());
     let head = RowsLine::Head(RowsHead {
         streams: rows.streams.clone(),

@@ -11,8 +11,8 @@
 //! [`weft_gateway::local`] has the private and the shared readings, and applies a reader's rights.
 //!
 //! Invariants: each reading has one source, so no sealed batch is a row. Each row says whether it
-//! is proved. The ledger is read with the site's own token, so only logins and the site itself may
-//! call this service.
+//! is proved. The ledger is read with the site's own token, so a caller without a login must
+//! restrict the streams to its rights.
 
 pub(crate) mod follow;
 mod newest;
@@ -20,8 +20,12 @@ mod public;
 mod rows;
 mod streams;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    num::NonZeroU64,
+};
 
+use serde::Deserialize;
 use weft_client::host::ReadRights;
 use weft_gateway::{
     live::{LiveError, LiveQuery, LiveRow},
@@ -42,11 +46,23 @@ pub(crate) struct RowQuery {
     pub(crate) selection: LiveQuery,
     /// Whether private rows get the ledger position of their batch.
     pub(crate) with_positions: bool,
+    /// [`Rows`] applies this order, and then keeps the first row of each series and interval.
+    pub(crate) order: Order,
+    pub(crate) every_ms: Option<NonZeroU64>,
+}
+
+/// Order by time.
+#[derive(Clone, Copy, Default, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum Order {
+    #[default]
+    Asc,
+    Desc,
 }
 
 impl From<LiveQuery> for RowQuery {
     fn from(selection: LiveQuery) -> Self {
-        Self { selection, with_positions: false }
+        Self { selection, ..Self::default() }
     }
 }
 

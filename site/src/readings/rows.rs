@@ -3,12 +3,17 @@
 //! Readings arrive in any order, so the chunks of a stream can overlap in time. Each source names
 //! its parts with their earliest times. A part is loaded once, when the sorted rows reach its time.
 //!
-//! Invariant: a row leaves only if it is older than each part that is not loaded.
+//! Invariant: a row leaves only if it is older than each part that is not loaded. With the
+//! newest row first, all parts are loaded before any row leaves.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     io,
-    sync::{Arc, Mutex, PoisonError},
+    num::NonZeroU64,
+    sync::{
+        Arc, Mutex, PoisonError,
+        atomic::{AtomicU64, Ordering},
+    },
     time::Duration,
 };
 
@@ -18,7 +23,7 @@ use weft_gateway::{
     local::LocalStream,
 };
 use weft_sdk::{
-    Error, ErrorKind,
+    Error, ErrorKind, Tags,
     query::{
         public_part::PublicPages,
         sorter::{Sorter, decoded_bytes},
@@ -26,7 +31,7 @@ use weft_sdk::{
     site::rows::{SiteRow, StreamState},
 };
 
-use super::{RowQuery, SiteStream, failure, local, local_row, newest};
+use super::{Order, RowQuery, SiteStream, failure, local, local_row, newest};
 use crate::site::Site;
 
 /// Number of reads that are open at the same time, because each one has a sorter.
@@ -39,12 +44,24 @@ const TURN_TIME: Duration = Duration::from_secs(20);
 const PAGE_BYTES: usize = 512 << 10;
 const PAGE_BYTES_MAX: usize = 8 << 20;
 
-/// Time, number of the stream, and place in the order of arrival. Public rows have the place 0.
-type RowKey = (u64, usize, u64);
+/// Time, number of the stream, place in the order of arrival, and the number of earlier rows.
+/// Public rows have the place 0.
+type RowKey = (u64, usize, u64, u64);
 
 /// The sorter of a read, for the threads that may block.
 #[derive(Clone)]
-struct SharedSorter(Arc<Mutex<Sorter<RowKey, SiteRow>>>);
+struct SharedSorter {
+    rows: Arc<Mutex<Sorter<RowKey, SiteRow>>>,
+    count: Arc<AtomicU64>,
+    order: Order,
+}
+
+/// The series that have had their row in the present interval.
+#[derive(Default)]
+struct Thinning {
+    interval: u64,
+    series: BTreeSet<(String, Tags)>,
+}
 
 /// Rows of one stream that are not loaded yet.
 enum Part {
@@ -64,6 +81,7 @@ pub(crate) struct Rows {
     parts: BTreeMap<(u64, u64), (usize, Part)>,
     serial: u64,
     sorter: SharedSorter,
+    thinning: Thinning,
     _turn: Option<OwnedSemaphorePermit>,
 }
 
@@ -75,6 +93,11 @@ impl Rows {
         query: RowQuery,
     ) -> Result<Self, Error> {
         let sorter = Sorter::new(site.plan.folder.path().to_owned());
+        let sorter = SharedSorter {
+            rows: Arc::new(Mutex::new(sorter)),
+            count: Arc::default(),
+            order: query.order,
+        };
         let mut rows = Self {
             site: site.clone(),
             query,
@@ -82,7 +105,8 @@ impl Rows {
             pruned_before: None,
             parts: BTreeMap::new(),
             serial: 0,
-            sorter: SharedSorter(Arc::new(Mutex::new(sorter))),
+            sorter,
+            thinning: Thinning::default(),
             _turn: if streams.is_empty() { None } else { Some(take_turn(site).await?) },
         };
         for stream in streams {
@@ -93,6 +117,14 @@ impl Rows {
 
     /// Returns the next rows; `None` after the last ones. A page can be empty. Not cancel safe.
     pub(crate) async fn next_page(&mut self) -> Result<Option<Vec<SiteRow>>, Error> {
+        let mut page = self.next_sorted_page().await?;
+        if let (Some(page), Some(every_ms)) = (&mut page, self.query.every_ms) {
+            page.retain(|row| self.thinning.admit(row, every_ms));
+        }
+        Ok(page)
+    }
+
+    async fn next_sorted_page(&mut self) -> Result<Option<Vec<SiteRow>>, Error> {
         let page = self.take_due().await?;
         if !page.is_empty() {
             return Ok(Some(page));
@@ -193,8 +225,22 @@ impl Rows {
 
     /// Removes a page of the rows that no further part can precede.
     async fn take_due(&self) -> Result<Vec<SiteRow>, Error> {
-        let end = self.parts.keys().next().map(|(earliest, _)| *earliest);
+        let end = self.parts.keys().next().map(|(earliest, _)| match self.query.order {
+            Order::Asc => *earliest,
+            Order::Desc => 0,
+        });
         self.sorter.run(move |sorter| sorter.take_before(end)).await
+    }
+}
+
+impl Thinning {
+    /// Whether `row` is the first of its series in its interval. Rows must come by time.
+    fn admit(&mut self, row: &SiteRow, every_ms: NonZeroU64) -> bool {
+        let interval = row.decoded.time / every_ms;
+        if interval != self.interval {
+            *self = Self { interval, series: BTreeSet::new() };
+        }
+        self.series.insert((row.stream.clone(), row.decoded.series().tags))
     }
 }
 
@@ -209,19 +255,26 @@ impl SharedSorter {
     }
 
     fn push(&self, stream: usize, place: u64, row: SiteRow) -> io::Result<()> {
-        let key = (row.decoded.time, stream, place);
+        let time = row.decoded.time;
+        let count = self.count.fetch_add(1, Ordering::Relaxed);
+        let key = match self.order {
+            Order::Asc => (time, stream, place, count),
+            Order::Desc => (u64::MAX - time, stream, u64::MAX - place, u64::MAX - count),
+        };
         let bytes = decoded_bytes(&row.decoded);
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).push(key, row, bytes)
+        self.rows.lock().unwrap_or_else(PoisonError::into_inner).push(key, row, bytes)
     }
 
     fn take_before(&self, end: Option<u64>) -> io::Result<Vec<SiteRow>> {
-        let mut sorter = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut sorter = self.rows.lock().unwrap_or_else(PoisonError::into_inner);
         let mut page = Vec::<SiteRow>::new();
         let mut bytes = 0;
+        let mut last_time = None;
         while let Some(&(time, ..)) = sorter.peek()
             && end.is_none_or(|end| time < end)
         {
-            let is_tie = page.last().is_some_and(|last| last.decoded.time == time);
+            let is_tie = last_time == Some(time);
+            last_time = Some(time);
             if bytes >= if is_tie { PAGE_BYTES_MAX } else { PAGE_BYTES } {
                 break;
             }

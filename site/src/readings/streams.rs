@@ -6,7 +6,8 @@ use std::{
 };
 
 use weft_client::host::{
-    FinalReading, NameScope, Resolution, StreamFilter, StreamPattern, StreamSummary,
+    FinalReading, NameScope, ReadRights, Resolution, StreamFilter, StreamOrigin, StreamPattern,
+    StreamSummary,
 };
 use weft_gateway::local::LocalStream;
 use weft_registry::DeviceRecord;
@@ -87,14 +88,16 @@ pub(crate) async fn devices(
 pub(crate) async fn add_ledger_streams(
     site: &Site,
     filter: &StreamFilter,
+    rights: &ReadRights,
     streams: &mut Vec<SiteStream>,
 ) -> Result<Omissions, Error> {
     let own = BTreeSet::from_iter(streams.iter().map(|stream| stream.name.clone()));
     let mut omissions = Omissions::default();
     let mut list = StreamList::new(NameScope::default(), filter, "");
     while let Some(StreamSummary { name, resolution, .. }) = list.next(site).await? {
+        let is_selected = filter.matches(&name) && rights.opens(&name, StreamOrigin::Own);
         // Any account can post under the name of a shared device.
-        if !filter.matches(&name) || site.received.copies.device_of(&name).is_some() {
+        if !is_selected || site.received.copies.device_of(&name).is_some() {
             continue;
         }
         let is_own = own.contains(&name);
@@ -114,6 +117,10 @@ pub(crate) async fn add_ledger_streams(
 }
 
 impl SiteStream {
+    pub(crate) const fn origin(&self) -> StreamOrigin {
+        if self.is_shared { StreamOrigin::Shared } else { StreamOrigin::Own }
+    }
+
     /// Whether the ledger can have public readings of this stream.
     pub(crate) const fn has_public(&self) -> bool {
         self.public.is_some()

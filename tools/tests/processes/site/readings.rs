@@ -70,7 +70,8 @@ fn a_private_reading_is_live_at_once_then_proved_in_a_shared_bundle_and_counted(
     assert_eq!(table("temp").1, site.run("export cellar/temp").ok());
     assert_eq!(table("*&since=1h&columns=stream,temp").1, "stream,temp\ncellar/temp,11.5\n");
     assert_eq!(table("temp&last=1&columns=temp").1, "temp\n11.5\n");
-    assert_eq!(table("temp&order=desc").0, 400);
+    assert_eq!(table("temp&order=desc&every=60000&columns=temp").1, "temp\n11.5\n");
+    assert_eq!(table("temp&order=newest").0, 400);
 
     // Another user needs one login, and gets no account of its own.
     let laptop = TestSite::stopped();
