@@ -145,9 +145,12 @@ fn private_cells(name: &str, newest: &Decoded) -> [String; HEADER.len()] {
 }
 
 fn shared_cells(stream: &StreamSummary, partner: &str) -> [String; HEADER.len()] {
-    let [name, age, mut value, rate, readings, issuer] = cells(stream);
+    let [name, age, value, rate, readings, issuer] = cells(stream);
+    let name = format!("{partner}/{name}");
     if stream.last.as_ref().is_some_and(|last| last.decoded.sealed_batch().is_some()) {
-        value = format!("shared by {partner}; see `weft read`");
+        let value = format!("shared by {partner}; see `weft read`");
+        // The ledger counts the batches, and not their readings.
+        return [name, age, value, "-".to_owned(), "-".to_owned(), issuer];
     }
     [name, age, value, rate, readings, issuer]
 }

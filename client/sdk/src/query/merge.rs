@@ -40,6 +40,8 @@ pub struct MergedQuery {
     pub(super) site: Option<Box<(Query, SiteRows)>>,
     site_head: Option<SiteRow>,
     pub is_pattern: bool,
+    /// Whether the pattern matches streams of partners that the query leaves out.
+    has_omissions: bool,
     /// The latest `pruned_before` of all pages so far.
     pub pruned_before: Option<u64>,
     /// The `pruned_before` of the list of a pattern, which does not apply to private streams.
@@ -83,6 +85,7 @@ impl MergedQuery {
             },
         };
         names.retain(|(name, _)| !is_answered(name.as_str()));
+        let has_omissions = query.omit_partners(&mut names, |(_, listed)| listed.as_deref(), notes);
         let limit = BUFFERED_READINGS / names.len().max(1);
         let limit = limit.min(PAGE_READINGS.into()).try_into().ok();
         let start = |(stream, summary)| {
@@ -103,6 +106,7 @@ impl MergedQuery {
             site: None,
             site_head: None,
             is_pattern,
+            has_omissions,
             pruned_before: None,
             listed_pruning,
         };
@@ -167,7 +171,7 @@ impl MergedQuery {
                 return false;
             }
         }
-        self.site.is_none()
+        self.site.is_none() && !self.has_omissions
     }
 
     pub fn stream_count(&self) -> usize {

@@ -6,6 +6,7 @@ mod mixed;
 pub(crate) mod newest;
 mod options;
 pub(crate) mod own_site;
+mod partners;
 pub(crate) mod proof;
 pub mod public_part;
 mod search;
@@ -69,6 +70,7 @@ pub struct Query {
     pub filter: SeriesFilter,
     pub private: PrivateAccess,
     pub(crate) site: Option<own_site::OwnSite>,
+    partners: Arc<partners::Partners>,
     /// Whether a [`MergedQuery`] has the readings that the user's site has not proved yet.
     pub with_unproved: bool,
     /// Whether the name is a pattern, even if a stream has exactly this name.
@@ -132,6 +134,7 @@ impl Query {
             filter: SeriesFilter::new(args.series.clone(), args.per_series),
             private,
             site: None,
+            partners: Arc::default(),
             with_unproved: false,
             is_forced_pattern: args.pattern,
             summary: None,

@@ -67,7 +67,7 @@ impl Query {
     }
 
     /// The site, if its word is enough for this query.
-    fn trusted_site(&self) -> Option<&SiteClient> {
+    pub(super) fn trusted_site(&self) -> Option<&SiteClient> {
         let site = self.site.as_ref()?;
         let is_plain = self.private.share.is_none()
             && !self.private.sealed

@@ -182,6 +182,7 @@ async fn write_file(stream: &str, args: &Args, output: Output) -> Result<(), Fai
         client.internal().flush_streams(stream).await;
     }
     let query = client.internal().query(stream, &options, args.query.committee.as_deref()).await?;
+    let query = query.without_partners(format.is_portable()).await?;
     let (destination, writer) = Destination::open(args.out.clone())?;
     let export = FileExport { args, query: &query, destination: &destination, output };
     let summary = if args.query.summary.statistics().is_empty() {
@@ -246,12 +247,18 @@ impl FileExport<'_> {
             let summary = table.write(writer, &self.cells(), output).map_err(failed)?;
             return Ok(Summary { pruned_before, ..summary });
         }
+        let is_portable = format.is_portable();
         let mut encoder = format.encoder(writer, destination, self.cells(), query)?;
         let mut summary = Summary::default();
         let mut sealed = 0_u64;
         let write = |reading: &ExportedReading| {
             if !query.private.sealed && is_sealed(&reading.decoded) {
                 sealed += 1;
+            } else if is_portable
+                && let Some(stream) = query.name_with_partner(&reading.stream, &reading.issuer)
+            {
+                let renamed = ExportedReading { stream, ..reading.clone() };
+                summary.add(reading.decoded.time, encoder.write(&renamed).map_err(failed)?);
             } else {
                 summary.add(reading.decoded.time, encoder.write(reading).map_err(failed)?);
             }
@@ -304,6 +311,12 @@ fn report_sealed(sealed: u64, rows: u64, output: Output) -> Result<(), Failure> 
 }
 
 impl Format {
+    /// Whether the format is meant for an import. It has no issuer, so only the name of a stream
+    /// can tell whose readings it has.
+    const fn is_portable(&self) -> bool {
+        matches!(self, Self::CsvAsSent | Self::LineProtocol)
+    }
+
     fn select(args: &Args, output: Output) -> Result<Self, Failure> {
         let ending = args.out.as_ref().and_then(|file| file.extension()?.to_str());
         let is_csv = args.csv || args.spreadsheet || !args.columns.is_empty();
