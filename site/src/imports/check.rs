@@ -69,6 +69,9 @@ struct Checker<'a> {
     names: usize,
     missing_devices: BTreeSet<String>,
     skipped_sources: BTreeSet<String>,
+    /// Whether the user has named no device, so that the file can be the export of a whole site.
+    takes_all: bool,
+    public_devices: BTreeSet<String>,
     ignored: u64,
     passed: u64,
 }
@@ -99,6 +102,8 @@ pub(super) fn run(
         names: 0,
         missing_devices: BTreeSet::new(),
         skipped_sources: BTreeSet::new(),
+        takes_all: settings.to.is_none() && settings.from.is_none(),
+        public_devices: BTreeSet::new(),
         ignored: 0,
         passed: 0,
     };
@@ -146,7 +151,7 @@ impl Checker<'_> {
                 index
             }
         };
-        self.ignored += u64::from(index.is_none());
+        self.ignored += u64::from(index.is_none() && !self.public_devices.contains(device));
         Ok(index)
     }
 
@@ -160,6 +165,10 @@ impl Checker<'_> {
             // The check goes on, so that one error names all missing devices.
             Err(HistoryError::UnknownDevice(name)) => {
                 self.missing_devices.insert(name);
+                return Ok(None);
+            }
+            Err(HistoryError::NotPrivate(name)) if self.takes_all => {
+                self.public_devices.insert(name.to_string());
                 return Ok(None);
             }
             Err(error) => return Err(failure(error)),
@@ -222,6 +231,13 @@ impl Checker<'_> {
         let mut notes = file.notes.clone();
         if !self.skipped_sources.is_empty() {
             notes.push(format!("left out: the readings of {}", quoted(&self.skipped_sources)));
+        }
+        if !self.public_devices.is_empty() {
+            notes.push(format!(
+                "left out: the readings of {}, because a public device takes no import; --from NAME \
+                 --to DEVICE puts them into a private one",
+                quoted(&self.public_devices)
+            ));
         }
         if self.ignored > 0 {
             let count = self.ignored;
@@ -295,7 +311,8 @@ pub(super) fn failure(error: HistoryError) -> Error {
     match &error {
         HistoryError::UnknownDevice(name) => missing_devices(&BTreeSet::from([name.clone()])),
         HistoryError::NotPrivate(_) => Error::usage(error).next(
-            "choose a private device, or publish the rows with `weft post STREAM --csv FILE`",
+            "name a private device with --to, or publish the rows of a table with `weft post STREAM \
+             --csv FILE`",
         ),
         HistoryError::Disabled(name) => {
             Error::new(ErrorKind::Refused, &error).next(format!("run `weft device on {name}`"))

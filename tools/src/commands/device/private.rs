@@ -76,12 +76,18 @@ fn parse_retention(text: &str) -> Result<u64, &'static str> {
     }
 }
 
+/// A further line of an erasure at a device that is public, or that has been.
+const PUBLIC_READINGS_STAY: &str = "\nnot erased the readings from the time in which the device was public, which stay on the ledger";
+
 pub(super) async fn erase(client: &Client, args: EraseArgs, output: Output) -> Result<(), Failure> {
     let EraseArgs { target, since, until, yes } = args;
     let name = target.split('/').next().unwrap_or_default().parse().map_err(Failure::usage)?;
     let gateway = client.internal();
     // A public device fails before the question.
     gateway.retention(&name).await?;
+    let record = gateway.device_record(&name).await?;
+    let has_public = !record.private || record.was_public;
+    let public = if has_public { PUBLIC_READINGS_STAY } else { "" };
     let stream = target.contains('/').then_some(target);
     let span =
         ErasedSpan::new(stream, since.unwrap_or_default(), until.unwrap_or_else(machine_time));
@@ -92,11 +98,13 @@ pub(super) async fn erase(client: &Client, args: EraseArgs, output: Output) -> R
          with them  all other readings of their messages, such as those of one SenML pack\n\
          {unproved}\n\
          kept by    earlier backups, and readers and buyers who have a copy\n\
-         not erased the EPCIS events of a company, which stay in its trace store and its backups"
+         not erased the EPCIS events of a company, which stay in its trace store and its backups{public}"
     );
     output.require_consent(yes, &preview, "Erase these readings for good?")?;
     gateway.change_retention(&name, RetentionChange::erasing(span.clone())).await?;
-    output.show(&json!({ "device": name, "erased": span }), || format!("erased     {described}"))
+    output.show(&json!({ "device": name, "erased": span }), || {
+        format!("erased     {described}{public}")
+    })
 }
 
 pub(super) async fn retention(
