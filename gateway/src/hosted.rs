@@ -234,9 +234,10 @@ impl QueueHandle {
         IdleFollower { queue: self.clone(), stream: stream.clone() }
     }
 
-    /// Number of the messages that are in no signed body yet.
+    /// Number of the messages that are in no signed body yet, without the entries of the journal.
     pub fn waiting(&self) -> usize {
-        lock(&self.backlog).stats().count
+        let backlog = lock(&self.backlog);
+        backlog.stats().count.saturating_sub(backlog.journal_count())
     }
 
     /// Returns why the queue refuses messages, if it does.

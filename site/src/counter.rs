@@ -18,6 +18,7 @@ use tokio::{
 use weft_core::tx::StreamName;
 use weft_gateway::hosted::StreamCounter;
 use weft_node::NodeHandle;
+use weft_report::journal::{OWNER_STREAM, SITE_STREAM};
 use weft_sdk::{ChangeResult, Client, CountOptions, Error, ErrorKind};
 
 use crate::site::stalled_since;
@@ -216,6 +217,13 @@ impl State {
     }
 
     fn lacking<'a>(&self, streams: &BTreeSet<&'a str>) -> Vec<&'a str> {
+        // A node finds the bonds of the gateway's counts only through the name of a device. Before
+        // the first one, the bonds of the journal would look like lost money.
+        let counted = self.counted.iter().flat_map(BTreeMap::keys).map(String::as_str);
+        let mut all = counted.chain(streams.iter().copied());
+        if all.all(|name| [SITE_STREAM, OWNER_STREAM].contains(&name)) {
+            return Vec::new();
+        }
         let has_count = |stream: &str| {
             let known = self.counted.as_ref().and_then(|all| all.get(device_of(stream)));
             known.is_some_and(|known| known.contains(stream))
@@ -263,6 +271,14 @@ mod tests {
         let new = state.select(&streams, Funds { balance, bond: BOND });
         assert!(!new.contains(&"hub/old"));
         ["hub/", "probe/"].map(|device| new.iter().filter(|it| it.starts_with(device)).count())
+    }
+
+    #[test]
+    fn the_journal_is_counted_from_the_first_stream_of_a_device_on() {
+        let state = State::default();
+        assert!(state.lacking(&BTreeSet::from([OWNER_STREAM])).is_empty());
+        let both = [OWNER_STREAM, "probe/temp"];
+        assert_eq!(state.lacking(&BTreeSet::from(both)), both);
     }
 
     #[test]

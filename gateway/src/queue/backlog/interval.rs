@@ -15,6 +15,7 @@ use weft_core::{
 use super::{Backlog, Packing, ScheduledBatch, Waiting};
 use crate::{
     device::{DeviceName, EventStream},
+    live::journal_stream,
     queue::{Content, Entry, entry::BODY_MESSAGES_MAX},
     upload::MessageId,
 };
@@ -158,6 +159,13 @@ impl Backlog {
     /// Lets the gathered messages with a number below `end` leave at once.
     pub(crate) fn end_proof_interval(&mut self, end: u64) {
         self.gathered.release_below(end);
+    }
+
+    /// Number of the gathered entries of a site's journal.
+    pub(crate) fn journal_count(&self) -> usize {
+        let streams = self.gathered.streams.iter();
+        let own = streams.filter(|(name, _)| journal_stream(name.as_str()).is_some());
+        own.map(|(_, queue)| queue.waiting.len()).sum()
     }
 
     /// Lets the gathered messages of one stream leave at once.
