@@ -95,8 +95,9 @@ impl Source {
             Self::Receivers => ("receiver", usual),
             Self::Rules => ("rule", usual),
             Self::Schedules => ("schedule", usual),
+            // Each start issues a code for the link in its banner.
             Self::Codes => {
-                ("login", [Always("code issued"), Always("code replaced"), OfLogin("code ended")])
+                ("login", [OfLogin("code issued"), OfLogin("code replaced"), OfLogin("code ended")])
             }
             Self::Logins => ("login", [Always("added"), Always("replaced"), Always("ended")]),
             Self::Tokens => ("token", usual),
