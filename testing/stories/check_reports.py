@@ -48,7 +48,9 @@ def compare_findings(report: Any, sent: list[Reading], owner: str) -> Iterator[V
             yield Violation(Rule.FINDINGS, f"the report {text}: {report['findings']}")
 
 
-def compare_report(report: Any, readings: list[Reading], *, is_damaged: bool) -> Iterator[Violation]:
+def compare_report(
+    report: Any, readings: list[Reading], *, is_damaged: bool
+) -> Iterator[Violation]:
     """Compares a report that calls its evidence complete."""
     figures = report["figures"]
     since = figures["period"]["from"]
