@@ -22,6 +22,7 @@ use crate::{
     epcis::{Context, Epcis},
     files::GatewayFiles,
     hosted::{AccessHandle, CommandHandle, HistoryHandle, Host, HostedRows, QueueHandle},
+    ingest::Ingest,
     live::{JournalHandle, LiveReadings},
     preflight::{Tls, check_data_dir, node, not_whole},
     private::{NodeHost, PrivateSeries, PrivateService, series::maintain_index},
@@ -33,6 +34,14 @@ use crate::{
 /// Timeout for closing the queue.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(40);
 
+/// The parts of a gateway that only a site uses.
+struct SiteHandles {
+    access: AccessHandle,
+    history: HistoryHandle,
+    journal: JournalHandle,
+    hosted_rows: HostedRows,
+}
+
 /// Running gateway.
 pub struct Gateway {
     addresses: Addresses,
@@ -40,10 +49,7 @@ pub struct Gateway {
     queue: QueueHandle,
     live: LiveReadings,
     commands: CommandHandle,
-    access: AccessHandle,
-    history: HistoryHandle,
-    journal: JournalHandle,
-    hosted_rows: HostedRows,
+    handles: SiteHandles,
     stop: watch::Sender<bool>,
     listeners: JoinSet<()>,
     watcher: tokio::task::JoinHandle<()>,
@@ -64,6 +70,24 @@ pub struct Addresses {
     pub https: Option<SocketAddr>,
     /// CoAP over UDP.
     pub coap: SocketAddr,
+}
+
+impl SiteHandles {
+    fn new(
+        engine: &QueueSupervisor,
+        ingest: &Arc<Ingest>,
+        queue: &QueueHandle,
+        live: &LiveReadings,
+    ) -> Self {
+        let chunks = engine.chunks.clone();
+        let series = PrivateSeries::new(chunks, ingest.devices.clone(), engine.stop.clone());
+        Self {
+            access: AccessHandle::new(queue, &engine.reported),
+            history: HistoryHandle::new(ingest, queue),
+            journal: JournalHandle::new(ingest, live),
+            hosted_rows: HostedRows(Arc::new(series)),
+        }
+    }
 }
 
 impl Gateway {
@@ -158,10 +182,7 @@ impl Gateway {
         let Shared { ingest, metrics, logins, current, backlog, clock, incoming, .. } = shared;
         let queue =
             QueueHandle::new(&current, &backlog, &engine.wakeup, &engine.chunks, &ingest.problems);
-        let access = AccessHandle::new(&queue, &reported);
-        let history = HistoryHandle::new(&ingest, &queue);
-        let journal = JournalHandle::new(&ingest, &live);
-        let series = PrivateSeries::new(engine.chunks.clone(), devices.clone(), stopping.clone());
+        let handles = SiteHandles::new(&engine, &ingest, &queue, &live);
         let files = files.watch(metrics.clone(), stuck.clone());
         let ledger = NodeHost::new(node.clone(), engine.chunks.clone(), clock.clone(), &host);
         let keep = config.queue.fleet_keep.span();
@@ -190,10 +211,7 @@ impl Gateway {
             queue,
             live,
             commands,
-            access,
-            history,
-            journal,
-            hosted_rows: HostedRows(Arc::new(series)),
+            handles,
             stop,
             listeners,
             watcher,
@@ -233,25 +251,25 @@ impl Gateway {
     /// Returns the state behind the credentials, for a site.
     #[doc(hidden)]
     pub fn access(&self) -> AccessHandle {
-        self.access.clone()
+        self.handles.access.clone()
     }
 
     /// Returns the input for imported readings, for a site.
     #[doc(hidden)]
     pub fn history(&self) -> HistoryHandle {
-        self.history.clone()
+        self.handles.history.clone()
     }
 
     /// Returns the streams of the journal, for a site.
     #[doc(hidden)]
     pub fn journal(&self) -> JournalHandle {
-        self.journal.clone()
+        self.handles.journal.clone()
     }
 
     /// Returns the reads of a site's guests.
     #[doc(hidden)]
     pub fn hosted_rows(&self) -> HostedRows {
-        self.hosted_rows.clone()
+        self.handles.hosted_rows.clone()
     }
 
     /// Returns the cause once the gateway cannot store or deliver readings and must stop. A full
