@@ -60,7 +60,7 @@ mod state_file;
 mod tls;
 mod trial;
 mod upkeep;
-mod values;
+pub mod values;
 pub mod warnings;
 
 pub use weft_sdk::site::{SiteClient, api::SiteStatus, finder};

@@ -13,14 +13,13 @@ use weft_core::{outcome::Outcome, time::Backoff, tx::StreamName};
 use weft_sdk::{
     Error, ErrorKind, Sale, SellOptions, Seller,
     market::{OFFER_EXPIRED, pattern_sale::PatternSource},
-    site::values::Description,
 };
 
 use super::{StreamProgress, await_set, notes::NOTES, stored::StoredSale};
 use crate::{
     api::values::find_streams,
     site::Site,
-    values::{self, newest, offer},
+    values::{self, api::Description, newest, offer},
 };
 
 /// First and longest pause after a failure.

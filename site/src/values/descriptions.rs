@@ -10,16 +10,13 @@ use std::{
 
 use weft_client::host::{StreamFilter, content::NamedValue, series::Selector};
 use weft_registry::Profiles;
-use weft_sdk::{
-    Tags,
-    site::{
-        sales::device_of,
-        values::{Description, ValueKind},
-    },
-};
+use weft_sdk::{Tags, site::sales::device_of};
 use weft_watch::has_state;
 
-use super::guess;
+use super::{
+    api::{Description, ValueKind},
+    guess,
+};
 use crate::site::Site;
 
 /// The descriptions of a site at one moment.

@@ -3,7 +3,8 @@
 //! Invariant: no guess states a unit or a meaning, because a report would repeat a wrong one.
 
 use weft_client::host::content::NamedValue;
-use weft_sdk::site::values::ValueKind;
+
+use super::api::ValueKind;
 
 /// Words in the names of the values that people look for, the most telling one first.
 const PROMINENT: [&str; 14] = [

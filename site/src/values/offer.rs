@@ -7,9 +7,9 @@
 use std::collections::BTreeSet;
 
 use weft_core::tx::Title;
-use weft_sdk::{SellOptions, site::values::Description};
+use weft_sdk::SellOptions;
 
-use super::{Descriptions, sensors::NewestReading};
+use super::{Descriptions, api::Description, sensors::NewestReading};
 use crate::site::Site;
 
 /// Maximum length of the text with the owner's own one, in bytes. The profile needs the rest.

@@ -18,13 +18,9 @@ use weft_core::device::{Actions, Grant};
 use weft_gateway::{hosted::DeviceRights as _, shared::SharedDevice};
 use weft_market::access::ReadScope;
 use weft_registry::{DeviceRecord, parse_address};
-use weft_sdk::{
-    Error,
-    grants::is_share,
-    site::{sales::device_of, values::Description},
-};
+use weft_sdk::{Error, grants::is_share, site::sales::device_of};
 
-use super::{Descriptions, stored::DESCRIPTIONS_MAX};
+use super::{Descriptions, api::Description, stored::DESCRIPTIONS_MAX};
 use crate::{
     api,
     members::{self, Member},

@@ -6,13 +6,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 use weft_client::host::content::NamedValue;
-use weft_sdk::{
-    Tags,
-    site::values::{ListedValue, ValueKind},
-};
+use weft_sdk::Tags;
 
 use super::{
     Descriptions, ShownValue,
+    api::{ListedValue, ValueKind},
     guess::{self, Rank},
 };
 use crate::alarms::views::Limits;
@@ -55,7 +53,7 @@ pub(crate) struct NewestReading {
     pub(super) shown: Vec<Presentation>,
     /// The name of the sensor within its device; `None` for the device itself.
     pub(super) sensor: Option<String>,
-    /// That name without a description.
+    /// The name that the sensor would have without a description.
     default_sensor: Option<String>,
     overdue: bool,
     pub(crate) has_alarm: bool,

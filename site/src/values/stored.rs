@@ -5,11 +5,9 @@
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use weft_sdk::{
-    Error,
-    site::values::{Description, DescriptionPatch},
-};
+use weft_sdk::Error;
 
+use super::api::{Description, DescriptionPatch};
 use crate::state_file::State;
 
 /// Maximum number of descriptions, and their size as JSON in bytes. All fit into one message to a

@@ -7,10 +7,12 @@ use serde_json::{Value, json};
 use weft_client::host::content::{NamedValue, decode};
 use weft_core::tx::ContentType;
 use weft_gateway::hosted::FieldVisitor as _;
-use weft_sdk::{SellOptions, Tags, site::values::Description};
+use weft_sdk::{SellOptions, Tags};
 
 use super::{
-    Descriptions, offer,
+    Descriptions,
+    api::Description,
+    offer,
     partners::{PartnerValues, SharedDescriptions},
     sensors::{self, NewestReading},
     stored::StoredValues,
@@ -317,7 +319,8 @@ proptest! {
         }
         let before = readings.range(..since).next_back();
         for (time, state) in before.into_iter().chain(readings.range(since..)) {
-            builder.add(*time, &NamedValue { value: Some((*state).into()), ..NamedValue::default() });
+            let value = Some(f64::from(*state));
+            builder.add(*time, &NamedValue { value, ..NamedValue::default() });
         }
         let timeline = builder.finish();
 
@@ -325,7 +328,8 @@ proptest! {
         for moment in period {
             let last = readings.range(..=moment).next_back();
             let is_erased = |time: u64| erasures.iter().any(|it| (time + 1..=moment).contains(it));
-            let expected = last.filter(|(time, _)| !is_erased(**time)).map(|(_, it)| it.to_string());
+            let held = last.filter(|(time, _)| !is_erased(**time));
+            let expected = held.map(|(_, state)| state.to_string());
             let span = timeline.spans.iter().rfind(|span| span.since <= moment);
             prop_assert_eq!(span.and_then(|span| span.state.clone()), expected.clone());
             if let Some(state) = expected {

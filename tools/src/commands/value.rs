@@ -3,11 +3,11 @@
 use clap::builder::NonEmptyStringValueParser;
 use serde_json::{Value, json};
 use weft_client::host::{content::foreign, series::Selector};
-use weft_sdk::{
-    Settings,
-    site::values::{Description, DescriptionPatch, ListedValue, SiteZone, ValueKind},
+use weft_sdk::Settings;
+use weft_site::{
+    SiteClient, SiteStatus,
+    values::api::{Description, DescriptionPatch, ListedValue, SiteZone, ValueKind},
 };
-use weft_site::{SiteClient, SiteStatus};
 use weft_text::format::span;
 
 use crate::{
@@ -142,7 +142,7 @@ pub(crate) async fn run_zone(args: ZoneArgs, output: Output) -> Result<(), Failu
 }
 
 async fn list(site: &SiteClient, stream: &str, output: Output) -> Result<(), Failure> {
-    let values = site.values(stream).await?;
+    let values = newest_values(site, stream).await?;
     if values.is_empty() {
         output.note(&format!("no stream with readings matches {stream}; see `weft streams`"));
     }
@@ -153,6 +153,10 @@ async fn list(site: &SiteClient, stream: &str, output: Output) -> Result<(), Fai
         output.show(value, || value_lines(value, is_first))?;
     }
     Ok(())
+}
+
+async fn newest_values(site: &SiteClient, stream: &str) -> Result<Vec<ListedValue>, Failure> {
+    Ok(site.get_with(&["values"], &[("stream", stream.to_owned())]).await?)
 }
 
 /// The first value of a series has the line of its sensor above it.
@@ -180,7 +184,7 @@ async fn set(site: &SiteClient, args: SetArgs, output: Output) -> Result<(), Fai
     let mut of_value = given(
         json!({ "name": name, "unit": unit, "kind": kind, "words": words, "switch": switch }),
     );
-    let values = site.values(&stream).await?;
+    let values = newest_values(site, &stream).await?;
     if !of_value.is_empty() && selector.fields.is_empty() {
         require_bare_value(&values, &stream)?;
     }

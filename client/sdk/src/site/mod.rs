@@ -16,7 +16,6 @@ pub mod rights;
 pub mod rows;
 pub mod sales;
 pub mod stamps;
-pub mod values;
 
 pub use self::{
     client::{SiteClient, SiteFeed},

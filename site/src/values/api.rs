@@ -4,9 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use weft_client::host::{StreamFilter, content::foreign};
-
-use super::SiteClient;
-use crate::{Error, Tags};
+use weft_sdk::{Error, Tags};
 
 /// Maximum length of a name or a word, and of a unit, in characters.
 const NAME_CHARS_MAX: usize = 64;
@@ -88,13 +86,6 @@ pub struct ListedValue {
 #[serde(deny_unknown_fields)]
 pub struct SiteZone {
     pub time_zone: Option<String>,
-}
-
-impl SiteClient {
-    /// The values of the newest readings of a stream or a pattern.
-    pub async fn values(&self, stream: &str) -> Result<Vec<ListedValue>, Error> {
-        self.call("GET", &["values"], &[("stream", stream.to_owned())], None).await
-    }
 }
 
 impl Description {
