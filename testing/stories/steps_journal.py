@@ -112,7 +112,9 @@ def _check_ledger(story: Story, company: Company, entries: list[Any]) -> Iterato
             yield Violation(Rule.JOURNAL, f"{company.name} has {count} entries of {invoice.name}")
     shares = Counter[str]()
     for entry in entries:
-        is_link = (entry.get("new") or entry.get("old") or {}).get("link")
+        # A setting, such as the time zone, is a bare text.
+        terms = entry.get("new") or entry.get("old")
+        is_link = isinstance(terms, dict) and terms.get("link")
         if entry["kind"] == "share" and not is_link:
             shares[entry.get("device", "")] += {"added": 1, "ended": -1}.get(entry["action"], 0)
     given = Counter(it.right.device for it in world.ledger.shares if it.owner == company.name)
