@@ -4,7 +4,7 @@ import { el } from "../shared/dom.js";
 import { pill } from "../shared/words.js";
 import { post, remove } from "./api.js";
 import { ask, button, confirm, field, item, list, section } from "./forms.js";
-import { counted, sentence, when } from "./wording.js";
+import { counted, when } from "./wording.js";
 
 /**
  * @typedef {object} Stamps
@@ -26,7 +26,6 @@ function stampList({ authority, newest, warning }) {
   const details = [
     newest && `newest: ${when(newest.time)}, on ${counted(newest.counts, "stream")}`,
     newest && `signed by ${newest.signer}`,
-    warning && sentence(warning),
   ];
   const items = authority === null ? [] : [item(`Each hour by ${authority}`, details,
     warning && pill("bad", "Problem"),
@@ -40,7 +39,7 @@ function askForAuthority() {
       el("p", {}, "Each hour, the authority signs one digest of all readings, and learns nothing"
         + " else. Choose one that your auditor trusts."),
       field("Address", { name: "url", type: "url", required: true },
-        "A service for RFC 3161, such as https://tsa.example.com/tsr."),
+        "The URL of its service for RFC 3161."),
     ],
     action: "Get the first stamp",
     submit: async ({ url }) => void await post("stamp-authority", { url }),

@@ -17,6 +17,7 @@ import console_journal as journal
 import console_money as money
 import console_receivers as receivers
 import console_roles as roles
+import console_stamps as stamps
 import console_values as values
 import layout
 from console_schedules import schedule_reports
@@ -64,6 +65,7 @@ def check_site(run: Run, program: Path, folder: Path) -> None:
         if run.is_full:
             jobs.manage_device(tab, site, relay)
             jobs.save_backup(tab, site)
+            stamps.check_stamps(tab, site)
             check_pages_offline(tab)
         check_explorer(tab)
         guards.check_logins(tab, site, server.ready["console"])
