@@ -58,7 +58,7 @@ impl CountHistory {
         }
     }
 
-    /// Those of `offered` that a report of `period` needs: the first stamp on each moment of the
+    /// Selects the stamps that a report of `period` needs: the first one on each moment of the
     /// period, and on each entry in `wanted`, which has ascending places in the proof.
     ///
     /// Stamps of another history are left out, such as those from before a restore.

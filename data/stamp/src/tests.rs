@@ -1,7 +1,11 @@
 //! Tests with the answers of `openssl ts` and certomancer, and with the proof of a real network.
 
 use aws_lc_rs::digest::{SHA256, digest};
-use proptest::prelude::*;
+use proptest::{
+    collection::{btree_map, vec},
+    prelude::*,
+    sample::Index,
+};
 use weft_core::{
     codec::{Decode as _, Encode as _},
     count::CountedStream,
@@ -274,15 +278,16 @@ proptest! {
     /// Each batch has some of eight counts, each with a number of entries.
     #[test]
     fn a_segment_returns_each_stamp_before_its_cut(
-        batches in prop::collection::vec(prop::collection::btree_map(0..8_u8, 0..3_usize, 0..8), 1..6),
-        cut: prop::sample::Index,
+        batches in vec(btree_map(0..8_u8, 0..3_usize, 0..8), 1..6),
+        cut: Index,
     ) {
         let history = hourly(3);
         let answers = [sample("openssl-rsa.tsr"), sample("certomancer-ecdsa.tsr")];
         let mut file = Vec::new();
         let mut written = Vec::new();
         for entries in batches {
-            let counts = Vec::from_iter(entries.iter().map(|(id, n)| count(&history, *id, *n, None)));
+            let counts = entries.iter().map(|(id, entries)| count(&history, *id, *entries, None));
+            let counts = Vec::from_iter(counts);
             let batch = Batch::new(history.genesis, &counts, START, &Batch::default());
             let token = request().accept(&answers[counts.len() % 2]).unwrap();
             let stamp = StoredStamp::new(batch, &token);
@@ -291,7 +296,8 @@ proptest! {
         }
         for length in [file.len(), cut.index(file.len())] {
             let mut read = Vec::new();
-            let rest = Segment::read(&file[..length], |it| read.push((it.token(), it.batch.clone())));
+            let visit = |stamp: &StoredStamp| read.push((stamp.token(), stamp.batch.clone()));
+            let rest = Segment::read(&file[..length], visit);
             let whole = written.iter().filter(|(end, _)| *end <= length).map(|(_, it)| it.clone());
             prop_assert_eq!(read, Vec::from_iter(whole));
             prop_assert_eq!(rest.is_some(), written.iter().any(|(end, _)| *end == length));
@@ -299,7 +305,7 @@ proptest! {
     }
 
     #[test]
-    fn no_damage_causes_a_panic(changes in prop::collection::vec(any::<(prop::sample::Index, u8)>(), 0..4)) {
+    fn no_damage_causes_a_panic(changes in vec(any::<(Index, u8)>(), 0..4)) {
         let history = hourly(2);
         let stored = stamp(&history, 1);
         let segment = Segment::default().record(&stored);

@@ -9,15 +9,9 @@ use clap::Subcommand;
 use data_encoding::BASE64;
 use jiff::tz::TimeZone;
 use serde_json::json;
-use weft_client::host::{content::foreign, machine_time, time_text};
-use weft_sdk::{
-    Settings,
-    site::{
-        SiteClient,
-        stamps::{ListedStamp, NewAuthority, StampStatus},
-    },
-};
-use weft_text::format::{date, quote};
+use weft_client::host::{machine_time, time_text};
+use weft_sdk::{Client, Settings};
+use weft_text::format::quote;
 
 use crate::{failure::Failure, output::Output, target::open_client};
 
@@ -52,23 +46,23 @@ enum Action {
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
-    let site = open_client(Settings::default(), output)?.internal().require_site()?;
-    let status: StampStatus = match args.action {
-        None => site.get(&["stamps"]).await?,
+    let client = open_client(Settings::default(), output)?;
+    let status = match args.action {
+        None => client.internal().stamp_status().await?,
         Some(Action::Use { url, certificate }) => {
             let certificates = certificate.as_deref().map(read_pem).transpose()?;
-            site.post(&["stamp-authority"], &NewAuthority { url, certificates }).await?
+            client.internal().set_stamp_authority(url, certificates).await?
         }
-        Some(Action::Now) => site.post(&["stamps"], &json!({})).await?,
-        Some(Action::Stop) => site.delete(&["stamp-authority"], &[]).await?,
-        Some(Action::Save { file, since }) => return save(&site, &file, since, output).await,
+        Some(Action::Now) => client.internal().stamp_now().await?,
+        Some(Action::Stop) => client.internal().remove_stamp_authority().await?,
+        Some(Action::Save { file, since }) => return save(&client, &file, since, output).await,
     };
     output.show(&status, || {
         let authority = match &status.authority {
             Some(authority) => format!("{authority}, each hour"),
             None => "none; name one with `weft stamp use URL`".to_owned(),
         };
-        let newest = status.newest.as_ref().map_or("none".to_owned(), describe);
+        let newest = status.newest.as_ref().map_or("none".to_owned(), |stamp| stamp.summary());
         format!("authority  {authority}\nnewest     {newest}")
     })?;
     status.warning.iter().for_each(|warning| output.note(&format!("warning: {warning}")));
@@ -76,7 +70,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
 }
 
 async fn save(
-    site: &SiteClient,
+    client: &Client,
     file: &Path,
     since: Option<String>,
     output: Output,
@@ -88,7 +82,7 @@ async fn save(
         let cause = format!("{} exists", present.display());
         return Err(Failure::usage(cause).next("select another name"));
     }
-    let exported = site.export_stamp(since.map(|time| time.as_millis())).await?;
+    let exported = client.internal().export_stamp(since.map(|time| time.as_millis())).await?;
     for (path, text) in [(file, &exported.token), (&data_file, &exported.data)] {
         let bytes = BASE64.decode(text.as_bytes()).map_err(Failure::failed)?;
         fs::write(path, bytes).map_err(|error| {
@@ -101,17 +95,12 @@ async fn save(
         format!(
             "saved   {}\nverify  openssl ts -verify -token_in -in {} -data {} -attime {} \
              -CAfile ROOT.pem",
-            describe(stamp),
+            stamp.summary(),
             quote(file.display()),
             quote(data_file.display()),
             stamp.time / 1_000
         )
     })
-}
-
-fn describe(stamp: &ListedStamp) -> String {
-    let streams = weft_report::text::counted(stamp.counts, "stream", "streams");
-    format!("{}, on {streams}, by {}", date(stamp.time), foreign::line(&stamp.signer))
 }
 
 fn read_pem(path: &Path) -> Result<String, Failure> {

@@ -34,7 +34,7 @@ pub(super) struct OfferedStamps {
 }
 
 /// The requirements of an auditor.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct StampCheck {
     /// Files with trusted certificates. Without one, anybody can be the signer.
     pub authorities: Vec<PathBuf>,
@@ -92,7 +92,7 @@ impl OfferedStamps {
 
 impl StampCheck {
     /// Checks each stamp of a verified report, and then the requirements.
-    pub fn check(&self, report: &Report) -> Result<(), Error> {
+    pub(super) fn check(&self, report: &Report) -> Result<(), Error> {
         let trusted = self.trusted()?;
         let list = &report.stamps.list;
         if list.stamps.is_empty() && trusted.is_none() && self.within_ms.is_none() {

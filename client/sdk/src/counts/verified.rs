@@ -24,6 +24,7 @@ use weft_report::{
 };
 use weft_text::format::date;
 
+use super::StampCheck;
 use crate::{
     Error, ErrorKind,
     argument::{Argument, COMMITTEE, SINCE, UNTIL},
@@ -58,6 +59,10 @@ pub struct RangeCheck {
     #[doc(hidden)]
     #[serde(skip)]
     pub owner: Option<String>,
+    /// The requirements on the time stamps of a report.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub stamps: StampCheck,
 }
 
 /// A verified statement: the file has all that `issuer` committed to `stream` in the span.
@@ -203,6 +208,7 @@ impl RangeCheck {
             )));
         }
         self.compare_owner(&report)?;
+        self.stamps.check(&report)?;
         Ok(report)
     }
 

@@ -2,8 +2,13 @@
 
 use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
+use weft_client::host::content::foreign;
 use weft_core::codec::Decode as _;
-use weft_report::stamp_list::{Stamp, StampList};
+use weft_report::{
+    stamp_list::{Stamp, StampList},
+    text::counted,
+};
+use weft_text::format::date;
 
 use super::SiteClient;
 use crate::{Error, ErrorKind, counts::StampSource};
@@ -66,6 +71,14 @@ pub struct StampSearch {
     pub committed: u64,
 }
 
+impl ListedStamp {
+    /// One line for a terminal.
+    pub fn summary(&self) -> String {
+        let streams = counted(self.counts, "stream", "streams");
+        format!("{}, on {streams}, by {}", date(self.time), foreign::line(&self.signer))
+    }
+}
+
 impl StampSearch {
     /// Whether no stamp after `stamp` tells more about the period.
     pub fn ends_with(&self, stamp: &Stamp) -> bool {
@@ -74,8 +87,7 @@ impl StampSearch {
 }
 
 impl SiteClient {
-    /// The first stamp from the time `since` on, or else the newest one.
-    pub async fn export_stamp(&self, since: Option<u64>) -> Result<ExportedStamp, Error> {
+    pub(crate) async fn export_stamp(&self, since: Option<u64>) -> Result<ExportedStamp, Error> {
         let query = Vec::from_iter(since.map(|since| ("since", since.to_string())));
         self.call("GET", &["stamps", "token"], &query, None).await
     }

@@ -40,22 +40,20 @@ pub(super) fn verify(
         return Err(Failure::usage("--content does not work with a report")
             .next("ask for a file of `weft proof STREAM --out FILE.range`"));
     }
-    let report = &args.range_check().verify_report(bytes, trust)?;
+    let zone = args.zone.clone().unwrap_or(TimeZone::UTC);
+    let cut_off = args.cut_off.as_ref().map(|text| parse_past(text, machine_time(), &zone));
+    let cut_off = cut_off.transpose().map_err(|error| Failure::usage(error).during("--cut-off"))?;
+    let cut_off = cut_off.map(|time| time.as_millis());
+    let mut check = args.range_check();
+    args.stamps.require(&mut check, cut_off);
+    let report = &check.verify_report(bytes, trust)?;
     witness.require()?;
     args.required.check(report)?;
-    let mut cut_off = None;
-    if let Some(text) = &args.cut_off {
-        let required =
-            parse_past(text, machine_time(), &args.zone.clone().unwrap_or(TimeZone::UTC));
-        let required = required.map_err(|error| Failure::usage(error).during("--cut-off"))?;
-        if report.evidence.span.to < required.as_millis() {
-            let cause = format!("the proof ends at {}", date(report.evidence.span.to));
-            return Err(Failure::new(Exit::NotProven, cause)
-                .next("ask for a report that `weft proof` has written with this --cut-off"));
-        }
-        cut_off = Some(required.as_millis());
+    if cut_off.is_some_and(|required| report.evidence.span.to < required) {
+        let cause = format!("the proof ends at {}", date(report.evidence.span.to));
+        return Err(Failure::new(Exit::NotProven, cause)
+            .next("ask for a report that `weft proof` has written with this --cut-off"));
     }
-    args.stamps.check(report, cut_off)?;
     let readings = args.list.then(|| report.rows().map(|row| row.decoded));
     if output.is_json() {
         let verdict = Verdict {

@@ -3,9 +3,9 @@
 use std::path::PathBuf;
 
 use weft_report::{Report, text::duration};
-use weft_sdk::counts::StampCheck;
+use weft_sdk::RangeCheck;
 
-use crate::{args::rules::parse_span, failure::Failure, print::report::line};
+use crate::{args::rules::parse_span, print::report::line};
 
 #[derive(Debug, clap::Args)]
 pub(super) struct StampArgs {
@@ -23,14 +23,13 @@ impl StampArgs {
         !self.stamp_authority.is_empty()
     }
 
-    /// Also without arguments, a report fails if its stamps differ from its claims.
-    pub(super) fn check(&self, report: &Report, cut_off: Option<u64>) -> Result<(), Failure> {
-        let authorities = self.stamp_authority.clone();
-        Ok(StampCheck { authorities, within_ms: self.stamped_within, until: cut_off }
-            .check(report)?)
+    pub(super) fn require(&self, check: &mut RangeCheck, cut_off: Option<u64>) {
+        check.stamps.authorities.clone_from(&self.stamp_authority);
+        check.stamps.within_ms = self.stamped_within;
+        check.stamps.until = cut_off;
     }
 
-    /// The result of [`Self::check`], for a report with stamps.
+    /// The result for a verified report with stamps.
     pub(super) fn line(&self, report: &Report) -> Option<String> {
         let text = match (self.is_used(), self.stamped_within) {
             (false, _) => {

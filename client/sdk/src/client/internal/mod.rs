@@ -15,6 +15,7 @@ pub mod read;
 mod rights;
 pub mod sales;
 pub mod site;
+mod stamps;
 pub mod tail;
 pub mod wallet;
 
