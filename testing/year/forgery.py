@@ -85,7 +85,8 @@ def check_answers(plant: Plant, authority: Authority, url: str) -> None:
     authority.change = keep
     newest = plant.weft.value("stamp", "use", url, "--certificate", str(authority.root))["newest"]
     changes: dict[str, Callable[[bytes], bytes | None]] = {
-        "another request": lambda _: answers[0],
+        # "other data" if the journal has grown meanwhile, and else "another request".
+        "other": lambda _: answers[0],
         "signature is wrong": lambda answer: answer[:-1] + bytes([answer[-1] ^ 1]),
         "exceeds 16 KiB": lambda answer: answer * 10,
         "no time stamp by RFC 3161": lambda _: b"<html>",
