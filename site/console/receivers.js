@@ -6,7 +6,8 @@ import { el, replace } from "../shared/dom.js";
 import { pill, untrusted } from "../shared/words.js";
 import { get, post, remove } from "./api.js";
 import {
-  ask, button, confirm, field, item, list, menu, nameField, note, section, sideBySide, toast,
+  ask, button, checkbox, confirm, field, item, list, menu, nameField, note, section, sideBySide,
+  toast,
 } from "./forms.js";
 import { hasRole } from "./session.js";
 import { counted, plainName, sentence } from "./wording.js";
@@ -29,7 +30,7 @@ const pathOf = (name) => `receivers/${encodeURIComponent(name)}`;
 
 /** Names the parts of the form in place of options. @param {string} problem */
 const inFormTerms = (problem) =>
-  problem.replace("with --smtp-certificate FILE", "in the field Certificate");
+  problem.replace("with --smtp-certificate FILE", "under Self-signed server");
 
 /** @param {import("./page.js").LivePage} page */
 export const receiverSection = (page) => section("Receivers",
@@ -141,8 +142,8 @@ function fieldsOf(kind) {
       "The server through which you send mail. Add :465 if it uses that port."),
     sideBySide(field("User", { name: "user" }),
       field("Password", { name: "password", type: "password" })),
-    field("Certificate", { name: "certificate", placeholder: "-----BEGIN CERTIFICATE-----" },
-      "Only for a server with a self-signed certificate. Paste its text."),
+    checkbox("Self-signed server", field("Certificate", { name: "certificate", required: true },
+      "Paste its text, with the lines BEGIN and END.")),
   ];
 }
 
@@ -157,6 +158,6 @@ function setupOf({ kind, url, to, server, user, password, certificate }) {
     user: user || null,
     password: password || null,
     // A field of one line loses the line breaks that PEM needs around its markers.
-    certificate: certificate.replace(/\s*(-----[A-Z ]+-----)\s*/g, "\n$1\n").trim() || null,
+    certificate: certificate?.replace(/\s*(-----[A-Z ]+-----)\s*/g, "\n$1\n").trim() || null,
   };
 }

@@ -107,7 +107,7 @@ impl Receivers {
         Mailer::new(&mailbox).map_err(FailedAttempt::new)?.send(mail).await
     }
 
-    /// All that the journal may know of each receiver. No erasure reaches it, so it gets no address.
+    /// The receivers as the journal has them. No erasure reaches it, so it gets no address.
     pub(crate) fn facts(&self) -> BTreeMap<String, Value> {
         let facts = |it: &Setup| json!({ "kind": it.receiver.kind(), "revision": it.revision });
         self.0.get().receivers.iter().map(|(name, setup)| (name.clone(), facts(setup))).collect()

@@ -274,6 +274,9 @@ fn a_message_leads_with_the_alarm_of_a_value_and_links_to_its_incident() {
     assert_eq!(message.lines[8], "Not shown: 123 alarms of silent sensors, 1 recovery");
     assert_eq!(writer().mail(&entries).text.matches(" rule ").count(), 2);
 
+    let zone = TimeZone::fixed(jiff::tz::offset(2));
+    assert!(Writer { zone, ..writer() }.chat(&entries).lines[0].contains("10:00 +02"));
+
     let reminder = entries_of([Notification { incident: incident(2), ..thaw() }]);
     let data = writer().webhook(&reminder[0]).data;
     assert_eq!(data["message"], "box: t=-6.5 is above -15");
