@@ -242,6 +242,7 @@ impl Batched<'_> {
 fn rank(entries: &[Entry]) -> Vec<Batched<'_>> {
     let mut ends = BTreeMap::new();
     let mut counts = BTreeMap::<_, usize>::new();
+    let mut noise = BTreeMap::<_, usize>::new();
     let mut turns = Vec::new();
     for (position, entry) in entries.iter().enumerate().rev() {
         let mut report = Batched { entry, position, ended: None };
@@ -255,12 +256,10 @@ fn rank(entries: &[Entry]) -> Vec<Batched<'_>> {
         let count = counts.entry((report.class(), &entry.rule)).or_default();
         turns.push((*count, report));
         *count += 1;
+        *noise.entry(&entry.rule).or_default() += usize::from(!entry.is_silence());
     }
     // In each turn, a quiet rule comes first. The sort is stable, so the newest report breaks ties.
-    turns.sort_by_key(|(turn, report)| {
-        let entry = report.entry;
-        (report.class(), *turn, counts.get(&(report.class(), &entry.rule)).copied())
-    });
+    turns.sort_by_key(|(turn, report)| (report.class(), *turn, noise.get(&report.entry.rule)));
     turns.into_iter().map(|(_, report)| report).collect()
 }
 

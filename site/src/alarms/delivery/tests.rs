@@ -296,7 +296,7 @@ fn a_quiet_rule_and_a_lasting_alarm_come_before_newer_noise() {
     };
     let entries = entries_of([
         of_incident("1", "leak", Event::Alarm),
-        of_incident("2", "hall", Event::Alarm),
+        of_incident("2", "hall", Event::Recovery),
         of_incident("3", "hall", Event::Alarm),
         of_incident("4", "door", Event::Alarm),
         of_incident("4", "door", Event::Recovery),
