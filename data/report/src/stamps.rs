@@ -5,6 +5,8 @@
 //!
 //! Left out on purpose: the check of the tokens. All times here are claims of the attachment.
 
+use std::collections::BinaryHeap;
+
 use serde::Serialize;
 use weft_core::codec::Decode as _;
 use weft_formats::{CLOCK_AHEAD_MAX, foreign};
@@ -86,8 +88,9 @@ impl Stamps {
 
     /// `samples` are in ledger order.
     fn assess(list: StampList, samples: &[Sample], period: Period, tolerance: Option<u64>) -> Self {
-        let mut signers = Vec::from_iter(list.stamps.iter().map(|it| &list.signer(it).name));
-        signers.sort_unstable();
+        // A heap takes far less code than another sort, in a module that each report contains.
+        let signers = BinaryHeap::from_iter(list.stamps.iter().map(|it| &list.signer(it).name));
+        let mut signers = signers.into_sorted_vec();
         signers.dedup();
         let mut result = Self {
             count: list.stamps.len(),
