@@ -234,8 +234,8 @@ impl Checker<'_> {
         }
         if !self.public_devices.is_empty() {
             notes.push(format!(
-                "left out: the readings of {}, because a public device takes no import; --from NAME \
-                 --to DEVICE puts them into a private one",
+                "left out: the readings of {}, because a public device takes no import; --from \
+                 NAME --to DEVICE puts them into a private one",
                 quoted(&self.public_devices)
             ));
         }
@@ -311,8 +311,8 @@ pub(super) fn failure(error: HistoryError) -> Error {
     match &error {
         HistoryError::UnknownDevice(name) => missing_devices(&BTreeSet::from([name.clone()])),
         HistoryError::NotPrivate(_) => Error::usage(error).next(
-            "name a private device with --to, or publish the rows of a table with `weft post STREAM \
-             --csv FILE`",
+            "name a private device with --to, or publish the rows of a table with `weft post \
+             STREAM --csv FILE`",
         ),
         HistoryError::Disabled(name) => {
             Error::new(ErrorKind::Refused, &error).next(format!("run `weft device on {name}`"))

@@ -49,8 +49,8 @@ impl Query {
         (!has_partner).then(|| format!("{partner}/{stream}"))
     }
 
-    /// Removes the streams that [`Self::without_partners`] leaves out, with a note that counts them.
-    /// Returns whether there were any.
+    /// Removes the streams that [`Self::without_partners`] leaves out, with a note that counts
+    /// them. Returns whether there were any.
     pub(super) fn omit_partners<T>(
         &self,
         streams: &mut Vec<T>,
@@ -75,8 +75,8 @@ impl Query {
             let example = sharing.map_or("PARTNER", String::as_str);
             let noun = if count == 1 { "stream" } else { "streams" };
             notes.note(&format!(
-                "note: left out {count} {noun} of other companies; '{example}/#' selects those that \
-                 a partner shares, and PARTNER/DEVICE/STREAM any other"
+                "note: left out {count} {noun} of other companies; '{example}/#' selects those \
+                 that a partner shares, and PARTNER/DEVICE/STREAM any other"
             ));
         }
         streams.len() < before

@@ -21,7 +21,7 @@ pub struct Facts {
     /// `None` for a problem of the site.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rule: Option<String>,
-    /// That of an [`OpenAlarm`](crate::OpenAlarm), `backlog` or `site`.
+    /// The cause of an [`OpenAlarm`](crate::OpenAlarm), `backlog` or `site`.
     pub cause: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub stream: Option<String>,

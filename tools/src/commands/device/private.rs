@@ -77,7 +77,8 @@ fn parse_retention(text: &str) -> Result<u64, &'static str> {
 }
 
 /// A further line of an erasure at a device that is public, or that has been.
-const PUBLIC_READINGS_STAY: &str = "\nnot erased the readings from the time in which the device was public, which stay on the ledger";
+const PUBLIC_READINGS_STAY: &str = "\nnot erased the readings from the time in which the device \
+    was public, which stay on the ledger";
 
 pub(super) async fn erase(client: &Client, args: EraseArgs, output: Output) -> Result<(), Failure> {
     let EraseArgs { target, since, until, yes } = args;
@@ -98,7 +99,8 @@ pub(super) async fn erase(client: &Client, args: EraseArgs, output: Output) -> R
          with them  all other readings of their messages, such as those of one SenML pack\n\
          {unproved}\n\
          kept by    earlier backups, and readers and buyers who have a copy\n\
-         not erased the EPCIS events of a company, which stay in its trace store and its backups{public}"
+         not erased the EPCIS events of a company, which stay in its trace store and its \
+         backups{public}"
     );
     output.require_consent(yes, &preview, "Erase these readings for good?")?;
     gateway.change_retention(&name, RetentionChange::erasing(span.clone())).await?;

@@ -164,8 +164,8 @@ impl Internal<'_> {
         Box::pin(pending.write(context)).await
     }
 
-    /// The first step of [`Self::report`]. With a `place`, the stream is `OWNER/DEVICE/STREAM`, which
-    /// a partner shares there.
+    /// The first step of [`Self::report`]. With a `place`, the stream is `OWNER/DEVICE/STREAM`,
+    /// which a partner shares there.
     pub async fn begin_report(
         &self,
         stream: &str,
