@@ -133,7 +133,7 @@ pub(crate) async fn of_running(site: &Site) -> Result<Vec<String>, Error> {
     warnings.extend(only_copy(site, settings).await?);
     warnings.extend(crate::members::of_members(site).await?);
     warnings.extend(site.received.warnings());
-    warnings.extend(site.scheduled_reports.problem());
+    warnings.extend(site.scheduled_reports.warnings());
     let validators = site.node_client().network().await?.config.decoded().committee.len();
     warnings.extend(committee::warning(site).await?);
     if matches!(validators, 2 | 3) {

@@ -152,6 +152,11 @@ impl Health {
         Some(Report { event, time: now, finding })
     }
 
+    /// The subjects of the reported problems that begin with `prefix`.
+    pub(super) fn subjects(&self, prefix: &str) -> Vec<String> {
+        self.problems.keys().filter(|subject| subject.starts_with(prefix)).cloned().collect()
+    }
+
     /// The owner has chosen this loss, so it gets one notice and is no incident.
     pub(super) fn check_pruning(&mut self, now: u64, warning: Option<String>) -> Option<Report> {
         if self.pruning == warning {

@@ -111,7 +111,7 @@ pub(crate) async fn forget(
     let filter = parse_filter(&stream)?;
     let entry = Entry { by: Some(by), ..journal::new_entry("rule", "forgot a sensor", &stream)? };
     let change = site.alarms.change(move |state| {
-        let sensors = state.forget(&filter, &tags);
+        let sensors = state.forget(&filter, &tags, entry);
         if sensors.is_empty() {
             let cause =
                 format!("no alarm rule watches {}", weft_watch::subject(&stream, &tags, &[]));
@@ -121,9 +121,8 @@ pub(crate) async fn forget(
         Ok(sensors)
     });
     let sensors = change.await?;
-    // The sensors are forgotten, and their incidents reach the journal in any case.
-    if let Err(error) = journal::write(site, vec![entry]).await {
-        tracing::warn!(%error, "the journal lacks who has forgotten a sensor");
+    if let Err(error) = incidents::write_unsent(site).await {
+        tracing::warn!(%error, "an entry waits for the journal");
     }
     Ok(sensors)
 }

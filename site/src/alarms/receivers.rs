@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use tokio::time::timeout;
 use weft_client::host::webhook::FailedAttempt;
-use weft_sdk::{Error, ErrorKind};
+use weft_sdk::{Error, ErrorKind, site::credentials::LoginRole};
 use weft_text::labels::parse_name;
 use weft_watch::{Event, Finding, Report};
 
@@ -24,6 +24,7 @@ use super::{
     state::RECEIVERS_MAX,
 };
 use crate::{
+    access::caller::LoggedIn,
     folder::Folder,
     site::Site,
     state_file::{State, StateFile},
@@ -158,9 +159,10 @@ impl Stored {
     }
 }
 
-pub(crate) fn add(site: &Site, new: NewReceiver) -> Result<NamedReceiver, Error> {
+pub(crate) fn add(site: &Site, login: &LoggedIn, new: NewReceiver) -> Result<NamedReceiver, Error> {
     let invalid = |cause: String| Error::usage(cause).next("see `weft receiver add --help`");
     let name = parse_name(&new.name).map_err(|it| invalid(format!("invalid name: {it}")))?;
+    require_right(login, &site.scheduled_reports.using(&name))?;
     new.receiver.open().map_err(invalid)?;
     site.receivers.0.update(|stored| stored.insert(new))?;
     site.alarms.state().outboxes.resume(&Receiver::Named { name: name.clone() });
@@ -222,6 +224,14 @@ async fn send(site: &Site, receiver: &Receiver, entries: Vec<Entry>) -> Result<(
     resolved.send(&Writer::of(site), &entries).await
 }
 
+/// Only owners decide where reports go. `schedules` are those that send to the receiver.
+fn require_right(login: &LoggedIn, schedules: &[String]) -> Result<(), Error> {
+    if schedules.is_empty() {
+        return Ok(());
+    }
+    login.require(LoginRole::Owner, "changing a receiver of scheduled reports")
+}
+
 /// Names all that would fail without this receiver.
 fn users(site: &Site, receiver: &NamedReceiver) -> Vec<String> {
     let rules = receiver.rules.iter().map(|rule| format!("the alarm rule {rule}"));
@@ -251,6 +261,17 @@ fn describe(site: &Site, name: &str, receiver: &Receiver) -> NamedReceiver {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_an_owner_changes_a_receiver_of_reports() {
+        let token = crate::site::new_secret().unwrap().hash();
+        let login = |role| LoggedIn { name: Some("night".to_owned()), role, token };
+        let schedules = ["haccp".to_owned()];
+        require_right(&login(LoginRole::Operator), &[]).unwrap();
+        require_right(&login(LoginRole::Owner), &schedules).unwrap();
+        let refusal = require_right(&login(LoginRole::Operator), &schedules).unwrap_err();
+        assert_eq!(refusal.kind(), ErrorKind::Refused);
+    }
 
     #[test]
     fn the_sample_opens_whole_and_only_a_real_change_gets_a_revision() {

@@ -24,7 +24,7 @@ use super::{
     rule::{Common, Rule},
     shared,
 };
-use crate::{backup::BackupHealth, readings::follow::Positions};
+use crate::{backup::BackupHealth, journal::Entry, readings::follow::Positions};
 
 /// Maximum numbers of rules, and of different receivers. A further rule is refused.
 const RULES_MAX: usize = 5_000;
@@ -52,6 +52,9 @@ pub(super) struct State {
     pub(super) log: Log,
     #[serde(default, skip_serializing_if = "Forgotten::is_empty")]
     forgotten: Forgotten,
+    /// The entries that wait for the journal. One write stores each with its change.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) unsent: Vec<Entry>,
     /// The time of this machine at the last tick or change. Unlike the clock, it can go back.
     #[serde(skip)]
     pub(super) now: u64,
@@ -83,6 +86,7 @@ impl State {
             incidents: Incidents::default(),
             log: Log::default(),
             forgotten: Forgotten::default(),
+            unsent: Vec::new(),
             now,
             index: None,
         }
@@ -195,7 +199,13 @@ impl State {
     }
 
     /// Stops watching the sensors of `filter` that have exactly `tags`, or else at least those.
-    pub(super) fn forget(&mut self, filter: &StreamFilter, tags: &Tags) -> Vec<Sensor> {
+    /// If there is one, the journal gets `entry`.
+    pub(super) fn forget(
+        &mut self,
+        filter: &StreamFilter,
+        tags: &Tags,
+        entry: Entry,
+    ) -> Vec<Sensor> {
         let selector = SeriesSelector::new(tags.clone(), Vec::new());
         let mut found = BTreeMap::<Sensor, u64>::new();
         for (sensor, time) in self.rules.iter().flat_map(|rule| rule.monitor.sensors()) {
@@ -213,6 +223,7 @@ impl State {
             rule.change(Ending::Forgotten, &mut common, forget);
         }
         let sensors = Vec::from_iter(found.keys().cloned());
+        self.unsent.extend((!sensors.is_empty()).then_some(entry));
         self.forgotten.extend(found, self.now);
         sensors
     }
@@ -370,6 +381,21 @@ impl State {
     pub(super) fn handle_problem(&mut self, now: u64, subject: &str, health: BackupHealth) {
         if let Some(report) = self.health.check_problem(now, subject, health) {
             self.report_to_all(report);
+        }
+    }
+
+    /// Takes all subjects that begin with `prefix`. The problem of a missing one has ended.
+    pub(super) fn handle_problems(
+        &mut self,
+        now: u64,
+        prefix: &str,
+        mut subjects: BTreeMap<String, BackupHealth>,
+    ) {
+        for reported in self.health.subjects(prefix) {
+            subjects.entry(reported).or_insert(BackupHealth::Fine);
+        }
+        for (subject, health) in subjects {
+            self.handle_problem(now, &subject, health);
         }
     }
 

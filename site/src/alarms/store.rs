@@ -4,6 +4,7 @@
 //! after an attempt to store it, so a kill loses none, and a full disk still raises its alarm.
 
 use std::{
+    collections::BTreeMap,
     path::PathBuf,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
@@ -32,6 +33,8 @@ pub(crate) struct AlarmStore {
     pub(super) stored_records: watch::Sender<u64>,
     /// Held while steps move from the file to the journal.
     moving: Arc<AsyncMutex<()>>,
+    /// Held from the count of the acknowledgements until the state has a further one.
+    pub(super) acknowledging: AsyncMutex<()>,
     pub(super) erasures: AsyncMutex<Applied>,
 }
 
@@ -59,6 +62,7 @@ impl AlarmStore {
             has_rules,
             stored_records,
             moving: Arc::default(),
+            acknowledging: AsyncMutex::default(),
             erasures: AsyncMutex::default(),
         }))
     }
@@ -84,10 +88,17 @@ impl AlarmStore {
     }
 
     /// Tells all receivers of a problem of the site, and of its end. `subject` follows the words
-    /// "the warning about the". A repeated call reports nothing.
+    /// "the warning about the", and enters the journal. A repeated call reports nothing.
     pub(crate) fn report_problem(&self, subject: &str, health: BackupHealth) {
         if self.has_rules() {
             self.state().handle_problem(now(), subject, health);
+        }
+    }
+
+    /// The same for all subjects that begin with `prefix`. The problem of a missing one has ended.
+    pub(crate) fn report_problems(&self, prefix: &str, subjects: BTreeMap<String, BackupHealth>) {
+        if self.has_rules() {
+            self.state().handle_problems(now(), prefix, subjects);
         }
     }
 

@@ -399,7 +399,12 @@ fn a_forgotten_sensor_stays_away_from_each_rule_until_it_sends_again() {
     site.pass(20);
     assert_eq!(site.reports().len(), 2);
     let filter = parse_filter("radio/air").unwrap();
-    assert_eq!(site.state.forget(&filter, &"id=111".parse().unwrap()).len(), 1);
+    for (by, count) in [("night", 1), ("day", 0)] {
+        let entry = Entry { by: Some(by.to_owned()), ..Entry::default() };
+        assert_eq!(site.state.forget(&filter, &"id=111".parse().unwrap(), entry).len(), count);
+    }
+    let stored: State = serde_json::from_value(json!(site.state)).unwrap();
+    assert_eq!(Vec::from_iter(stored.unsent.iter().map(|it| it.by.as_deref())), [Some("night")]);
 
     site.add(new_rule("later", "#", &when));
     let stored = decode("radio/air", ContentType::TEXT, old.as_bytes(), START);
@@ -427,4 +432,34 @@ fn a_problem_of_the_site_is_an_incident_and_chosen_pruning_is_one_notice() {
     let reports = site.receive("a", &["event", "subject"]);
     assert_eq!(reports, ["notice pruning", "alarm disk", "recovery disk"]);
     assert_eq!(site.steps(), ["opened site", "closed site"]);
+}
+
+#[test]
+fn the_problems_of_a_group_begin_and_end_one_by_one() {
+    let mut site = VirtualSite::new(&json!({ "above": 1 }));
+    let problem = || crate::backup::BackupHealth::Problem("failed".to_owned());
+    site.state.handle_problem(site.now, "disk", problem());
+    for subjects in [&["job a"][..], &["job a", "job b"], &["job b"]] {
+        let subjects = subjects.iter().map(|it| ((*it).to_owned(), problem())).collect();
+        site.state.handle_problems(site.now, "job ", subjects);
+    }
+    let reports = site.receive("a", &["event", "subject"]);
+    assert_eq!(reports, ["alarm disk", "alarm job a", "alarm job b", "recovery job a"]);
+}
+
+#[test]
+fn the_cause_of_a_problem_reaches_the_receivers_but_not_the_journal() {
+    let mut site = VirtualSite::new(&json!({ "above": 1 }));
+    let cause = || "550 qa@example.org".to_owned();
+    for finding in [
+        Finding::Queue { cause: cause() },
+        Finding::Backup { cause: cause() },
+        Finding::Device { device: "hall".to_owned(), subject: "format".to_owned(), cause: cause() },
+        Finding::Site { subject: "time stamps".to_owned(), cause: cause() },
+    ] {
+        site.state.report_to_all(Report { event: Event::Alarm, time: START, finding });
+    }
+    assert_eq!(site.receive("a", &["cause"]), vec![cause(); 4]);
+    assert!(!json!(site.state.log).to_string().contains("example.org"));
+    assert_eq!(site.steps().len(), 4);
 }

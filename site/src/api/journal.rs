@@ -116,7 +116,7 @@ impl JournalParams {
         let kinds = self.kind.iter().flat_map(|list| list.split(','));
         let kinds = Vec::from_iter(kinds.map(|kind| kind.trim().to_ascii_lowercase()));
         for kind in kinds.iter().filter(|kind| !OPEN_KINDS.contains(&kind.as_str())) {
-            if !OWNER_KINDS.contains(&kind.as_str()) {
+            if !journal::is_listed(kind) {
                 let known = [OPEN_KINDS.join(", "), OWNER_KINDS.join(", ")].join(", ");
                 return Err(Error::usage(format!("the journal has no kind {kind:?}"))
                     .next(format!("select among {known}")));

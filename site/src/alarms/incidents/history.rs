@@ -33,9 +33,6 @@ const RETRY_PAUSE: Duration = Duration::from_secs(5);
 /// Failures in a row after which a step is written without its reading.
 const FAILURES_MAX: u32 = 12;
 
-/// Maximum number of acknowledgements that one incident shows. The journal has all.
-const ACKNOWLEDGEMENTS_MAX: usize = 100;
-
 /// The member `new` of an entry in the journal.
 #[derive(Serialize, Deserialize)]
 struct Step {
@@ -94,7 +91,8 @@ pub(in crate::alarms) async fn write(site: &Site) -> Infallible {
             let stored = state.log.waiting().take_while(|record| record.number <= last);
             Vec::from_iter(stored.take(BATCH).cloned())
         };
-        if records.is_empty() {
+        let is_idle = records.is_empty() && site.alarms.state().unsent.is_empty();
+        if is_idle {
             // The site keeps the sender, so the wait does not fail.
             let _ = stored.changed().await;
         } else if let Err(error) = write_batch(site, &records, failures).await {
@@ -107,6 +105,11 @@ pub(in crate::alarms) async fn write(site: &Site) -> Infallible {
             failures = 0;
         }
     }
+}
+
+/// Writes the waiting entries that are no steps. After an error, [`write()`] keeps trying.
+pub(in crate::alarms) async fn write_unsent(site: &Site) -> Result<(), Error> {
+    write_batch(site, &[], 0).await
 }
 
 /// The newest `count` incidents that `query` selects, the newest first.
@@ -150,7 +153,11 @@ async fn write_batch(site: &Site, records: &[Record], failures: u32) -> Result<(
         entries.push(Entry { device, ..entry_of(record, readings) });
     }
     let _turn = site.alarms.hold_history().await;
+    let unsent = site.alarms.state().unsent.clone();
+    let count = unsent.len();
+    entries.extend(unsent);
     journal::write(site, entries).await?;
+    site.alarms.state().unsent.drain(..count);
     site.alarms.state().log.confirm(records.last().map_or(0, |record| record.number));
     site.alarms.save().await
 }
@@ -215,9 +222,6 @@ impl<'a> Gathering<'a> {
         let gathered = self.incidents.entry(id).or_default();
         if let Some(acknowledgement) = acknowledgement {
             gathered.acknowledgements.insert(step, acknowledgement);
-            if gathered.acknowledgements.len() > ACKNOWLEDGEMENTS_MAX {
-                gathered.acknowledgements.pop_last();
-            }
             if gathered.step == 0 {
                 gathered.facts = facts;
             }
