@@ -8,6 +8,7 @@ use crate::{
     Evidence, Figures, Period, Report, Settings, Tone, chart,
     element::{Element, element},
     figures::{Excursion, Point, Series},
+    order::ascending,
     text::{counted, duration, grouped, number},
 };
 
@@ -201,8 +202,8 @@ fn period_list(
     let names = ["From", "To", "Duration"].into_iter().chain(first_peak.map(|_| "Peak"));
     let head = element("tr").children(names.map(|name| element("th").text(name)));
 
-    let mut lengths = Vec::from_iter(rows.iter().map(|(period, _)| period.length_ms()));
-    lengths.sort_unstable();
+    let lengths = Vec::from_iter(rows.iter().map(|(period, _)| period.length_ms()));
+    let mut lengths = ascending(lengths);
     let mut longest = lengths.split_off(rows.len().saturating_sub(rows_max));
     let clock = &report.settings.clock;
     let mut body = element("tbody");

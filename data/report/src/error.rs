@@ -27,4 +27,6 @@ pub enum ReportError {
     Overturned(String),
     #[error("the report was changed: line {line} has `{found}` where its proof gives `{expected}`")]
     Changed { line: usize, found: String, expected: String },
+    #[error("the halts in the proof overlap or are out of order, as on no true ledger")]
+    Halts,
 }

@@ -16,7 +16,7 @@ use weft_formats::CLOCK_AHEAD_MAX;
 
 use crate::{
     Period, ReportError,
-    log::{HALT_LEAD_MS, LATE_MS, Log},
+    log::{HALT_LEAD_MS, LATE_MS, Log, check_halts},
 };
 
 /// The verified statements of a range proof. Times are ledger times, in ms since the Unix epoch.
@@ -74,6 +74,7 @@ impl Evidence {
     ) -> Result<(Self, Log), ReportError> {
         let proof = RangeProof::from_bytes(bytes)?;
         let range = proof.verify(trust, verify)?;
+        check_halts(&range.halts)?;
         let log = Log::new(&range);
         let head = ProofHead::read(bytes)?;
         let state = verify_state(&head.state, &head.handovers, trust, verify);

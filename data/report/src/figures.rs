@@ -12,6 +12,7 @@ use weft_formats::{
 use crate::{
     Choices, Period,
     log::{LATE_MS, Log, Row, is_batch_near, unopened},
+    order::{ascending, key_of, sort_by},
     text::MINUTE_MS,
 };
 
@@ -202,18 +203,11 @@ impl Collector<'_> {
     }
 
     fn add_point(&mut self, tags: &Tags, field: &Field<'_>, point: Point) {
-        let unit = field.value.unit.as_deref().map(unit_symbol);
         let all = &mut self.figures.series;
         if let Some(series) = all.iter_mut().find(|series| series.has(tags, field)) {
             series.points.push(point);
         } else if all.len() < SERIES_MAX {
-            all.push(Series {
-                field: field.name.clone(),
-                tags: tags.clone(),
-                unit: unit.map(str::to_owned),
-                points: vec![point],
-                ..Series::default()
-            });
+            all.push(Series::new(tags, field, point));
         } else {
             self.figures.has_more_series = true;
         }
@@ -248,17 +242,15 @@ impl Subset {
 
 impl Continuity {
     fn new(mut times: Vec<u64>, unknown: &[Period], period: Period, choices: &Choices) -> Self {
-        let mut firsts = Vec::from_iter(unknown.iter().map(|batch| batch.from));
-        let mut lasts = Vec::from_iter(unknown.iter().map(|batch| batch.to - 1));
-        firsts.sort_unstable();
-        lasts.sort_unstable();
+        let firsts = ascending(unknown.iter().map(|batch| batch.from).collect());
+        let lasts = ascending(unknown.iter().map(|batch| batch.to - 1).collect());
         // Each batch that has begun before such a step has ended too.
         let is_known = |step: &Period| {
             let passed = |ends: &[u64]| ends.partition_point(|time| *time <= step.from);
             passed(&firsts) == passed(&lasts)
         };
         times.extend(firsts.iter().chain(&lasts).filter(|time| period.contains(**time)));
-        times.sort_unstable();
+        let mut times = ascending(times);
         times.dedup();
         let interval_ms = median(times.array_windows().map(|[from, to]| to - from).collect());
         // One lost reading is no gap, and neither is a short pause after a burst.
@@ -278,6 +270,16 @@ impl Continuity {
 }
 
 impl Series {
+    fn new(tags: &Tags, field: &Field<'_>, first: Point) -> Self {
+        Self {
+            field: field.name.clone(),
+            tags: tags.clone(),
+            unit: field.value.unit.as_deref().map(|unit| unit_symbol(unit).to_owned()),
+            points: vec![first],
+            ..Self::default()
+        }
+    }
+
     /// The field with its unit and tags, such as `temp in °C (room=a)`.
     pub fn name(&self) -> String {
         foreign::name(&self.raw_name())
@@ -305,7 +307,7 @@ impl Series {
     }
 
     fn summarise(&mut self, period: Period, choices: &Choices) {
-        self.points.sort_unstable_by(|a, b| a.time.cmp(&b.time).then(a.value.total_cmp(&b.value)));
+        sort_by(&mut self.points, |point| (point.time, key_of(point.value)));
         let points = &self.points;
         (self.minimum, self.maximum) = extremes(points);
         // The sum of the values themselves can overflow.
@@ -323,6 +325,22 @@ pub(crate) fn numbers_of(decoded: &Decoded, all: &[Series]) -> Vec<(usize, f64)>
         all.iter().position(|series| series.has(&values.tags, field)).zip(field.value.value)
     });
     numbers.collect()
+}
+
+/// The numbers of a reading that no series of `all` has, each as a series of one point.
+pub(crate) fn others_of(decoded: &Decoded, all: &[Series]) -> Vec<Series> {
+    let time = decoded.time;
+    let values = decoded.series();
+    let mut others = Vec::new();
+    for field in &values.fields {
+        if let Some(value) = field.value.value
+            && !repeats_time(field, time)
+            && !all.iter().any(|series| series.has(&values.tags, field))
+        {
+            others.push(Series::new(&values.tags, field, Point { time, value }));
+        }
+    }
+    others
 }
 
 pub(crate) fn total_ms<'a>(excursions: impl IntoIterator<Item = &'a Excursion>) -> u64 {
@@ -374,7 +392,7 @@ pub(crate) fn excursions(points: &[Point], period: Period, choices: &Choices) ->
 }
 
 /// The lower one of two middle values.
-fn median(mut values: Vec<u64>) -> Option<u64> {
-    values.sort_unstable();
+fn median(values: Vec<u64>) -> Option<u64> {
+    let values = ascending(values);
     values.get(values.len().checked_sub(1)? / 2).copied()
 }

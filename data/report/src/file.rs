@@ -221,12 +221,11 @@ impl Attachments {
         if self.format == Format::V1 {
             return Ok(report);
         }
-        let Report { evidence, log, settings, .. } = &report;
         let owner = Owner::read(&self.owner, &report, trust, verify)?;
         let annexes = Annexes {
             journal: Journal::read(&self.journal, &report, owner.as_ref(), trust, verify)?,
             owner,
-            stamps: Stamps::read(&self.stamps, evidence, log, settings)?,
+            stamps: Stamps::read(&self.stamps)?,
         };
         Ok(report.reviewed(annexes))
     }

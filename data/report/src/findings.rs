@@ -59,6 +59,7 @@ impl Report {
             has_more_series.then(|| format!("Only the first {SERIES_MAX} series are shown."));
         let others = [
             ("Future", self.future()),
+            ("Redated", self.redated()),
             ("Excursions", self.excursions()),
             ("Inserted", self.insertions()),
             ("Start", self.start()),
@@ -75,6 +76,7 @@ impl Report {
         let mut all = Vec::from_iter(
             warnings.filter_map(|(topic, text)| Some(Finding::warning(topic, text?))),
         );
+        all.extend(self.other_series().map(|text| Finding::remark("Other series", text)));
         all.extend(self.tolerated().map(|text| Finding::remark("Tolerated", text)));
         all.extend(self.journal_summary().map(|text| Finding::remark("Journal", text)));
         all.extend(self.review.is_some().then(|| stamps::finding(self)));
@@ -147,6 +149,30 @@ impl Report {
             duration(review.largest_lead_ms),
             self.settings.clock.time(review.ahead.times?.from),
         ))
+    }
+
+    fn redated(&self) -> Option<String> {
+        let redated = self.review.as_ref()?.redated;
+        Some(format!(
+            "{} the time of the ledger in place of a far later stated time, from {} on. The \
+             device's clock was ahead, or the proof omits a halt of the ledger.",
+            counted(redated.readings, "reading has", "readings have"),
+            self.settings.clock.time(redated.times?.from),
+        ))
+    }
+
+    fn other_series(&self) -> Option<String> {
+        let others = &self.review.as_ref()?.other_series;
+        let example = others.example.as_ref()?;
+        let mut text = format!(
+            "The selection leaves out {} of the same field in this period, such as {example}.",
+            counted(others.values, "value", "values"),
+        );
+        if others.outside > 0 {
+            let outside = counted(others.outside, "of them is", "of them are");
+            text += &format!(" {outside} outside the limits.");
+        }
+        Some(text)
     }
 
     fn insertions(&self) -> Option<String> {

@@ -11,6 +11,7 @@ use crate::{
     Evidence, Owner, Period, Report, ReportError, Series,
     journal::{Entry, FileDigest, INCIDENT, NOTE, device_of, device_stream},
     log::{Log, unopened},
+    order::sort_by,
 };
 
 /// The statements of the attachment `journal`. Times are in ms since the Unix epoch.
@@ -91,7 +92,7 @@ impl Journal {
         };
         let mut incidents = gather(&entries, &report.evidence.stream, period);
         incidents.retain(|incident| report.figures.series.is_empty() || incident.is_of(report));
-        incidents.sort_unstable_by_key(|incident| (incident.start, incident.id));
+        sort_by(&mut incidents, |incident| (incident.start, incident.id));
         for incident in &mut incidents {
             let is_acknowledgement =
                 |index: &usize| entries.get(*index).is_some_and(|it| it.action == "acknowledged");

@@ -35,6 +35,7 @@ mod findings;
 mod incidents;
 pub mod journal;
 pub mod log;
+mod order;
 mod owner;
 mod report;
 mod review;

@@ -9,7 +9,8 @@ use weft_core::{
 use weft_formats::{CommitClock, Decoded, Rules};
 
 use crate::{
-    Period,
+    Period, ReportError,
+    order::ascending,
     text::{HOUR_MS, MINUTE_MS},
 };
 
@@ -27,6 +28,7 @@ pub struct Log {
     /// In ledger time.
     pub span: Period,
     pub entries: Vec<CountedReading>,
+    /// Ascending, as [`check_halts`] requires.
     pub halts: Vec<Halt>,
     pub rules: Rules,
 }
@@ -74,8 +76,7 @@ impl Log {
     /// reached the ledger says nothing about the sensor.
     pub fn whole_period(&self) -> Period {
         let sealed = self.entries.iter().filter_map(unopened).flat_map(|it| [it.from, it.to - 1]);
-        let mut times = Vec::from_iter(self.rows().map(|row| row.decoded.time).chain(sealed));
-        times.sort_unstable();
+        let times = ascending(self.rows().map(|row| row.decoded.time).chain(sealed).collect());
         let Some((first, last)) = times.first().zip(times.last()) else { return self.span };
         let is_fresh_import = *last < self.span.from
             && times.array_windows().any(|[from, to]| to - from >= self.span.length_ms());
@@ -86,7 +87,27 @@ impl Log {
     /// The latest time at which a commit with this ledger time can have been made. The first
     /// commits after a halt have the time before the halt.
     pub(crate) fn confirmed(&self, committed: Time) -> Time {
-        self.halts.iter().find(|halt| halt.from == committed).map_or(committed, |halt| halt.to)
+        let halt = self.next_halt(committed.as_millis());
+        halt.filter(|halt| halt.from == committed).map_or(committed, |halt| halt.to)
+    }
+
+    /// The first halt that begins at `time` or later.
+    pub(crate) fn next_halt(&self, time: u64) -> Option<&Halt> {
+        self.halts.get(self.halts.partition_point(|halt| halt.from.as_millis() < time))
+    }
+
+    /// The readings among the `rows` of `entry` that have the time of their commit because they
+    /// state a far later one, each with that time. A halt would have let them keep it.
+    pub(crate) fn redated(&self, entry: &CountedReading, rows: &[Decoded]) -> Vec<Decoded> {
+        let committed = entry.committed.as_millis();
+        if !rows.iter().any(|row| row.time == committed) {
+            return Vec::new();
+        }
+        let endless_halt = Some(Time::from_millis(u64::MAX / 2));
+        let mut stated = decode(self.rules, entry, &self.stream, endless_halt).unwrap_or_default();
+        let mut rows = rows.iter();
+        stated.retain(|stated| rows.next().is_none_or(|row| row.time != stated.time));
+        stated
     }
 
     pub(crate) fn decode(&self, entry: &CountedReading) -> Vec<Decoded> {
@@ -96,6 +117,12 @@ impl Log {
         let confirmed = self.confirmed(entry.committed);
         decode(self.rules, entry, &self.stream, Some(confirmed)).unwrap_or_default()
     }
+}
+
+/// Requires that each halt ends before the next one begins, as on each true ledger.
+pub fn check_halts(halts: &[Halt]) -> Result<(), ReportError> {
+    let is_ordered = halts.array_windows().all(|[a, b]| a.from < a.to && a.to <= b.from);
+    if is_ordered { Ok(()) } else { Err(ReportError::Halts) }
 }
 
 /// The rows of an entry, or of its chunk. `None` if they need a missing confirmation time.

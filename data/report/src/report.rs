@@ -3,13 +3,14 @@
 //! The document and the command line show the same sentences.
 
 use serde::Serialize;
-use weft_formats::foreign;
+use weft_formats::{foreign, series::Selector};
 
 use crate::{
     Choices, Evidence, Figures, Finding, Format, Journal, Owner, ReportError, Review, Settings,
     Stamps, Tone,
-    figures::{Series, unit_symbol},
+    figures::{Series, others_of, unit_symbol},
     log::{Log, Row},
+    stamp_list::StampList,
     text::{Clock, counted, duration, number},
 };
 
@@ -43,7 +44,7 @@ pub struct Report {
 pub(crate) struct Annexes {
     pub(crate) owner: Option<Owner>,
     pub(crate) journal: Option<Journal>,
-    pub(crate) stamps: Stamps,
+    pub(crate) stamps: StampList,
 }
 
 impl Report {
@@ -75,8 +76,9 @@ impl Report {
     /// Adds the rules and the attachments of format 2.
     pub(crate) fn reviewed(mut self, Annexes { owner, journal, stamps }: Annexes) -> Self {
         let choices = &self.settings.choices;
-        let review = Some(Review::new(&mut self.figures, &self.log, &self.evidence, choices));
-        Self { review, owner, journal, stamps, ..self }.assessed()
+        let review = Review::new(&mut self.figures, &self.log, &self.evidence, choices);
+        let stamps = Stamps::new(stamps, &self, review.assessed_until);
+        Self { review: Some(review), owner, journal, stamps, ..self }.assessed()
     }
 
     /// All entries of the proof.
@@ -106,6 +108,16 @@ impl Report {
         self.log.rows().filter(move |Row { decoded, .. }| {
             self.settings.period.contains(decoded.time) && selector.matches(decoded)
         })
+    }
+
+    /// The name of a series that `selector` selects and that has a number in the period, but no
+    /// figures in this report.
+    pub fn omitted_series(&self, selector: &Selector) -> Option<String> {
+        let rows = self.log.rows().filter(|row| self.settings.period.contains(row.decoded.time));
+        let mut others = rows.flat_map(|row| others_of(&row.decoded, &self.figures.series));
+        let other =
+            others.find(|it| selector.matches_field(&it.field) && selector.matches_tags(&it.tags));
+        other.as_ref().map(Series::name)
     }
 
     /// A value of `series` with its unit.

@@ -5,12 +5,13 @@
 
 use serde::Serialize;
 use weft_core::halt::GAP_MAX;
-use weft_formats::CLOCK_AHEAD_MAX;
+use weft_formats::{CLOCK_AHEAD_MAX, Decoded};
 
 use crate::{
     Choices, Evidence, Figures, Period,
-    figures::{Excursion, Point, Series, Subset, excursions, numbers_of, total_ms},
+    figures::{Excursion, Point, Series, Subset, excursions, numbers_of, others_of, total_ms},
     log::{HALT_LEAD_MS, LATE_MS, Log, unopened},
+    order::sort_by,
     text::MINUTE_MS,
 };
 
@@ -33,6 +34,22 @@ pub struct Review {
     /// The time before the first reading, if the proof leaves out the reading that holds in it.
     pub unknown_start: Option<Period>,
     pub is_counted_late: bool,
+    /// The readings that have the time of their commit in place of a stated time that matters.
+    pub redated: Subset,
+    pub other_series: OtherSeries,
+    /// The end of the time on whose readings the verdict rests. That is the end of the period,
+    /// unless a tolerated episode ends less than one tolerance before it, or after it.
+    pub assessed_until: u64,
+}
+
+/// The numbers of the period that have a field of the report, but tags that it does not select.
+#[derive(Clone, Debug, Default, Serialize)]
+pub struct OtherSeries {
+    pub values: usize,
+    /// Number of these values that are outside the limits.
+    pub outside: usize,
+    /// The series of the first such value, or else of the first value.
+    pub example: Option<String>,
 }
 
 /// A number of a series, of any time.
@@ -66,7 +83,7 @@ impl Review {
     ) -> Self {
         let period = figures.period;
         let is_counted_late = evidence.counted_since > period.from.saturating_add(START_SLACK_MS);
-        let mut review = Self { is_counted_late, ..Self::default() };
+        let mut review = Self { is_counted_late, assessed_until: period.to, ..Self::default() };
         let sealed = log.entries.iter().filter_map(unopened).filter(|it| it.from < period.from);
         let omitted_until = sealed.map(|stated| stated.to - 1).chain(evidence.earlier_until).max();
         let all = review.collect(figures, log, choices);
@@ -87,14 +104,25 @@ impl Review {
         self.has_retraction || self.largest_lead_ms > CLOCK_AHEAD_MAX.as_millis()
     }
 
-    /// Notes the readings that are ahead. Returns the samples of each series, in ledger order.
+    /// Notes the doubtful readings. Returns the samples of each series, in ledger order.
     fn collect(&mut self, figures: &Figures, log: &Log, choices: &Choices) -> Vec<Vec<Sample>> {
         let selector = choices.selector();
         let mut all = vec![Vec::new(); figures.series.len()];
+        let end = figures.period.to.saturating_add(choices.margin_ms());
         for entry in &log.entries {
             let confirmed = log.confirmed(entry.committed).as_millis();
-            for decoded in log.decode(entry) {
+            let rows = log.decode(entry);
+            // Also before the period, where the starting value is.
+            for stated in log.redated(entry, &rows) {
+                if stated.time < end && selector.matches(&stated) {
+                    self.redated.add(stated.time);
+                }
+            }
+            for decoded in rows {
                 let time = decoded.time;
+                if !choices.tags.is_empty() && figures.period.contains(time) {
+                    self.other_series.add(&decoded, &figures.series, choices);
+                }
                 let lead_ms = lead_ms(log, confirmed, time);
                 if let Some(lead_ms) = lead_ms
                     && figures.period.contains(time)
@@ -131,9 +159,29 @@ impl Review {
         for excursion in &mut found {
             let from = excursion.period.from;
             let next = excused.get(excused.partition_point(|episode| episode.to <= from));
-            excursion.is_tolerated = next.is_some_and(|episode| episode.contains(from));
+            let Some(episode) = next.filter(|episode| episode.contains(from)) else { continue };
+            excursion.is_tolerated = true;
+            // A further excursion up to then would belong to the episode.
+            let closed = episode.to.saturating_add(timeline.choices.tolerance_ms.unwrap_or(0));
+            self.assessed_until = self.assessed_until.max(closed);
         }
         series.set_excursions(found);
+    }
+}
+
+impl OtherSeries {
+    fn add(&mut self, decoded: &Decoded, shown: &[Series], choices: &Choices) {
+        for other in others_of(decoded, shown) {
+            if !shown.iter().any(|series| series.field == other.field) {
+                continue;
+            }
+            let is_outside = other.points.iter().any(|it| choices.excess(it.value).is_some());
+            if self.values == 0 || (is_outside && self.outside == 0) {
+                self.example = Some(other.name());
+            }
+            self.values += 1;
+            self.outside += usize::from(is_outside);
+        }
     }
 }
 
@@ -162,7 +210,7 @@ impl<'a> Timeline<'a> {
                 recorded = Some(Period::including(recorded, sample.point.time));
             }
         }
-        samples.sort_unstable_by_key(|sample| (sample.point.time, sample.is_inserted));
+        sort_by(&mut samples, |sample| (sample.point.time, sample.is_inserted.into()));
         let mut was_outside = false;
         for moment in samples.chunk_by_mut(|a, b| a.point.time == b.point.time) {
             let is_outside = |sample: &Sample| choices.excess(sample.point.value).is_some();
@@ -246,7 +294,7 @@ fn lead_ms(log: &Log, confirmed: u64, time: u64) -> Option<u64> {
     let lag_ms = GAP_MAX.as_millis();
     let lead_ms = time.checked_sub(confirmed).filter(|ms| *ms > lag_ms)?;
     // The first commits after a halt can have a time from shortly before it.
-    let follows_halt = log.halts.iter().any(|halt| {
+    let follows_halt = log.next_halt(confirmed).is_some_and(|halt| {
         let start = halt.from.as_millis();
         let end = halt.to.as_millis();
         (start.saturating_sub(HALT_LEAD_MS)..=start).contains(&confirmed)

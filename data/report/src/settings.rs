@@ -150,6 +150,12 @@ impl Choices {
         self.min.is_some() || self.max.is_some()
     }
 
+    /// The time before and after the period whose readings can decide whether an excursion of the
+    /// period is tolerated: the length of its episode, and the pause that ends an episode.
+    pub fn margin_ms(&self) -> u64 {
+        self.tolerance_ms.unwrap_or(0).saturating_mul(2)
+    }
+
     /// The selected fields and tags as text, unless the report has all.
     pub fn selection(&self) -> Option<String> {
         let mut parts = Vec::from_iter(self.fields.iter().map(|field| format!("field {field}")));

@@ -5,15 +5,13 @@
 //!
 //! Left out on purpose: the check of the tokens. All times here are claims of the attachment.
 
-use std::collections::BinaryHeap;
-
 use serde::Serialize;
 use weft_core::codec::Decode as _;
 use weft_formats::{CLOCK_AHEAD_MAX, foreign};
 
 use crate::{
-    Evidence, Finding, Period, Report, ReportError, Settings,
-    log::Log,
+    Finding, Period, Report, ReportError, Settings,
+    order::ascending,
     stamp_list::StampList,
     text::{counted, duration},
 };
@@ -29,6 +27,8 @@ pub struct Stamps {
     pub signers: Vec<String>,
     /// The stamps have each reading that the site had recorded before this time.
     pub until: Option<u64>,
+    /// The time up to which the verdict needs stamps: see [`crate::Review::assessed_until`].
+    pub needed_until: u64,
     /// The longest time from a reading to its first stamp.
     pub reading_wait_ms: u64,
     /// The same for any moment of the period before `until`.
@@ -49,17 +49,20 @@ struct Sample {
 }
 
 impl Stamps {
-    pub(crate) fn read(
-        attachment: &[u8],
-        evidence: &Evidence,
-        log: &Log,
-        settings: &Settings,
-    ) -> Result<Self, ReportError> {
+    pub(crate) fn read(attachment: &[u8]) -> Result<StampList, ReportError> {
         if attachment.is_empty() {
-            return Ok(Self::default());
+            return Ok(StampList::default());
         }
         let list = StampList::from_bytes(attachment).ok().filter(|list| !list.stamps.is_empty());
-        let list = list.ok_or(ReportError::Attachment("stamps"))?;
+        list.ok_or(ReportError::Attachment("stamps"))
+    }
+
+    /// The verdict of `report` rests on the readings before `needed_until`.
+    pub(crate) fn new(list: StampList, report: &Report, needed_until: u64) -> Self {
+        if list.stamps.is_empty() {
+            return Self::default();
+        }
+        let Report { evidence, log, settings, .. } = report;
         let selector = settings.choices.selector();
         let mut samples = Vec::new();
         for (leaf, entry) in (evidence.before.count()..).zip(&log.entries) {
@@ -69,7 +72,8 @@ impl Stamps {
                 is_selected: selector.matches(row),
             }));
         }
-        Ok(Self::assess(list, &samples, settings.period, settings.choices.tolerance_ms))
+        let period = Period { to: needed_until, ..settings.period };
+        Self::assess(list, &samples, period, settings.choices.tolerance_ms)
     }
 
     /// The longest time from a moment of `period` to the first stamp that fixes the record of that
@@ -88,14 +92,13 @@ impl Stamps {
 
     /// `samples` are in ledger order.
     fn assess(list: StampList, samples: &[Sample], period: Period, tolerance: Option<u64>) -> Self {
-        // A heap takes far less code than another sort, in a module that each report contains.
-        let signers = BinaryHeap::from_iter(list.stamps.iter().map(|it| &list.signer(it).name));
-        let mut signers = signers.into_sorted_vec();
+        let mut signers = ascending(list.stamps.iter().map(|it| &list.signer(it).name).collect());
         signers.dedup();
         let mut result = Self {
             count: list.stamps.len(),
             signers: signers.into_iter().cloned().collect(),
             until: list.stamps.iter().map(|stamp| stamp.reach()).max(),
+            needed_until: period.to,
             ..Self::default()
         };
         // The value at the start of the period, and the length of its excursion, rest on these.
@@ -146,7 +149,7 @@ pub(crate) fn finding(report: &Report) -> Finding {
         );
         return Finding::remark("Not stamped", text);
     };
-    let is_whole = until >= period.to && stamps.unstamped_readings == 0;
+    let is_whole = until >= stamps.needed_until && stamps.unstamped_readings == 0;
     let mut text = format!(
         "According to {} of {}, each moment of the period{} was stamped within {}, and each {}\
          reading within {}.",
@@ -159,6 +162,8 @@ pub(crate) fn finding(report: &Report) -> Finding {
     );
     if until < period.to {
         text += " The rest of the period has no stamp.";
+    } else if until < stamps.needed_until {
+        text += " The end of the last tolerated excursion has no stamp.";
     }
     if let unstamped @ 1.. = stamps.unstamped_readings {
         text += &format!(" {} not stamped.", counted(unstamped, "reading is", "readings are"));

@@ -4,7 +4,7 @@
 //! newest certified state, and the proof then ends after the last entry of the period.
 //!
 //! Invariant: the file has the plaintext of a sealed batch only if that batch concerns the period,
-//! or the time before it that the limits need.
+//! the time before it that the limits need, or the time by which a stamp moves the cut-off.
 
 use std::time::Duration;
 
@@ -66,6 +66,7 @@ pub struct PendingReport {
 }
 
 /// The search for the entries of a period.
+#[derive(Clone, Copy)]
 struct Search<'a> {
     query: &'a Query,
     trust: &'a Trust,
@@ -73,6 +74,10 @@ struct Search<'a> {
     period: Period,
     /// The period with the earlier time that its first value and its tolerance need.
     needed: Period,
+    /// The end of the period with the later time that its tolerance needs.
+    assessed_until: u64,
+    /// The ledger time from which each batch keeps its chunk.
+    opened_since: u64,
     cut_off: Option<u64>,
     patience: Duration,
     notes: Notes,
@@ -90,8 +95,10 @@ struct Scan {
     /// The ledger times of the last needed entry, and of the last one of all.
     last_match: u64,
     last_entry: u64,
-    /// The ledger time of the last needed entry that has a reading from before the end.
+    /// The ledger time of the last entry with a reading on which the verdict can rest.
     last_reading: u64,
+    /// The ledger time of the first batch after the period whose chunk is left out.
+    first_withheld: Option<u64>,
     /// The start of a halt during which the span begins.
     halted_since: Option<u64>,
 }
@@ -137,12 +144,23 @@ pub(crate) async fn begin(
         remarks.push(format!("warning: the report does not prove the owner: {}", error.cause()));
         None
     });
-    let search = Search { query, trust: &trust, issuer, period, needed, cut_off, patience, notes };
+    let assessed_until = period.to.saturating_add(options.choices.margin_ms());
+    let search = Search {
+        query,
+        trust: &trust,
+        issuer,
+        period,
+        needed,
+        assessed_until,
+        opened_since: u64::MAX,
+        cut_off,
+        patience,
+        notes,
+    };
     let scan = search.scan_counts(&mut remarks).await?;
     let stamps = match stamps.zip(scan.count.as_ref()) {
         Some((source, count)) => {
-            let moments = Period { to: period.to.max(cut_off.unwrap_or(0)), ..period };
-            OfferedStamps::fetch(source, count, moments, scan.last_reading).await?
+            OfferedStamps::fetch(source, count, search.stamped_moments(), scan.last_reading).await?
         }
         None => OfferedStamps::default(),
     };
@@ -192,6 +210,15 @@ impl Search<'_> {
         })
     }
 
+    /// The moments that need a stamp. A cut-off within the period ends them.
+    fn stamped_moments(&self) -> Period {
+        let to = match self.cut_off {
+            Some(cut_off) if cut_off < self.period.to => cut_off,
+            cut_off => self.assessed_until.max(cut_off.unwrap_or(0)),
+        };
+        Period { to, ..self.period }
+    }
+
     fn end(&self, count: &StreamCount) -> Option<u64> {
         count.end.into_iter().chain(self.cut_off).min()
     }
@@ -227,13 +254,17 @@ impl Search<'_> {
                 scan.last_entry = entry.committed.as_millis();
                 let is_of_period = log.concerns(entry, self.period);
                 scan.matches += usize::from(is_of_period);
+                let assessed = Period { to: self.assessed_until, ..self.needed };
+                if log.has_reading_before(entry, assessed.to) && log.concerns(entry, assessed) {
+                    scan.last_reading = scan.last_entry;
+                }
                 if is_of_period || log.concerns(entry, self.needed) {
                     scan.last_match = scan.last_entry;
-                    if log.has_reading_before(entry, self.period.to) {
-                        scan.last_reading = scan.last_entry;
+                } else if scan.last_entry < self.opened_since {
+                    let is_later = !log.has_reading_before(entry, self.period.to);
+                    if entry.chunk.take().is_some() && is_later {
+                        scan.first_withheld.get_or_insert(scan.last_entry);
                     }
-                } else {
-                    entry.chunk = None;
                 }
             }
             if kept_bytes <= PROOF_BYTES_MAX {
@@ -248,17 +279,27 @@ impl Search<'_> {
 
     /// The proof without the entries that follow the period, its last reading and their stamps.
     async fn cut(&self, scan: Scan, stamps: &OfferedStamps) -> Result<Vec<u8>, Error> {
-        let needed =
-            self.period.to.saturating_add(LATE_MS).max(scan.last_match + 1).max(scan.span.from + 1);
-        let needed = stamps.cut_off(needed);
-        let is_whole = self.cut_off.is_some() || scan.last_entry < needed;
-        let cut_off = if is_whole { scan.span.to } else { needed };
+        let earliest = match self.cut_off {
+            Some(_) => scan.span.to,
+            None => {
+                self.period.to.saturating_add(LATE_MS).max(scan.last_match.max(scan.span.from) + 1)
+            }
+        };
+        let count_end = scan.count.as_ref().and_then(|count| count.end);
+        let stamped = stamps.cut_off(earliest).min(count_end.unwrap_or(u64::MAX));
+        let is_whole = self.cut_off.is_none() && scan.last_entry < stamped;
+        let cut_off = if is_whole { scan.span.to } else { stamped };
+        // A sealed batch is a warning, which a late stamp must not cause. After a first such
+        // batch, more plaintext is of no use.
+        let opens_rest = scan.first_withheld.is_none_or(|time| time >= earliest);
+        let rest = Self { opened_since: if opens_rest { earliest } else { u64::MAX }, ..*self };
+        let first_reopened = scan.first_withheld.filter(|_| opens_rest);
         let end_of = |part: &RangeProof| part.claimed_span().1.as_millis();
         let mut parts = scan.parts;
-        parts.retain(|part| end_of(part) <= cut_off);
+        parts.retain(|part| end_of(part) <= cut_off.min(first_reopened.unwrap_or(u64::MAX)));
         let reached = parts.last().map_or(scan.span.from, end_of);
         if reached < cut_off {
-            parts.extend(self.scan(reached, Some(cut_off)).await?.parts);
+            parts.extend(rest.scan(reached, Some(cut_off)).await?.parts);
         }
         let mut parts = parts.into_iter();
         let mut whole = parts.next().expect("a span has a first part");
@@ -288,7 +329,8 @@ impl PendingReport {
         let end = if bounds.since.is_some() { span.to } else { whole.to.min(span.to) };
         let to = bounds.until.unwrap_or(end);
         let period = Period { from: bounds.since.unwrap_or(whole.from).min(to), to };
-        draft.stamps = stamps.attachment(&draft, period)?;
+        let assessed = Period { to: to.saturating_add(options.choices.margin_ms()), ..period };
+        draft.stamps = stamps.attachment(&draft, assessed)?;
         if proof_bytes + draft.stamps.len() > PROOF_BYTES_MAX {
             return Err(too_large());
         }

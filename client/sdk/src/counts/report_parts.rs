@@ -117,7 +117,7 @@ pub(super) async fn first_needed(query: &Query, choices: &Choices, from: u64) ->
         return from;
     }
     // An excursion at the start is excused only if its beginning and its neighbours are known.
-    let time = from.saturating_sub(choices.tolerance_ms.unwrap_or(0) * 2);
+    let time = from.saturating_sub(choices.margin_ms());
     for hours in LOOK_BACK_HOURS {
         let mut search = query.clone();
         search.filter = SeriesFilter::new(choices.selector(), false);

@@ -29,8 +29,8 @@ pub trait StampSource: Sync {
 #[derive(Default)]
 pub(super) struct OfferedStamps {
     list: StampList,
-    /// The ledger time of the last entry in the first stamp on the whole period.
-    last_needed: Option<u64>,
+    /// The place of the first stamp on the whole period.
+    last_needed: Option<usize>,
 }
 
 /// The requirements of an auditor.
@@ -55,23 +55,20 @@ impl OfferedStamps {
         let count = count.id.to_string();
         let search = StampSearch { count, since: period.from, until: period.to, committed };
         let list = source.search(search.clone()).await?;
-        let last = list.stamps.iter().find(|stamp| search.ends_with(stamp));
-        Ok(Self { last_needed: last.map(|stamp| stamp.committed), list })
+        let last_needed = list.stamps.iter().position(|stamp| search.ends_with(stamp));
+        Ok(Self { list, last_needed })
     }
 
-    /// The cut-off from `earliest` on with which a proof has the tally of the last needed stamp.
+    /// The cut-off from `earliest` on with which a proof has the tallies of the needed stamps.
     pub(super) fn cut_off(&self, earliest: u64) -> u64 {
-        match self.last_needed {
-            Some(time)
-                if (earliest..earliest.saturating_add(CUT_OFF_DELAY_MS_MAX)).contains(&time) =>
-            {
-                time + 1
-            }
-            _ => earliest,
-        }
+        let needed = self.list.stamps.iter().take(self.last_needed.map_or(usize::MAX, |it| it + 1));
+        let latest = earliest.saturating_add(CUT_OFF_DELAY_MS_MAX);
+        let times = needed.map(|stamp| stamp.committed).filter(|time| *time < latest);
+        times.map(|time| time + 1).fold(earliest, u64::max)
     }
 
     /// The attachment, with the stamps up to the cut-off. It is empty if none fits the proof.
+    /// `period` includes the later time that a tolerance needs.
     pub(super) fn attachment(&self, draft: &Draft, period: Period) -> Result<Vec<u8>, Error> {
         let Draft { evidence, log, .. } = draft;
         if self.list.stamps.is_empty() {
@@ -116,8 +113,9 @@ impl StampCheck {
     }
 
     fn require_within(&self, report: &Report, until: u64, within_ms: u64) -> Result<(), Error> {
-        let Report { stamps, settings, .. } = report;
-        let to = settings.period.to.max(self.until.unwrap_or(0));
+        let Report { stamps, settings, review, .. } = report;
+        let redated = review.as_ref().map_or(0, |review| review.redated.readings);
+        let to = stamps.needed_until.max(self.until.unwrap_or(0));
         let moment_wait_ms = stamps.longest_wait_ms(Period { to, ..settings.period });
         let readings = |count| counted(count, "reading", "readings");
         let changeable = "so the operator could have changed the record later than you accept";
@@ -125,6 +123,8 @@ impl StampCheck {
             "the evidence is incomplete, so the report can omit stamped readings".to_owned()
         } else if stamps.early_readings > 0 {
             format!("the stamp on {} precedes the stated time", readings(stamps.early_readings))
+        } else if redated > 0 {
+            format!("the times of {} depend on halts, which no stamp covers", readings(redated))
         } else if moment_wait_ms > within_ms {
             let wait = duration(moment_wait_ms);
             format!("a part of the period had no time stamp for {wait}, {changeable}")
@@ -160,7 +160,7 @@ impl StampCheck {
 pub(super) fn note(report: &Report) -> Option<String> {
     let Report { stamps, settings, .. } = report;
     let until = stamps.until?;
-    (until < settings.period.to || stamps.unstamped_readings > 0).then(|| {
+    (until < stamps.needed_until || stamps.unstamped_readings > 0).then(|| {
         format!(
             "note: the time stamps end at {}, so an auditor who requires them refuses this report; \
              repeat it with a fixed end, after the next stamp or `weft stamp now`",
@@ -171,4 +171,23 @@ pub(super) fn note(report: &Report) -> Option<String> {
 
 fn not_proven(cause: String) -> Error {
     Error::new(ErrorKind::NotProven, foreign::line(&cause))
+}
+
+#[cfg(test)]
+mod tests {
+    use weft_report::stamp_list::Stamp;
+
+    use super::*;
+
+    #[test]
+    fn the_cut_off_moves_past_the_needed_stamps_of_one_day() {
+        let times = [10, 20, 30, 30 + CUT_OFF_DELAY_MS_MAX];
+        let stamps = times.map(|committed| Stamp { committed, ..Stamp::default() }).to_vec();
+        let cut_off = |last_needed, earliest| {
+            let list = StampList { stamps: stamps.clone(), ..StampList::default() };
+            OfferedStamps { list, last_needed }.cut_off(earliest)
+        };
+        assert_eq!([15, 20, 25].map(|earliest| cut_off(Some(1), earliest)), [21, 21, 25]);
+        assert_eq!([cut_off(Some(3), 15), cut_off(None, 15)], [31, 31]);
+    }
 }

@@ -20,7 +20,7 @@ use weft_core::{
 };
 use weft_report::{
     Figures, Report, ReportError,
-    log::{Log, Row},
+    log::{Log, Row, check_halts},
 };
 use weft_text::format::date;
 
@@ -143,7 +143,9 @@ pub fn verify_range(file: &[u8], check: &RangeCheck) -> Result<VerifiedRange, Er
 }
 
 pub(super) fn verify<'a>(proof: &'a RangeProof, trust: &Trust) -> Result<ProvenRange<'a>, Error> {
-    proof.verify(trust, &HostVerifier).map_err(|error| invalid(error, trust))
+    let range = proof.verify(trust, &HostVerifier).map_err(|error| invalid(error, trust))?;
+    check_halts(&range.halts).map_err(|error| invalid(error, trust))?;
+    Ok(range)
 }
 
 fn invalid(cause: impl std::fmt::Display, trust: &Trust) -> Error {

@@ -1,7 +1,10 @@
 //! Tests of the rules of format 2, with a sensor that is read live.
 
 use super::*;
-use crate::Tone;
+use crate::{
+    Tone,
+    stamp_list::{Signer, Stamp, StampList},
+};
 
 /// The period is the third and the fourth hour after [`START`].
 const FROM: u64 = 120;
@@ -243,6 +246,123 @@ fn the_heading_has_the_title_and_shows_invisible_characters() {
     let page = report.document().to_string();
     assert!(page.contains("<h1>Freezer 2<") && page.contains(r"room/te\u{200b}mp"));
     assert!(!page.contains("&#8203;"));
+}
+
+/// Public readings with their times and their commits, in the period of the other tests.
+fn public_report(readings: &[(u64, String, u64)], halts: &[Halt], choices: Choices) -> Report {
+    let (mut evidence, mut log) = imported(readings.iter().map(|one| (at(one.0), &one.1)));
+    for (entry, (.., committed)) in log.entries.iter_mut().zip(readings) {
+        entry.committed = Time::from_millis(at(*committed));
+    }
+    log.halts = halts.to_vec();
+    log.span = Period { from: START, to: at(400) };
+    evidence.span = log.span;
+    evidence.counted_since = START;
+    let choices = Choices { max_gap_ms: Some(DAY_MS), ..choices };
+    let settings = Settings::new(Period { from: at(FROM), to: at(TO) }, Clock::default(), choices);
+    Report::new(evidence, log, settings).unwrap().reviewed(Annexes::default())
+}
+
+fn halt(from: u64, to: u64) -> Halt {
+    Halt { from: Time::from_millis(at(from)), to: Time::from_millis(at(to)) }
+}
+
+/// Whether stamps at these minutes, each on all earlier commits, cover `record` within two hours.
+fn is_stamped_in_time(record: &Record, minutes: impl Iterator<Item = u64>) -> bool {
+    let signer = Signer { name: "authority".to_owned(), certificates: Vec::new() };
+    let mut stamps = StampList::default();
+    let shown = record.shown();
+    for minute in minutes {
+        let earlier = record.readings.iter().filter(|one| one.committed < minute).count();
+        let leaves = shown.evidence.before.count() + earlier as u64;
+        let time = at(minute);
+        stamps.push(Stamp { time, as_of: time, leaves, ..Stamp::default() }, &signer);
+    }
+    let report = shown.reviewed(Annexes { stamps, ..Annexes::default() });
+    assert!(!report.exceeds_limits());
+    let stamps = &report.stamps;
+    stamps.until >= Some(stamps.needed_until)
+        && stamps.unstamped_readings == 0
+        && stamps.reading_wait_ms.max(stamps.moment_wait_ms) <= 2 * HOUR_MS
+}
+
+#[test]
+fn halts_must_follow_each_other() {
+    for (second, is_ordered) in [(halt(30, 50), true), (halt(29, 50), false), (halt(0, 5), false)] {
+        assert_eq!(crate::log::check_halts(&[halt(10, 30), second]).is_ok(), is_ordered);
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(48))]
+
+    #[test]
+    fn no_selection_hides_a_thaw_unnoticed(thaw in FROM..TO - 5, length in 5..60u64) {
+        let reading = |time| {
+            let is_warm = (thaw..thaw + length).contains(&time);
+            let (door, value) = if is_warm { ("open", WARM) } else { ("closed", COLD) };
+            (time, format!("air,room=freezer,door={door} temp={value},setpoint=-20"), time)
+        };
+        let readings = Vec::from_iter((3..310).step_by(5).map(reading));
+        let select = |field: &str, name: &str, value: &str| Choices {
+            fields: vec![format!("air.{field}")],
+            tags: [(name, value)].into_iter().collect(),
+            ..at_most(-15.0)
+        };
+        let closed = select("temp", "door", "closed");
+        let report = public_report(&readings, &[], closed.clone());
+        prop_assert!(finding(&report, "Other series").ends_with("outside the limits."));
+        let omitted = report.omitted_series(&select("temp", "room", "freezer").selector());
+        prop_assert!(omitted.unwrap().contains("door=open"));
+        prop_assert_eq!(report.omitted_series(&closed.selector()), None);
+
+        let report = public_report(&readings, &[], select("setpoint", "door", "closed"));
+        prop_assert!(report.omitted_series(&closed.selector()).is_some());
+    }
+
+    /// The first commit after a halt has the backlog, and the time from before the halt.
+    #[test]
+    fn no_omitted_halt_turns_a_thaw_green(
+        start in 40..170u64,
+        thaw in 62..70u64,
+        tolerance in prop::option::of(5..20u64),
+    ) {
+        let thaw = (start + thaw).max(FROM);
+        let end = thaw + 30;
+        let reading = |time| {
+            let value = if (thaw..end).contains(&time) { WARM } else { COLD };
+            (time, value.to_string(), if (start..end).contains(&time) { start } else { time })
+        };
+        let readings = Vec::from_iter((0..310).map(reading));
+        let tolerance_ms = tolerance.map(|minutes| minutes * MINUTE_MS);
+        let choices = Choices { tolerance_ms, ..at_most(-15.0) };
+        let honest = public_report(&readings, &[halt(start, end)], choices.clone());
+        prop_assert!(honest.exceeds_limits());
+        prop_assert_eq!(honest.review.unwrap().redated.readings, 0);
+        let forged = public_report(&readings, &[], choices);
+        prop_assert!(finding(&forged, "Redated").contains("omits a halt"));
+        prop_assert_ne!(forged.tone, Tone::Good);
+    }
+
+    /// A long thaw begins before the end of the period. The forger returns to the first stamp after
+    /// that end, and hours later adds the reading that ends the thaw in time.
+    #[test]
+    fn no_late_reading_excuses_a_thaw_at_the_end(
+        thaw in TO - 10..TO - 2,
+        stamp in TO..TO + 3,
+        is_restamped: bool,
+    ) {
+        let tolerance = Some(15);
+        let honest = Record { tolerance, ..Record::new(&[(thaw, TO + 2)]) };
+        let hourly = |last| (stamp - 120..=last).step_by(60);
+        prop_assert!(is_stamped_in_time(&honest, hourly(stamp + 60)));
+
+        let mut forged = Record { tolerance, ..Record::new(&[(thaw, 400)]) };
+        forged.readings.retain(|one| one.committed < stamp);
+        let forged = forged.with([posted(TO + 3, COLD, TO + 3)]);
+        let minutes = hourly(stamp).chain(is_restamped.then_some(TO + 180));
+        prop_assert!(!is_stamped_in_time(&forged, minutes));
+    }
 }
 
 /// A freezer with some thaws, whose owner tries some of the ways to hide them.

@@ -52,9 +52,21 @@ impl Requirements {
         } else if self.max_gap.is_some_and(|required| max_gap_ms > required) {
             format!("the report shows only gaps over {}", duration(max_gap_ms))
         } else {
-            return Ok(());
+            return self.require_all_series(report);
         };
         Err(Failure::new(Exit::NotProven, cause).next("ask for the required report"))
+    }
+
+    /// The author's selection must not be narrower than the auditor's, or it can hide an excursion.
+    fn require_all_series(&self, report: &Report) -> Result<(), Failure> {
+        let selector = SeriesArgs::new(self.tags.clone(), self.field.clone()).selector()?;
+        if selector.is_all() && !self.has_limits() && self.max_gap.is_none() {
+            return Ok(());
+        }
+        let Some(name) = report.omitted_series(&selector) else { return Ok(()) };
+        let cause = format!("the period also has the series {name}, which the report leaves out");
+        Err(Failure::new(Exit::NotProven, cause)
+            .next("if that series does not matter, name the required one with --field and --tag"))
     }
 
     const fn has_limits(&self) -> bool {
