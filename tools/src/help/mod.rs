@@ -63,7 +63,7 @@ const GROUPS: [(&str, Groups); 2] = [
             ("Sharing, sale and payment", "invite share grant token market agree"),
             ("Goods", "trace"),
             ("Accounts", "address balance send history statement label key rotate recovery org"),
-            ("Transactions and proofs", "get count proof schedule verify"),
+            ("Transactions and proofs", "get count proof stamp schedule verify"),
             ("Backups", "backup restore renew"),
             ("Nodes and networks", "init node config status doctor clock committee network bench"),
         ],
