@@ -133,6 +133,16 @@ impl Monitor {
         self.sensors.trigger(alarm).is_some_and(|trigger| trigger.deadline().is_some())
     }
 
+    /// Ends an alarm at once whose value was good again by `time`.
+    pub(crate) fn confirm_recovery(
+        &mut self,
+        alarm: &OpenAlarm,
+        time: u64,
+        rules: &Rules,
+    ) -> Option<Report> {
+        self.sensors.confirm_recovery(alarm, time, rules)
+    }
+
     /// An open alarm as a report with the newest value. `None` while that value is no cause of it.
     pub(crate) fn restate(
         &self,

@@ -203,6 +203,17 @@ impl Sensors {
         self.triggers.get(&Check::of(alarm)?)
     }
 
+    pub(crate) fn confirm_recovery(
+        &mut self,
+        alarm: &OpenAlarm,
+        time: u64,
+        rules: &Rules,
+    ) -> Option<Report> {
+        let check = Check::of(alarm)?;
+        let change = self.triggers.get_mut(&check)?.confirm_recovery(time)?;
+        Some(check.report(change, rules))
+    }
+
     pub(crate) fn restate(
         &self,
         alarm: &OpenAlarm,

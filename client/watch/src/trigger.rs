@@ -170,6 +170,12 @@ impl Trigger {
         self.pending.as_ref().map(|pending| pending.deadline)
     }
 
+    /// Applies a pending recovery that has begun by `time`.
+    pub(crate) fn confirm_recovery(&mut self, time: u64) -> Option<Change> {
+        let has_begun = self.is_raised && self.pending.as_ref()?.first.time <= time;
+        if has_begun { self.confirm() } else { None }
+    }
+
     /// Applies the pending change.
     pub(crate) fn confirm(&mut self) -> Option<Change> {
         let first = self.pending.take()?.first;

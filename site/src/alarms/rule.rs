@@ -63,7 +63,10 @@ impl Rule {
 
     pub(super) fn take(&mut self, sample: Sample, common: &mut Common<'_>) {
         self.unseen.retain(|field| !sample.has_field(field));
-        let reports = self.monitor.take(&[sample], common.clock, &self.definition.when);
+        let Definition { name, when, .. } = &self.definition;
+        let clock = common.clock;
+        let mut context = common.context(Some(name));
+        let reports = self.incidents.take(sample, &mut self.monitor, clock, when, &mut context);
         self.handle(reports, common);
     }
 

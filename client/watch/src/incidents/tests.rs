@@ -57,7 +57,9 @@ impl Rule {
 
     fn send_at(&mut self, time: u64, payload: &str) {
         let sample = self.sample(time, payload);
-        let reports = self.monitor.take(&[sample], &self.clock, &self.rules);
+        let mut context = Context { rule: Some("r"), now: self.now, log: &mut self.log };
+        let reports =
+            self.incidents.take(sample, &mut self.monitor, &self.clock, &self.rules, &mut context);
         self.post(reports);
     }
 
@@ -163,10 +165,35 @@ fn an_event_that_recurs_is_reported_again_and_is_new_after_an_acknowledgement() 
     }
     assert_eq!((rule.told().len(), rule.history().len()), (2, 1));
     rule.acknowledge();
+    rule.pass(MINUTE);
     rule.send("leak");
+    assert_eq!(rule.history()[0].facts.end, Some(rule.now));
     assert_eq!(rule.told(), ["Alarm t is \"leak\""]);
     let endings = Vec::from_iter(rule.history().iter().map(|it| it.facts.ending));
     assert_eq!(endings, [Some(Ending::Recurred), None]);
+}
+
+#[test]
+fn a_state_that_returns_after_an_acknowledgement_is_reported_once() {
+    for (raise_after_ms, expected) in [
+        (0, &["Alarm t is \"leak\""][..]),
+        (1_000, &["Recovery t is now \"dry\"", "Alarm t is \"leak\""]),
+    ] {
+        let mut rule = Rule::new(Rules { raise_after_ms, ..leak() });
+        rule.send("leak");
+        rule.pass(5_000);
+        rule.acknowledge();
+        rule.pass(35_000);
+        rule.told();
+        for state in ["leak", "dry", "leak", "dry", "leak", "dry", "leak"] {
+            rule.send(state);
+            rule.pass(3_000);
+            rule.restart();
+        }
+        assert_eq!(rule.told(), expected);
+        let spans = Vec::from_iter(rule.history().iter().map(|it| (it.facts.start, it.facts.end)));
+        assert_eq!(spans, [(START, Some(START + 43_000)), (START + 46_000, None)]);
+    }
 }
 
 #[test]
