@@ -17,7 +17,7 @@ import { counted, deviceOf, plainName, sentence, topicOf, when } from "./wording
  * @typedef {{above: number | null, below: number | null, is?: string[], is_not?: string[],
  *   silence_ms: number | null, raise_after_ms: number, recover_after_ms: number}} Conditions
  * @typedef {{stream: string, tags: Record<string, string>}} Sensor
- * @typedef {{incident: number, title: string, text: string, start: number | null,
+ * @typedef {{incident: number, title: string, text: string, cause: string, start: number | null,
  *   acknowledged_by: string | null, recovering: boolean, when: Conditions}} Alarm
  * @typedef {{first: Alarm[], count: number}} OpenAlarms
  */
@@ -63,27 +63,36 @@ const subjectOf = ({ stream, tags }, fields, device) => [topicOf(stream, device)
   ...fields.filter((name) => !stream.endsWith(`/${name}`)), ...Object.values(tags),
 ].join(" · ");
 
+/** @param {Alarm} alarm */
+function alarmItem(alarm) {
+  const { incident, title, text, cause, start, acknowledged_by: person, recovering } = alarm;
+  const link = el("a", { href: incidentHref(incident) }, untrusted(title));
+  // The word of a state can be a noun, such as "leak".
+  const [present, lasting, what] = cause === "state"
+    ? [" reports ", " has reported ", untrusted(`"${text}"`)]
+    : [" is ", " has been ", untrusted(text)];
+  const state = start === null ? [present, what] : [lasting, what, ` since ${when(start)}`];
+  return item([link, ...state], [
+    person && ["Acknowledged by ", untrusted(person)],
+    recovering && `The value is good again. The alarm ends after ${duration(
+      alarm.when.recover_after_ms)} of good readings.`,
+  ]);
+}
+
 /** @param {OpenAlarms} alarms */
 export function openAlarms({ first, count }) {
   if (count === 0) return null;
-  const items = first.map((alarm) => {
-    const { incident, title, text, start, acknowledged_by: person, recovering } = alarm;
-    const link = el("a", { href: incidentHref(incident) }, untrusted(title));
-    const state = start === null ? [" is ", untrusted(text)]
-      : [" has been ", untrusted(text), ` since ${when(start)}`];
-    return item([link, ...state], [
-      person && ["Acknowledged by ", untrusted(person)],
-      recovering && `The value is good again. The alarm ends after ${duration(
-        alarm.when.recover_after_ms)} of good readings.`,
-    ]);
-  });
+  const items = first.map(alarmItem);
   if (count > items.length) {
     items.push(item(el("a", { href: "#/alarms" }, `${whole(count - items.length)} more`), []));
   }
   // The site lists the alarms that nobody has acknowledged first.
-  const mood = first[0].acknowledged_by ? "handled" : "";
-  return el("div", { class: `open-alarms ${mood}`, role: "alert" },
-    section(counted(count, "open alarm"), null, list(items, "")));
+  const waiting = first.filter((alarm) => !alarm.acknowledged_by).length;
+  const folded = waiting < first.length && count - waiting > 1 ? items.splice(waiting) : [];
+  return el("div", { class: `open-alarms ${waiting ? "" : "handled"}`, role: "alert" },
+    section(counted(count, "open alarm"), null, items.length > 0 && list(items, ""),
+      folded.length > 0 && el("details", { class: "further" },
+        el("summary", {}, `${whole(count - waiting)} acknowledged`), list(folded, ""))));
 }
 
 /** @type {(rules: Rule[], device?: string) => HTMLElement} */

@@ -80,7 +80,9 @@ export function showAlarms({ page, query }) {
   const reloadHistory = page.poll(HISTORY_POLL_MS, async () => {
     const asked = { device, search: selection.search || undefined };
     const before = selection.before || undefined;
-    const answer = await get("incidents", { ...asked, before, open: false, limit: HISTORY_LENGTH });
+    // A note can be that of an open incident.
+    const state = asked.search ? {} : { open: false };
+    const answer = await get("incidents", { ...asked, ...state, before, limit: HISTORY_LENGTH });
     ended.show({ ...answer, asked, before });
   });
   page.poll(POLL_MS, async () => {

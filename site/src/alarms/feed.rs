@@ -15,6 +15,10 @@ use crate::{
         follow::{self, Consumer, Followed, Message, Place, Positions},
     },
     site::Site,
+    values::{
+        self, Descriptions,
+        words::{Selected, sent_states},
+    },
 };
 
 /// Runs until the future is dropped.
@@ -71,6 +75,42 @@ pub(super) async fn devices(site: &Site, rule: &Definition) -> Result<Vec<Device
     let mut devices = readings::devices(site, &rule.filter()?).await?;
     devices.retain(|device| !device.removed);
     Ok(devices)
+}
+
+/// Replaces the shown words among the states of a rule, because readings do not have them.
+pub(super) async fn translate_words(
+    site: &Site,
+    definition: &mut Definition,
+    devices: &[DeviceRecord],
+) -> Result<(), Error> {
+    if definition.when.is.is_empty() && definition.when.is_not.is_empty() {
+        return Ok(());
+    }
+    let descriptions = Descriptions::of(site);
+    if !descriptions.has_words() {
+        return Ok(());
+    }
+    let filter = definition.filter()?;
+    let selector = definition.selector();
+    let streams = StreamSearch::new(&filter, devices, Scope::Devices).run(site).await?;
+    let mut selected = Vec::new();
+    for reading in values::newest::load(site, &streams, SERIES_MAX).await? {
+        for value in &reading.values {
+            if selector.matches_tags(&reading.tags) && selector.matches_field(&value.name) {
+                let shown = descriptions.value(&reading.stream, &reading.tags, &value.name);
+                selected.push(Selected::new(shown, Some(value)));
+            }
+        }
+    }
+    let Definition { stream, tags, fields, when, .. } = definition;
+    // A description can precede the first reading.
+    if selected.is_empty() {
+        let shown = fields.iter().map(|field| descriptions.value(stream, tags, field));
+        selected.extend(shown.map(|shown| Selected::new(shown, None)));
+    }
+    when.is = sent_states("--is", &when.is, &selected)?;
+    when.is_not = sent_states("--is-not", &when.is_not, &selected)?;
+    definition.check()
 }
 
 /// The newest reading of each series of a rule. Each field has at most one sensor more than a rule

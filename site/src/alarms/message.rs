@@ -5,7 +5,7 @@
 
 use std::{cmp::Reverse, collections::BTreeMap};
 
-use jiff::{Timestamp, tz::TimeZone};
+use jiff::{Timestamp, civil::DateTime, tz::TimeZone};
 use weft_client::host::content::foreign;
 use weft_watch::{
     Event, Finding, Sensor, Side,
@@ -126,8 +126,11 @@ impl Writer {
         if let Some(rule) = &first.rule {
             title += &format!(" {rule}");
         }
-        if let Some(Sensor { stream, tags }) = sensor_of(first) {
-            let name = self.descriptions.sensor(stream, tags);
+        let name = match &first.report.finding {
+            Finding::Device { device, .. } => Some(self.descriptions.device(device)),
+            _ => sensor_of(first).map(|it| self.descriptions.sensor(&it.stream, &it.tags)),
+        };
+        if let Some(name) = name {
             title += ": ";
             title.extend(foreign::line(&name).chars().take(TITLE_NAME_CHARS_MAX));
         }
@@ -214,9 +217,22 @@ impl Writer {
                 Some(Sensor { stream, tags }) => {
                     format!("{}: {}", self.descriptions.sensor(stream, tags), entry.report.text())
                 }
-                None => entry.report.message(&entry.subject),
+                None => self.with_local_times(&entry.report.message(&entry.subject)),
             },
         }
+    }
+
+    /// The parts of a site state their problems as texts, with times in UTC.
+    fn with_local_times(&self, text: &str) -> String {
+        let localize = |part: &str| {
+            let start = part.len().checked_sub("2000-01-01 00:00:00.000 UTC".len())?;
+            let (before, stated) = part.split_at_checked(start)?;
+            let stated = DateTime::strptime("%Y-%m-%d %H:%M:%S%.f UTC", stated).ok()?;
+            let time_ms = TimeZone::UTC.to_timestamp(stated).ok()?.as_millisecond();
+            Some(format!("{before}{}", self.time(u64::try_from(time_ms).ok()?)))
+        };
+        let parts = text.split_inclusive(" UTC");
+        parts.map(|part| localize(part).unwrap_or_else(|| part.to_owned())).collect()
     }
 
     /// The zone tells the two hours apart that the end of summer time repeats.
@@ -320,4 +336,23 @@ const fn sensor_of(entry: &Entry) -> Option<&Sensor> {
 
 fn incident_of(entry: &Entry) -> Option<&str> {
     entry.incident.as_ref().map(|incident| incident.id.as_str())
+}
+
+#[cfg(test)]
+mod tests {
+    use weft_text::format::date;
+
+    use super::*;
+
+    #[test]
+    fn the_times_in_a_problem_become_local() {
+        let writer = Writer {
+            site: "acme".to_owned(),
+            zone: TimeZone::posix("CET-1").unwrap(),
+            descriptions: Descriptions::default(),
+            console_url: None,
+        };
+        let text = format!("refused at {}; send UTC", date(1_800_000_000_000));
+        assert_eq!(writer.with_local_times(&text), "refused at Fri 15 Jan 09:00 CET; send UTC");
+    }
 }

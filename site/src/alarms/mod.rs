@@ -163,8 +163,8 @@ fn show(site: &Site, name: &str) -> Result<ListedRule, Error> {
 /// part of the same change of the state.
 async fn store(
     site: &Site,
-    definition: Definition,
-    change: RuleChange,
+    mut definition: Definition,
+    mut change: RuleChange,
     prepare: impl FnOnce(&mut State) -> Result<(), Error> + Send + 'static,
 ) -> Result<ListedRule, Error> {
     definition.check()?;
@@ -182,6 +182,10 @@ async fn store(
     }
     // The owner may have accepted a signer a moment ago, and a rule reads the past only once.
     site.signers.forget().await;
+    if let Some(new) = &mut change.rule {
+        feed::translate_words(site, &mut definition, &devices).await?;
+        new.clone_from(&definition);
+    }
     let mut present = BTreeSet::from_iter(devices.iter().map(|device| device.name.to_string()));
     present.extend(site.received.copies.devices().iter().map(|device| device.full_name()));
     let exists = move |Sensor { stream, .. }: &Sensor| {

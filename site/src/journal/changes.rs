@@ -68,7 +68,7 @@ impl Claim {
 }
 
 /// Brings `known` in line with `present`, as far as no running claim holds a fact back. Returns the
-/// entries of these changes, without id and time.
+/// entries of these changes, without an id. Only a fact that knows its time gives them one.
 pub(super) fn compare(
     source: Source,
     known: &mut Facts,
@@ -90,7 +90,8 @@ pub(super) fn compare(
         // After overlapping requests, each of their logins can be the one.
         let logins = BTreeSet::from_iter(covering.iter().map(|claim| claim.by.as_str()));
         let by = (!logins.is_empty()).then(|| Vec::from_iter(logins).join(" or "));
-        entries.extend(describe(source, old, new, by));
+        let time = source.time_of(&key).unwrap_or_default();
+        entries.extend(describe(source, old, new, by).map(|entry| Entry { time, ..entry }));
         match new {
             Some(new) => known.insert(key, new.clone()),
             None => known.remove(&key),
@@ -215,6 +216,12 @@ mod tests {
         let new = json!({ "enabled": false, "token": "(new)" });
         assert_eq!(step(&[("a", second)]), json!(["changed", old, new]));
         assert_eq!(step(&[]), json!(["removed", { "enabled": false, "private": true }, null]));
+    }
+
+    #[test]
+    fn a_download_keeps_its_time_when_a_restored_site_finds_it() {
+        let present = Facts::from([("1234".to_owned(), Fact::new("site", json!({})))]);
+        assert_eq!(compare(Source::Downloads, &mut Facts::new(), &present, &[])[0].time, 1234);
     }
 
     #[test]

@@ -114,6 +114,11 @@ impl Source {
         }
     }
 
+    /// The time of a fact's change, if its key has it. A restored site finds a download much later.
+    pub(super) fn time_of(self, key: &str) -> Option<u64> {
+        if self == Self::Downloads { key.parse().ok() } else { None }
+    }
+
     pub(super) async fn read(self, site: &Site) -> Result<Facts, Error> {
         let access = site.access.get();
         Ok(match self {

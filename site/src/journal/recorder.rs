@@ -288,6 +288,7 @@ async fn compare_source(
             let facts = known.facts.entry(source).or_insert_with(|| present.clone());
             for entry in compare(source, facts, &present, &claims) {
                 let Entry { id, time, .. } = new_entry("", "", "")?;
+                let time = if entry.time == 0 { time } else { entry.time };
                 known.unsent.push(Entry { id, time, ..entry });
             }
             Ok(())

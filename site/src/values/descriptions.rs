@@ -100,6 +100,10 @@ impl Descriptions {
         self.partners.extend(author.map(str::to_owned));
     }
 
+    pub(crate) fn has_words(&self) -> bool {
+        self.entries.iter().any(|entry| !entry.description.words.is_empty())
+    }
+
     /// The shown name of a device, if it has one.
     pub(crate) fn shown_name(&self, device: &str) -> Option<&str> {
         self.devices.get(device).map(String::as_str)

@@ -159,6 +159,7 @@ async fn add(site: &SiteClient, args: AddArgs, output: Output) -> Result<(), Fai
     let new = NewRule { rule, receivers, replace, reminders };
     let added: ListedRule = site.post(&["alarms"], &new).await?;
     output.show(&added, || describe(&added))?;
+    note_words(&new.rule.when, &added.rule.when, output);
     if added.receivers.is_empty() {
         output
             .note("warning: the rule has no receiver, so only `weft alarm list` shows its alarms");
@@ -190,9 +191,22 @@ async fn edit(site: &SiteClient, args: EditArgs, output: Output) -> Result<(), F
         new.to = present.reminders.unwrap_or_default().to;
     }
     let receivers = (!receivers.is_empty()).then_some(receivers);
+    let asked = rule.when.clone();
     let change = RuleChange { rule: Some(rule), receivers, keep_unnamed: false, reminders };
     let edited: ListedRule = site.patch(&["alarms", &name], &change).await?;
+    note_words(&asked, &edited.rule.when, output);
     output.show(&edited, || describe(&edited))
+}
+
+/// Says so if the site has replaced the shown word of a state.
+fn note_words(asked: &Rules, stored: &Rules, output: Output) {
+    for (asked, stored) in [(&asked.is, &stored.is), (&asked.is_not, &stored.is_not)] {
+        if asked != stored {
+            let (asked, stored) = (asked.join(", "), stored.join(", "));
+            let note = format!("note: the sensors send {stored} for {asked}, so the rule has that");
+            output.note(&foreign::line(&note));
+        }
+    }
 }
 
 async fn list(site: &SiteClient, output: Output) -> Result<(), Failure> {
