@@ -5,7 +5,7 @@ import { pill } from "../shared/words.js";
 import { changeDevice, devicePath, findDevice, get, networkId, post } from "./api.js";
 import { connectionSettings } from "./connection.js";
 import { checkbox, field, form, inform, note, section, toast } from "./forms.js";
-import { quantitiesOf, quantityParts } from "./quantities.js";
+import { labelInDevice, quantitiesOf, quantityParts } from "./quantities.js";
 import { rightList, rightsPath } from "./rights.js";
 import { hasRole } from "./session.js";
 import { deviceHref, plainName } from "./wording.js";
@@ -67,7 +67,8 @@ function showSettings({ page, status }, { title, name, token, network }) {
   page.poll(POLL_MS, async () => {
     const quantities = quantitiesOf((await get(devicePath(name))).streams).slice(0, VALUES_SHOWN);
     refresh(state, quantities.length ? pill("good", "Arrived") : pill("running", "Waiting"));
-    refresh(values, quantities.map((it) => el("div", { class: "quantity" }, quantityParts(it))),
+    refresh(values, quantities.map((it) =>
+      el("div", { class: "quantity" }, quantityParts(it, labelInDevice(it)))),
       !quantities.length && note("It appears here as soon as the device sends."));
   });
 }

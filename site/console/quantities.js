@@ -96,6 +96,10 @@ export function newestOfEach(all) {
 export const selectorOf = ({ stream, value, tags }) =>
   ({ stream, field: fieldName(value), series: seriesKey(tags) });
 
+/** Names a value among those of all sensors of its device. @param {Quantity} quantity */
+export const labelInDevice = ({ sensor, label }) =>
+  (sensor === null ? label : `${sensor}: ${label}`);
+
 /**
  * The menu of a form that acts on one value. The first quantity is selected.
  * @param {Quantity[]} quantities
@@ -103,8 +107,7 @@ export const selectorOf = ({ stream, value, tags }) =>
  * @param {string} [anyLabel] the text of a last option without a quantity
  */
 export function valueMenu(quantities, fieldsOf, anyLabel) {
-  const options = quantities.map(({ sensor, label }, at) =>
-    [String(at), sensor === null ? label : `${sensor}: ${label}`]);
+  const options = quantities.map((quantity, at) => [String(at), labelInDevice(quantity)]);
   if (anyLabel) options.push(["any", anyLabel]);
   return menu("Value", "quantity", options, (at) => fieldsOf?.(quantities[Number(at)]));
 }
@@ -138,6 +141,6 @@ export const ageOf = ({ overdue, age_ms: ageMs }) =>
     overdue ? `Overdue: ${age(ageMs)}` : age(ageMs));
 
 /** @param {Quantity} quantity */
-export const quantityParts = (quantity) =>
-  [el("small", { class: "hint" }, untrusted(quantity.label)), " ", figureOf(quantity), " ",
+export const quantityParts = (quantity, label = quantity.label) =>
+  [el("small", { class: "hint" }, untrusted(label)), " ", figureOf(quantity), " ",
     ageOf(quantity.reading)];
