@@ -111,8 +111,9 @@ def check_fleet(tab: Tab, site: Site, count: int) -> None:
     tab.page.goto("about:blank")
     tab.requests.clear()
     tab.page.goto(f"{site.url}/console")
-    tiles = tab.page.get_by_role("article")
-    expect(tiles).to_have_count(PAGE_DEVICES)
+    # A device with several sensors has a group of tiles.
+    devices = tab.page.locator(".bridge, article:not(.bridge *)")
+    expect(devices).to_have_count(PAGE_DEVICES)
     calls = [url for url in tab.requests if "/v1/" in url]
     tab.look("fleet")
     assert len({url for url in tab.requests if "/v1/" in url}) == HOME_ROUTES, tab.requests
@@ -121,7 +122,7 @@ def check_fleet(tab: Tab, site: Site, count: int) -> None:
     tab.click("Next page")
     tab.sees(f"probe-{PAGE_DEVICES:04}")
     tab.fill("Find a device", "COLD R")
-    expect(tiles).to_have_count(1)
+    expect(devices).to_have_count(1)
     tab.open("site")
     credentials = tab.region("Credentials").get_by_role("listitem")
     expect(credentials).to_have_count(PAGE_CREDENTIALS)

@@ -36,7 +36,7 @@ def add_thermometer(tab: Tab) -> str:
     for protocol in ("HTTP", "InfluxDB"):
         tab.click(protocol)
         tab.try_command()
-    expect(tab.region("First reading")).to_contain_text("air")
+    expect(tab.region("First reading")).to_contain_text("air: temp")
     return token
 
 
@@ -45,7 +45,7 @@ def set_alarm(tab: Tab, site: Site, token: str) -> None:
     with other_server() as (url, messages), tab.job("set an alarm"):
         tab.click("Cold room")
         tab.click("Set an alarm")
-        tab.choose("Value", "temp")
+        expect(tab.front().get_by_label("Value").locator(":checked")).to_have_text("temp")
         tab.fill("Above", "25")
         add_in_form(tab, "Phone", url)
         tab.look("alarm")
@@ -54,7 +54,11 @@ def set_alarm(tab: Tab, site: Site, token: str) -> None:
         site.send(token, "cold-room/temp", 26.5)
         poll("the alarm", lambda: "26.5" in str(messages))
         tab.click("Home")
-        expect(tab.region("1 open alarm")).to_contain_text("Cold room: temp has been above 25")
+        # A disk that is nearly full has an alarm too.
+        alarms = tab.page.get_by_role("region", name="open alarm").get_by_role("listitem")
+        expect(alarms.filter(has_not_text="disk")).to_have_text(
+            [re.compile("^Cold room: temp has been above 25 since")]
+        )
 
 
 def switch_relay(tab: Tab, site: Site) -> str:

@@ -11,10 +11,10 @@ from console_site import Site, Tab
 from playwright.sync_api import expect
 
 # All that a role has on each page, beside the frame and the tiles of the devices.
-FRAME = {"Home", "Alarms", "Site", "Log out"}
-DESCRIBE = {"Describe", "Names and units"}
-CHART = {"Download CSV", "Save a report", "Alarms"}
-SITE = {"Partners", "Validators", "Time zone", "Receivers", "Alarms"}
+FRAME = {"Home", "Alarms", "Journal", "Site", "Log out"}
+DESCRIBE = {"Describe", "Names and units", "Add a note"}
+CHART = {"Download CSV", "Save a report", "Alarms", "Notes"}
+SITE = {"Open journal", "Partners", "Validators", "Time zone", "Receivers", "Alarms"}
 VIEWER = {"device/pump": CHART, "device/public": CHART, "site": SITE}
 OPERATOR = {
     "device/pump": CHART
@@ -51,6 +51,8 @@ def check_pages(tab: Tab, role: str, pages: dict[str, set[str]]) -> None:
         tab.sees("tolerates" if route == "site" else "Download CSV")
         if route != "device/public":
             tab.look(f"{role}-{route.split('/')[0]}")
+        # The tabs of a phone leave out the journal.
+        tab.page.set_viewport_size({"width": 1440, "height": 844})
         found = {it for it in tab.controls() if not re.match(r"\d+ open alarm|Chart", it)}
         assert found == FRAME | expected, (route, found ^ (FRAME | expected))
     tab.open("money")

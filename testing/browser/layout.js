@@ -95,6 +95,13 @@ const intersect = (a, b) => Math.min(a.right, b.right) - Math.max(a.left, b.left
 const coversCurve = ({ box }) => [...document.querySelectorAll(".chart .line")]
   .some((curve) => intersect(box, curve.getBoundingClientRect()));
 
+/** The box of an element. That of a long dialog has all that scrolling shows. */
+function reachOf(/** @type {Element} */ element) {
+  const box = element.getBoundingClientRect();
+  if (!element.matches(":modal") || getComputedStyle(element).overflowY !== "auto") return box;
+  return new DOMRect(box.x, box.y - element.scrollTop, box.width, element.scrollHeight);
+}
+
 /**
  * Whether text leaves the screen, its panel, or an element that clips.
  * @param {TextLine} line
@@ -103,7 +110,7 @@ function isCut({ element, box }) {
   return ancestors(element).some((ancestor) => {
     const clips = getComputedStyle(ancestor).overflowX !== "visible";
     if (!clips && !ancestor.matches("html, .panel, .card")) return false;
-    const { left, right, top, bottom } = ancestor.getBoundingClientRect();
+    const { left, right, top, bottom } = reachOf(ancestor);
     const outside = [left - box.left, box.right - right, top - box.top, box.bottom - bottom];
     return Math.max(...outside) > TOLERANCE;
   });
