@@ -96,7 +96,7 @@ def check_operator(tab: Tab, site: Site) -> None:
     tab.click("Cancel")
     tab.click("Log out")
     tab.click("Log out")
-    tab.sees("Open the link that the site printed")
+    tab.sees("Paste the link that an owner has made")
     assert not {"anna", "bob"} & {login["name"] for login in site.call("GET", "logins")}
     site.send(token, "shed/t", 1)
 
@@ -169,7 +169,7 @@ def check_links(owner: Tab, site: Site) -> None:
     """Links of earlier versions reach the explorer through the site's bare address."""
     address = site.call("GET", "/v1/devices")["devices"][0]["address"]
     outsider = Tab(owner.run, f"{site.url}/")
-    outsider.sees("Open the link that the site printed")
+    outsider.sees("Paste the link that an owner has made")
     for route in ("range", f"tx/{'0' * 64}", f"device/{address.upper()}", "network"):
         outsider.page.goto(f"{site.url}/#/{route}")
         expect(outsider.page).to_have_url(f"{site.url}/explorer#/{route}")

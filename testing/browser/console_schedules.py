@@ -19,8 +19,10 @@ def schedule_reports(tab: Tab, site: Site) -> None:
     tab.page.get_by_label("Begin with").select_option("last")
     tab.page.get_by_role("group", name="Values").get_by_role("checkbox").first.check()
     tab.page.get_by_label("Highest allowed").fill("8")
-    tab.fill("Write into a folder", str(folder))
+    # The temporary folder of a machine can be longer than the field.
+    tab.fill("Write into a folder", "/mnt/reports")
     tab.look("schedule-form")
+    tab.fill("Write into a folder", str(folder))
     tab.page.get_by_role("button", name="Save", exact=True).click()
     [schedule] = poll("the schedule", lambda: site.call("GET", "report-schedules"))
     assert [(value["max"], schedule["every"]) for value in schedule["values"]] == [(8, "week")]

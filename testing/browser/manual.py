@@ -65,14 +65,14 @@ def take_pictures(site: Site, page: Page, folder: Path) -> None:
     report = site.weft.folder / "report.html"
     site.weft.run("proof", "cold-room/temp", "--since=24h", "--max=-15", f"--out={report}").ok()
     page.goto(report.as_uri())
-    save(page, folder / "report.png", 750)
+    save(page, folder / "report.png", 930)
 
     page.goto(site.weft.run("login", "--browser").ok().out.decode().split()[0])
-    save(page, folder / "home.png", 508)
+    save(page, folder / "home.png", 472)
     page.goto(f"{site.url}/console#/device/freezer")
-    save(page, folder / "console.png", 860)
+    save(page, folder / "console.png", 874)
     page.goto(f"{site.url}/console#/device/cold-room?range=24h")
-    save(page, folder / "chart.png", 730)
+    save(page, folder / "chart.png", 762)
     page.get_by_role("link", name="Add", exact=True).click()
     page.get_by_label("Name", exact=True).fill("hall")
     page.get_by_role("button", name="Add device").click()
@@ -81,7 +81,7 @@ def take_pictures(site: Site, page: Page, folder: Path) -> None:
 
     share = site.weft.run("share", "heater", "--link", "--since=1d", "--until=3d", "--commands")
     page.goto(share.ok().out.decode().split()[1])
-    save(page, folder / "guest.png", 848)
+    save(page, folder / "guest.png", 884)
 
 
 def main() -> None:
