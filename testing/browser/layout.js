@@ -37,8 +37,10 @@ function* documentLines() {
   for (let node = walker.nextNode(); node; node = walker.nextNode()) {
     const [text, element] = [node.textContent?.trim(), node.parentElement];
     if (!text || !element || !isChecked(element)) continue;
-    const { color, fill, overflowY } = getComputedStyle(element);
-    const end = overflowY === "auto" ? element.getBoundingClientRect().bottom : Infinity;
+    const { color, fill } = getComputedStyle(element);
+    const holder = element.closest(".log") ?? element;
+    const scrolls = getComputedStyle(holder).overflowY === "auto";
+    const end = scrolls ? holder.getBoundingClientRect().bottom : Infinity;
     const colour = element instanceof SVGElement ? fill : color;
     const range = new Range();
     range.selectNode(node);
