@@ -190,6 +190,7 @@ def watch_share(story: Story) -> None:
     check_nobody_else(story, reader, f"{partner}/{reading.stream}", [tokens["wide"]])
     for name in tokens:
         host.weft("token", "remove", name).ok()
+        reader.folder.journal.update(("token", action, name) for action in ("added", "removed"))
 
 
 def _subscribe(story: Story, caller: Machine, topic: str, login: list[str]) -> Popen[str]:
