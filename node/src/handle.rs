@@ -15,6 +15,7 @@ use weft_client::host::{BodyPosition, ReadRights};
 use weft_core::{
     address::Address,
     count::CountedStream,
+    device::Grant,
     digest::{BodyId, NodeId, StreamId},
     machine::Archive,
     message::PeerAddress,
@@ -132,6 +133,20 @@ impl NodeHandle {
             issuers.into_iter().flat_map(|issuer| archive.counts(issuer, first)).collect()
         });
         found.await.ok()
+    }
+
+    /// The Grants by `giver` and the requests to it, unless they are void or over. `None` if the
+    /// store cannot be read.
+    pub async fn valid_grants_by(&self, giver: Address) -> Option<Vec<Grant>> {
+        self.api.get()?.upgrade()?.valid_grants_by(giver).await.ok()
+    }
+
+    /// The published name of each of `devices` that has one. `None` if the store cannot be read.
+    pub async fn published_names(
+        &self,
+        devices: Vec<Address>,
+    ) -> Option<BTreeMap<Address, String>> {
+        self.api.get()?.upgrade()?.published_names(devices).await.ok()
     }
 
     /// The ledger position of each body. `None` if the store cannot be read.

@@ -10,16 +10,16 @@ use axum::{
 };
 use serde::Deserialize;
 use tokio::time::timeout;
-use weft_client::host::{ClientError, MarketPage, devices::GrantInfo, machine_time};
+use weft_client::host::machine_time;
 use weft_core::{
-    device::{Actions, Grant, Receiver},
+    device::{Actions, Grant, GrantState, Receiver},
     time::Time,
 };
 use weft_registry::{DeviceFiles, DeviceRecord, parse_address};
 use weft_sdk::{
     Error, ErrorKind,
     devices::{PAGE, for_each},
-    grants::{is_in_force, is_share, start_of},
+    grants::{is_share, start_of},
     site::{
         api::{Changed, EndedShares, ListedShare, ShareRequest},
         credentials::CredentialKind,
@@ -244,13 +244,10 @@ pub(super) async fn end_partner(
 /// All shares of the site's devices. A receiver without a name appears with its address, such as a
 /// partner that has joined after the backup from which the site was restored.
 pub(crate) async fn given(site: &Site) -> Result<Vec<ListedShare>, Error> {
-    let node = site.node_client();
-    let page =
-        async |after: Option<String>| node.grants_by(&site.owner, after.as_deref(), PAGE).await;
     let access = site.access.get();
     let roster = site.members.roster();
     let mut by_name = BTreeMap::<_, Vec<_>>::new();
-    for grant in in_force(site, page).await? {
+    for grant in given_grants(site).await? {
         let name = match &grant.rights.receiver {
             Receiver::Account(to) if site.guests.contains(to.address) => {
                 links::name_of(&access, &grant.id.to_string())
@@ -280,10 +277,7 @@ pub(crate) async fn has_suspended(site: &Site) -> Result<bool, Error> {
     if access.suspension.is_none() {
         return Ok(false);
     }
-    let node = site.node_client();
-    let page =
-        async |after: Option<String>| node.grants_by(&site.owner, after.as_deref(), PAGE).await;
-    let grants = in_force(site, page).await?;
+    let grants = given_grants(site).await?;
     Ok(grants.iter().any(|grant| is_share(grant) && access.is_suspended(&grant.id.to_string())))
 }
 
@@ -300,25 +294,36 @@ pub(crate) async fn given_to(
 pub(crate) async fn grants_to(site: &Site, receiver: &str) -> Result<Vec<Grant>, Error> {
     let node = site.node_client();
     let page = async |after: Option<String>| node.grants_to(receiver, after.as_deref(), PAGE).await;
-    in_force(site, page).await
-}
-
-async fn in_force<F: Future<Output = Result<MarketPage<GrantInfo>, ClientError>>>(
-    site: &Site,
-    page: impl Fn(Option<String>) -> F,
-) -> Result<Vec<Grant>, Error> {
-    let access = site.access.get();
-    let now = machine_time();
     let mut grants = Vec::new();
     for_each(page, |info| {
-        let grant = info.decoded();
-        if is_in_force(&info, now) && !access.ending.contains(&grant.id.to_string()) {
-            grants.push(grant.clone());
-        }
+        grants.extend((!info.void).then(|| info.decoded().clone()));
         Ok(())
     })
     .await?;
-    Ok(grants)
+    Ok(in_force(site, grants))
+}
+
+/// The owner's Grants in force. The journal asks around each change, so this makes no request.
+async fn given_grants(site: &Site) -> Result<Vec<Grant>, Error> {
+    let owner = parse_address(&site.owner).map_err(Error::failed)?;
+    Ok(in_force(site, site.node.valid_grants_by(owner).await.ok_or_else(unreadable)?))
+}
+
+/// Drops the requests, and the Grants that have expired or that the site has ended.
+fn in_force(site: &Site, mut grants: Vec<Grant>) -> Vec<Grant> {
+    let access = site.access.get();
+    let now = machine_time();
+    grants.retain(|grant| {
+        let has_expired = grant.expiry.is_some_and(|expiry| expiry <= now);
+        let has_ended = has_expired || access.ending.contains(&grant.id.to_string());
+        grant.state != GrantState::Requested && !has_ended
+    });
+    grants
+}
+
+fn unreadable() -> Error {
+    Error::new(ErrorKind::Unreachable, "the site's node cannot read its ledger now")
+        .next("try again; if the error stays, run `weft doctor`")
 }
 
 /// Joins those of `grants` that `giver` gave to one share per device.
@@ -333,20 +338,20 @@ async fn group(
     let giver = parse_address(giver).map_err(Error::failed)?;
     let mut by_device = BTreeMap::<_, Vec<_>>::new();
     for grant in grants.iter().filter(|grant| grant.giver == giver && is_share(grant)) {
-        let address = grant.rights.device.map(|device| device.address.text(site.plan.kind));
-        by_device.entry(address.unwrap_or(ALL_DEVICES.to_owned())).or_default().push(grant);
+        let device = grant.rights.device.map(|device| device.address);
+        let address = device.map_or(ALL_DEVICES.to_owned(), |it| it.text(site.plan.kind));
+        by_device.entry((address, device)).or_default().push(grant);
     }
+    let devices = by_device.keys().filter_map(|(_, device)| *device).collect();
+    let mut names = site.node.published_names(devices).await.ok_or_else(unreadable)?;
     let mut shares = Vec::new();
-    for (address, grants) in by_device {
-        let published = match address.as_str() {
-            ALL_DEVICES => None,
-            address => site.node_client().name_of(address).await?,
-        };
+    for ((address, device), grants) in by_device {
+        let published = device.and_then(|device| names.remove(&device));
         let with = |action| grants.iter().filter(move |it| it.rights.actions.includes(action));
         let start = |grant: &&Grant| start_of(&grant.rights).map_or(0, Time::as_millis);
         let ends = grants.iter().map(|grant| grant.expiry.map(Time::as_millis));
         shares.push(ListedShare {
-            device: published.map_or_else(|| address.clone(), |published| published.name),
+            device: published.unwrap_or_else(|| address.clone()),
             address,
             partner: partner.to_owned(),
             received,

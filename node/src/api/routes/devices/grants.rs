@@ -1,22 +1,28 @@
 //! Grants and requests: one by its id, and those of a giver or receiver.
 
+use std::collections::BTreeMap;
+
 use axum::{Json, extract::State};
 use serde::{Deserialize, Serialize};
-use weft_client::views::GrantView;
+use weft_client::{host::names::PublishedName, views::GrantView};
 use weft_core::{
+    address::Address,
     device::{AccountRef, Grant},
     digest::BodyId,
 };
 
 use super::LedgerState;
 use crate::api::{
-    context::SharedApi,
+    context::{Api, SharedApi},
     http::{
         params::{Paging, Params, Segment, page},
         problem::{ApiResult, Problem},
     },
     routes::table::{Routes, routes},
 };
+
+/// Grants that one read of an index lists.
+const GRANTS_PER_PAGE: usize = 256;
 
 pub(super) fn routes() -> Routes {
     routes! {
@@ -47,6 +53,47 @@ impl LedgerState<'_> {
             |parent| self.grant(&parent).ok().is_none_or(|parent| self.is_void(&parent));
         rights.device.into_iter().chain(rights.receiver.account()).any(has_changed)
             || rights.parent.is_some_and(has_ended)
+    }
+
+    /// The Grants and requests in all pages of an index that are neither over nor void.
+    fn valid_grants(&self, page: impl Fn(Option<BodyId>) -> Vec<BodyId>) -> Vec<Grant> {
+        let mut ids = Vec::new();
+        loop {
+            let further = page(ids.last().copied());
+            if further.is_empty() {
+                break;
+            }
+            ids.extend(further);
+        }
+        ids.iter().filter_map(|id| self.grant(id).ok()).filter(|it| !self.is_void(it)).collect()
+    }
+}
+
+impl Api {
+    /// All that [`grants`] lists for a giver, but the void ones.
+    pub(crate) async fn valid_grants_by(&self, giver: Address) -> ApiResult<Vec<Grant>> {
+        self.read_ledger(move |ledger| {
+            ledger.valid_grants(|after| ledger.archive.grants_by(&giver, after, GRANTS_PER_PAGE))
+        })
+        .await
+    }
+
+    /// The newest name that the present owner has published, for each device that has one.
+    pub(crate) async fn published_names(
+        &self,
+        devices: Vec<Address>,
+    ) -> ApiResult<BTreeMap<Address, String>> {
+        self.read_ledger(move |ledger| {
+            let named = devices.into_iter().filter_map(|device| {
+                let grants = ledger.valid_grants(|after| {
+                    ledger.archive.grants_to(&device, after, GRANTS_PER_PAGE)
+                });
+                let names = grants.iter().filter_map(PublishedName::of);
+                Some((device, names.max_by_key(PublishedName::order)?.name))
+            });
+            named.collect()
+        })
+        .await
     }
 }
 
