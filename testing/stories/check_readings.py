@@ -206,8 +206,8 @@ def _download(host: Machine, stream: str) -> list[Row]:
 def _download_of_any_device(host: Machine, stream: str) -> list[Row]:
     pattern = "%2B/" + stream.partition("/")[2]
     path = f"/v1/readings.csv?stream={pattern}&columns=stream,time,{FIELD}"
-    header, *lines = output(host.ask_own_site("GET", path)).splitlines()
-    return csv_rows("\n".join([header, *(it for it in lines if it.startswith(f"{stream},"))]))
+    lines = output(host.ask_own_site("GET", path)).splitlines()
+    return csv_rows("\n".join(lines[:1] + [it for it in lines if it.startswith(f"{stream},")]))
 
 
 def _summarise(host: Machine, stream: str) -> list[Any]:
