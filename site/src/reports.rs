@@ -99,7 +99,8 @@ pub(crate) fn require_turn(site: &Site) -> Result<(), Error> {
 pub(crate) async fn context(site: &Site, subject: &ReportSubject) -> Result<ReportContext, Error> {
     let ReportSubject { stream, owner, field, tags } = subject;
     let Some(owner) = owner else { return Ok(ReportContext::default()) };
-    let mut context = ReportContext::default();
+    let mut context =
+        ReportContext { by_partner: *owner != site.owner, ..ReportContext::default() };
     let described = if *owner == site.owner {
         context.company = Some(site.name().to_owned());
         context.journal = journal_chunks(site, device_of(stream)).await?;

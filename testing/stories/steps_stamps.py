@@ -16,6 +16,7 @@ PROGRAM = Path(__file__).resolve().parent.parent / "year/authority.py"
 # All machines run the same authority on their loopback.
 FOLDER = "../authority"
 PORT = "3161"
+NOT_PROVEN = 6
 
 
 @step("history", 1)
@@ -52,9 +53,13 @@ def stamp(story: Story) -> None:
 
 def _audit(story: Story, company: Company, file: str) -> None:
     story.host(company).weft("committee", "save", f"{file}.toml").ok()
-    trust = ("--committee", f"{file}.toml", "--stamp-authority", f"{FOLDER}/root.pem")
-    verified = story.lab.machines[VISITOR].weft("verify", f"{file}.html", *trust, "--json")
-    [shown] = verified.ok().lines()
+    auditor = story.lab.machines[VISITOR]
+    verify = ("verify", f"{file}.html", "--committee", f"{file}.toml")
+    required = auditor.weft(*verify, "--stamp-authority", f"{FOLDER}/root.pem")
+    # One stamp is too late for most stories, but its token must be valid.
+    if required.code != NOT_PROVEN or "is refused" in required.err:
+        required.ok()
+    [shown] = auditor.weft(*verify, "--json").ok().lines()
     stamps = shown["stamps"]
-    if stamps["unstamped_readings"] or stamps["until"] < shown["settings"]["period"]["to"]:
+    if stamps["unstamped_readings"] or (stamps["until"] or 0) < shown["settings"]["period"]["to"]:
         story.report(Violation(Rule.STAMPED, f"the report of a stamped period has {stamps}"))

@@ -114,7 +114,7 @@ class Audit:
     def __init__(self, weft: Weft, genesis: Path, root: Path, period: tuple[str, ...]) -> None:
         self.weft = weft
         self.committee = f"--committee={genesis}"
-        self.stamps = (f"--stamp-authority={root}", "--stamped-within=2h")
+        self.stamps = (f"--stamp-authority={root}",)
         self.period = period
 
     def accept(self, plant: Plant) -> None:

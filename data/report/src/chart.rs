@@ -5,7 +5,7 @@
 //! Left out on purpose: logarithms and powers, whose last digit differs between machines.
 
 use crate::{
-    Period, Settings,
+    Period, Report, Settings,
     element::{Element, element},
     figures::{Point, Series, extremes},
     text::{DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS, number},
@@ -31,7 +31,8 @@ struct Chart<'a> {
     top: f64,
 }
 
-pub(crate) fn draw(series: &Series, name: &str, settings: &Settings) -> Element {
+pub(crate) fn draw(series: &Series, name: &str, report: &Report) -> Element {
+    let settings = &report.settings;
     let chart = Chart::new(series, settings);
     let values = chart.value_ticks();
     let times = chart.time_ticks();
@@ -40,7 +41,7 @@ pub(crate) fn draw(series: &Series, name: &str, settings: &Settings) -> Element 
     grid.extend(times.iter().map(|(time, _)| format!("M{} 0V{SIZE}", chart.column(*time))));
     let limits = settings.choices.min.iter().chain(&settings.choices.max);
     let excursions = Vec::from_iter(series.excursions.iter().map(|one| one.period));
-    let (line, dots) = chart.curve();
+    let (line, dots) = if report.review.is_some() { chart.steps() } else { chart.slopes() };
     let paths = [
         ("grid", grid),
         ("gap", chart.bands(&series.continuity.gaps)),
@@ -95,21 +96,67 @@ impl<'a> Chart<'a> {
         ((self.top - value) / (self.top - self.bottom)).clamp(0.0, 1.0) * SIZE as f64
     }
 
-    /// The line, which each gap interrupts, and dots for the readings that stand alone.
-    fn curve(&self) -> (String, String) {
-        let is_in_column = |a: &Point, b: &Point| self.column(a.time) == self.column(b.time);
-        let is_joined = |a: &Point, b: &Point| {
-            let gap = self.series.continuity.gaps.binary_search_by_key(&a.time, |gap| gap.from);
-            gap.is_err() || is_in_column(a, b)
-        };
+    fn precedes_gap(&self, point: &Point) -> bool {
+        self.series.continuity.gaps.binary_search_by_key(&point.time, |gap| gap.from).is_ok()
+    }
+
+    fn is_in_column(&self, a: &Point, b: &Point) -> bool {
+        self.column(a.time) == self.column(b.time)
+    }
+
+    /// The readings between two gaps.
+    fn runs(&self) -> impl Iterator<Item = &[Point]> {
+        self.series.points.chunk_by(|a, b| !self.precedes_gap(a) || self.is_in_column(a, b))
+    }
+
+    /// The line, which holds each value until the next one as the assessment does. Each gap
+    /// interrupts it, and the readings that stand alone get dots.
+    fn steps(&self) -> (String, String) {
+        let row = |value| format!("{:.0}", self.row(value));
         let mut line = String::new();
         let mut dots = String::new();
-        if let Some((held, first)) = self.series.held.zip(self.series.points.first()) {
-            line += &format!("M0 {:.0}H{}", self.row(held.value), self.column(first.time));
+        let mut held = self.series.held;
+        for run in self.runs() {
+            let Some((first, last)) = run.first().zip(run.last()) else { continue };
+            let (left, start) =
+                held.take().map_or((self.column(first.time), *first), |held| (0, held));
+            let mut level = row(start.value);
+            let origin = format!("M{left} {level}");
+            let mut path = String::new();
+            for column in run.chunk_by(|a, b| self.is_in_column(a, b)) {
+                let (low, high) = extremes(column);
+                let mut across = format!("H{}", self.column(low.time));
+                for next in [low.value, high.value, self.last_value(column)].map(row) {
+                    if next != level {
+                        path += &format!("{}V{next}", std::mem::take(&mut across));
+                        level = next;
+                    }
+                }
+            }
+            let right = if self.precedes_gap(last) { self.column(last.time) } else { SIZE.into() };
+            if path.is_empty() && right == left {
+                dots += &format!("{origin}h0");
+            } else {
+                line += &format!("{origin}{path}H{right}");
+            }
         }
-        for run in self.series.points.chunk_by(is_joined) {
+        (line, dots)
+    }
+
+    /// The value that holds after ascending points. Among points of one time, the worst counts.
+    fn last_value(&self, points: &[Point]) -> f64 {
+        let moment = points.chunk_by(|a, b| a.time == b.time).next_back().unwrap_or_default();
+        let values = moment.iter().map(|point| point.value);
+        values.reduce(|a, b| self.settings.choices.worse(a, b)).unwrap_or_default()
+    }
+
+    /// The same for format 1, whose line leads straight from one reading to the next.
+    fn slopes(&self) -> (String, String) {
+        let mut line = String::new();
+        let mut dots = String::new();
+        for run in self.runs() {
             let mut corners = Vec::new();
-            for column in run.chunk_by(is_in_column) {
+            for column in run.chunk_by(|a, b| self.is_in_column(a, b)) {
                 let (low, high) = extremes(column);
                 for point in if low.time <= high.time { [low, high] } else { [high, low] } {
                     corners.push(format!(

@@ -36,7 +36,7 @@ impl Report {
             .children(gaps(self))
             .children(journal(self))
             .children([evidence(self), method(self)])
-            .children(self.id.as_deref().map(instructions))
+            .children(self.id.as_deref().map(|id| instructions(id, self.stamps.count > 0)))
     }
 }
 
@@ -159,7 +159,7 @@ fn series_section(report: &Report, series: &Series) -> Element {
         .children(report.settings.choices.has_limits().then(|| key("limit", "limit")))
         .children(series.excursions.first().map(|_| key("excursion", "excursion")))
         .children(series.continuity.gaps.first().map(|_| key("gap", "gap")));
-    part.child(chart::draw(series, &name, &report.settings)).child(legend)
+    part.child(chart::draw(series, &name, report)).child(legend)
 }
 
 fn excursions(report: &Report) -> impl Iterator<Item = Element> {
@@ -297,17 +297,24 @@ fn method(report: &Report) -> Element {
     section("Method and scope").children([rules, scope].map(|text| element("p").text(&text)))
 }
 
-fn instructions(id: &str) -> Element {
+fn instructions(id: &str, has_stamps: bool) -> Element {
     let why = "The HTML file contains its proof, but a forged file or a printout can claim \
                anything. Get the genesis file of the network, or its committee file of that time, \
                from a source that you trust, and run:";
     let how = "Or open report and committee file on the page \"Range proof\" of a Weft explorer \
                that you trust. Both ways compute each figure again, and show this report id.";
+    let mut command = "weft verify REPORT.html --committee FILE.toml".to_owned();
+    let mut how = how.to_owned();
+    if has_stamps {
+        command += " --stamp-authority ROOT.pem --stamped-within 2h";
+        how += " Only the command checks the time stamps. Get ROOT.pem, the root certificate, from \
+                the time-stamp authority.";
+    }
     let signature = ["Reviewed by", "Date", "Signature"].map(|name| element("span").text(name));
     section("Independent verification").children([
         element("p").text(why),
-        element("pre").text("weft verify REPORT.html --committee FILE.toml"),
-        element("p").text(how),
+        element("pre").text(&command),
+        element("p").text(&how),
         element("dl").class("facts").child(fact("Report id", id).class("id")),
         element("p").class("signature").children(signature),
     ])

@@ -113,7 +113,12 @@ impl Report {
     }
 
     fn note(&self, verb: &str, Note { recorded, by, text, file }: &Note) -> String {
-        let by = by.as_deref().map_or("the site".to_owned(), foreign::name);
+        let by = match by.as_deref() {
+            None => "the site".to_owned(),
+            // The journal's name for a command without a login. An auditor has another machine.
+            Some("this machine") => "an operator at the site's computer".to_owned(),
+            Some(login) => foreign::name(login),
+        };
         let time = self.settings.clock.time(*recorded);
         let mut sentence = format!("{verb} by {by}, on the ledger since {time}");
         if let Some(FileDigest { name, sha256 }) = file {
@@ -126,6 +131,12 @@ impl Report {
     }
 
     fn journal_summary(&self) -> Option<String> {
+        if self.settings.by_partner && self.journal.is_none() && self.stamps.count == 0 {
+            let text = "This report omits the incidents, notes and time stamps of the device. Only \
+                        the owner's site has them, and the author is another company. Ask the \
+                        owner for a report with them.";
+            return Some(text.to_owned());
+        }
         let Journal { incidents, notes, complete, .. } = self.journal.as_ref()?;
         let explained = incidents.iter().flat_map(|incident| &incident.notes);
         let notes = notes.len() + explained.filter(|note| note.text.is_some()).count();

@@ -71,6 +71,9 @@ pub struct Settings {
     pub period: Period,
     pub clock: Clock,
     pub choices: Choices,
+    /// Whether the author states that the device is of another company.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub by_partner: bool,
     /// The version of the decoding rules.
     rules: u16,
     /// Format 1 states none, and uses version 1 of series and units.
@@ -182,7 +185,7 @@ impl Choices {
 impl Settings {
     pub const fn new(period: Period, clock: Clock, choices: Choices) -> Self {
         let versions = Some(Versions::LATEST);
-        Self { period, clock, choices, rules: Rules::LATEST.number(), versions }
+        Self { period, clock, choices, by_partner: false, rules: Rules::LATEST.number(), versions }
     }
 
     /// Reads the attachment of a file.
@@ -195,6 +198,7 @@ impl Settings {
                 settings.choices.tolerance_ms = None;
                 settings.choices.company = None;
                 settings.choices.value_name = None;
+                settings.by_partner = false;
                 settings.versions = None;
             }
             Format::V2 if settings.versions.is_none() => return Err(damaged()),

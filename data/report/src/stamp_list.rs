@@ -85,6 +85,11 @@ impl Stamp {
     pub fn reach(&self) -> u64 {
         self.as_of.min(self.time.saturating_add(SECOND_MS))
     }
+
+    /// Whether the token is from before `time`, although an authority can state whole seconds.
+    pub const fn precedes(&self, time: u64) -> bool {
+        self.time.saturating_add(SECOND_MS) <= time
+    }
 }
 
 impl Encode for StampList {

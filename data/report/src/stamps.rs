@@ -1,7 +1,8 @@
 //! Stamps: how soon an outside authority has fixed the readings, and what a report cannot rule out.
 //!
 //! Invariant: each moment of the period waits for a stamp, as each reading does. Otherwise an
-//! operator could drop a reading together with the stamps that have it.
+//! operator could drop a reading together with the stamps that have it. And the proof begins at a
+//! stamp from before the period, because a lone validator can misstate which entries precede it.
 //!
 //! Left out on purpose: the check of the tokens. All times here are claims of the attachment.
 
@@ -12,7 +13,7 @@ use weft_formats::{CLOCK_AHEAD_MAX, foreign};
 use crate::{
     Finding, Period, Report, ReportError, Settings,
     order::ascending,
-    stamp_list::StampList,
+    stamp_list::{Stamp, StampList},
     text::{counted, duration},
 };
 
@@ -36,6 +37,8 @@ pub struct Stamps {
     pub unstamped_readings: usize,
     /// Readings with a stamp from before their own time, by more than a clock can be ahead.
     pub early_readings: usize,
+    /// Whether the proof has each entry since a stamp from before the period, or all of its count.
+    pub is_anchored: bool,
     #[serde(skip)]
     pub list: StampList,
 }
@@ -73,7 +76,7 @@ impl Stamps {
             }));
         }
         let period = Period { to: needed_until, ..settings.period };
-        Self::assess(list, &samples, period, settings.choices.tolerance_ms)
+        Self::assess(list, evidence.before.count(), &samples, period, settings.choices.tolerance_ms)
     }
 
     /// The longest time from a moment of `period` to the first stamp that fixes the record of that
@@ -90,8 +93,15 @@ impl Stamps {
         longest
     }
 
-    /// `samples` are in ledger order.
-    fn assess(list: StampList, samples: &[Sample], period: Period, tolerance: Option<u64>) -> Self {
+    /// `samples` are in ledger order, and follow the `omitted` leaves that precede the proof.
+    fn assess(
+        list: StampList,
+        omitted: u64,
+        samples: &[Sample],
+        period: Period,
+        tolerance: Option<u64>,
+    ) -> Self {
+        let anchors = |stamp: &Stamp| stamp.precedes(period.from) && stamp.leaves >= omitted;
         let mut signers = ascending(list.stamps.iter().map(|it| &list.signer(it).name).collect());
         signers.dedup();
         let mut result = Self {
@@ -99,6 +109,7 @@ impl Stamps {
             signers: signers.into_iter().cloned().collect(),
             until: list.stamps.iter().map(|stamp| stamp.reach()).max(),
             needed_until: period.to,
+            is_anchored: omitted == 0 || list.stamps.iter().any(anchors),
             ..Self::default()
         };
         // The value at the start of the period, and the length of its excursion, rest on these.
@@ -151,15 +162,20 @@ pub(crate) fn finding(report: &Report) -> Finding {
     };
     let is_whole = until >= stamps.needed_until && stamps.unstamped_readings == 0;
     let mut text = format!(
-        "According to {} of {}, each moment of the period{} was stamped within {}, and each {}\
-         reading within {}.",
+        "According to {} of {}, each moment of the period{} was stamped within {}",
         counted(stamps.count, "time stamp", "time stamps"),
         stamps.signer_names(),
         if until < period.to { format!(" up to {}", clock.time(until)) } else { String::new() },
         duration(stamps.moment_wait_ms),
-        if is_whole { "" } else { "stamped " },
-        duration(stamps.reading_wait_ms),
     );
+    if report.figures.readings > stamps.unstamped_readings {
+        let kind = if is_whole { "" } else { "stamped " };
+        text += &format!(", and each {kind}reading within {}", duration(stamps.reading_wait_ms));
+    }
+    text += ".";
+    if !stamps.is_anchored {
+        text += " No stamp from before the period fixes the entries that precede the proof.";
+    }
     if until < period.to {
         text += " The rest of the period has no stamp.";
     } else if until < stamps.needed_until {
@@ -178,7 +194,7 @@ pub(crate) fn finding(report: &Report) -> Finding {
          weft verify --stamp-authority checks the stamps.",
         clock.time(until)
     );
-    match (stamps.early_readings, is_whole) {
+    match (stamps.early_readings, is_whole && stamps.is_anchored) {
         (1.., _) => Finding::warning("Stamped early", text),
         (0, true) => Finding::remark("Stamped", text),
         (0, false) => Finding::remark("Part stamped", text),
@@ -191,7 +207,7 @@ mod tests {
 
     use super::*;
     use crate::{
-        stamp_list::{Signer, Stamp},
+        stamp_list::Signer,
         text::{HOUR_MS, MINUTE_MS},
     };
 
@@ -203,15 +219,22 @@ mod tests {
 
     /// `times` are those of the readings, in ledger order.
     fn assess(stamps: impl IntoIterator<Item = Stamp>, times: &[u64]) -> Stamps {
+        assess_from(0, stamps, times)
+    }
+
+    /// The same for a proof that leaves out the first readings.
+    fn assess_from(first: usize, stamps: impl IntoIterator<Item = Stamp>, times: &[u64]) -> Stamps {
         let signer = Signer { name: "authority".to_owned(), certificates: Vec::new() };
         let mut list = StampList::default();
         stamps.into_iter().for_each(|stamp| list.push(stamp, &signer));
         let sample = |(leaf, time): (u64, &u64)| Sample { leaf, time: *time, is_selected: true };
-        Stamps::assess(list, &Vec::from_iter((0..).zip(times).map(sample)), DAY, None)
+        let samples = Vec::from_iter((0..).zip(times).skip(first).map(sample));
+        Stamps::assess(list, first as u64, &samples, DAY, None)
     }
 
     fn is_within_two_hours(stamps: &Stamps) -> bool {
         stamps.until >= Some(DAY.to)
+            && stamps.is_anchored
             && stamps.unstamped_readings + stamps.early_readings == 0
             && stamps.reading_wait_ms.max(stamps.moment_wait_ms) <= 2 * HOUR_MS
     }
@@ -274,6 +297,28 @@ mod tests {
             });
             let stamps = assess(earlier.map(|(_, stamp)| stamp).chain(later), &times);
             prop_assert!(!is_within_two_hours(&stamps));
+        }
+
+        /// The forger keeps the true history, misstates its halts, and begins the proof anywhere.
+        /// Each stamp whose tally the proof has is available.
+        #[test]
+        fn a_proof_is_stamped_in_time_only_if_it_has_each_reading_of_the_period(
+            minutes in prop::collection::btree_set(21 * 60..27 * 60_u64, 1..30),
+            phase in 0..HOUR_MS,
+            first: prop::sample::Index,
+        ) {
+            let times = Vec::from_iter(minutes.iter().map(|it| it * MINUTE_MS));
+            let at = |time| stamp(time, times.partition_point(|it| *it < time));
+            let all = Vec::from_iter((22..50).map(|hour| at(hour * HOUR_MS + phase)));
+            let passes = |first: usize| {
+                let fitting = all.iter().filter(|stamp| stamp.leaves >= first as u64).cloned();
+                is_within_two_hours(&assess_from(first, fitting, &times))
+            };
+            let anchor = all.iter().rfind(|stamp| stamp.precedes(DAY.from)).unwrap();
+            prop_assert!(passes(usize::try_from(anchor.leaves).unwrap()));
+
+            let first = first.index(times.len() + 1);
+            prop_assert!(!passes(first) || times[..first].iter().all(|time| *time < DAY.from));
         }
     }
 }

@@ -59,7 +59,8 @@ impl CountHistory {
     }
 
     /// Selects the stamps that a report of `period` needs: the first one on each moment of the
-    /// period, and on each entry in `wanted`, which has ascending places in the proof.
+    /// period, and on each entry in `wanted`, which has ascending places in the proof. The last
+    /// stamp from before the period precedes them, and stands for all earlier ones.
     ///
     /// Stamps of another history are left out, such as those from before a restore.
     pub fn select(&self, offered: &StampList, period: Period, wanted: &[usize]) -> StampList {
@@ -67,12 +68,20 @@ impl CountHistory {
         let mut list = StampList::default();
         let mut reached = period.from;
         let mut wanted = wanted;
-        for (stamp, message) in offered.stamps.iter().zip(self.messages(offered)) {
+        let fits = |(stamp, message): &(&Stamp, Option<Vec<u8>>)| {
             let token = offered.token(stamp);
-            let fits = |message: Vec<u8>| Token::parse(&token).is_ok_and(|it| it.stamps(&message));
+            message.as_ref().is_some_and(|it| Token::parse(&token).is_ok_and(|own| own.stamps(it)))
+        };
+        let all = offered.stamps.iter().zip(self.messages(offered));
+        let (earlier, later): (Vec<_>, Vec<_>) = all.partition(|it| it.0.precedes(period.from));
+        let anchor = earlier.into_iter().rfind(fits).filter(|_| later.iter().any(fits));
+        for candidate in anchor.into_iter().chain(later) {
+            let stamp = candidate.0;
             let covered = wanted.partition_point(|place| before + (*place as u64) < stamp.leaves);
-            let is_needed = covered > 0 || (reached < period.to && stamp.reach() > reached);
-            if is_needed && message.is_some_and(fits) {
+            let is_needed = covered > 0
+                || stamp.precedes(period.from)
+                || (reached < period.to && stamp.reach() > reached);
+            if is_needed && fits(&candidate) {
                 list.push(stamp.clone(), offered.signer(stamp));
                 reached = reached.max(stamp.reach());
                 wanted = wanted.split_at(covered).1;

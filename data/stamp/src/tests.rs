@@ -202,9 +202,10 @@ fn a_report_gets_the_first_stamp_on_each_moment_and_on_each_wanted_entry() {
     let history = hourly(12);
     let all = offered(&history, 1..=14);
     let select = |period, wanted: &[usize]| stamped_hours(&history.select(&all, period, wanted));
-    assert_eq!(select(hours(2, 5), &[2, 3, 4]), [3, 4, 5]);
-    assert_eq!(select(hours(2, 5), &[2, 10]), [3, 4, 5, 11]);
-    assert_eq!(select(hours(12, 14), &[]), [13, 14], "hours without a reading");
+    assert_eq!(select(hours(2, 5), &[2, 3, 4]), [1, 3, 4, 5]);
+    assert_eq!(select(hours(2, 5), &[2, 10]), [1, 3, 4, 5, 11]);
+    assert_eq!(select(hours(12, 14), &[]), [11, 13, 14], "hours without a reading");
+    assert!(select(hours(99, 100), &[2]).is_empty(), "only stamps from before the period");
     assert_eq!(history.select(&all, hours(0, 14), &[]).signers.len(), 1);
 }
 

@@ -19,7 +19,7 @@ use weft_core::{
     codec::Encode as _, count::RangeProof, epoch::Trust, keys::HostVerifier, time::Time,
 };
 use weft_report::{
-    Figures, Period, Report, ReportError, ReportOptions, Settings,
+    Evidence, Figures, Period, Report, ReportError, ReportOptions, Settings,
     file::{Draft, PROOF_BYTES_MAX},
     log::{HALT_LEAD_MS, LATE_MS, Log},
     text::{Clock, counted},
@@ -164,7 +164,10 @@ pub(crate) async fn begin(
         }
         None => OfferedStamps::default(),
     };
-    let proof = search.cut(scan, &stamps).await?;
+    let proof = match search.anchored_proof(&scan, &stamps).await? {
+        Some(proof) => proof,
+        None => search.cut(scan, &stamps).await?,
+    };
 
     let bounds = Bounds { since, until, zone: query.zone.clone() };
     let query = query.clone();
@@ -230,6 +233,10 @@ impl Search<'_> {
             let _ = self.scan(end - 1, Some(end)).await;
         }
         let start = self.needed.from.saturating_sub(CLOCK_AHEAD_MAX.as_millis());
+        self.scan_from(start, count).await
+    }
+
+    async fn scan_from(&self, start: u64, count: &StreamCount) -> Result<Scan, Error> {
         let scan = self.scan(start.max(count.provable_since), self.end(count)).await?;
         // The readings of a halt have the ledger time of its start.
         match scan.halted_since.map(|time| time.max(count.provable_since)) {
@@ -275,6 +282,30 @@ impl Search<'_> {
             }
         }
         Ok(scan)
+    }
+
+    /// A proof that begins earlier than `scan`, if the stamps need one and it is not too large. The
+    /// batches that it adds stay sealed.
+    async fn anchored_proof(
+        &self,
+        scan: &Scan,
+        stamps: &OfferedStamps,
+    ) -> Result<Option<Vec<u8>>, Error> {
+        let Some((count, part)) = scan.count.as_ref().zip(scan.parts.first()) else {
+            return Ok(None);
+        };
+        let (Evidence { before, counted_since, .. }, _) =
+            Evidence::verify(&part.to_bytes(), self.trust, &HostVerifier).map_err(refusal)?;
+        let start = stamps.earlier_start(self.period.from, before.count(), counted_since);
+        let Some(start) = start.filter(|start| *start < scan.span.from) else { return Ok(None) };
+        let proof = Box::pin(async {
+            let scan = Scan { count: Some(count.clone()), ..self.scan_from(start, count).await? };
+            self.cut(scan, stamps).await
+        });
+        match proof.await {
+            Err(error) if error.kind() == ErrorKind::Usage => Ok(None),
+            proof => proof.map(Some),
+        }
     }
 
     /// The proof without the entries that follow the period, its last reading and their stamps.
@@ -371,6 +402,7 @@ impl PendingReport {
             Ok(()) => self.settings.choices = named,
             Err(error) => self.remarks.push(format!("note: the site's names are omitted: {error}")),
         }
+        self.settings.by_partner = context.by_partner;
         if let Some(journal) = context.journal {
             let period = self.settings.period;
             match prove_journal(&self.query, journal, period, &self.trust, self.patience).await {

@@ -20,6 +20,9 @@ use crate::{Error, ErrorKind, site::stamps::StampSearch};
 /// proof would reveal all entries up to it.
 const CUT_OFF_DELAY_MS_MAX: u64 = 24 * 3_600_000;
 
+/// Longest time before a period to which a proof goes back for its stamps, in ms.
+const LOOK_BACK_MS: u64 = 31 * 24 * 3_600_000;
+
 /// A site that stores stamps.
 pub trait StampSource: Sync {
     fn search(&self, search: StampSearch) -> BoxFuture<'_, Result<StampList, Error>>;
@@ -53,10 +56,26 @@ impl OfferedStamps {
         committed: u64,
     ) -> Result<Self, Error> {
         let count = count.id.to_string();
-        let search = StampSearch { count, since: period.from, until: period.to, committed };
+        let since = period.from.saturating_sub(LOOK_BACK_MS);
+        let search = StampSearch { count, since, until: period.to, committed };
         let list = source.search(search.clone()).await?;
         let last_needed = list.stamps.iter().position(|stamp| search.ends_with(stamp));
         Ok(Self { list, last_needed })
+    }
+
+    /// The ledger time at which a proof must begin instead of after `omitted` leaves: at the last
+    /// stamp from before `from`, or else at `counted_since`. `None` if that is not needed, or is of
+    /// no use because the start of the period has no timely stamp.
+    pub(super) fn earlier_start(&self, from: u64, omitted: u64, counted_since: u64) -> Option<u64> {
+        let stamps = &self.list.stamps;
+        let first = stamps.iter().find(|stamp| !stamp.precedes(from))?;
+        let (leaves, start) = match stamps.iter().rfind(|stamp| stamp.precedes(from)) {
+            Some(anchor) => (anchor.leaves, anchor.committed),
+            None if from.saturating_sub(counted_since) <= LOOK_BACK_MS => (0, counted_since),
+            None => return None,
+        };
+        let is_timely = first.time.saturating_sub(from) <= LOOK_BACK_MS;
+        (is_timely && leaves < omitted).then_some(start)
     }
 
     /// The cut-off from `earliest` on with which a proof has the tallies of the needed stamps.
@@ -137,6 +156,13 @@ impl StampCheck {
                 .next("ask for a report that ends by then, or for one with a later cut-off"));
         } else if stamps.unstamped_readings > 0 {
             format!("no time stamp covers {}", readings(stamps.unstamped_readings))
+        } else if !stamps.is_anchored {
+            let cause = "the proof reaches back neither to a time stamp from before the period nor \
+                         to the first reading, so it can omit stamped readings";
+            return Err(not_proven(cause.to_owned()).next(format!(
+                "if the stamps began or resumed only then, ask for a report that begins after {}",
+                first_stamp(report)
+            )));
         } else {
             return Ok(());
         };
@@ -156,10 +182,17 @@ impl StampCheck {
     }
 }
 
-/// The advice for the author of a report whose stamps end too soon.
+/// The advice for the author of a report whose stamps begin too late, or end too soon.
 pub(super) fn note(report: &Report) -> Option<String> {
     let Report { stamps, settings, .. } = report;
     let until = stamps.until?;
+    if !stamps.is_anchored {
+        return Some(format!(
+            "note: the proof reaches no time stamp from before the period, so an auditor who \
+             requires stamps refuses this report; begin the period after {}",
+            first_stamp(report)
+        ));
+    }
     (until < stamps.needed_until || stamps.unstamped_readings > 0).then(|| {
         format!(
             "note: the time stamps end at {}, so an auditor who requires them refuses this report; \
@@ -167,6 +200,10 @@ pub(super) fn note(report: &Report) -> Option<String> {
             settings.clock.time(until)
         )
     })
+}
+
+fn first_stamp(report: &Report) -> String {
+    date(report.stamps.list.stamps.first().map_or(0, |stamp| stamp.time))
 }
 
 fn not_proven(cause: String) -> Error {
@@ -189,5 +226,20 @@ mod tests {
         };
         assert_eq!([15, 20, 25].map(|earliest| cut_off(Some(1), earliest)), [21, 21, 25]);
         assert_eq!([cut_off(Some(3), 15), cut_off(None, 15)], [31, 31]);
+    }
+
+    #[test]
+    fn a_proof_goes_back_only_as_far_as_its_stamps_need() {
+        let from = 2 * LOOK_BACK_MS;
+        let start = |times: &[u64], omitted, counted_since| {
+            let stamp = |&time| Stamp { time, leaves: 5, committed: time - 9, ..Stamp::default() };
+            let list = StampList { stamps: times.iter().map(stamp).collect(), signers: Vec::new() };
+            OfferedStamps { list, last_needed: None }.earlier_start(from, omitted, counted_since)
+        };
+        let around = [from - 9_000, from - 1_000, from];
+        assert_eq!([5, 6].map(|omitted| start(&around, omitted, 0)), [None, Some(from - 1_009)]);
+        assert_eq!(start(&around[..2], 6, 0), None, "the stamps have ended");
+        assert_eq!(start(&[from], 6, LOOK_BACK_MS), Some(LOOK_BACK_MS));
+        assert_eq!(start(&[from], 6, LOOK_BACK_MS - 1), None);
     }
 }

@@ -16,7 +16,7 @@ pub struct ReportSubject {
     pub tags: Tags,
 }
 
-/// The statements that a site adds to a report. It has none on the device of a stranger.
+/// The statements that a site adds to a report. It has no names for the device of a stranger.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ReportContext {
@@ -24,6 +24,9 @@ pub struct ReportContext {
     pub value_name: Option<String>,
     pub unit: Option<String>,
     pub journal: Option<JournalChunks>,
+    /// Whether another company owns the device, so that the site lacks its journal and its stamps.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub by_partner: bool,
 }
 
 /// The stream with the incidents and notes of a device.

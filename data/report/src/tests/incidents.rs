@@ -96,3 +96,11 @@ fn a_proof_needs_the_journal_from_the_first_to_the_last_step_of_those_incidents(
     let needed = Journal::needed(&entries(), "shop/air", DECEMBER);
     assert_eq!(needed, Period { from: START - DAY_MS, to: day(33) + 1 });
 }
+
+#[test]
+fn the_report_of_a_partner_says_what_it_omits() {
+    let mut report = report(None);
+    report.settings.by_partner = true;
+    let report = report.reviewed(Annexes::default());
+    assert!(report.findings().iter().any(|it| it.text.contains("omits the incidents")));
+}

@@ -47,8 +47,8 @@ impl Requirements {
         let max_gap_ms = report.figures.continuity.max_gap_ms;
         let cause = if let Some(name) = self.other_series(report)? {
             format!("the report is of another series: {name}")
-        } else if !self.accepts(&report.settings.choices) {
-            format!("the report has wider limits than required: {}", report.limits())
+        } else if let Some(laxer) = self.laxer(&report.settings.choices) {
+            format!("the report has {laxer} than required: {}", report.limits())
         } else if self.max_gap.is_some_and(|required| max_gap_ms > required) {
             format!("the report shows only gaps over {}", duration(max_gap_ms))
         } else {
@@ -73,13 +73,18 @@ impl Requirements {
         self.min.is_some() || self.max.is_some()
     }
 
-    /// Whether the limits and the tolerance are at least as strict as required.
-    fn accepts(&self, choices: &Choices) -> bool {
+    /// The choice that is less strict than required.
+    fn laxer(&self, choices: &Choices) -> Option<&'static str> {
         // Otherwise a tolerance would undo the required limits.
         let tolerance_ms = self.tolerance.or(self.has_limits().then_some(0));
-        self.min.is_none_or(|required| choices.min.is_some_and(|min| min >= required))
-            && self.max.is_none_or(|required| choices.max.is_some_and(|max| max <= required))
-            && tolerance_ms.is_none_or(|accepted| choices.tolerance_ms.unwrap_or(0) <= accepted)
+        let keeps_limits =
+            self.min.is_none_or(|required| choices.min.is_some_and(|min| min >= required))
+                && self.max.is_none_or(|required| choices.max.is_some_and(|max| max <= required));
+        if !keeps_limits {
+            return Some("wider limits");
+        }
+        let is_longer = tolerance_ms.is_some_and(|ms| choices.tolerance_ms.unwrap_or(0) > ms);
+        is_longer.then_some("a longer tolerance")
     }
 
     fn other_series(&self, report: &Report) -> Result<Option<String>, Failure> {
@@ -101,16 +106,16 @@ mod tests {
 
     #[test]
     fn only_limits_and_tolerances_that_are_as_strict_are_accepted() {
-        for (min, max, tolerance_ms, accepted, is_accepted) in [
-            (Some(2.0), Some(8.0), None, None, true),
-            (Some(3.0), Some(7.0), None, Some(900), true),
-            (Some(2.0), Some(8.0), Some(900), Some(900), true),
-            (Some(2.0), Some(8.0), Some(901), Some(900), false),
-            (Some(2.0), Some(8.0), Some(1), None, false),
-            (Some(1.9), Some(8.0), None, None, false),
-            (Some(2.0), Some(8.1), None, None, false),
-            (None, Some(8.0), None, None, false),
-            (Some(2.0), None, None, None, false),
+        for (min, max, tolerance_ms, accepted, laxer) in [
+            (Some(2.0), Some(8.0), None, None, None),
+            (Some(3.0), Some(7.0), None, Some(900), None),
+            (Some(2.0), Some(8.0), Some(900), Some(900), None),
+            (Some(2.0), Some(8.0), Some(901), Some(900), Some("a longer tolerance")),
+            (Some(2.0), Some(8.0), Some(1), None, Some("a longer tolerance")),
+            (Some(1.9), Some(8.0), None, None, Some("wider limits")),
+            (Some(2.0), Some(8.1), None, None, Some("wider limits")),
+            (None, Some(8.0), None, None, Some("wider limits")),
+            (Some(2.0), None, None, None, Some("wider limits")),
         ] {
             let choices = Choices { min, max, tolerance_ms, ..Choices::default() };
             let required = Requirements {
@@ -119,8 +124,8 @@ mod tests {
                 tolerance: accepted,
                 ..Requirements::default()
             };
-            assert_eq!(required.accepts(&choices), is_accepted, "{choices:?}");
-            assert!(Requirements::default().accepts(&choices));
+            assert_eq!(required.laxer(&choices), laxer, "{choices:?}");
+            assert_eq!(Requirements::default().laxer(&choices), None);
         }
     }
 }
