@@ -59,6 +59,9 @@ fn notes_are_proved_stay_with_their_claim_and_match_no_wildcard() {
     let site = TestSite::start("");
     let sensor = site.add_sensor("journal");
     site.publish(&sensor, "-18");
+    // The count of the site's stream begins with its first entry after a reading.
+    site.flush();
+    site.add_sensor("later");
     std::fs::write(site.home.path().join("empty.pdf"), "").unwrap();
     let note = site.value("note journal calibrated --file empty.pdf");
     assert!(note["file"]["sha256"].as_str().unwrap().starts_with("e3b0c44298fc1c14"));
