@@ -25,7 +25,7 @@ pub(crate) struct Args {
 enum Action {
     /// Get a stamp from this authority now, and then each hour
     Use {
-        /// Address of a service for RFC 3161, such as https://tsa.example.com/tsr
+        /// Address of a service for RFC 3161, such as `https://tsa.example.com/tsr`
         url: String,
         /// Refuse answers that are not signed under this root certificate, in PEM
         #[arg(long, value_name = "FILE")]
