@@ -192,8 +192,8 @@ class Receiver(http.server.HTTPServer):
         stack.callback(self.shutdown)
 
     def alarms(self) -> list[str]:
-        """The messages about values. A new rule also says that it has no reading yet."""
-        return [text for text in self.messages if "matches" not in text]
+        """The reports about limits. Several reports can share a message."""
+        return [line for text in self.messages for line in text.splitlines() if "above" in line]
 
 
 def start_influx(stack: ExitStack, home: Path) -> Server:
@@ -339,7 +339,7 @@ def main(program: str, values: int, folder: Path, stack: ExitStack) -> None:
         assert first.result()["stored"] == 0, first.result()
         print(f"influx: a further repeat stores nothing: {again}")
         compare(first, influx, days)
-        assert {"t=5" in text for text in receiver.alarms()} == {True}, receiver.messages
+        assert {" 5 is above" in text for text in receiver.alarms()} == {True}, receiver.messages
         print(f"influx: only the live reading has raised an alarm: {receiver.alarms()[0]}")
         exported = folder / "site.lp"
         cost = first.measure(program, "export", "#", "--line-protocol", "--out", exported)
