@@ -231,7 +231,8 @@ impl Trigger {
             }
             return;
         }
-        if let (Some(side), PointValue::Number(value)) = (side, &point.value)
+        if let Some(side) = side
+            && let PointValue::Number(value) = &point.value
             && self.peak.is_none_or(|peak| side.is_beyond(*value, peak.value))
         {
             self.peak = Some(Peak { time: point.time, value: *value });

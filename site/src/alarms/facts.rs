@@ -28,7 +28,9 @@ fn fact(rule: &Rule) -> Fact {
         "reminded": labels(reminded),
         "paused_until": rule.incidents.paused_until,
     });
-    if let (Value::Object(members), Value::Object(when)) = (&mut value, json!(definition.when)) {
+    if let Value::Object(members) = &mut value
+        && let Value::Object(when) = json!(definition.when)
+    {
         members.extend(when);
     }
     of_stream(Fact::new(&definition.name, value), &definition.stream)

@@ -182,7 +182,9 @@ async fn describe(
             let amounts = Vec::from_iter(outputs.iter().map(|it| it.amount.0.to_string()));
             let reference = String::from_utf8_lossy(transfer.reference());
             let mut new = json!({ "to": to.join(", "), "amount": amounts.join(", ") });
-            if let (Value::Object(members), false) = (&mut new, reference.is_empty()) {
+            if !reference.is_empty()
+                && let Value::Object(members) = &mut new
+            {
                 members.insert("reference".to_owned(), reference.into());
             }
             let subject = if let [only] = &*names { only.clone() } else { "several".to_owned() };

@@ -118,7 +118,9 @@ impl Rows {
     /// Returns the next rows; `None` after the last ones. A page can be empty. Not cancel safe.
     pub(crate) async fn next_page(&mut self) -> Result<Option<Vec<SiteRow>>, Error> {
         let mut page = self.next_sorted_page().await?;
-        if let (Some(page), Some(every_ms)) = (&mut page, self.query.every_ms) {
+        if let Some(page) = &mut page
+            && let Some(every_ms) = self.query.every_ms
+        {
             page.retain(|row| self.thinning.admit(row, every_ms));
         }
         Ok(page)
