@@ -7,6 +7,9 @@ use std::collections::BTreeSet;
 
 use crate::report::dag::Dag;
 
+/// Start of the name of a value that is the use of a resource, in percent.
+pub(crate) const USE_OF: &str = "use of ";
+
 /// Contents of one report.
 #[derive(Clone, Debug, Default)]
 pub struct Figures {

@@ -7,7 +7,7 @@ use std::fmt::Write as _;
 
 use crate::report::{
     dag::Dag,
-    figures::{Figure, Figures},
+    figures::{Figure, Figures, USE_OF},
     scale::shown,
 };
 
@@ -32,6 +32,7 @@ pub(crate) fn page(figures: &Figures, plots: &[String]) -> String {
          <title>{title} - Weft simulation</title>\n<style>\n{STYLE}</style>\n</head>\n<body>\n"
     );
     head(&mut page, figures);
+    resources(&mut page, figures);
     for (figure, svg) in figures.figures.iter().zip(plots) {
         plot(&mut page, figure, svg, figures.notes.first());
     }
@@ -70,6 +71,44 @@ fn head(page: &mut String, figures: &Figures) {
         let _ = writeln!(page, "<p><strong>{}</strong></p>", escaped(note));
     }
     page.push_str("</header>\n<main>\n");
+}
+
+/// The evidence for each named limit: a row per resource, and a column per overloaded point.
+fn resources(page: &mut String, figures: &Figures) {
+    let mut points = Vec::new();
+    let mut names = Vec::new();
+    for value in figures.values.iter().filter(|value| value.name.starts_with(USE_OF)) {
+        if !points.contains(&&value.point) {
+            points.push(&value.point);
+        }
+        if !names.contains(&&value.name) {
+            names.push(&value.name);
+        }
+    }
+    if points.is_empty() {
+        return;
+    }
+    page.push_str(
+        "<section class=\"wide\" id=\"resources\">\n<h2>Use of each resource</h2>\n\
+         <p>The share of the measured time in which a resource was busy or full, at the node or \
+         link where that share is highest. A window fills behind any other limit, so it counts as \
+         the limit only if nothing else is exhausted.</p>\n\
+         <div class=\"scroll\"><table>\n<tr><th>resource</th>",
+    );
+    for point in &points {
+        let _ = write!(page, "<th class=\"number\">{}</th>", escaped(point).replace(' ', "<br>"));
+    }
+    page.push_str("</tr>\n");
+    for name in names {
+        let _ = write!(page, "<tr><td>{}</td>", escaped(name.trim_start_matches(USE_OF)));
+        for point in &points {
+            let value = figures.values.iter().find(|it| it.name == *name && it.point == **point);
+            let percent = value.map_or_else(String::new, |it| format!("{:.0} %", it.mean));
+            let _ = write!(page, "<td class=\"number\">{percent}</td>");
+        }
+        page.push_str("</tr>\n");
+    }
+    page.push_str("</table></div>\n</section>\n");
 }
 
 fn plot(page: &mut String, figure: &Figure, svg: &str, model: Option<&String>) {
@@ -139,7 +178,7 @@ fn values(page: &mut String, figures: &Figures) {
          <th class=\"number\">95 % interval</th><th class=\"number\">runs</th></tr>\n"
     );
     let overloaded = figures.overloaded_points();
-    for value in &figures.values {
+    for value in figures.values.iter().filter(|value| !value.name.starts_with(USE_OF)) {
         let interval = value
             .interval
             .map_or_else(String::new, |[low, high]| format!("{} .. {}", shown(low), shown(high)));

@@ -6,7 +6,9 @@
 use std::collections::BTreeSet;
 
 use crate::{
-    report::figures::{Axis, Bar, Caption, Curve, Figure, Figures, Point, Shape, Style, Value},
+    report::figures::{
+        Axis, Bar, Caption, Curve, Figure, Figures, Point, Shape, Style, USE_OF, Value,
+    },
     scenario::{
         added::AddedParameters,
         claims,
@@ -81,6 +83,17 @@ impl<'a> PlanSamples<'a> {
                     interval: found.interval,
                     runs: found.runs,
                 });
+            }
+            if self.is_overloaded(point) {
+                let runs = self.at(point).count();
+                values.extend(self.bars_at(point, "resource_use").into_iter().map(|bar| Value {
+                    point: place.name(),
+                    name: format!("{USE_OF}{}", bar.name),
+                    unit: "%".to_owned(),
+                    mean: bar.value,
+                    interval: bar.interval,
+                    runs,
+                }));
             }
         }
         values
@@ -170,6 +183,7 @@ impl<'a> PlanSamples<'a> {
             parts.push(format!("{validators} validators, {} followers", nodes.followers));
             let tps = fixed("load.tps", &load.tps);
             let bytes = fixed("load.bytes", &load.bytes);
+            let posters = fixed("load.posters", &load.posters);
             parts.push(match scenario.fleet() {
                 Some(fleet) => format!(
                     "{} sensors with {} B every {} at {} gateways",
@@ -179,11 +193,9 @@ impl<'a> PlanSamples<'a> {
                     fixed("fleet.gateways", &fleet.gateways),
                 ),
                 None if AddedParameters::from(scenario).saturates => {
-                    format!("readings of {bytes} B by {}", fixed("load.posters", &load.posters))
+                    format!("{posters} issuers, one reading of {bytes} B per transaction")
                 }
-                None => {
-                    format!("{tps} tx/s of {bytes} B by {}", fixed("load.posters", &load.posters))
-                }
+                None => format!("{posters} issuers, {tps} tx/s of {bytes} B in all"),
             });
         }
         if let Some(net) = &scenario.net {
@@ -345,21 +357,19 @@ impl<'a> PlanSamples<'a> {
 
     /// The bars of the first point.
     fn bars(&self, spec: &FigureSpec) -> Vec<Bar> {
-        let mut bars: Vec<Bar> = Vec::new();
-        for name in &spec.y {
-            let all: Vec<&Vec<(String, f64)>> =
-                self.at(0).filter_map(|sample| sample.bars.get(name)).collect();
-            let Some(first) = all.first() else { continue };
-            for (bar, _) in *first {
-                let of_bar = |list: &&Vec<(String, f64)>| {
-                    list.iter().find(|(name, _)| name == bar).map(|(_, value)| *value)
-                };
-                let values: Vec<f64> = all.iter().filter_map(of_bar).collect();
-                if let Some(found) = mean(&values) {
-                    let name = bar.clone();
-                    let value = found.mean;
-                    bars.push(Bar { name, value, interval: found.interval });
-                }
+        spec.y.iter().flat_map(|name| self.bars_at(0, name)).collect()
+    }
+
+    fn bars_at(&self, point: usize, name: &str) -> Vec<Bar> {
+        let all = Vec::from_iter(self.at(point).filter_map(|sample| sample.bars.get(name)));
+        let mut bars = Vec::new();
+        for (bar, _) in all.first().copied().into_iter().flatten() {
+            let of_bar = |list: &&Vec<(String, f64)>| {
+                list.iter().find(|(name, _)| name == bar).map(|(_, value)| *value)
+            };
+            let values: Vec<f64> = all.iter().filter_map(of_bar).collect();
+            if let Some(found) = mean(&values) {
+                bars.push(Bar { name: bar.clone(), value: found.mean, interval: found.interval });
             }
         }
         bars

@@ -63,6 +63,11 @@ fn a_saturating_load_ends_at_its_steady_rate_or_says_that_it_did_not() {
     let bytes_per_s = 1.25 * value(&steady, "final_tps") * value(&steady, "tx_bytes");
     assert!((bytes_per_s / 500_000.0 - 1.0).abs() < 0.03, "{bytes_per_s}");
     assert!(steady.notes[1].contains(" tx/s; limit: admission rate"), "{:?}", steady.notes);
+    assert!(steady.notes.concat().contains("Calibration"), "{:?}", steady.notes);
+    let percent = value(&steady, "use of admission rate");
+    assert!(percent > 90.0 && value(&steady, "use of machine thread") < 50.0);
+    let row = format!("<td>admission rate</td><td class=\"number\">{percent:.0} %</td>");
+    assert!(page(&steady, &[]).contains(&row));
     assert!(run(network).notes[1].contains("not steady"));
 }
 
