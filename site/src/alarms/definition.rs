@@ -9,6 +9,7 @@ use weft_text::labels;
 use weft_watch::{OpenAlarm, Rules};
 
 use super::{receiver::Receiver, rule::Reminders};
+use crate::values::Descriptions;
 
 /// Maximum number of receivers of one rule.
 const RECEIVERS_MAX: usize = 8;
@@ -200,6 +201,10 @@ impl Definition {
     /// Names the selected series.
     pub fn subject(&self) -> String {
         weft_watch::subject(&self.stream, &self.tags, &self.fields)
+    }
+
+    pub(super) fn has_shown_word(&self, descriptions: &Descriptions) -> bool {
+        self.when.is.iter().chain(&self.when.is_not).any(|state| descriptions.has_word(state))
     }
 
     pub(super) fn filter(&self) -> Result<StreamFilter, Error> {

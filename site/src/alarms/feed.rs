@@ -83,11 +83,8 @@ pub(super) async fn translate_words(
     definition: &mut Definition,
     devices: &[DeviceRecord],
 ) -> Result<(), Error> {
-    if definition.when.is.is_empty() && definition.when.is_not.is_empty() {
-        return Ok(());
-    }
     let descriptions = Descriptions::of(site);
-    if !descriptions.has_words() {
+    if !definition.has_shown_word(&descriptions) {
         return Ok(());
     }
     let filter = definition.filter()?;

@@ -64,6 +64,7 @@ use crate::{
     journal::{self, Entry},
     readings::follow::Positions,
     site::Site,
+    values::Descriptions,
 };
 
 pub(crate) async fn add(site: &Site, new: NewRule) -> Result<ListedRule, Error> {
@@ -200,6 +201,29 @@ async fn store(
     stored.await?;
     start(site, &definition, &devices).await;
     show(site, &definition.name)
+}
+
+/// Translates the shown words in all rules, because a word can be described after its rule was
+/// added. Such a rule would otherwise never match a reading.
+pub(crate) async fn translate_rules(site: &Site) {
+    let descriptions = Descriptions::of(site);
+    let rules = Vec::from_iter(site.alarms.state().rules().iter().map(|it| it.definition.clone()));
+    for before in rules {
+        let mut after = before.clone();
+        let mut devices = Vec::new();
+        let translate = async {
+            if before.has_shown_word(&descriptions) {
+                devices = feed::devices(site, &before).await?;
+                feed::translate_words(site, &mut after, &devices).await?;
+            }
+            Ok::<(), Error>(())
+        };
+        let result = translate.await.map_err(|error| error.cause().to_owned());
+        site.alarms.state().translate(&before, result.clone().map(|()| after.clone()));
+        if result.is_ok() && after != before {
+            start(site, &after, &devices).await;
+        }
+    }
 }
 
 /// Lets a new rule find the sensors that are silent or beyond their limit already. Returns whether

@@ -26,6 +26,9 @@ pub(super) struct Rule {
     pub(super) reminders: Option<Reminders>,
     #[serde(default, skip_serializing_if = "Incidents::is_unused")]
     pub(super) incidents: Incidents,
+    /// The cause for which a shown word among the states cannot be translated.
+    #[serde(skip)]
+    pub(super) word_problem: Option<String>,
 }
 
 #[derive(Clone, Serialize, Deserialize)]
@@ -54,6 +57,7 @@ impl Rule {
             is_started: false,
             reminders: None,
             incidents: Incidents::default(),
+            word_problem: None,
         }
     }
 
@@ -108,6 +112,9 @@ impl Rule {
             monitor.adapt(&before, &definition.when, &definition.selector());
         });
         self.unseen.clone_from(&definition.fields);
+        if definition != self.definition {
+            self.word_problem = None;
+        }
         self.definition = definition;
         self.is_started = false;
     }
@@ -148,7 +155,7 @@ impl Rule {
 
     pub(super) fn problems(&self) -> Vec<String> {
         let advice = "`weft read STREAM` shows tags and fields";
-        let mut problems = Vec::new();
+        let mut problems = Vec::from_iter(self.word_problem.clone());
         if !self.is_started {
             problems.push(
                 "examining the earlier readings; if this lasts, see the site's log".to_owned(),

@@ -257,6 +257,20 @@ impl State {
         true
     }
 
+    /// Applies the translation of the shown words of `before`, unless the rule has changed since.
+    pub(super) fn translate(&mut self, before: &Definition, after: Result<Definition, String>) {
+        let Ok((rule, mut common)) = self.rule_mut(&before.name) else { return };
+        if rule.definition != *before {
+            return;
+        }
+        rule.word_problem = after.as_ref().err().cloned();
+        if let Ok(after) = after
+            && after != *before
+        {
+            rule.redefine(after, |_| true, &mut common);
+        }
+    }
+
     pub(super) fn unstarted(&self) -> Vec<Definition> {
         let unstarted = self.rules.iter().filter(|rule| !rule.is_started);
         unstarted.map(|rule| rule.definition.clone()).collect()

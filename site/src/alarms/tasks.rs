@@ -25,6 +25,9 @@ const SAVE_INTERVAL_PER_RULE: Duration = Duration::from_millis(300);
 /// Interval at which a rule without its earlier readings tries again to get them.
 const START_INTERVAL: Duration = Duration::from_secs(60);
 
+/// Interval at which the states of the rules are compared with the shown words.
+const WORDS_INTERVAL: Duration = Duration::from_secs(60);
+
 /// Interval of the looks at the disk, and the time with room after which its alarm ends. A node
 /// that prunes makes the free space flap.
 const DISK_INTERVAL: Duration = Duration::from_secs(60);
@@ -53,6 +56,7 @@ async fn apply_rules(site: &Site) -> Infallible {
             _ = has_rules.wait_for(|has_rules| !has_rules) => {}
             never = feed::follow(site) => match never {},
             never = start_rules(site) => match never {},
+            never = translate_rules(site) => match never {},
             never = watch_storage(site) => match never {},
             never = keep_time(site) => match never {},
         }
@@ -93,6 +97,14 @@ async fn start_rules(site: &Site) -> Infallible {
             }
         }
         sleep(TICK).await;
+    }
+}
+
+/// The first reading of a sensor, or the description of a partner, can give a word its meaning.
+async fn translate_rules(site: &Site) -> Infallible {
+    loop {
+        super::translate_rules(site).await;
+        sleep(WORDS_INTERVAL).await;
     }
 }
 

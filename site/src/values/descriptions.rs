@@ -100,8 +100,10 @@ impl Descriptions {
         self.partners.extend(author.map(str::to_owned));
     }
 
-    pub(crate) fn has_words(&self) -> bool {
-        self.entries.iter().any(|entry| !entry.description.words.is_empty())
+    /// Whether any state is shown as `word`.
+    pub(crate) fn has_word(&self, word: &str) -> bool {
+        let mut shown = self.entries.iter().flat_map(|entry| entry.description.words.values());
+        shown.any(|shown| super::words::is_same(shown, word))
     }
 
     /// The shown name of a device, if it has one.

@@ -24,13 +24,17 @@ impl Selected {
 
     /// The states that are shown as `word`, unless that is the name of a state itself.
     fn states_of(&self, word: &str) -> Vec<&str> {
-        let is_word = |text: &String| text.trim().to_lowercase() == word.trim().to_lowercase();
+        let is_word = |text: &String| is_same(text, word);
         if self.words.keys().any(is_word) {
             return Vec::new();
         }
         let shown = self.words.iter().filter(|(_, shown)| is_word(shown));
         shown.map(|(state, _)| state.as_str()).collect()
     }
+}
+
+pub(super) fn is_same(word: &str, other: &str) -> bool {
+    word.trim().to_lowercase() == other.trim().to_lowercase()
 }
 
 /// `states` as the sensors send them. `option` names them in an error.
