@@ -36,6 +36,8 @@ mod rows;
 mod rules;
 pub mod senml;
 pub mod series;
+#[doc(hidden)]
+pub mod signed;
 pub mod table;
 #[doc(hidden)]
 pub mod transfer;

@@ -10,7 +10,7 @@ mod observer;
 mod place;
 
 use serde::{Deserialize, Serialize};
-use weft_core::market::terms::DESCRIPTION_BYTES_MAX;
+use weft_core::{address::Address, market::terms::DESCRIPTION_BYTES_MAX};
 
 pub use self::{
     observer::ProfileObserver,
@@ -45,6 +45,22 @@ pub struct Profile {
     /// address of the offer.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub url: Option<String>,
+    /// The sensor that signs the readings itself. Buyers verify its signatures.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub sensor: Option<Sensor>,
+}
+
+/// A sensor that signs the readings of an offer.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema), schema(as = OfferSensor))]
+#[non_exhaustive]
+pub struct Sensor {
+    /// Address of its key.
+    pub address: String,
+    /// Whether the sale also has readings that this sensor has not signed. Otherwise a buyer stops
+    /// at the first such reading.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub partial: bool,
 }
 
 /// A number in the readings of an offer.
@@ -63,7 +79,9 @@ pub struct ProfileField {
 pub fn split(description: &str) -> (&str, Option<Profile>) {
     let parts = description.rsplit_once(SEPARATOR).and_then(|(text, json)| {
         let profile: Profile = serde_json::from_str(json).ok().filter(|_| json.starts_with('{'))?;
-        profile.url.as_deref().is_none_or(is_http_url).then_some((text, Some(profile)))
+        let is_valid = profile.url.as_deref().is_none_or(is_http_url)
+            && profile.sensor.as_ref().is_none_or(|sensor| sensor.account().is_some());
+        is_valid.then_some((text, Some(profile)))
     });
     parts.unwrap_or((description, None))
 }
@@ -86,16 +104,31 @@ pub fn is_http_url(text: &str) -> bool {
     })
 }
 
+impl Sensor {
+    /// Names the sensor with this address.
+    pub const fn new(address: String, partial: bool) -> Self {
+        Self { address, partial }
+    }
+
+    /// `None` if the text is no address.
+    pub fn account(&self) -> Option<Address> {
+        crate::signed::parse_address(&self.address)
+    }
+}
+
 impl Profile {
-    /// This profile with fields, interval and start of `observed`, as far as they fit into a
-    /// description beside `text`.
+    /// This profile with sensor, fields, interval and start of `observed`, as far as they fit into
+    /// a description beside `text`. The sensor is the last to go.
     #[must_use]
     pub fn with_observed(&self, observed: &Self, text: &str) -> Self {
         let Self { interval_ms, since, .. } = *observed;
         let mut all = Self { fields: observed.fields.clone(), interval_ms, since, ..self.clone() };
+        all.sensor.clone_from(&observed.sensor);
         while join(text, &all).len() > DESCRIPTION_BYTES_MAX {
             if all.fields.pop().is_none() {
-                return Self { interval_ms: None, since: None, ..all };
+                let short = Self { interval_ms: None, since: None, ..all };
+                let fits = join(text, &short).len() <= DESCRIPTION_BYTES_MAX;
+                return if fits { short } else { Self { sensor: None, ..short } };
             }
         }
         all
