@@ -126,12 +126,12 @@ fn a_rule_gets_a_word_that_is_described_after_it() {
     let site = TestSite::start("--name acme");
     site.publish(&site.add_sensor("door"), "0");
     site.publish(&site.add_sensor("gate"), "shut");
-    for rule in ["door door/temp", "all +/temp"] {
+    for rule in ["door door/temp", "both +/temp"] {
         assert_eq!(site.value(&format!("alarm add {rule} --is ajar"))["open_count"], 0);
     }
     site.run("value set door/temp --words 0=ajar,1=shut").ok();
     let list = site.run("alarm list --json").ok();
     let rule = |name: &str| list.lines().map(json).find(|it| it["rule"]["name"] == name).unwrap();
     assert_eq!(rule("door")["open_count"], 1, "{list}");
-    assert!(rule("all")["problems"][0].as_str().unwrap().contains("shown word"), "{list}");
+    assert!(rule("both")["problems"][0].as_str().unwrap().contains("shown word"), "{list}");
 }
