@@ -84,8 +84,10 @@ cp -R client/c/arduino "$arduino"
 cp -R "$folder/src" "$folder/LICENSE" "$folder/NOTICES.txt" "$arduino"
 cp "$folder"/include/*.h "$arduino/src"
 cp client/c/examples/esp-idf/partitions.csv "$arduino/examples/Thermometer"
-# Arduino refuses a library that lacks one of these lines.
-fill VERSION "$version" <client/c/arduino/library.properties | fill URL "${url:-none}" |
-    fill MAINTAINER "${maintainer:-unknown}" >"$arduino/library.properties"
+# Arduino requires a URL, and a name with an email address. The domain .invalid belongs to nobody.
+fill VERSION "$version" <client/c/arduino/library.properties |
+    fill URL "${url:-https://weft.invalid/}" |
+    fill MAINTAINER "${maintainer:-The Weft project <weft@weft.invalid>}" \
+        >"$arduino/library.properties"
 python3 -m zipfile --create "$out/weft-arduino-$version.zip" "$arduino"
 echo "$out/$name.tar.gz"

@@ -23,7 +23,7 @@ class Package:
     def __init__(self, folder: Path, pattern: str) -> None:
         [self.path] = folder.glob(pattern)
         self.files: dict[str, bytes] = {}
-        if self.path.suffix == ".whl":
+        if self.path.suffix in {".whl", ".zip"}:
             with zipfile.ZipFile(self.path) as wheel:
                 self.files = {name: wheel.read(name) for name in wheel.namelist()}
         elif self.path.suffix == ".deb":
@@ -79,8 +79,11 @@ def main(folder: Path) -> None:
     firmware = Package(folder, "weft-tiny-*.tar.gz")
     firmware.expect("NOTICES.txt", *RUST)
     firmware.expect("src/weft_client.c", "weft_journal_sync")
-    firmware.expect("library.json", url, name, email)
+    firmware.expect("library.json", url, name, email, "+<weft_esp32.c>")
     firmware.expect("idf_component.yml", url, name, email)
+
+    arduino = Package(folder, "weft-arduino-*.zip")
+    arduino.expect("library.properties", f"url={url}", f"maintainer={name} <{email}>")
     print(f"{folder}: each package has its notices, URL and maintainer")
 
 
