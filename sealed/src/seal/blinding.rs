@@ -10,6 +10,7 @@ use weft_core::{
     market::batch::{Chunk, Reading},
     tx::ContentType,
 };
+use weft_formats::signed::Signatures;
 
 /// Length of the blinding, in bytes.
 pub(super) const BLINDING_BYTES: usize = 32;
@@ -19,6 +20,16 @@ pub fn blind(mut readings: Vec<Reading>, content_type: ContentType) -> Result<Ch
     if let Some(time) = readings.last().map(|last| last.time) {
         readings.push(Reading { time, content_type, bytes: random::<BLINDING_BYTES>().into() });
     }
+    Chunk::new(readings)
+}
+
+/// Makes a chunk of `readings` and a blinding that has their `signatures`.
+#[doc(hidden)]
+pub fn blind_with_signatures(
+    mut readings: Vec<Reading>,
+    signatures: &Signatures,
+) -> Result<Chunk, DecodeError> {
+    readings.extend(readings.last().map(|last| signatures.record(random(), last.time)));
     Chunk::new(readings)
 }
 

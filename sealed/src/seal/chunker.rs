@@ -115,6 +115,29 @@ impl Chunker {
         Ok(full.or_else(|| is_full.then(|| self.take()).flatten()))
     }
 
+    /// Number of the readings in the current chunk.
+    #[doc(hidden)]
+    pub const fn count(&self) -> usize {
+        self.readings.len()
+    }
+
+    /// Whether the current chunk has room for all `readings`, by count and hour.
+    #[doc(hidden)]
+    pub fn has_room(&self, readings: &[Reading]) -> bool {
+        self.readings.len() + readings.len() <= self.cut.count
+            && !readings.first().is_some_and(|first| self.is_after_hour(first))
+    }
+
+    /// Adds readings that must share a chunk, whatever its count. Returns whether that chunk is
+    /// complete. The caller keeps it within the limits of the ledger.
+    #[doc(hidden)]
+    pub fn push_together(&mut self, now: Time, readings: &[Reading]) -> bool {
+        self.due.get_or_insert(now + self.cut.within);
+        self.bytes += readings.iter().map(|it| READING_HEAD_BYTES + it.bytes.len()).sum::<usize>();
+        self.readings.extend_from_slice(readings);
+        self.readings.len() >= self.cut.count
+    }
+
     /// Time at which [`Self::cut_due`] returns a chunk.
     pub const fn deadline(&self) -> Option<Time> {
         self.due

@@ -43,7 +43,7 @@ pub use self::{
     secret::{Sealed, StreamSecret, seal},
 };
 #[cfg(not(target_family = "wasm"))]
-pub use blinding::{blind, random};
+pub use blinding::{blind, blind_with_signatures, random};
 
 /// Length of the authentication tag that sealing adds, in bytes.
 pub const TAG_BYTES: usize = 16;

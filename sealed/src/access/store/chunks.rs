@@ -16,6 +16,7 @@ use weft_core::{
     market::batch::{Reading, SealedBatch},
     tx::StreamName,
 };
+use weft_formats::signed::Signatures;
 
 use super::{
     Followers, PAGE, PrivateStore, Records,
@@ -25,7 +26,7 @@ use super::{
     numbered, single, split, split_array,
 };
 use crate::{
-    access::blinding::seal_blinded,
+    access::blinding::seal_with_signatures,
     store::{StoreError, Table, WriteBatch},
 };
 
@@ -72,7 +73,18 @@ impl PrivateStore {
         stream: &PrivateStream,
         readings: Vec<(u64, Reading)>,
     ) -> Result<PendingChunk, StoreError> {
-        self.seal_with(stream, readings, |_| WriteBatch::default()).await
+        self.seal_signed(stream, readings, &Signatures::default()).await
+    }
+
+    /// Like [`Self::seal`]. The `signatures` of a sensor leave and end with the key of the chunk.
+    #[doc(hidden)]
+    pub async fn seal_signed(
+        &self,
+        stream: &PrivateStream,
+        readings: Vec<(u64, Reading)>,
+        signatures: &Signatures,
+    ) -> Result<PendingChunk, StoreError> {
+        self.append_chunk(stream, readings, signatures, |_| WriteBatch::default()).await
     }
 
     /// Like [`Self::seal`], for the imported readings of one message. No follower gets them,
@@ -102,13 +114,24 @@ impl PrivateStore {
         readings: Vec<(u64, Reading)>,
         more: impl FnOnce(u64) -> WriteBatch,
     ) -> Result<PendingChunk, StoreError> {
+        self.append_chunk(stream, readings, &Signatures::default(), more).await
+    }
+
+    async fn append_chunk(
+        &self,
+        stream: &PrivateStream,
+        readings: Vec<(u64, Reading)>,
+        signatures: &Signatures,
+        more: impl FnOnce(u64) -> WriteBatch,
+    ) -> Result<PendingChunk, StoreError> {
         let _erasing = self.erasing.read().await;
         let key = stream.key();
         let sequence = self.length(stream).await?;
         let (mut messages, readings): (Vec<_>, _) = readings.into_iter().unzip();
         messages.dedup();
         let last = *messages.last().expect("a chunk has a reading");
-        let (sealed, chunk_key) = seal_blinded(sequence, readings).expect("the readings fit");
+        let (sealed, chunk_key) =
+            seal_with_signatures(sequence, readings, signatures).expect("the readings fit");
         let numbers = encode_pending(sequence, &messages);
         let head = ChunkHead { batch: sealed.batch, key: chunk_key, body: BodyId::ZERO };
         let mut writes = more(sequence);
