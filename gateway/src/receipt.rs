@@ -2,7 +2,8 @@
 //!
 //! A receipt is published to `dn/{device}/rcpt` while the device is connected. HTTP returns the
 //! latest receipt of a message. Invariant: "accepted" follows the sync of the queue, "attached" the
-//! sync of the node, and "final" the final outcome on the ledger.
+//! sync of the node, and "final" the final outcome on the ledger. The body of a private device
+//! never gets there, so its "final" follows the sync of the queue.
 
 use std::collections::BTreeMap;
 
@@ -138,7 +139,10 @@ impl Receipt {
         let messages = self.messages.iter().map(MessageId::to_string).collect();
         let shown = |state| Shown { state, messages, ..Shown::default() };
         let shown = match &self.stage {
-            Stage::Accepted(Remarks { doubt, next }) => Shown {
+            Stage::Accepted(Remarks { kept: Some(body), .. }) => {
+                return Self { stage: Stage::applied(*body, None), ..self.clone() }.to_json();
+            }
+            Stage::Accepted(Remarks { doubt, next, .. }) => Shown {
                 checked: doubt.map(|_| false),
                 reason: doubt.map(Doubt::text),
                 next_sequence: next.map(|next| next.0),

@@ -186,6 +186,7 @@ impl Gateway {
         let files = files.watch(metrics.clone(), stuck.clone());
         let ledger = NodeHost::new(node.clone(), engine.chunks.clone(), clock.clone(), &host);
         let keep = config.queue.fleet_keep.span();
+        let problems = ingest.problems.clone();
         let private = PrivateService::new(account, ledger, ingest, metrics, keep);
         listeners.spawn(private.run(epcis.clone(), current.clone(), stopping.clone()));
         if host.opens_private {
@@ -201,6 +202,7 @@ impl Gateway {
                 files,
                 ledger::follow(&blocks, &logins, &node, claims),
                 logins.expire(),
+                crate::signed::watch_disclosures(&node, current.clone(), &problems),
                 crate::resources::maintain(current.clone(), devices.clone(), clock.clone()),
                 monitor_disk_and_clock(current, backlog, clock, stuck),
             );

@@ -31,7 +31,8 @@ const STORE_PAUSE: Span = Span::from_secs(600);
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeviceProblem {
     pub device: String,
-    /// `quota`, `format` or `time`. A device has at most one problem of each subject.
+    /// `privacy`, `signer`, `quota`, `format`, `time` or `signature`. A device has at most one
+    /// problem of each subject.
     pub subject: &'static str,
     /// The cause, a semicolon and the next step.
     pub text: String,
@@ -50,6 +51,12 @@ pub(crate) enum Mishap {
     TimeReplaced(TimeFault),
     /// Stored with one of the two times that a local time can mean.
     TimeGuessed,
+    /// Refused, because another key signs for the private device.
+    OtherSigner,
+    /// Stored without its signature, because the gateway has changed it.
+    Unsigned,
+    /// Stored in private, and then attached to the ledger by somebody else.
+    Disclosed,
 }
 
 /// Why a stated time is unusable.
@@ -84,9 +91,12 @@ pub(crate) struct StoredProblem {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 enum Subject {
+    Privacy,
+    Signer,
     Quota,
     Format,
     Time,
+    Signature,
 }
 
 /// The last mishap of one subject, with the settings under which it happened.
@@ -191,6 +201,7 @@ impl DeviceProblems {
         let day = |time: Time| time.as_millis() / DAY.as_millis();
         match subject {
             Subject::Quota => day(now) == day(record.at) && settings.quota == record.quota,
+            Subject::Privacy | Subject::Signer | Subject::Signature => now < record.at + DAY,
             Subject::Format | Subject::Time => {
                 now < record.at + DAY && self.devices.input(device) == record.input
             }
@@ -223,6 +234,27 @@ impl DeviceProblems {
                      changed at its local time; let the device send UTC"
                 );
             }
+            Mishap::OtherSigner => {
+                return format!(
+                    "a message for {device} was refused at {last}, because another key has signed \
+                     its earlier ones; whether the board is new or the token has leaked, run \
+                     `weft device token {device}`, and give the new token to your sensor"
+                );
+            }
+            Mishap::Unsigned => {
+                return format!(
+                    "a message of {device} lost its signature at {last}, because the gateway had \
+                     to mask a value, or to change its stream name or content type; rename the \
+                     field or shorten the name at the device"
+                );
+            }
+            Mishap::Disclosed => {
+                return format!(
+                    "private readings of {device} are public for good, because somebody attached \
+                     a signed message to the ledger, as found at {last}; let the sensor use TLS, \
+                     and see them with `weft read '{device}/#' --all-issuers`"
+                );
+            }
             Mishap::TimeRefused(fault) => ("was refused", fault),
             Mishap::TimeReplaced(fault) => ("got the time of its arrival", fault),
         };
@@ -243,6 +275,9 @@ impl Mishap {
         match self {
             Self::Quota(_) => Subject::Quota,
             Self::Dropped => Subject::Format,
+            Self::OtherSigner => Subject::Signer,
+            Self::Unsigned => Subject::Signature,
+            Self::Disclosed => Subject::Privacy,
             Self::TimeRefused(_) | Self::TimeReplaced(_) | Self::TimeGuessed => Subject::Time,
         }
     }
@@ -254,6 +289,9 @@ impl Subject {
             Self::Quota => "quota",
             Self::Format => "format",
             Self::Time => "time",
+            Self::Privacy => "privacy",
+            Self::Signer => "signer",
+            Self::Signature => "signature",
         }
     }
 }

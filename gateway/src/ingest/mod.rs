@@ -10,6 +10,7 @@ pub(crate) mod history;
 mod privacy;
 mod records;
 pub(crate) mod secrets;
+mod signed;
 mod submission;
 mod time_field;
 

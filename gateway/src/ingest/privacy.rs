@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use weft_core::{market::batch::Reading, time::Time, tx::StreamName};
+use weft_core::{device::AccountRef, market::batch::Reading, time::Time, tx::StreamName};
 use weft_market::access::FleetReading;
 
 use crate::{
@@ -30,17 +30,19 @@ impl PrivacyFilter {
         if !self.devices.is_private(name.as_str()) {
             return Ok(self.mark_for_fleet(name, content, now));
         }
-        let refuse = |cause| FormatError::Private { cause };
         let Content::Reading { stream, content_type, time, bytes } = content else {
-            return Err(refuse(
-                "every node could read a signed transaction; send the bare reading",
-            ));
+            let cause = "the device has just become private; send the message again";
+            return Err(FormatError::Private { cause });
         };
-        let device = self.devices.claim(name).ok_or(refuse(
-            "the device has no owner in claimed.toml; run `weft device claim NAME --plain`",
-        ))?;
+        let device = self.owned(name)?;
         let stream = StreamName::parse(&stream).expect("the ingest has checked the name");
         Ok(Content::Private { device, stream, reading: Reading { time, content_type, bytes } })
+    }
+
+    /// Returns the Device that gets the private readings of `name`.
+    pub(super) fn owned(&self, name: &DeviceName) -> Result<AccountRef, FormatError> {
+        let cause = "the device has no owner in claimed.toml; run `weft device claim NAME --plain`";
+        self.devices.claim(name).ok_or(FormatError::Private { cause })
     }
 
     fn mark_for_fleet(&self, name: &DeviceName, content: Content, now: Time) -> Content {

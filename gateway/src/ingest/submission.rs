@@ -13,7 +13,8 @@ use weft_formats::{check::check_time, series::DeclarationError};
 use weft_influxql::stream_name;
 
 use super::{
-    BULK_READINGS, Ingest, Pending, Submission, bridge_topics, records, secrets, time_field,
+    BULK_READINGS, Ingest, Pending, Submission, bridge_topics, records, secrets,
+    signed::shows_readings, time_field,
 };
 use crate::{
     clock::Clock,
@@ -65,6 +66,19 @@ impl Ingest {
         }
         let (content, delivery, sealed) =
             self.content(last.as_ref().unwrap_or(&upload), stream, input.as_deref())?;
+        // A registration and a transfer show no reading of a private device.
+        let is_harmless = sealed.as_ref().is_some_and(|it| !shows_readings(&it.body));
+        let sealed = match sealed {
+            Some(sealed) if !is_harmless && self.devices.is_private(upload.device.as_str()) => {
+                return Ok(Some(self.decode_private(
+                    &upload,
+                    settings,
+                    input.as_deref(),
+                    sealed,
+                )?));
+            }
+            sealed => sealed,
+        };
         let delivery = match delivery {
             // Two lists can end with the same record.
             Delivery::Once(key) if !earlier.is_empty() => {
@@ -77,15 +91,13 @@ impl Ingest {
         let device = upload.device;
         let payload_bytes = upload.payload.len() as u64;
         let now = self.clock.date(self.clock.now());
-        // A transfer shows no reading of a private device.
-        let is_transfer = sealed.as_ref().is_some_and(|it| !it.body.payload.has_readings());
         let content =
-            if is_transfer { content } else { self.privacy.protect(&device, content, now)? };
+            if is_harmless { content } else { self.privacy.protect(&device, content, now)? };
         let earlier = earlier.into_iter().map(|it| self.privacy.protect(&device, it, now));
         let earlier = earlier.collect::<Result<Vec<_>, _>>()?;
         // A connection can outlast the change of its device from private to public.
         let is_private = |it: &Content| matches!(it, Content::Private { .. });
-        let is_public = !is_transfer && !earlier.iter().chain([&content]).all(is_private);
+        let is_public = !is_harmless && !earlier.iter().chain([&content]).all(is_private);
         if is_public && !self.devices.may_publish(&device, upload.token) {
             return Err(Refusal::Login);
         }
@@ -200,7 +212,7 @@ impl Ingest {
         }
     }
 
-    fn note_masked(&self, device: &DeviceName, stream: &str) {
+    pub(super) fn note_masked(&self, device: &DeviceName, stream: &str) {
         let mut devices = lock(&self.masked_streams);
         let streams = devices.entry(device.clone()).or_default();
         if streams.len() < MASKED_STREAMS_MAX && streams.insert(stream.to_owned()) {
@@ -336,7 +348,7 @@ impl Ingest {
 
     /// Tells the owner of a reading that will get the time of its arrival, because its `stated`
     /// time or one inside of its payload is impossible. A wrong clock must not cost the reading.
-    fn check_clock(
+    pub(super) fn check_clock(
         &self,
         device: &DeviceName,
         stated: Option<Time>,

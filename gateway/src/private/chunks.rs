@@ -20,7 +20,7 @@ use weft_core::{
     codec::Encode as _,
     device::AccountRef,
     digest::BodyId,
-    market::batch::{CHUNK_BYTES_MAX, Reading},
+    market::batch::Reading,
     time::Time,
     tx::{ContentType, StreamName},
 };
@@ -30,7 +30,7 @@ use weft_market::{
 };
 use weft_tls::wait_until_set;
 
-use super::DeletionRules;
+use super::{DeletionRules, signatures::ChunkContent};
 use crate::{
     Config,
     device::DeviceName,
@@ -39,9 +39,6 @@ use crate::{
     queue::{BodyContent, Content, Entry, NextBody, Store, StoreError, next_body},
     upload::MessageId,
 };
-
-/// Maximum size of the messages of one chunk, in bytes. Further messages wait for the next chunk.
-const MESSAGE_BYTES_MAX: u64 = CHUNK_BYTES_MAX as u64 / 4;
 
 /// Chunks of a bundle that are written at the same time. They share a sync.
 const WRITES_MAX: usize = 32;
@@ -171,9 +168,11 @@ impl ChunkStore {
         let Some(first) = entries.first() else { return Ok(None) };
         let Some(stream) = chunk_stream(first) else { return Ok(None) };
         let next = queue.next_chunk(&stream).map_err(|error| error.to_string())?;
+        let content = ChunkContent::select(queue, &stream, &entries);
+        let content = content.map_err(|error| error.to_string())?;
         let chunk = async {
             self.skip_to(&stream, next).await?;
-            self.chunk_of(&stream, first.id, &entries, now).await
+            self.chunk_of(&stream, first.id, &entries, content, now).await
         };
         let PendingChunk { batch, messages } = chunk.await.map_err(|error| self.report(&error))?;
         let messages = Vec::from_iter(messages.into_iter().map(MessageId));
@@ -259,6 +258,7 @@ impl ChunkStore {
         stream: &PrivateStream,
         first: MessageId,
         entries: &[Entry],
+        content: ChunkContent,
         now: Time,
     ) -> Result<PendingChunk, ChunkError> {
         let store = self.open().await?;
@@ -271,18 +271,7 @@ impl ChunkStore {
         if let Some(Entry { content: Content::History { readings, .. }, .. }) = entries.first() {
             return store.seal_history(stream, first.0, readings.clone()).await;
         }
-        let mut readings = Vec::new();
-        let mut bytes = 0;
-        for entry in entries.iter().filter(|entry| chunk_stream(entry).as_ref() == Some(stream)) {
-            // Imported readings begin the next chunk.
-            let Content::Private { reading, .. } = &entry.content else { break };
-            bytes += entry.bytes();
-            if bytes > MESSAGE_BYTES_MAX {
-                break;
-            }
-            readings.push((entry.id.0, reading.clone()));
-        }
-        store.seal(stream, readings).await
+        store.seal_signed(stream, content.readings, &content.signatures).await
     }
 }
 

@@ -17,6 +17,7 @@ mod purge;
 mod rules;
 pub(crate) mod series;
 mod service;
+mod signatures;
 mod upkeep;
 
 pub(crate) use chunks::{ChunkStore, PostedChunk, chunk_stream};

@@ -37,6 +37,7 @@ mod restored;
 mod retain_flags;
 mod retained;
 mod sessions;
+mod signers;
 mod store;
 #[cfg(test)]
 #[cfg(unix)]
@@ -63,6 +64,7 @@ pub(crate) use restored::NextChunk;
 pub(crate) use retain_flags::reader_payload;
 pub(crate) use retained::{RetainedRow, RetainedStream};
 pub(crate) use sessions::MqttSession;
+pub(crate) use signers::Signer;
 pub(crate) use store::{Store, StoreError};
 pub(crate) use write_batch::WriteBatch;
 pub(crate) use writer::{Incoming, Writer, check_quota};

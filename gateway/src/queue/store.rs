@@ -20,6 +20,7 @@
 //! z | device / subject     -> JSON       of a problem with its readings (`problems`)
 //! a, j                     -> retained MQTT messages (`retained`)
 //! g, i                     -> RETAIN flags of recent messages (`retain_flags`)
+//! P, Q, R, S               -> signers and signed messages of private devices (`signers`)
 //! m | name                 -> counters, the format number (`migrate`), rights (`commands`)
 //! ```
 //!
@@ -51,6 +52,7 @@ use super::{
     group_commit::GroupCommit,
     migrate, policies,
     quotas::{QuotaChange, Quotas},
+    signers::{MessageEnds, load_message_ends},
 };
 use crate::{device::DeviceName, lock::lock, signed::QueuedBodies, upload::MessageId};
 
@@ -78,6 +80,7 @@ pub(crate) struct Store {
     deliveries: Mutex<DeliveryIndex>,
     pub(super) quotas: Mutex<Quotas>,
     pub(super) signed: Mutex<QueuedBodies>,
+    pub(super) message_ends: Mutex<MessageEnds>,
     /// Batches of the next group commit, in order. Each has a thread that waits for it.
     unwritten: Mutex<Vec<OwnedWriteBatch>>,
     pub(super) old_receipts: u64,
@@ -181,6 +184,7 @@ impl Store {
         Ok(Self {
             quotas: Mutex::new(Quotas::load(&database)?),
             signed: Mutex::new(signed),
+            message_ends: Mutex::new(load_message_ends(&database)?),
             bundles_by_default: counter(&records, BUNDLES)? > 0,
             database,
             records,

@@ -121,8 +121,10 @@ impl<'a> WriteBatch<'a> {
     pub(crate) fn remove_messages(&mut self, entries: &[Entry]) {
         for entry in entries {
             self.remove(waiting(entry.flow(), entry.id));
-            if matches!(entry.content, Content::Sealed(_)) {
-                lock(&self.store.signed).remove(entry, Instant::now());
+            match entry.content {
+                Content::Sealed(_) => lock(&self.store.signed).remove(entry, Instant::now()),
+                Content::Private { .. } => self.store.remove_signed(entry.id, self),
+                _ => {}
             }
         }
     }

@@ -7,6 +7,7 @@
 //! numbered in the order of submission.
 
 mod derivation;
+mod private;
 
 use std::{
     collections::HashMap,
@@ -23,6 +24,7 @@ use tokio::{
 };
 use weft_core::time::Time;
 
+use self::private::PrivateBodies;
 use super::{
     Arrivals, Backlog, ConfirmedAcks, Content, Entry, Packing, Store, StoreError, SyncPacer,
     WriteBatch, dedup::Deduplicator, retained::RetainedChanges, store::Usage,
@@ -141,6 +143,7 @@ struct Group {
     remarks: HashMap<MessageId, Remarks>,
     devices: HashMap<DeviceName, DeviceUsage>,
     retained: RetainedChanges,
+    private: PrivateBodies,
     answers: Vec<(oneshot::Sender<SubmitResult>, SubmitResult)>,
 }
 
@@ -229,8 +232,9 @@ impl Writer {
         for message in incoming {
             let Incoming { device, settings, content, packing, payload_bytes, delivery, .. } =
                 message;
-            let entry = Entry { id: MessageId(self.next_id), device, received: now, content };
             let finding = message.finding.as_deref();
+            let signed_by = finding.map(|_| device.clone());
+            let entry = Entry { id: MessageId(self.next_id), device, received: now, content };
             let is_admitted = message.is_admitted;
             let is_retained = message.is_retained;
             let settings = &settings;
@@ -248,8 +252,16 @@ impl Writer {
             if result.as_ref().is_ok_and(|accepted| !accepted.is_repeat) {
                 self.derive_from_last(&mut group, &mut writes);
             }
-            if let Err(Refusal::Quota { device, what, .. }) = &result {
-                problems.note(device, Mishap::Quota(what));
+            match (&result, &signed_by) {
+                (Err(Refusal::Quota { device, what, .. }), _) => {
+                    problems.note(device, Mishap::Quota(what));
+                }
+                (Err(Refusal::Signed(rejection)), Some(device))
+                    if rejection.is_of_other_signer() =>
+                {
+                    problems.note(device, Mishap::OtherSigner);
+                }
+                _ => {}
             }
             group.answers.push((message.answer, result));
         }
@@ -296,12 +308,16 @@ impl Writer {
         }
     }
 
-    fn publish_accepted(&self, Group { entries, remarks, .. }: &Group) {
+    fn publish_accepted(&self, Group { entries, remarks, private, .. }: &Group) {
+        for receipt in private.receipts.iter().filter(|it| self.downlink.has_subscriber(&it.device))
+        {
+            self.downlink.publish(&receipt.device, &receipt.topic(), receipt.to_json().into());
+        }
         for run in entries.chunk_by(|(one, _), (next, _)| one.device == next.device) {
             if !run.first().is_some_and(|(entry, _)| self.downlink.has_subscriber(&entry.device)) {
                 continue;
             }
-            for (entry, _) in run {
+            for (entry, _) in run.iter().filter(|(entry, _)| !private.contains(entry.id)) {
                 let remarks = remarks.get(&entry.id).copied().unwrap_or_default();
                 self.publish(entry.device.clone(), entry.id, remarks, None);
             }
@@ -333,7 +349,7 @@ impl Writer {
         let earlier = self.dedup.find(delivery, at).map_err(|_| Refusal::Storage)?;
         let (earlier, remarks) = match finding {
             Some(finding) => {
-                let checked = self.check_signed(&entry, finding, earlier, group);
+                let checked = self.check_signed(&entry, settings.token, finding, earlier, group);
                 checked.inspect_err(|refusal| self.log(&entry.device, refusal))?
             }
             None => (earlier, Remarks::default()),
@@ -356,6 +372,9 @@ impl Writer {
         if !is_admitted && !self.backlog().has_room(group.entries.len() + count, bytes) {
             return Err(Refusal::Full { retry_after: FULL_PAUSE });
         }
+        let receipt = remarks.kept.map(|_| entry.id);
+        self.next_id += u64::from(receipt.is_some());
+        entry.id = MessageId(self.next_id);
         for content in admission.earlier {
             let record =
                 Entry { id: entry.id, device: entry.device.clone(), received: at, content };
@@ -366,7 +385,10 @@ impl Writer {
         if admission.is_retained {
             self.retain(&entry, group, writes);
         }
-        let id = entry.id;
+        let id = receipt.unwrap_or(entry.id);
+        if let Some(finding) = finding {
+            self.keep_private(&entry.device, settings.token, finding, id..=entry.id, group, writes);
+        }
         self.dedup.add(delivery, id, at, writes);
         if let Some(DeviceUsage { usage, work }) = charged {
             let usage = Usage { last: self.clock.date(at), ..usage };
@@ -411,22 +433,27 @@ impl Writer {
     fn check_signed(
         &self,
         Entry { device, content, .. }: &Entry,
+        token: TokenHash,
         finding: &Finding,
         earlier: Option<MessageId>,
-        group: &Group,
+        group: &mut Group,
     ) -> Result<(Option<MessageId>, Remarks), Refusal> {
+        if let Some(decided) = self.check_private(device, token, finding, earlier, group)? {
+            return Ok(decided);
+        }
+        let private = self.store.sequences_of(finding.issuer).map_err(|_| Refusal::Storage)?;
         let queued = lock(&self.store.signed);
-        let next = queued.after_registration(device, finding);
+        let next = queued.after_registration(device, finding).max(finding.after_private(&private));
         let verdict = queued.check(device, finding, Instant::now()).map_err(Refusal::Signed);
         drop(queued);
-        let remarks = verdict.map(|doubt| Remarks { doubt, next });
+        let remarks = verdict.map(|doubt| Remarks { doubt, next, kept: None });
         let Some(id) = earlier else { return Ok((None, remarks?)) };
         let stored = self.store.entries(device, &[id]).map_err(|_| Refusal::Storage)?;
         let mut waiting = stored.iter().chain(group.entries.iter().map(|(entry, _)| entry));
         let receipt = self.store.receipt(device, id).map_err(|_| Refusal::Storage)?;
         let last = receipt.filter(|json| shows_effect(json));
         let remarks = if last.is_some() {
-            Remarks { doubt: None, next }
+            Remarks { next, ..Remarks::default() }
         } else if waiting.any(|it| (it.id, &it.device, &it.content) == (id, device, content)) {
             remarks?
         } else {

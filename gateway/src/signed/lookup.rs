@@ -14,6 +14,7 @@ use weft_client::host::{AccountState, ClientError, LedgerAccount, NodeClient, co
 use weft_core::{
     account::Account,
     codec::{Decode as _, Encode as _, encode_list},
+    device::AccountRef,
     digest::KeyId,
     keys::{HostVerifier, PublicKey, Verify as _},
     outcome::Outcome,
@@ -21,9 +22,10 @@ use weft_core::{
     units::{Amount, Sequence},
 };
 use weft_delivery::{Origin, Signer};
+use weft_formats::signed::Message;
 
-use super::{Doubt, Fault, Finding, LedgerView, Verdict};
-use crate::lock::lock;
+use super::{Doubt, Fault, Finding, LedgerView, PrivateBody, Verdict};
+use crate::{lock::lock, upload::delivery_key};
 
 /// Time for all questions about one body, and the longest wait before them.
 const ANSWER_TIME: Duration = Duration::from_secs(4);
@@ -65,9 +67,40 @@ impl Lookup {
         tokio::spawn(async move { lookup.examine(&sealed).await })
     }
 
-    async fn examine(&self, SealedBody { body, seal }: &SealedBody) -> Finding {
-        let (ledger, verdict) = self.ask_in_time(body).await.unzip();
-        let id = body.id();
+    /// As [`Self::spawn`], for a body of the private `device`. The node does not learn its id.
+    pub(crate) fn spawn_private(
+        self: &Arc<Self>,
+        sealed: Box<SealedBody>,
+        device: AccountRef,
+        keeps_signature: bool,
+    ) -> JoinHandle<Finding> {
+        let lookup = self.clone();
+        tokio::spawn(async move {
+            let SealedBody { body, seal } = &*sealed;
+            let (ledger, verdict) = lookup.in_time(lookup.ask_private(body)).await.unzip();
+            let mut finding = describe(&sealed, ledger);
+            let key = lookup.keys.get(&finding.key);
+            let id = finding.body;
+            let is_valid = |key| HostVerifier.verify(key, id.as_bytes(), &seal.signature).is_ok();
+            finding.verdict = match &key {
+                // No node checks this signature later. The device answers with its registration.
+                None => Verdict::Invalid(Fault::Unregistered),
+                Some(key) if !is_valid(key) => Verdict::Invalid(Fault::Signature),
+                Some(_) => verdict.unwrap_or(finding.verdict),
+            };
+            let message = match key {
+                Some(key) if keeps_signature => Message::new(body, key, seal.signature.clone()),
+                _ => None,
+            };
+            Finding { private: Some(PrivateBody { device, message }), ..finding }
+        })
+    }
+
+    async fn examine(&self, sealed: &SealedBody) -> Finding {
+        let SealedBody { body, seal } = sealed;
+        let (ledger, verdict) = self.in_time(self.ask(body)).await.unzip();
+        let finding = describe(sealed, ledger);
+        let id = finding.body;
         let key = self.keys.get(&body.signing_key());
         let is_valid =
             key.map(|key| HostVerifier.verify(&key, id.as_bytes(), &seal.signature).is_ok());
@@ -78,15 +111,18 @@ impl Lookup {
             (Some(verdict), _) => verdict,
             (None, _) => Verdict::Doubtful(Doubt::NoNode),
         };
-        Finding { body: id, issuer: body.issuer, sequence: body.sequence, ledger, verdict }
+        Finding { verdict, ..finding }
     }
 
-    async fn ask_in_time(&self, body: &Body) -> Option<(LedgerView, Verdict)> {
+    async fn in_time(
+        &self,
+        questions: impl Future<Output = Result<Option<(LedgerView, Verdict)>, ClientError>>,
+    ) -> Option<(LedgerView, Verdict)> {
         let _turn = timeout(ANSWER_TIME, self.requests.acquire()).await.ok()?;
         if lock(&self.timed_out).is_some_and(|at| at.elapsed() < SILENT_TIME) {
             return None;
         }
-        match timeout(ANSWER_TIME, self.ask(body)).await {
+        match timeout(ANSWER_TIME, questions).await {
             Ok(Ok(answer)) => return answer,
             Ok(Err(error)) => tracing::debug!(%error, "cannot check a signed body"),
             Err(_) => *lock(&self.timed_out) = Some(Instant::now()),
@@ -106,11 +142,7 @@ impl Lookup {
             node.account_state(&issuer).await?;
         let Some(account) = sequences(&shown.ledger) else { return Ok(None) };
         let key = body.signing_key();
-        if self.keys.get(&key).is_none()
-            && let Some(found) = found(node.key(key).await)?
-        {
-            self.keys.insert(key, found);
-        }
+        self.fetch_key(&node, key).await?;
         let excluding = restart.filter(|restart| !restart.admits(body, |_| true));
         let verdict = if !account.is_fresh(body.sequence) || excluding.is_some() {
             check_used(&node, &issuer, body).await?
@@ -134,6 +166,42 @@ impl Lookup {
         let ceiling = excluding.map(|it| it.ceiling).filter(|it| it.0 < Sequence::LIMIT);
         let next = account.next().max(Sequence(shown.next)).max(ceiling.unwrap_or_default());
         Ok(Some((LedgerView { asked, account, next, lacks_registration }, verdict)))
+    }
+
+    /// As [`Self::ask`]. Only the key in force matters for a body that stays off the ledger.
+    async fn ask_private(&self, body: &Body) -> Result<Option<(LedgerView, Verdict)>, ClientError> {
+        let asked = Instant::now();
+        let shown = self.node.account(&body.issuer.text(self.node.kind().await?)).await?;
+        let Some(account) = sequences(&shown.ledger) else { return Ok(None) };
+        let key = body.signing_key();
+        self.fetch_key(&self.node, key).await?;
+        let is_in_force = shown.ledger.key == key.to_string();
+        let verdict = if is_in_force { Verdict::Valid } else { Verdict::Invalid(Fault::Key) };
+        let next = account.next().max(Sequence(shown.next));
+        Ok(Some((LedgerView { asked, account, next, lacks_registration: false }, verdict)))
+    }
+
+    async fn fetch_key(&self, node: &NodeClient, key: KeyId) -> Result<(), ClientError> {
+        if self.keys.get(&key).is_none()
+            && let Some(found) = found(node.key(key).await)?
+        {
+            self.keys.insert(key, found);
+        }
+        Ok(())
+    }
+}
+
+/// Returns the finding of a body about which nothing is decided.
+fn describe(SealedBody { body, seal }: &SealedBody, ledger: Option<LedgerView>) -> Finding {
+    Finding {
+        body: body.id(),
+        issuer: body.issuer,
+        sequence: body.sequence,
+        key: body.signing_key(),
+        signature: delivery_key(&[seal.signature.as_bytes()]),
+        ledger,
+        verdict: Verdict::Doubtful(Doubt::NoNode),
+        private: None,
     }
 }
 
@@ -191,7 +259,7 @@ fn found<T>(answer: Result<T, ClientError>) -> Result<Option<T>, ClientError> {
 }
 
 /// Returns an account with the sequences of `shown`, so that the ledger's own rules apply to them.
-fn sequences(shown: &LedgerAccount) -> Option<Account> {
+pub(super) fn sequences(shown: &LedgerAccount) -> Option<Account> {
     struct Gap(Sequence, Sequence);
     impl weft_core::codec::Encode for Gap {
         fn encode(&self, out: &mut Vec<u8>) {

@@ -4,32 +4,49 @@
 //! lookup (node: key, membership, sequences) -> Finding -> queued (earlier bodies) -> verdict
 //! ```
 //!
-//! The gateway cannot sign such a body again, and the device forgets it once it is accepted.
+//! The gateway cannot sign such a body again, and the device forgets it once it is accepted. The
+//! bodies of a private device stay off the ledger, and have rules of their own (`private`).
 //!
 //! Invariant: a body is accepted without a [`Doubt`] only if its signature is valid, its key is in
 //! force, and its sequence is fresh after all bodies that the device has queued before it. A repeat
 //! of a body that is queued or has used its sequence is accepted, or its device would sign again.
 
+mod disclosure;
 mod lookup;
+mod private;
 mod queued;
 
 use std::{fmt, time::Instant};
 
 use serde_json::{Value, json};
 use weft_client::host::codes;
-use weft_core::{account::Account, address::Address, digest::BodyId, units::Sequence};
+use weft_core::{
+    account::Account,
+    address::Address,
+    digest::{BodyId, KeyId},
+    units::Sequence,
+};
 
-pub(crate) use self::{lookup::Lookup, queued::QueuedBodies};
+pub(crate) use self::{
+    disclosure::watch_disclosures,
+    lookup::Lookup,
+    private::{Pin, PrivateBody, UsedSequences},
+    queued::QueuedBodies,
+};
 
 /// Result of the questions to the node about a body.
 #[derive(Clone, Debug)]
 pub(crate) struct Finding {
-    body: BodyId,
-    issuer: Address,
+    pub(crate) body: BodyId,
+    pub(crate) issuer: Address,
     sequence: Sequence,
+    key: KeyId,
+    /// Digest of the signature.
+    signature: [u8; 32],
     /// `None` if the node did not answer.
     ledger: Option<LedgerView>,
     verdict: Verdict,
+    pub(crate) private: Option<PrivateBody>,
 }
 
 /// Sequences of an issuer at the node.
@@ -59,6 +76,8 @@ pub(crate) struct Remarks {
     pub(crate) doubt: Option<Doubt>,
     /// For a registration: the next free sequence, which a device with an erased flash needs.
     pub(crate) next: Option<Sequence>,
+    /// The id of a private body, which is final as soon as it is accepted.
+    pub(crate) kept: Option<BodyId>,
 }
 
 /// Reason why an accepted body can still be without effect.
@@ -91,10 +110,12 @@ enum Fault {
     Signature,
     Unregistered,
     Key,
+    /// Another account signs for the private device.
+    OtherSigner,
     Membership,
     Expired,
     SequenceUsed,
-    /// The sequence is used, and the node no longer knows by which body.
+    /// The sequence is used, and neither node nor gateway still knows by which body.
     Pruned,
 }
 
@@ -107,6 +128,11 @@ impl Fault {
                 ("no_account", "the account is not registered; send its registration first")
             }
             Self::Key => (codes::BAD_KEY, "the key is not in force; sign with the current key"),
+            Self::OtherSigner => (
+                codes::BAD_KEY,
+                "another key signs for this private device; after a change of the board, get a new \
+                 token with `weft device token`",
+            ),
             Self::Membership => (
                 codes::NOT_MEMBER,
                 "the account is no member of the network; have it claimed or added",
@@ -115,7 +141,7 @@ impl Fault {
             Self::SequenceUsed => ("seq_used", "the sequence is used; sign the content again"),
             Self::Pruned => (
                 codes::PRUNED,
-                "the sequence is used, and the node has pruned its body; sign the content again \
+                "the sequence is used, and its body is no longer known; sign the content again \
                  unless you have sent this body before",
             ),
         }
@@ -132,6 +158,11 @@ pub(crate) struct Rejection {
 }
 
 impl Rejection {
+    /// Whether only the owner can end this refusal, with a new token.
+    pub(crate) fn is_of_other_signer(&self) -> bool {
+        self.fault == Fault::OtherSigner
+    }
+
     /// Adds the members that make the JSON object of a refusal a receipt of this body.
     pub(crate) fn add_to(&self, refusal: &mut Value) {
         let Some(members) = refusal.as_object_mut() else { return };

@@ -193,8 +193,16 @@ mod tests {
         let (body, issuer, next) = (sealed.body.id(), sealed.body.issuer, account.next());
         let (device, content) = ("a".parse().unwrap(), Content::Sealed(sealed.to_bytes()));
         let view = LedgerView { asked, account: account.clone(), next, lacks_registration: false };
-        let finding =
-            Finding { body, issuer, sequence, ledger: Some(view), verdict: Verdict::Valid };
+        let finding = Finding {
+            body,
+            issuer,
+            sequence,
+            key: issuer.first_key(),
+            signature: body.0,
+            ledger: Some(view),
+            verdict: Verdict::Valid,
+            private: None,
+        };
         (Entry { id: MessageId(number), device, received: Time::ZERO, content }, finding)
     }
 

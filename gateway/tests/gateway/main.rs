@@ -28,6 +28,7 @@ mod offline;
 mod outage;
 mod payments;
 mod private;
+mod private_signed;
 mod pruned;
 mod reader_sessions;
 mod readers;

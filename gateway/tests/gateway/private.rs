@@ -34,7 +34,7 @@ use crate::{
 };
 
 const SECRET: &[u8] = b"secret 21.4";
-const DEVICE: Address = Address::of(KeyId([1; 32]));
+pub(crate) const DEVICE: Address = Address::of(KeyId([1; 32]));
 
 /// Adds the private and claimed device `hall`, and returns its token.
 pub(crate) fn private_device(network: &TestNetwork) -> String {
@@ -130,7 +130,7 @@ async fn subscribers_get_no_private_reading() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn signed_bodies_and_readings_without_an_owner_are_refused() {
+async fn a_registration_with_a_reading_and_readings_without_an_owner_are_refused() {
     let network = TestNetwork::new();
     let token = private_device(&network);
     let gateway = network.gateway(&unreachable_node()).await;
@@ -140,7 +140,7 @@ async fn signed_bodies_and_readings_without_an_owner_are_refused() {
     let signed = draft.seal(&key).unwrap().to_bytes();
     let kind = [("content-type", "application/vnd.weft.body")];
     let (status, answer) = post(&gateway, "/up/hall/temp", &token, &kind, signed).await;
-    assert!(status == 400 && answer.to_string().contains("bare reading"), "{answer}");
+    assert!(status == 400 && answer.to_string().contains("empty reading"), "{answer}");
 
     fs::write(network.path("claimed.toml"), "").unwrap();
     let (status, answer) = post(&gateway, "/up/hall/temp", &token, &[], SECRET).await;

@@ -245,6 +245,7 @@ impl DeliveryPipeline {
         permit: OwnedSemaphorePermit,
     ) -> Result<Option<InFlightBody>, SealFailure> {
         let now = self.sender.clock.date(self.now());
+        let entries = self.with_signed_rest(entries)?;
         let next = self.sender.chunks.next_body(&self.sender.store, entries, now);
         match next.map_err(SealFailure)? {
             None => Ok(None),
@@ -268,6 +269,21 @@ impl DeliveryPipeline {
                 self.sign_messages(payload, time, entries, Some(permit)).map(Some)
             }
         }
+    }
+
+    /// Adds the further readings of the signed message with which `entries` begin, because one
+    /// chunk takes all of them.
+    fn with_signed_rest(&self, mut entries: Vec<Entry>) -> Result<Vec<Entry>, StoreError> {
+        let store = &self.sender.store;
+        if let Some((first, newest)) = entries.first().zip(entries.last())
+            && let Some(last) = store.message_end(first.id).filter(|last| *last > newest.id)
+        {
+            let rest = store.snapshot_of(&first.device, &(newest.id.0 + 1..last.0 + 1));
+            let mut rest = rest.collect::<Result<Vec<_>, _>>()?;
+            self.sender.date(&mut rest, &[]);
+            entries.append(&mut rest);
+        }
+        Ok(entries)
     }
 
     /// Signs the payload of `entries` with its time, under the next sequence. Blocks.

@@ -1,0 +1,150 @@
+//! Stored signers of private devices, and the signed messages whose readings are in the queue.
+//!
+//! ```text
+//! P | device 36             -> pin              the account that may sign under the present token
+//! Q | issuer 32 | device 36 -> used sequences
+//! R | issuer 32 | device 36 -> count 8          of those that were last seen on the ledger too
+//! S | first id 8 BE         -> last id 8 | message
+//! ```
+//!
+//! Invariant: one write stores a message, its readings, its sequence and its final receipt. The
+//! write that removes its first reading removes the message.
+
+use std::collections::HashMap;
+
+use weft_core::{
+    address::Address,
+    codec::{Decode, Encode as _},
+    device::AccountRef,
+};
+use weft_durable::Database;
+use weft_formats::signed::Message;
+
+use super::{
+    Store, StoreError, WriteBatch,
+    store::{counter, key},
+};
+use crate::{
+    lock::lock,
+    signed::{Pin, UsedSequences},
+    upload::MessageId,
+};
+
+const PIN: u8 = b'P';
+const USED: u8 = b'Q';
+const DISCLOSURES: u8 = b'R';
+const MESSAGE: u8 = b'S';
+
+/// An account that signs, or has signed, for a private device.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Signer {
+    pub(crate) issuer: Address,
+    pub(crate) device: AccountRef,
+}
+
+/// The number of the last reading of each stored message, by that of its first. In memory, so that
+/// other private readings cost no read.
+pub(super) type MessageEnds = HashMap<MessageId, MessageId>;
+
+impl Signer {
+    fn key(self, kind: u8) -> Vec<u8> {
+        [vec![kind], self.issuer.to_bytes(), self.device.to_bytes()].concat()
+    }
+}
+
+impl Store {
+    pub(super) fn pin(&self, device: AccountRef) -> Result<Option<Pin>, StoreError> {
+        self.records.get(key(PIN, &device.to_bytes()))?.map(|value| decode(&value)).transpose()
+    }
+
+    pub(crate) fn used_sequences(
+        &self,
+        signer: Signer,
+    ) -> Result<Option<UsedSequences>, StoreError> {
+        self.records.get(signer.key(USED))?.map(|value| decode(&value)).transpose()
+    }
+
+    /// Returns the sequences that `issuer` has used for each private device.
+    pub(super) fn sequences_of(&self, issuer: Address) -> Result<Vec<UsedSequences>, StoreError> {
+        let records = self.database.prefix(key(USED, &issuer.to_bytes()));
+        records.map(|item| decode(&item.value()?)).collect()
+    }
+
+    /// Returns the signer that follows `after` in the order of the records, or the first one.
+    pub(crate) fn signer_after(&self, after: Option<Signer>) -> Result<Option<Signer>, StoreError> {
+        let start = after.map_or(vec![USED], |signer| [signer.key(USED), vec![0]].concat());
+        let Some(item) = self.database.range(start..vec![USED + 1]).next() else { return Ok(None) };
+        let found = item.key()?;
+        let issuer = decode(found.get(1..33).unwrap_or_default())?;
+        Ok(Some(Signer { issuer, device: decode(found.get(33..).unwrap_or_default())? }))
+    }
+
+    /// Returns the number of private bodies of which the owner knows that the ledger has them.
+    pub(crate) fn disclosures(&self, signer: Signer) -> Result<u64, StoreError> {
+        counter(&self.records, &signer.key(DISCLOSURES))
+    }
+
+    /// Stores that number durably. Blocks.
+    pub(crate) fn set_disclosures(&self, signer: Signer, count: u64) -> Result<(), StoreError> {
+        let mut writes = self.write_batch();
+        writes.insert(signer.key(DISCLOSURES), count.to_le_bytes());
+        writes.commit(None)
+    }
+
+    /// Returns the last reading of the signed message that begins with the reading `first`.
+    pub(crate) fn message_end(&self, first: MessageId) -> Option<MessageId> {
+        lock(&self.message_ends).get(&first).copied()
+    }
+
+    /// Returns the signed message that begins with the reading `first`.
+    pub(crate) fn signed_message(&self, first: MessageId) -> Result<Option<Message>, StoreError> {
+        let value = self.records.get(message_key(first))?;
+        value.map(|value| decode(value.get(8..).unwrap_or_default())).transpose()
+    }
+
+    /// Adds the removal of the message that begins with the reading `first`, if there is one.
+    pub(super) fn remove_signed(&self, first: MessageId, writes: &mut WriteBatch<'_>) {
+        if lock(&self.message_ends).remove(&first).is_some() {
+            writes.remove(message_key(first));
+        }
+    }
+
+    /// Adds a message. Its readings are those of its stream from `first` to `last`.
+    pub(super) fn add_signed(
+        &self,
+        first: MessageId,
+        last: MessageId,
+        message: &Message,
+        writes: &mut WriteBatch<'_>,
+    ) {
+        let value = [last.0.to_le_bytes().to_vec(), message.to_bytes()].concat();
+        writes.insert(message_key(first), value);
+        // A failed write ends the store, and this index with it.
+        lock(&self.message_ends).insert(first, last);
+    }
+}
+
+impl WriteBatch<'_> {
+    pub(super) fn set_signer(&mut self, signer: Signer, pin: Pin, used: &UsedSequences) {
+        self.insert(key(PIN, &signer.device.to_bytes()), pin.to_bytes());
+        self.insert(signer.key(USED), used.to_bytes());
+    }
+}
+
+pub(super) fn load_message_ends(database: &Database) -> Result<MessageEnds, StoreError> {
+    let parse = |item: fjall::Guard| {
+        let (key, value) = item.into_inner()?;
+        let damaged = || StoreError::Record("a signed message without its number".to_owned());
+        let first = u64::from_be_bytes(*key.last_chunk().ok_or_else(damaged)?);
+        Ok((MessageId(first), decode(value.get(..8).unwrap_or_default())?))
+    };
+    database.prefix([MESSAGE]).map(parse).collect()
+}
+
+fn message_key(first: MessageId) -> Vec<u8> {
+    key(MESSAGE, &first.0.to_be_bytes())
+}
+
+fn decode<T: Decode>(bytes: &[u8]) -> Result<T, StoreError> {
+    T::from_bytes(bytes).map_err(|error| StoreError::Record(format!("a signer: {error}")))
+}
