@@ -7,7 +7,7 @@
 //! Invariant: a chunk is on disk before its batch is sent, and its batch is final before the chunk
 //! is for sale.
 
-use std::{ops::Range, sync::Arc};
+use std::{mem, ops::Range, sync::Arc};
 
 use futures_util::{StreamExt as _, future::BoxFuture, stream::FuturesOrdered};
 use tokio::{
@@ -20,6 +20,7 @@ use weft_core::{
     time::{Span, Time},
     tx::{ContentType, Data, Payload, SealedBody, StreamName},
 };
+use weft_formats::signed::{Message, Signatures};
 
 use super::{
     batch_bundler::{BatchRequest, BundlerQueue, Caller},
@@ -71,6 +72,8 @@ pub enum ChunkSealerError {
 pub(crate) enum SealerInput {
     /// A reading for sale.
     Reading(Reading),
+    /// The readings of a signed message, which share a chunk. Only for a sealer that blinds.
+    Signed(Box<Message>),
     /// All spans in which the owner has erased readings.
     Erased(Vec<Range<Time>>),
 }
@@ -96,6 +99,8 @@ pub(super) struct ChunkSealer {
     pub(super) secret: StreamSecret,
     pub(super) level: SealLevel,
     pub(super) chunker: Chunker,
+    /// The signatures of the chunk that the chunker fills. It has only signed readings, or none.
+    pub(super) signatures: Signatures,
     /// The count of live chunks, if the offer is priced per net reading. The size of a chunk then
     /// changes no price, so stored readings get large chunks.
     pub(super) net_count: Option<usize>,
@@ -109,6 +114,12 @@ pub(super) struct ChunkSealer {
     /// Sequence after the chunks that were sealed before the last erasure.
     pub(super) erasable_below: u64,
     pub(super) next: u64,
+}
+
+/// The readings of a complete chunk, with their signatures.
+struct CompleteChunk {
+    chunk: Chunk,
+    signatures: Signatures,
 }
 
 /// A chunk on its way to the ledger. Resolves once its batch is final.
@@ -148,13 +159,19 @@ impl ChunkSealer {
                 }
                 input = inputs.recv(), if !has_ended && has_room => match input {
                     Some(SealerInput::Reading(reading)) => self.push(reading, !inputs.is_empty())?,
+                    Some(SealerInput::Signed(message)) => {
+                        self.push_signed(&message, !inputs.is_empty())
+                    }
                     Some(SealerInput::Erased(spans)) => self.handle_erasure(spans, &out).await?,
                     None => {
                         has_ended = true;
-                        self.chunker.take()
+                        self.take()
                     }
                 },
-                () = wait_until(due), if has_room => self.chunker.cut_due(clock::steady()),
+                () = wait_until(due), if has_room => {
+                    let due = self.chunker.cut_due(clock::steady());
+                    self.complete(due)
+                }
             };
             let Some(chunk) = chunk else { continue };
             in_flight.push_back(self.seal(chunk, &out).await?);
@@ -163,15 +180,53 @@ impl ChunkSealer {
     }
 
     /// `has_backlog`: further readings wait.
-    fn push(&mut self, reading: Reading, has_backlog: bool) -> Result<Option<Chunk>, ChunkerError> {
+    fn push(
+        &mut self,
+        reading: Reading,
+        has_backlog: bool,
+    ) -> Result<Option<CompleteChunk>, ChunkerError> {
+        self.size_chunks(reading.time, has_backlog);
+        if self.signatures.is_empty() {
+            let chunk = self.chunker.push(clock::steady(), reading)?;
+            return Ok(self.complete(chunk));
+        }
+        let signed = self.take();
+        // If the next chunk is complete too, it waits for the next reading or for its deadline.
+        self.chunker.push_together(clock::steady(), &[reading]);
+        Ok(signed)
+    }
+
+    /// As [`Self::push`]. The limit of the signatures keeps a chunk below that of its bytes.
+    fn push_signed(&mut self, message: &Message, has_backlog: bool) -> Option<CompleteChunk> {
+        let readings = message.readings();
+        self.size_chunks(readings.last()?.time, has_backlog);
+        let joins = !self.signatures.is_empty()
+            && self.signatures.has_room(message)
+            && self.chunker.has_room(readings);
+        let earlier = if joins { None } else { self.take() };
+        self.signatures.add(self.chunker.count(), message);
+        let is_complete = self.chunker.push_together(clock::steady(), readings);
+        if earlier.is_none() && is_complete { self.take() } else { earlier }
+    }
+
+    fn take(&mut self) -> Option<CompleteChunk> {
+        let chunk = self.chunker.take();
+        self.complete(chunk)
+    }
+
+    fn complete(&mut self, chunk: Option<Chunk>) -> Option<CompleteChunk> {
+        Some(CompleteChunk { chunk: chunk?, signatures: mem::take(&mut self.signatures) })
+    }
+
+    /// Sets the count of a chunk for the next readings, which have this `time`.
+    fn size_chunks(&mut self, time: Time, has_backlog: bool) {
         if let Some(live) = self.net_count {
-            let is_stored = has_backlog || reading.time + LIVE_AGE_MAX < clock::now();
+            let is_stored = has_backlog || time + LIVE_AGE_MAX < clock::now();
             let count = if is_stored { live.max(STORED_COUNT) } else { live };
             let sample = self.retention.sample_readings();
             self.chunker.set_count(sample.map_or(count, |room| count.min(room.into())));
             self.chunker.set_hourly_from(sample.is_none().then(|| live.max(STORED_COUNT_MIN)));
         }
-        self.chunker.push(clock::steady(), reading)
     }
 
     /// Erases the final chunks. Returns the begun chunk, which must take no later reading.
@@ -179,8 +234,8 @@ impl ChunkSealer {
         &mut self,
         spans: Vec<Range<Time>>,
         out: &mpsc::Sender<SealerEvent>,
-    ) -> Result<Option<Chunk>, StoreError> {
-        let begun = self.chunker.take();
+    ) -> Result<Option<CompleteChunk>, StoreError> {
+        let begun = self.take();
         self.erasable_below = self.next + u64::from(begun.is_some());
         self.eraser.spans = spans.into();
         self.erase(out).await?;
@@ -199,10 +254,13 @@ impl ChunkSealer {
     /// Seals and stores a chunk. Deletes the oldest chunks beyond the retention limits.
     async fn seal(
         &mut self,
-        mut chunk: Chunk,
+        CompleteChunk { mut chunk, signatures }: CompleteChunk,
         out: &mpsc::Sender<SealerEvent>,
     ) -> Result<Publication, ChunkSealerError> {
-        if self.blinds {
+        if !signatures.is_empty() {
+            chunk = seal::blind_with_signatures(chunk.into_readings(), &signatures)
+                .expect("the count leaves room");
+        } else if self.blinds {
             chunk = seal::blind(chunk.into_readings(), ContentType::BLINDING)
                 .expect("the chunker leaves room");
         }

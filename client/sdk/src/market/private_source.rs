@@ -8,14 +8,17 @@
 //! Invariant: each erasure of the owner reaches the chunks of the seller.
 
 use std::{
-    collections::VecDeque,
+    collections::{BTreeMap, VecDeque},
     fs,
     path::{Path, PathBuf},
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
 use serde::{Deserialize, Serialize};
-use weft_client::host::market::{LostChunks, MarketError, SaleStart, StreamSale};
+use weft_client::host::{
+    content::signed::{self, Message},
+    market::{LostChunks, MarketError, SaleStart, StreamSale},
+};
 use weft_core::time::Time;
 use weft_market::store::{FjallStore, SellerRecords, StoreError};
 use weft_text::files::{beside, replace_private_file};
@@ -25,7 +28,7 @@ use crate::{
     argument::{FROM_STREAM, KEY},
     private::{
         access::StreamAccess,
-        chunks::{ChunkReader, ReaderEvent},
+        chunks::{ChunkReader, OpenedReading, PostedBatch, ReaderEvent},
     },
 };
 
@@ -216,15 +219,44 @@ impl PrivateSource {
                     continue;
                 }
             };
+            let messages = signed_messages(&posted, &readings);
+            let mut unsold = Vec::new();
             for (skip, opened) in (1..).zip(readings) {
-                if sold.is_sold(reader.gap_end > 0, opened.reading.time) {
-                    continue;
+                if !sold.is_sold(reader.gap_end > 0, opened.reading.time) {
+                    unsold.push((Position { chunk: posted.batch.chunk, skip }, opened));
                 }
-                if let Some(pending) = &mut self.progress().pending {
-                    pending.push_back(Position { chunk: posted.batch.chunk, skip });
-                }
-                sale.publish(opened.reading).await?;
             }
+            self.publish_all(sale, messages, unsold).await?;
+        }
+        Ok(())
+    }
+
+    /// Publishes the `unsold` readings of a chunk. A message keeps its signature only as a whole.
+    async fn publish_all(
+        &self,
+        sale: &StreamSale,
+        mut messages: BTreeMap<usize, Message>,
+        unsold: Vec<(Position, OpenedReading)>,
+    ) -> Result<(), Error> {
+        let mut rest = unsold.as_slice();
+        while let Some((_, first)) = rest.first() {
+            let start = usize::from(first.item);
+            let is_whole = |message: &Message| {
+                let count = message.readings().len();
+                let last = rest.get(..count).and_then(<[_]>::last);
+                last.is_some_and(|(_, last)| usize::from(last.item) + 1 == start + count)
+            };
+            let message = messages.remove(&start).filter(is_whole);
+            let (taken, later) =
+                rest.split_at(message.as_ref().map_or(1, |it| it.readings().len()));
+            if let Some(pending) = &mut self.progress().pending {
+                pending.extend(taken.iter().map(|(position, _)| *position));
+            }
+            match message {
+                Some(message) => sale.publish_signed(message).await?,
+                None => sale.publish(first.reading.clone()).await?,
+            }
+            rest = later;
         }
         Ok(())
     }
@@ -266,6 +298,16 @@ impl PrivateSource {
             &serde_json::to_string(cursor).map_err(Error::failed)?,
         )?)
     }
+}
+
+/// The messages that the sensor has signed in a chunk, by the index of their first reading.
+fn signed_messages(posted: &PostedBatch, readings: &[OpenedReading]) -> BTreeMap<usize, Message> {
+    let blinding = posted.blinding.as_ref();
+    if blinding.and_then(signed::sensor).is_none() {
+        return BTreeMap::new();
+    }
+    let readings = Vec::from_iter(readings.iter().map(|opened| opened.reading.clone()));
+    signed::messages(&readings, blinding).into_iter().collect()
 }
 
 fn load(file: &Path) -> Result<Option<Cursor>, Error> {

@@ -5,13 +5,14 @@
 
 use std::{
     future::pending,
+    mem,
     sync::{Arc, Mutex},
     time::Duration,
 };
 
 use tokio::{
     sync::{Notify, watch},
-    time::sleep,
+    time::{sleep, timeout},
 };
 use weft_core::{
     market::{batch::Reading, objects::Listing},
@@ -32,7 +33,7 @@ use super::{
     lock,
     site::Offers,
 };
-use crate::host::content::offer::{Profile, ProfileObserver};
+use crate::host::content::offer::{Profile, ProfileObserver, Sensor};
 
 /// Pause between two requests for the offer.
 const FOLLOW_PAUSE: Duration = Duration::from_secs(1);
@@ -66,7 +67,19 @@ pub(super) struct OfferState {
 /// The observations of a sale's readings.
 pub(super) struct Observations {
     observer: Mutex<ProfileObserver>,
+    signers: Mutex<Signers>,
     changed: Notify,
+    /// Notified when the offer names another sensor, or promises less. Buyers check that statement,
+    /// so it does not wait like the others.
+    signers_changed: Notify,
+}
+
+/// The signers of the readings of a sale.
+#[derive(Debug, Default)]
+struct Signers {
+    /// The sensor of the newest signed message.
+    sensor: Option<Sensor>,
+    has_readings: bool,
 }
 
 pub(super) struct OfferKeeper {
@@ -87,11 +100,16 @@ impl Observations {
         wanted: &WantedOffer,
         records: &SellerRecords,
         secret: StreamSecret,
+        has_readings: bool,
     ) -> Result<Self, MarketError> {
         let listed = wanted.details.profile.clone();
         let is_described = listed.since.is_some();
-        let observer = Mutex::new(ProfileObserver::new(listed));
-        let observations = Self { observer, changed: Notify::new() };
+        let observations = Self {
+            signers: Mutex::new(Signers { sensor: listed.sensor.clone(), has_readings }),
+            observer: Mutex::new(ProfileObserver::new(listed)),
+            changed: Notify::new(),
+            signers_changed: Notify::new(),
+        };
         if !is_described {
             for reading in newest_readings(records, secret).await? {
                 observations.add(wanted.offer.stream.as_str(), &reading);
@@ -104,6 +122,34 @@ impl Observations {
         if lock(&self.observer).observe(stream, reading) {
             self.changed.notify_one();
         }
+    }
+
+    /// Notes the address of the sensor that has signed the next readings; `None` for unsigned ones.
+    pub(super) fn add_signer(&self, address: Option<String>) {
+        if lock(&self.signers).add(address) {
+            self.changed.notify_one();
+            self.signers_changed.notify_one();
+        }
+    }
+
+    fn profile(&self) -> Profile {
+        let mut profile = lock(&self.observer).profile().clone();
+        profile.sensor.clone_from(&lock(&self.signers).sensor);
+        profile
+    }
+}
+
+impl Signers {
+    /// Returns whether the statement of the offer has changed.
+    fn add(&mut self, address: Option<String>) -> bool {
+        let has_earlier = mem::replace(&mut self.has_readings, true);
+        let known = self.sensor.as_ref().map(|sensor| &sensor.address);
+        if address.as_ref() == known {
+            return false;
+        }
+        let partial = has_earlier || known.is_some();
+        let sensor = address.or(known.cloned()).map(|address| Sensor::new(address, partial));
+        mem::replace(&mut self.sensor, sensor) != self.sensor
     }
 }
 
@@ -210,10 +256,12 @@ impl OfferKeeper {
         let mut pause = DESCRIBE_PAUSE_MIN;
         loop {
             observations.changed.notified().await;
-            sleep(pause).await;
+            sleep(DESCRIBE_PAUSE_MIN).await;
+            let rest = pause.saturating_sub(DESCRIBE_PAUSE_MIN);
+            // The timeout is the usual end of the pause.
+            let _ = timeout(rest, observations.signers_changed.notified()).await;
             pause = (pause * 2).min(DESCRIBE_PAUSE_MAX);
-            let observed = lock(&observations.observer).profile().clone();
-            match self.describe(observed).await {
+            match self.describe(observations.profile()).await {
                 Ok(()) => continue,
                 Err(MarketError::Ledger(error)) if error.is_passing() => {}
                 Err(error) => {
@@ -279,4 +327,26 @@ async fn newest_readings(
         Ok(readings)
     })
     .await
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_offer_promises_signatures_only_if_one_sensor_has_signed_all() {
+        // A dash is an unsigned reading.
+        let stated = |readings: &str| {
+            let mut signers = Signers::default();
+            for signer in readings.chars() {
+                signers.add((signer != '-').then(|| signer.to_string()));
+            }
+            signers.sensor.map(|sensor| (sensor.address, sensor.partial))
+        };
+        assert_eq!(stated("--"), None);
+        assert_eq!(stated("aa"), Some(("a".into(), false)));
+        for readings in ["-a", "a-", "a-a", "ba", "aba"] {
+            assert_eq!(stated(readings), Some(("a".into(), true)), "{readings}");
+        }
+    }
 }

@@ -5,7 +5,7 @@ use std::{
     path::Path,
     sync::{
         Arc,
-        atomic::{AtomicBool, Ordering},
+        atomic::{AtomicBool, AtomicUsize, Ordering},
     },
     time::Duration,
 };
@@ -22,6 +22,7 @@ use weft_core::{
     time::Time,
     tx::{SealedBody, StreamName},
 };
+use weft_formats::signed::Message;
 use weft_market::{
     drive::{
         Ledger, SellerService, SellerServiceEvent, SellerServiceSettings, ServiceOptions,
@@ -50,6 +51,8 @@ pub struct StreamSale {
     listing: Listing,
     is_blinded: bool,
     is_net: bool,
+    /// Number of the next readings that can become part of the free sample.
+    sample_room: AtomicUsize,
     start: SaleStart,
     records: SellerRecords,
     observations: Option<Arc<Observations>>,
@@ -129,7 +132,10 @@ impl StreamSale {
         let settled = settle_channels(&*ledger, &records, Some(listing.id), options.lapses);
         start.warnings.extend(settled.await?);
         let observations = match wanted.details.describes_readings {
-            true => Some(Arc::new(Observations::open(&wanted, &records, secret.clone()).await?)),
+            true => {
+                let opened = Observations::open(&wanted, &records, secret.clone(), start.next > 0);
+                Some(Arc::new(opened.await?))
+            }
             false => None,
         };
         let others = ledger.own_listings(&sale.stream).await?.into_iter().map(|other| other.id);
@@ -162,7 +168,10 @@ impl StreamSale {
             offers: site.offers.clone(),
             service: service.clone(),
         };
+        // Each chunk has a reading, so later chunks lie beyond the sample.
+        let sample_room = u64::from(listing.offer.sample.readings).saturating_sub(start.next);
         Ok(Self {
+            sample_room: usize::try_from(sample_room).unwrap_or(usize::MAX).into(),
             service,
             ledger,
             listing,
@@ -225,8 +234,40 @@ impl StreamSale {
     /// Publishes one reading. Waits while too many readings are on their way to the ledger.
     pub async fn publish(&self, reading: Reading) -> Result<(), MarketError> {
         let stream = self.listing.offer.stream.as_str();
-        self.observations.iter().for_each(|observations| observations.add(stream, &reading));
+        if let Some(observations) = &self.observations {
+            observations.add(stream, &reading);
+            observations.add_signer(None);
+        }
+        let less = |room: usize| room.checked_sub(1);
+        // An error means that the sample is full.
+        let _ = self.sample_room.fetch_update(Ordering::Relaxed, Ordering::Relaxed, less);
         Ok(self.service.publish(reading).await?)
+    }
+
+    /// Whether chunks can carry signatures. Other prices would count them, or would give a whole
+    /// message for the price of one reading.
+    #[doc(hidden)]
+    pub const fn carries_signatures(&self) -> bool {
+        self.is_net && self.is_blinded
+    }
+
+    /// Publishes the readings of `message` in one chunk, with the signature of their sensor if the
+    /// offer allows that. The free sample gets none.
+    #[doc(hidden)]
+    pub async fn publish_signed(&self, message: Message) -> Result<(), MarketError> {
+        let stream = self.listing.offer.stream.as_str();
+        let is_free = self.sample_room.load(Ordering::Relaxed) > 0;
+        if is_free || !self.carries_signatures() || !message.is_for(stream) {
+            for reading in message.readings() {
+                self.publish(reading.clone()).await?;
+            }
+            return Ok(());
+        }
+        if let Some(observations) = &self.observations {
+            message.readings().iter().for_each(|reading| observations.add(stream, reading));
+            observations.add_signer(Some(message.sensor().text(self.ledger.poster().kind())));
+        }
+        Ok(self.service.publish_signed(message).await?)
     }
 
     /// Deletes each chunk with a reading in `spans`, which are all erased spans of the stream.

@@ -45,6 +45,7 @@ use weft_core::{
     time::Time,
     units::Amount,
 };
+use weft_formats::signed::Message;
 
 pub(super) use self::ledger_tasks::LedgerPermits;
 pub use self::{
@@ -185,6 +186,14 @@ impl SellerService {
             .send(SealerInput::Reading(reading))
             .await
             .map_err(|_| SellerServiceError::Closed)
+    }
+
+    /// Queues the readings of a message for one chunk, which carries the signature in its blinding.
+    /// The offer must be net, and its chunks blinded.
+    #[doc(hidden)]
+    pub async fn publish_signed(&self, message: Message) -> Result<(), SellerServiceError> {
+        let input = SealerInput::Signed(message.into());
+        self.sealer.send(input).await.map_err(|_| SellerServiceError::Closed)
     }
 
     /// Queues the deletion of each chunk with a reading in `spans`, which are all erased spans of

@@ -11,6 +11,7 @@ use tokio::{
     task::{JoinHandle, spawn_blocking},
 };
 use weft_core::{digest::BodyId, keys::Verify, time::Time};
+use weft_formats::signed::Signatures;
 
 use super::{
     LedgerPermits, SellerPort, SellerService, SellerServiceError, SellerServiceSettings,
@@ -107,6 +108,7 @@ impl SellerService {
             level: settings.level,
             blinds: blinded_from.is_some(),
             chunker,
+            signatures: Signatures::default(),
             net_count: is_net.then_some(settings.cut.count),
             writer: writer.clone(),
             ledger: ledger.clone(),
