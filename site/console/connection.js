@@ -4,14 +4,16 @@ import { choice, el, facts, replace } from "../shared/dom.js";
 import { devicePath, get, networkId, post } from "./api.js";
 import { confirm, copyable, note } from "./forms.js";
 
+/** @typedef {{network: string, isPrivate: boolean}} Firmware the facts for a board that signs */
+
 /**
  * @param {import("./api.js").Status} status
  * @param {string} name
  * @param {string} token
- * @param {string} [network] only for a public device, whose firmware can sign
+ * @param {Firmware} [firmware]
  * @param {string} [first] the protocol that is shown first
  */
-export function connectionSettings(status, name, token, network, first = "MQTT") {
+export function connectionSettings(status, name, token, firmware, first = "MQTT") {
   const { hosts, sensor_host, ports, demo_node } = status;
   // Without --lan, a demo listens only on loopback.
   const host = demo_node ? "127.0.0.1" : sensor_host;
@@ -46,14 +48,17 @@ export function connectionSettings(status, name, token, network, first = "MQTT")
         `topic # out 1 sensors/ up/${name}/`].join("\n")),
     ],
   };
-  if (network) {
+  if (firmware) {
+    const { network, isPrivate } = firmware;
     const bytes = [0, 2, 4, 6].map((at) => `0x${network.slice(at, at + 2)}`).join(", ");
     protocols.Firmware = () => [
       note("For a board that signs with the tiny client, put these lines into its program."),
       copyable("Lines", [`HOST "${host}"`, `PORT ${ports.http}`, `DEVICE "${name}"`,
         `TOKEN "${token}"`, `NETWORK {${bytes}}`].map((line) => `#define WEFT_${line}`).join("\n")),
-      note("Its readings appear here once you accept the address that the board prints."),
-      copyable("Command", `weft device name ${name} --signed-by ADDRESS`),
+      isPrivate ? note("The first board that signs with this token is the only one accepted.") : [
+        note("Its readings appear here once you accept the address that the board prints."),
+        copyable("Command", `weft device name ${name} --signed-by ADDRESS`),
+      ],
     ];
   }
   const shown = el("div", { class: "view" }, protocols[first]());
@@ -76,9 +81,10 @@ export function connectionSettings(status, name, token, network, first = "MQTT")
 export async function replaceToken(status, name) {
   const device = await get(devicePath(name));
   // A token must be replaceable while the node is not ready.
-  const network = device.private ? undefined : await networkId().catch(() => undefined);
+  const network = await networkId().catch(() => undefined);
+  const firmware = network ? { network, isPrivate: device.private } : undefined;
   const { token } = await post(`${devicePath(name)}/tokens`);
-  return connectionSettings(status, name, token, network);
+  return connectionSettings(status, name, token, firmware);
 }
 
 /** @type {(status: import("./api.js").Status, name: string, replaced?: () => void) => void} */

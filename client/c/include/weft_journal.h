@@ -27,14 +27,14 @@ extern "C" {
 #define WEFT_JOURNAL_ANSWER -65        /* the answer is no delivery receipt */
 /* Refusals of a message. Its readings return in the next message; send that after a pause. */
 #define WEFT_JOURNAL_SEQUENCE_USED -66 /* another body has used the sequence */
-#define WEFT_JOURNAL_BAD_KEY -67       /* the device is disabled, or its key was replaced */
+#define WEFT_JOURNAL_BAD_KEY -67       /* the device is disabled, or has another key */
 #define WEFT_JOURNAL_NOT_MEMBER -68    /* the account is no member of the network */
 #define WEFT_JOURNAL_REJECTED -69      /* the node lacked account or key, or got damaged bytes */
 #define WEFT_JOURNAL_FUEL -70          /* the module of an agreement needs more fuel */
 /* Further errors of weft_journal_sync. */
 #define WEFT_JOURNAL_NO_RESPONSE -71   /* the link has returned no response */
 #define WEFT_JOURNAL_LOGIN -72         /* wrong name or token, or the device is disabled */
-#define WEFT_JOURNAL_DENIED -73        /* wrong network, or the device is private */
+#define WEFT_JOURNAL_DENIED -73        /* wrong network, or a report of a private device */
 #define WEFT_JOURNAL_BUSY -74          /* the gateway is unavailable, or the quota is used */
 #define WEFT_JOURNAL_TIMEOUT -75       /* the message is still pending after 20 answers */
 #define WEFT_JOURNAL_NO_TIME -76       /* the response to the request for the time has none */

@@ -274,7 +274,8 @@ fn sensor_settings(name: &str, token: &str, readers: &str, site: &SiteStatus) ->
     )
 }
 
-/// The lines for a firmware with the tiny client. A gateway cannot keep its readings private.
+/// The lines for a firmware with the tiny client. Any account can post a public reading, so only a
+/// private device learns its signer by itself.
 fn firmware_settings(
     name: &str,
     token: &str,
@@ -282,24 +283,25 @@ fn firmware_settings(
     site: &SiteStatus,
     network: Option<NetworkId>,
 ) -> String {
-    if is_private {
-        return "\nnote    a firmware that signs with the tiny client needs a device with --public"
-            .to_owned();
-    }
     let Some(NetworkId(network)) = network else { return String::new() };
     let network = network.map(|byte| format!("{byte:#04x}")).join(", ");
     let host = site.host_for_sensors();
     let port = site.ports.http;
-    format!(
+    let mut lines = format!(
         "\n\nFor a firmware that signs with the tiny client:\n\
          #define WEFT_HOST \"{host}\"\n\
          #define WEFT_PORT {port}\n\
          #define WEFT_DEVICE \"{name}\"\n\
          #define WEFT_TOKEN \"{token}\"\n\
-         #define WEFT_NETWORK {{{network}}}\n\
-         Its readings appear once you accept the address that the firmware prints:\n\
-         weft device name {name} --signed-by ADDRESS"
-    )
+         #define WEFT_NETWORK {{{network}}}"
+    );
+    if !is_private {
+        lines += &format!(
+            "\nIts readings appear once you accept the address that the firmware prints:\n\
+             weft device name {name} --signed-by ADDRESS"
+        );
+    }
+    lines
 }
 
 #[derive(Debug, clap::Args)]
