@@ -159,7 +159,7 @@ def _command(device: Device, reading: Reading, form: str, time_s: int = 0) -> tu
     }[form]
 
 
-def _store(story: Story, company: Company, command: tuple[str, ...], sent: list[Reading]) -> None:
+def store(story: Story, company: Company, command: tuple[str, ...], sent: list[Reading]) -> None:
     """Tells the model of acknowledged readings, and reads them at once unless they are many."""
     folder = company.folder
     first = sent[0]
@@ -177,7 +177,7 @@ def send_now(story: Story, company: Company, reading: Reading, form: str) -> Non
     """Sends a reading that the site dates."""
     command = _command(company.folder.devices[reading.device], reading, form)
     story.host(company).run(*command).ok()
-    _store(story, company, command, [replace(reading, latest=story.lab.now_ms())])
+    store(story, company, command, [replace(reading, latest=story.lab.now_ms())])
 
 
 @step("always", 4)
@@ -198,7 +198,7 @@ def send_late(story: Story) -> None:
     command = _command(device, reading, form, time_s)
     story.host(company).run(*command).ok()
     dated = replace(reading, earliest=time_s * 1000, latest=time_s * 1000)
-    _store(story, company, command, [dated])
+    store(story, company, command, [dated])
 
 
 @step("history", 1.5)
@@ -209,14 +209,14 @@ def send_future(story: Story) -> None:
     form = story.pick("form", ["senml", "influx", "line"])
     command = _command(device, reading, form, time_s)
     ended = story.host(company).run(*command)
-    _require_warning(story, company, f"a reading of {device.name} ")
+    require_warning(story, company, f"a reading of {device.name} ")
     if form == "influx" and ended.code == CURL_REFUSED:
         return
     ended.ok()
     # A public reading gets the time of the ledger, which lags a little.
     lag = MINUTE * 1000 if device.is_public else 0
     dated = replace(reading, earliest=reading.earliest - lag, latest=story.lab.now_ms() + lag)
-    _store(story, company, command, [dated])
+    store(story, company, command, [dated])
 
 
 @step("devices", 0.5)
@@ -226,12 +226,13 @@ def exhaust_quota(story: Story) -> None:
     host = story.host(company)
     host.weft("device", "set", device.name, "--messages", "0").ok()
     host.run(*_command(device, reading, "mqtt")).ok()
-    _require_warning(story, company, f"`weft device set {device.name} --messages")
+    require_warning(story, company, f"`weft device set {device.name} --messages")
     host.weft("device", "set", device.name, "--messages", str(DEFAULT_MESSAGES)).ok()
     send_now(story, company, replace(reading, earliest=story.lab.now_ms()), "mqtt")
 
 
-def _require_warning(story: Story, company: Company, text: str) -> None:
+def require_warning(story: Story, company: Company, text: str) -> None:
+    """Checks that the site has a warning with this text."""
     if not any(text in warning for warning in story.get(company, "/site/v1/status")["warnings"]):
         story.report(Violation(Rule.WARNED, f"no warning of {company.name} has {text!r}"))
 
@@ -256,7 +257,7 @@ def import_history(story: Story) -> None:
         Reading(f"{device.name}/log", device.generation, value, time, time, is_public=False)
         for value, time in enumerate(times, first_value)
     ]
-    _store(story, company, command, readings)
+    store(story, company, command, readings)
 
 
 @step("history", 3)

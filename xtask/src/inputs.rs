@@ -54,7 +54,8 @@ pub(crate) const BEHAVIOURS: Inputs =
     program_and(&["testing/behaviours", "testing/python", RUNNER]);
 pub(crate) const CONSOLE: Inputs = program_and(&["testing/browser", RUNNER]);
 pub(crate) const YEAR: Inputs = program_and(&["testing/year", RUNNER]);
-pub(crate) const STORIES: Inputs = program_and(&["testing/stories", "testing/year", RUNNER]);
+pub(crate) const STORIES: Inputs =
+    program_and(&["testing/stories", "testing/year", "client/c", RUNNER]);
 pub(crate) const DATA: Inputs = program_and(&["testing/history", "testing/compat/files", RUNNER]);
 
 const fn paths(paths: &'static [&'static str]) -> Inputs {

@@ -139,7 +139,7 @@ pub(crate) const STEPS: &[Step] = &[
         .after(&["programs", "js-tools", "test"])
         .share(30),
     submission("stories", "sites keep their promises", inputs::STORIES, stories::step)
-        .after(&["programs", "test"])
+        .after(&["programs", "c-library", "test"])
         .share(60),
     submission(
         "slow",
@@ -229,7 +229,8 @@ pub(crate) const STEPS: &[Step] = &[
         .after(&["upgrade"]),
     release("full-year", "four validators and their users run for a year", year::full_step)
         .after(&["js-tools"]),
-    release("new-stories", "sites keep their promises with new seeds", stories::search_step),
+    release("new-stories", "sites keep their promises with new seeds", stories::search_step)
+        .after(&["c-library"]),
     release("package", "all packages work, also those for ARM", suites::package),
     release("semver", "the released Rust API is unchanged", semver::step),
     // In a build folder of its own, beside the other steps of a release.
