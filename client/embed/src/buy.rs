@@ -20,6 +20,7 @@ pub(crate) struct Args {
     first_chunk: Option<u64>,
     limit: Option<NonZeroU64>,
     level: String,
+    sensor_signature: Option<String>,
     committee: Option<PathBuf>,
     since: Option<String>,
     until: Option<String>,
@@ -36,6 +37,7 @@ pub(crate) struct SubscribeArgs {
     directory: PathBuf,
     limit: Option<u64>,
     refund: bool,
+    sensor_signature: Option<String>,
     level: String,
     committee: Option<PathBuf>,
 }
@@ -72,6 +74,8 @@ struct Row<'a> {
     body: String,
     chunk: u64,
     place: usize,
+    signature: &'a str,
+    sensor: Option<&'a str>,
 }
 
 pub(crate) async fn buy(client: &Client, args: Args, caller: &Caller) -> Result<(), Error> {
@@ -84,6 +88,7 @@ pub(crate) async fn buy(client: &Client, args: Args, caller: &Caller) -> Result<
     options.committee = args.committee;
     options.since = args.since;
     options.until = args.until;
+    options.sensor_signature = args.sensor_signature;
     let mut purchase = client.buy(&args.offer, &options).await?;
     while let Some(reading) = purchase.next().await? {
         deliver(reading, caller).await?;
@@ -106,6 +111,7 @@ pub(crate) async fn subscribe(
     options.refund = args.refund;
     options.level = parse_required("level", &args.level, parse_level)?;
     options.committee = args.committee;
+    options.sensor_signature = args.sensor_signature;
     let mut subscription = client.subscribe(&args.pattern, &options).await?;
     while let Some(reading) = subscription.next().await? {
         deliver(reading, caller).await?;
@@ -150,9 +156,12 @@ pub(crate) async fn refund(
 
 /// Returns once the program has processed all rows of `reading`.
 async fn deliver(reading: BoughtReading, caller: &Caller) -> Result<(), Error> {
-    let BoughtReading { decoded, ref stream, ref issuer, body, chunk, place, .. } = reading;
+    let BoughtReading { decoded, ref stream, ref issuer, body, chunk, place, signature, .. } =
+        reading;
+    let sensor = reading.sensor.as_deref();
     for decoded in decoded {
-        caller.item(Row { decoded, stream, issuer, body: body.to_string(), chunk, place }).await?;
+        let body = body.to_string();
+        caller.item(Row { decoded, stream, issuer, body, chunk, place, signature, sensor }).await?;
     }
     caller.confirm().await
 }

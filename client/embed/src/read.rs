@@ -18,6 +18,7 @@ pub(crate) struct Args {
     last: Option<NonZeroU32>,
     issuer: Option<String>,
     share: Option<String>,
+    sensor_signature: Option<String>,
     zone: Option<String>,
     every: Option<String>,
     #[serde(default)]
@@ -118,6 +119,7 @@ impl Args {
         options.last = self.last.map(NonZeroU32::get);
         options.issuer = self.issuer;
         options.zone = self.zone;
+        options.sensor_signature = self.sensor_signature;
         options.series = SeriesSelector::new(self.series.tags, self.series.fields);
         options.per_series = self.per_series;
         options.share = parse_some("share", self.share.as_deref())?;

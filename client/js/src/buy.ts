@@ -25,6 +25,13 @@ export interface PaidReading extends Content {
   place: number;
   /** Body id of the sealed batch. */
   batch: string;
+  /**
+   * Of `purchase`, `subscribe` and `bought`: whether the sensor has signed value and time itself,
+   * or only the value because it had no clock.
+   */
+  signature?: "signed" | "undated" | "unsigned";
+  /** Address of the sensor that has signed. */
+  sensor?: string;
 }
 
 export async function* buy(

@@ -28,6 +28,8 @@ export interface RangeCheck {
   /** The proven span must contain this start and this end. */
   since?: Date | number;
   until?: Date | number;
+  /** Requires that a sensor has signed each reading itself: `"any"`, or its address. */
+  sensorSignature?: string;
 }
 
 /** A part of time, without its end. */
@@ -44,6 +46,8 @@ export interface ProvenRange extends Interval {
   /** The commit whose state the proof has. */
   commit: number;
   summary: RangeSummary;
+  /** Addresses of the sensors that have signed readings themselves. */
+  sensors: string[];
   /** In the order of the ledger, with the times that the issuer stated. */
   readings: CountedReading[];
 }
@@ -79,7 +83,8 @@ export interface CountedReading extends Content {
 export async function verifyRange(
   proof: ArrayBuffer | ArrayBufferView, trust: Bytes, check: RangeCheck = {},
 ): Promise<ProvenRange> {
-  const proven = await call("verifyRange", await toClaim(proof, trust), ProofError);
+  const claim = { ...await toClaim(proof, trust), sensorSignature: check.sensorSignature };
+  const proven = await call("verifyRange", claim, ProofError);
   const { genesis, issuer, stream, commit, largestDelayMs, unopened, later } = proven;
   const { since, until } = toInterval(proven.span);
   const span = `from ${since.toISOString()} until ${until.toISOString()}`;
@@ -93,7 +98,7 @@ export async function verifyRange(
     && (to === undefined || (first < to && to <= end));
   if (!isRequired) throw new ProofError(`it shows only ${statement}`);
   return {
-    statement, genesis, issuer, stream, since, until, commit,
+    statement, genesis, issuer, stream, since, until, commit, sensors: proven.sensors,
     summary: {
       longestGap: toInterval(proven.longestGap), largestDelayMs, unopened, later,
       longestPause: proven.longestPause && toInterval(proven.longestPause),

@@ -10,7 +10,8 @@ import type {
   PlannerAction, PlannerInput, SessionPlan, Step,
 } from "./market/steps.js";
 import type {
-  BudgetMonth, Channel, Counter, KeptChunk, ListedOffer, OfferTerms, Range, Terms,
+  BudgetMonth, Channel, Counter, KeptChunk, ListedOffer, Marked, OfferTerms, Range, SignatureTerms,
+  Terms,
 } from "./market/types.js";
 import { type ModuleName, platform } from "./platform.js";
 import type { Selector } from "./selector.js";
@@ -45,7 +46,10 @@ interface Functions {
   buyerStart(request: Trusted & SessionPlan & {
     offer: ListedOffer; channel: Channel; signer: Signer; exposure?: string; level: string;
     machine?: number;
-  }): number;
+  } & SignatureTerms): number;
+  /** Each returns the reason for a refusal. */
+  signatureOfOffer(request: SignatureTerms): string | null;
+  signatureOfReading(request: Marked & { sensorSignature: string }): string | null;
   buyerStep(request: { handle: number; now: number; input: BuyerInput }): BuyerOutput;
   cells(texts: string[]): string[];
   channelChange(request: Validity & { id: string; expiry?: number }): string;
@@ -120,10 +124,10 @@ interface Functions {
     readings: { stream: string; id: string; body: string; rows: Row[] }[];
     payments: { to: string; amount: string; reference: string }[];
   };
-  verifyRange(request: { trust: string; proof: string }): {
+  verifyRange(request: { trust: string; proof: string; sensorSignature?: string }): {
     genesis: string; issuer: string; stream: string; span: Span; commit: number; later: number;
     unopened: number; longestGap: Span; largestDelayMs: number; halts: Span[]; haltsSince: number;
-    longestPause: Span | null; leaves: [committed: number, rows: Row[]][];
+    longestPause: Span | null; leaves: [committed: number, rows: Row[]][]; sensors: string[];
   };
 }
 
@@ -134,7 +138,8 @@ interface Exports {
 }
 
 /** The functions of the second module, which has the feature `market`. */
-const MARKET = /^(bill|buyer|channel|chunk|period|planner|purchase|sample)|^(cells|commitment)$/;
+const MARKET =
+  /^(bill|buyer|channel|chunk|period|planner|purchase|sample|signature)|^(cells|commitment)$/;
 
 const loaded: Partial<Record<ModuleName, Promise<Exports>>> = {};
 

@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterable
 from datetime import datetime, timedelta, timezone
 from decimal import Decimal
-from typing import Any
+from typing import Any, TypeVar
 
 from .results import (
     Bill,
@@ -16,6 +16,7 @@ from .results import (
     FollowedReading,
     Interval,
     Offer,
+    OfferSensor,
     Posted,
     Proven,
     ProvenRange,
@@ -30,6 +31,7 @@ from .results import (
 _EPOCH = datetime(1970, 1, 1, tzinfo=timezone.utc)
 # End of the year 9999. Other accounts can state any time.
 _TIME_MAX_MS = 253_402_300_799_999
+_Marked = TypeVar("_Marked", bound=Reading)
 _ENTRY_NAMES = ("commit", "kind", "cause", "partner", "id", "reference")
 _INTEGER = re.compile(r"[+-]?[0-9]{1,309}")
 
@@ -39,7 +41,7 @@ def posted(item: Any) -> Posted:
 
 
 def reading(item: Any) -> Reading:
-    return Reading(**_reading_fields(item))
+    return _marked(Reading(**_reading_fields(item)), item)
 
 
 def followed(item: Any) -> FollowedReading:
@@ -47,7 +49,8 @@ def followed(item: Any) -> FollowedReading:
 
 
 def bought(item: Any) -> BoughtReading:
-    return BoughtReading(**_reading_fields(item), chunk=item["chunk"], place=item["place"])
+    paid = BoughtReading(**_reading_fields(item), chunk=item["chunk"], place=item["place"])
+    return _marked(paid, item)
 
 
 def stream(item: Any) -> Stream:
@@ -71,6 +74,7 @@ def offer(item: Any) -> Offer:
         since=_time(profile["since"]) if "since" in profile else None,
         place=place and (place["lat"], place["lon"]),
         licence=profile.get("licence"),
+        sensor=_offer_sensor(profile.get("sensor"), item.get("manufacturer")),
     )
 
 
@@ -130,6 +134,7 @@ def proven_range(item: Any, readings: Iterable[Any]) -> ProvenRange:
         since=_time(item["since"]),
         until=_time(item["until"]),
         summary=summary,
+        sensors=item["sensors"],
         readings=[
             CountedReading(**_content_fields(one), committed=_time(one["committed"]))
             for one in readings
@@ -139,6 +144,20 @@ def proven_range(item: Any, readings: Iterable[Any]) -> ProvenRange:
 
 def optional_time(ms: int | None) -> datetime | None:
     return None if ms is None else _time(ms)
+
+
+def _marked(result: _Marked, item: Any) -> _Marked:
+    """The constructors of subclasses have their released arguments, and take no mark."""
+    if item.get("sensor"):
+        object.__setattr__(result, "signature", item["signature"])
+        object.__setattr__(result, "sensor", item["sensor"])
+    return result
+
+
+def _offer_sensor(named: Any, manufacturer: str | None) -> OfferSensor | None:
+    if named is None:
+        return None
+    return OfferSensor(named["address"], named.get("partial", False), manufacturer)
 
 
 def _reading_fields(item: Any) -> dict[str, Any]:

@@ -96,9 +96,11 @@ class AsyncClient(
         tags: Mapping[str, str] | None = None,
         fields: str | Iterable[str] = (),
         per_series: bool = False,
+        sensor_signature: str | None = None,
     ) -> AsyncIterator[Reading]:
         """Yields the final readings of a stream or a pattern such as `hall/*`, oldest first."""
         more = selector(tags, fields, per_series=bool(per_series), issuer=issuer, share=share)
+        more["sensor_signature"] = sensor_signature
         query = self._query("read", stream, since, until, last=last, **more)
         async for item in run_async(query):
             yield _items.reading(item)
@@ -115,12 +117,14 @@ class AsyncClient(
         tags: Mapping[str, str] | None = None,
         fields: str | Iterable[str] = (),
         per_series: bool = False,
+        sensor_signature: str | None = None,
     ) -> pyarrow.Table:
         """Returns the readings of `read` as an Arrow table, with the columns of `weft export`."""
         from ._table import TableBuilder
 
         table = TableBuilder()
         more = selector(tags, fields, per_series=bool(per_series), issuer=issuer, share=share)
+        more["sensor_signature"] = sensor_signature
         query = self._query("table", stream, since, until, last=last, **more)
         async with self._queues().requests:
             async for part in run_async(query):

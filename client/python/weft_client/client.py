@@ -92,6 +92,7 @@ class Client(
         tags: Mapping[str, str] | None = None,
         fields: str | Iterable[str] = (),
         per_series: bool = False,
+        sensor_signature: str | None = None,
     ) -> Iterator[Reading]:
         """Yields the final readings of a stream or a pattern such as `hall/*`, oldest first.
 
@@ -102,9 +103,11 @@ class Client(
         selects an owner. `share` opens a private stream: `weft grant create` prints it.
 
         `tags`, such as `{"room": "freezer"}`, and `fields` select the readings of some series.
-        With `per_series`, `last` applies to each set of tags.
+        With `per_series`, `last` applies to each set of tags. `sensor_signature` requires that a
+        sensor has signed each private or bought reading: `"any"`, or its address.
         """
         more = selector(tags, fields, per_series=bool(per_series), issuer=issuer, share=share)
+        more["sensor_signature"] = sensor_signature
         query = self._query("read", stream, since, until, last=last, **more)
         return map(_items.reading, run(query))
 
@@ -120,6 +123,7 @@ class Client(
         tags: Mapping[str, str] | None = None,
         fields: str | Iterable[str] = (),
         per_series: bool = False,
+        sensor_signature: str | None = None,
     ) -> pyarrow.Table:
         """Returns the readings of `read` as an Arrow table, with the columns of `weft export`.
 
@@ -129,6 +133,7 @@ class Client(
 
         table = TableBuilder()
         more = selector(tags, fields, per_series=bool(per_series), issuer=issuer, share=share)
+        more["sensor_signature"] = sensor_signature
         query = self._query("table", stream, since, until, last=last, **more)
         for part in run(query):
             table.add(part)

@@ -25,15 +25,17 @@ def verify_range(
     stream: str | None = None,
     since: When | None = None,
     until: When | None = None,
+    sensor_signature: str | None = None,
 ) -> ProvenRange:
     """Verifies a range proof or its file, and raises `ProofError` if it is invalid.
 
     `trust` is that of `verify`. A proof of a shorter span, or of the same stream name of another
     account, is valid too. So pass the `issuer`, the `stream` and the span that it must cover.
+    `sensor_signature` requires that a sensor has signed each reading: `"any"`, or its address.
     """
     claim = {"proof": _input(proof), "trust": _input(trust)}
     span = {"since": time_text(since), "until": time_text(until)}
-    check = {"issuer": issuer, "stream": stream, **span}
+    check = {"issuer": issuer, "stream": stream, "sensor_signature": sensor_signature, **span}
     items = run(request({}, "verify_range", claim=claim, check=check))
     return _items.proven_range(next(items), items)
 

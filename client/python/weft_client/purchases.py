@@ -56,6 +56,7 @@ class PurchaseCalls(Requests):
         limit: int | None = None,
         level: SealLevel = "gateway",
         committee: FilePath | None = None,
+        sensor_signature: str | None = None,
     ) -> Iterator[BoughtReading]:
         """Buys a stream from its seller, and yields each verified reading.
 
@@ -67,6 +68,9 @@ class PurchaseCalls(Requests):
         With `since` or `until`, the call buys what the directory lacks of that period, returns the
         rest of its deposit, and yields all readings of the period. It locks nothing if the price
         is above `max_spend`.
+
+        The signatures that an offer promises are verified. `sensor_signature` requires that a
+        sensor has signed each reading: `"any"`, or its address.
         """
         purchase = self._request(
             "buy",
@@ -76,6 +80,7 @@ class PurchaseCalls(Requests):
             limit=limit,
             level=level,
             committee=expand_home(committee),
+            sensor_signature=sensor_signature,
         )
         return map(_items.bought, run(purchase))
 
@@ -93,6 +98,7 @@ class PurchaseCalls(Requests):
         refund: bool = False,
         level: SealLevel = "gateway",
         committee: FilePath | None = None,
+        sensor_signature: str | None = None,
     ) -> Iterator[BoughtReading]:
         """Buys all streams of `seller` that have `pattern`, and yields each verified reading.
 
@@ -117,6 +123,7 @@ class PurchaseCalls(Requests):
             refund=refund,
             level=level,
             committee=expand_home(committee),
+            sensor_signature=sensor_signature,
         )
         return map(_items.bought, run(subscription))
 
@@ -198,6 +205,7 @@ class AsyncPurchaseCalls(AsyncRequests):
         limit: int | None = None,
         level: SealLevel = "gateway",
         committee: FilePath | None = None,
+        sensor_signature: str | None = None,
     ) -> AsyncIterator[BoughtReading]:
         """Buys a stream from its seller, and yields each verified reading."""
         purchase = self._request(
@@ -208,6 +216,7 @@ class AsyncPurchaseCalls(AsyncRequests):
             limit=limit,
             level=level,
             committee=expand_home(committee),
+            sensor_signature=sensor_signature,
         )
         async for item in run_async(purchase):
             yield _items.bought(item)
@@ -226,6 +235,7 @@ class AsyncPurchaseCalls(AsyncRequests):
         refund: bool = False,
         level: SealLevel = "gateway",
         committee: FilePath | None = None,
+        sensor_signature: str | None = None,
     ) -> AsyncIterator[BoughtReading]:
         """Buys all streams of `seller` that have `pattern`, and yields each verified reading."""
         subscription = self._request(
@@ -241,6 +251,7 @@ class AsyncPurchaseCalls(AsyncRequests):
             refund=refund,
             level=level,
             committee=expand_home(committee),
+            sensor_signature=sensor_signature,
         )
         async for item in run_async(subscription):
             yield _items.bought(item)

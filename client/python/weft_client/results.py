@@ -40,6 +40,11 @@ class Reading(_Valued):
     data: bytes | None
     body: str
     """The id for `Client.proof`."""
+    signature: str = field(default="unsigned", init=False, repr=False, compare=False)
+    """Of a private or bought reading: `signed` if its sensor has signed value and time itself, and
+    `undated` if that sensor had no clock."""
+    sensor: str | None = field(default=None, init=False, repr=False, compare=False)
+    """The address of the sensor that has signed."""
 
 
 @dataclass(frozen=True)
@@ -68,6 +73,17 @@ class Stream:
 
 
 @dataclass(frozen=True)
+class OfferSensor:
+    """The sensor that signs the readings of an offer. Signatures do not prove completeness."""
+
+    address: str
+    partial: bool
+    """Whether the offer also has readings that this sensor has not signed."""
+    manufacturer: str | None
+    """The account that vouches for the key on the ledger."""
+
+
+@dataclass(frozen=True)
 class Offer:
     """A stream for sale, at `price` per `unit`.
 
@@ -92,6 +108,7 @@ class Offer:
     place: tuple[float, float] | None = field(default=None, compare=False)
     """Latitude and longitude."""
     licence: str | None = field(default=None, compare=False)
+    sensor: OfferSensor | None = field(default=None, compare=False)
 
 
 @dataclass(frozen=True)
@@ -250,6 +267,8 @@ class ProvenRange(Interval):
     commit: int
     summary: RangeSummary
     readings: list[CountedReading]
+    sensors: list[str] = field(default_factory=list)
+    """The addresses of the sensors that have signed readings themselves."""
 
     @property
     def statement(self) -> str:

@@ -58,6 +58,7 @@ class SeriesCalls(Requests):
         fields: str | Iterable[str] = (),
         issuer: str | None = None,
         share: str | None = None,
+        sensor_signature: str | None = None,
     ) -> list[Series]:
         """Summarises each series of a stream or a pattern per interval, such as `1h` or `1mo`.
 
@@ -66,6 +67,7 @@ class SeriesCalls(Requests):
         The other arguments are those of `read`. Erased and deleted spans give a note.
         """
         more = selector(tags, fields, every=_length(every), zone=zone, issuer=issuer, share=share)
+        more["sensor_signature"] = sensor_signature
         return list(map(_series, run(self._query("series", stream, since, until, **more))))
 
 
@@ -84,9 +86,11 @@ class AsyncSeriesCalls(AsyncRequests):
         fields: str | Iterable[str] = (),
         issuer: str | None = None,
         share: str | None = None,
+        sensor_signature: str | None = None,
     ) -> list[Series]:
         """Summarises each series of a stream or a pattern per interval; see `Client`."""
         more = selector(tags, fields, every=_length(every), zone=zone, issuer=issuer, share=share)
+        more["sensor_signature"] = sensor_signature
         items = await self._collect(self._query("series", stream, since, until, **more))
         return list(map(_series, items))
 

@@ -60,6 +60,8 @@ pub const READ: Argument = Argument::new("read", "--read PATTERN");
 pub const REFUND: Argument = Argument::new("refund", "--refund");
 pub const SELLER: Argument = Argument::new("seller", "--seller WHO");
 pub const SENSOR: Argument = Argument::new("sensors", "--sensor DEVICE/STREAM");
+pub const SENSOR_SIGNATURE: Argument =
+    Argument::new("sensor_signature", "--sensor-signature ADDRESS");
 pub const SHARE: Argument = Argument::new("share", "--share SHARE");
 pub const SIGNED_BY: Argument = Argument::new("signed_by", "--signed-by ADDRESS");
 pub const SINCE: Argument = Argument::new("since", "--since TIME");

@@ -119,6 +119,8 @@ pub mod query;
 #[doc(hidden)]
 pub mod session;
 #[doc(hidden)]
+pub mod signatures;
+#[doc(hidden)]
 pub mod site;
 
 #[doc(hidden)]
@@ -130,7 +132,7 @@ pub use weft_client::host::{
     commands::{Command, CommandReport, CommandResult},
     content::{
         Decoded,
-        offer::{Area, Place, Profile},
+        offer::{Area, Place, Profile, Sensor as OfferSensor},
     },
     devices::GrantInfo,
     market::{Budget, ClaimResult, PeriodPrice},

@@ -49,6 +49,9 @@ pub struct DetailedOffer {
     /// The seller's claims about the data, if the offer has any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub profile: Option<Profile>,
+    /// Address of the manufacturer that vouches for the key of the profile's sensor, by the ledger.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub manufacturer: Option<String>,
     /// The newest batches, in the answer to a search. Absent if the node shows none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub activity: Option<OfferActivity>,

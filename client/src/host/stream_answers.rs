@@ -107,6 +107,13 @@ pub struct FinalReading {
     pub leaf: u32,
     /// Ledger time of the commit.
     pub committed: u64,
+    /// For a private or bought reading with a verified signature of its sensor: `signed`, or
+    /// `undated` if the sensor had no clock and its site has set the time.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub signature: Option<String>,
+    /// With `signature`: the address of the sensor.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sensor: Option<String>,
 }
 
 /// The fields of a [`FinalReading`] that all readings of one body share.
@@ -147,7 +154,20 @@ impl FinalReading {
         issuer: String,
     ) -> Self {
         let BodyPosition { id, body, cursor, sequence, commit, leaf, committed } = position;
-        Self { decoded, stream, issuer, id, body, cursor, sequence, commit, leaf, committed }
+        Self {
+            decoded,
+            stream,
+            issuer,
+            id,
+            body,
+            cursor,
+            sequence,
+            commit,
+            leaf,
+            committed,
+            signature: None,
+            sensor: None,
+        }
     }
 
     /// The position of the body.

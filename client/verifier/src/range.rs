@@ -7,7 +7,7 @@ use weft_core::{
     count::RangeProof,
     keys::DeviceVerifier,
 };
-use weft_report::{Element, Evidence, Report, ReportError, STYLE, file, log::Row};
+use weft_report::{Element, Evidence, Report, ReportError, STYLE, Signatures, file, log::Row};
 
 use crate::{
     check::read_trust,
@@ -65,7 +65,8 @@ fn view(trusted: &[u8], bytes: &[u8]) -> Result<RangeView, Refusal> {
         file::verify(bytes, &trust, &DeviceVerifier)?
     } else {
         let (evidence, log) = Evidence::verify(bytes, &trust, &DeviceVerifier)?;
-        Report::of_range(evidence, log)
+        let signatures = Signatures::of_range(&log, &trust, &DeviceVerifier)?;
+        Report::of_range(evidence, log, signatures)
     };
     let clock = &report.settings.clock;
     let row = |Row { decoded, committed }| RowView {

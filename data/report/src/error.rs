@@ -1,6 +1,7 @@
 //! Errors of a report: an unusable choice of its author, or a file that proves nothing.
 
 use weft_core::{codec::DecodeError, count::RangeError, digest::GenesisId};
+use weft_formats::signed::SignatureFault;
 
 /// The reason why a report cannot be made or verified.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -29,4 +30,6 @@ pub enum ReportError {
     Changed { line: usize, found: String, expected: String },
     #[error("the halts in the proof overlap or are out of order, as on no true ledger")]
     Halts,
+    #[error("the proof contradicts its sensor: {0}")]
+    Signature(#[from] SignatureFault),
 }

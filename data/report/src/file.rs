@@ -8,8 +8,8 @@ use serde::{Serialize, Serializer};
 use weft_core::{digest::Hasher, epoch::Trust, keys::Verify};
 
 use crate::{
-    Evidence, Journal, Owner, Report, ReportError, STYLE, Settings, Stamps, element::element,
-    log::Log, report::Annexes,
+    Evidence, Journal, Owner, Report, ReportError, STYLE, Settings, Signatures, Stamps,
+    element::element, log::Log, report::Annexes,
 };
 
 /// Maximum size of an attached proof, in bytes. A browser verifies a file of up to 64 MiB.
@@ -47,6 +47,8 @@ struct Attachments {
     owner: Vec<u8>,
     journal: Vec<u8>,
     stamps: Vec<u8>,
+    /// A file has this attachment only if it is not empty.
+    sensors: Vec<u8>,
 }
 
 /// A verified proof that awaits its settings.
@@ -58,6 +60,8 @@ pub struct Draft {
     /// The range proof of the device's incidents and notes.
     pub journal: Vec<u8>,
     pub stamps: Vec<u8>,
+    /// The state proofs of the devices whose keys have signed readings.
+    pub sensors: Vec<u8>,
     trust: Trust,
     proof: Vec<u8>,
 }
@@ -71,8 +75,8 @@ impl Serialize for Format {
 impl Draft {
     pub fn new(proof: Vec<u8>, trust: &Trust, verify: &dyn Verify) -> Result<Self, ReportError> {
         let (evidence, log) = Evidence::verify(&proof, trust, verify)?;
-        let [owner, journal, stamps] = <_>::default();
-        Ok(Self { log, evidence, owner, journal, stamps, trust: trust.clone(), proof })
+        let [owner, journal, stamps, sensors] = <_>::default();
+        Ok(Self { log, evidence, owner, journal, stamps, sensors, trust: trust.clone(), proof })
     }
 
     /// Returns the report and its file. `verifier` is the module of the self-check.
@@ -91,6 +95,7 @@ impl Draft {
             owner: self.owner,
             journal: self.journal,
             stamps: self.stamps,
+            sensors: self.sensors,
         };
         let report = Report::new(self.evidence, self.log, settings)?;
         let report = attachments.complete(report, &self.trust, verify)?;
@@ -130,15 +135,21 @@ pub fn verify(file: &[u8], trust: &Trust, verify: &dyn Verify) -> Result<Report,
     let report = attachments.report(trust, verify)?;
     compare(text.trim_ascii_end(), attachments.file(&report).trim_ascii_end())?;
     match format {
-        Format::V1 => review_format_1(report),
+        Format::V1 => {
+            let signatures = Signatures::read(&[], &report, trust, verify)?;
+            review_format_1(report, signatures)
+        }
         Format::V2 => Ok(report),
     }
 }
 
 /// Applies the later rules, because a forger can still write format 1.
-pub(crate) fn review_format_1(shown: Report) -> Result<Report, ReportError> {
+pub(crate) fn review_format_1(
+    shown: Report,
+    signatures: Signatures,
+) -> Result<Report, ReportError> {
     let exceeded = shown.exceeds_limits();
-    let report = shown.reviewed(Annexes::default());
+    let report = shown.reviewed(Annexes { signatures, ..Annexes::default() });
     if report.exceeds_limits() == exceeded && !report.is_questionable() {
         return Ok(report);
     }
@@ -179,7 +190,9 @@ impl Attachments {
             Format::V1 => <_>::default(),
             Format::V2 => [next("owner")?, next("journal")?, next("stamps")?],
         };
-        Ok(Self { format, settings, committee, verifier, proof, owner, journal, stamps })
+        let has_sensors = format == Format::V2 && html.contains(&opening_tag("sensors"));
+        let sensors = if has_sensors { next("sensors")? } else { Vec::new() };
+        Ok(Self { format, settings, committee, verifier, proof, owner, journal, stamps, sensors })
     }
 
     fn named(&self) -> Vec<(&str, &[u8])> {
@@ -193,6 +206,9 @@ impl Attachments {
             all.push(("owner", &self.owner));
             all.push(("journal", &self.journal));
             all.push(("stamps", &self.stamps));
+        }
+        if !self.sensors.is_empty() {
+            all.push(("sensors", &self.sensors));
         }
         all
     }
@@ -226,6 +242,7 @@ impl Attachments {
             journal: Journal::read(&self.journal, &report, owner.as_ref(), trust, verify)?,
             owner,
             stamps: Stamps::read(&self.stamps)?,
+            signatures: Signatures::read(&self.sensors, &report, trust, verify)?,
         };
         Ok(report.reviewed(annexes))
     }

@@ -76,6 +76,7 @@ impl Report {
         let mut all = Vec::from_iter(
             warnings.filter_map(|(topic, text)| Some(Finding::warning(topic, text?))),
         );
+        all.extend(self.signatures.finding());
         all.extend(self.other_series().map(|text| Finding::remark("Other series", text)));
         all.extend(self.tolerated().map(|text| Finding::remark("Tolerated", text)));
         all.extend(self.journal_summary().map(|text| Finding::remark("Journal", text)));

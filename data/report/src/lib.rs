@@ -8,6 +8,7 @@
 //! review     the rules that format 2 adds: start, future and inserted readings, tolerance
 //! evidence   the part of the ledger that a proof covers, and its signers
 //! owner      the proved owner of the device
+//! sensors    the keys that have signed the readings, and their manufacturers
 //! incidents  the incidents and notes of the period, from the `journal` of a site
 //! stamps     the time stamps of an outside authority
 //! report     joins these, and states the verdict
@@ -39,6 +40,7 @@ mod order;
 mod owner;
 mod report;
 mod review;
+mod sensors;
 mod settings;
 pub mod stamp_list;
 mod stamps;
@@ -58,6 +60,7 @@ pub use self::{
     owner::Owner,
     report::Report,
     review::Review,
+    sensors::{SENSORS_MAX, Signatures},
     settings::{Choices, Period, ReportOptions, Settings},
     stamps::Stamps,
 };

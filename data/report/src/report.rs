@@ -7,7 +7,7 @@ use weft_formats::{foreign, series::Selector};
 
 use crate::{
     Choices, Evidence, Figures, Finding, Format, Journal, Owner, ReportError, Review, Settings,
-    Stamps, Tone,
+    Signatures, Stamps, Tone,
     figures::{Series, others_of, unit_symbol},
     log::{Log, Row},
     stamp_list::StampList,
@@ -31,6 +31,7 @@ pub struct Report {
     pub owner: Option<Owner>,
     pub journal: Option<Journal>,
     pub stamps: Stamps,
+    pub signatures: Signatures,
     pub settings: Settings,
     pub figures: Figures,
     /// `None` for a bare range proof, and for the page of format 1.
@@ -45,6 +46,7 @@ pub(crate) struct Annexes {
     pub(crate) owner: Option<Owner>,
     pub(crate) journal: Option<Journal>,
     pub(crate) stamps: StampList,
+    pub(crate) signatures: Signatures,
 }
 
 impl Report {
@@ -66,19 +68,21 @@ impl Report {
 
     /// The report of a bare range proof: all its readings, without limits. The proof claims a span
     /// of ledger time, so no entry outside of that span is missing.
-    pub fn of_range(evidence: Evidence, log: Log) -> Self {
+    pub fn of_range(evidence: Evidence, log: Log, signatures: Signatures) -> Self {
         let figures = Figures::of_whole(&log);
         let settings = Settings::new(figures.period, Clock::default(), Choices::default());
-        let report = Self::of_figures(evidence, log, settings, figures).assessed();
+        let report = Self::of_figures(evidence, log, settings, figures);
+        let report = Self { signatures, ..report }.assessed();
         Self { verdict: report.result(), ..report }
     }
 
     /// Adds the rules and the attachments of format 2.
-    pub(crate) fn reviewed(mut self, Annexes { owner, journal, stamps }: Annexes) -> Self {
+    pub(crate) fn reviewed(mut self, annexes: Annexes) -> Self {
+        let Annexes { owner, journal, stamps, signatures } = annexes;
         let choices = &self.settings.choices;
         let review = Review::new(&mut self.figures, &self.log, &self.evidence, choices);
         let stamps = Stamps::new(stamps, &self, review.assessed_until);
-        Self { review: Some(review), owner, journal, stamps, ..self }.assessed()
+        Self { review: Some(review), owner, journal, stamps, signatures, ..self }.assessed()
     }
 
     /// All entries of the proof.
@@ -240,6 +244,7 @@ impl Report {
             owner: None,
             journal: None,
             stamps: Stamps::default(),
+            signatures: Signatures::default(),
             settings,
             figures,
             review: None,

@@ -2,6 +2,7 @@
 
 mod incidents;
 mod review;
+mod sensors;
 
 use jiff::tz::TimeZone;
 use proptest::prelude::*;
@@ -19,7 +20,7 @@ use weft_core::{
 };
 
 use crate::{
-    Choices, Evidence, Figures, Journal, Owner, Period, Report, ReportError, Settings,
+    Choices, Evidence, Figures, Journal, Owner, Period, Report, ReportError, Settings, Signatures,
     file::{self, Draft},
     log::Log,
     report::Annexes,
@@ -392,7 +393,7 @@ proptest! {
     ) {
         let (evidence, mut log) = imported(readings);
         log.entries.iter_mut().for_each(seal);
-        let page = Report::of_range(evidence, log).document().to_string();
+        let page = Report::of_range(evidence, log, Signatures::default()).document().to_string();
         prop_assert!(!page.contains("NaN") && !page.contains("inf"), "{page}");
     }
 }

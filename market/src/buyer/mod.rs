@@ -13,6 +13,7 @@
 //! - The exposure limits the value of chunks that are paid and whose keys are missing.
 //! - A payment that was taken back and has bought no other chunk ends the purchase as a loss.
 //! - A chunk is paid only if the ledger has its sealed batch.
+//! - No payment follows a chunk whose readings differ from the signatures of their sensor.
 //!
 //! Left out on purpose: opening a channel (`drive`). [`TermsRequest`] asks for terms and samples.
 
@@ -34,6 +35,7 @@ use weft_core::{
     time::{Span, Time},
     units::Amount,
 };
+use weft_formats::signed::Demand;
 
 use self::{counter_writer::CounterWriter, pending_chunk::PendingChunk};
 use crate::{
@@ -87,6 +89,8 @@ pub struct Buyer {
     released: u32,
     /// `None` for a buyer without a purchase machine.
     guard: Option<RepeatGuard>,
+    /// The signatures that each reading needs. Those that a chunk has are verified in any case.
+    demand: Option<Demand>,
     is_stopping: bool,
     has_ended: bool,
     now: Time,
@@ -137,6 +141,7 @@ impl Buyer {
             is_net: false,
             released: 0,
             guard: None,
+            demand: None,
             is_stopping: false,
             has_ended: false,
             now: Time::ZERO,
@@ -164,6 +169,12 @@ impl Buyer {
     /// looks like one that another copy of this buyer has paid.
     pub const fn restore_released(&mut self, index: u32) {
         self.released = index;
+    }
+
+    /// Ends the purchase with [`EndReason::Cheated`] at the first chunk that fails `demand`.
+    #[doc(hidden)]
+    pub const fn require_signatures(&mut self, demand: Option<Demand>) {
+        self.demand = demand;
     }
 
     /// Stops before a batch that `guard` knows, and after a chunk that only repeats readings.

@@ -10,6 +10,7 @@
 //! that depend on the write follow in the next `Out`.
 
 use weft_core::{digest::BodyId, keys::KeyError, market::batch::Chunk, time::Span, units::Amount};
+use weft_formats::signed::SignatureFault;
 
 use super::{Counter, Ticket};
 use crate::{
@@ -123,9 +124,9 @@ pub enum EndReason {
         /// Difference between chunk and batch.
         reason: BatchMismatch,
     },
-    /// A paid chunk cannot be decrypted to the readings of its batch. The exposure is lost. Batch
-    /// and key prove the fault of the seller.
-    #[error("chunk {sequence} was paid but cannot be decrypted: {reason}; lost {lost} base units")]
+    /// A paid chunk cannot be decrypted to the readings of its batch, or its sensor has not signed
+    /// them. The exposure is lost. Batch and key prove the fault of the seller.
+    #[error("chunk {sequence} was paid but {}; lost {lost} base units", describe(*.reason))]
     Cheated {
         /// Sequence of the chunk.
         sequence: u64,
@@ -152,4 +153,25 @@ pub enum EndReason {
     /// The channel is settled on the ledger.
     #[error("this payment channel is closed; buy again to open a new one")]
     Settled,
+}
+
+impl EndReason {
+    /// The cause, if the signatures of a sensor have ended the purchase.
+    #[doc(hidden)]
+    pub fn signature_fault(&self) -> Option<SignatureFault> {
+        let Self::Cheated { reason, .. } = self else { return None };
+        signature_fault(*reason)
+    }
+}
+
+/// The released error types cannot grow, so they carry a fault as its text.
+fn signature_fault(reason: OpenError) -> Option<SignatureFault> {
+    SignatureFault::ALL.into_iter().find(|fault| reason == OpenError::Garbage(fault.text()))
+}
+
+fn describe(reason: OpenError) -> String {
+    match signature_fault(reason) {
+        Some(fault) => format!("is refused: {fault}"),
+        None => format!("cannot be decrypted: {reason}"),
+    }
 }

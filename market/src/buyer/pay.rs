@@ -2,12 +2,14 @@
 
 use weft_core::{
     digest::BodyId,
+    keys::DeviceVerifier,
     market::{
         batch::{Chunk, SealedBatch},
         details::OfferDetails,
     },
     units::Amount,
 };
+use weft_formats::signed::{self, SignatureFault};
 
 use super::{
     Buyer, Code, Connection, Counter, EndReason, Event, Exposure, Out, ToSeller,
@@ -240,7 +242,11 @@ impl Buyer {
             pending.key = Some(key.key);
             return;
         };
-        match open(batch, &key.key, &pending.chunk.ciphertext) {
+        let opened = open(batch, &key.key, &pending.chunk.ciphertext).and_then(|chunk| {
+            self.check_signatures(&chunk).map_err(|fault| OpenError::Garbage(fault.text()))?;
+            Ok(chunk)
+        });
+        match opened {
             Ok(chunk) => self.deliver_chunk(at, paid, chunk, out),
             Err(reason) => {
                 let sequence = paid.sequence;
@@ -252,6 +258,13 @@ impl Buyer {
                 self.end(EndReason::Cheated { sequence, reason, lost }, code, expected, out);
             }
         }
+    }
+
+    fn check_signatures(&self, chunk: &Chunk) -> Result<(), SignatureFault> {
+        let stream = self.settings.wanted.listing.offer.stream.as_str();
+        let marks = signed::check_chunk(stream, chunk, &DeviceVerifier)?;
+        let Some(demand) = self.demand else { return Ok(()) };
+        marks.into_iter().try_for_each(|mark| demand.check(mark))
     }
 
     /// Reports the readings of a decrypted chunk, and continues to pay.

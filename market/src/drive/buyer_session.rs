@@ -25,6 +25,7 @@ use weft_core::{
     },
     time::Backoff,
 };
+use weft_formats::signed::Demand;
 
 use super::{
     batch_lookup::look_up_batch,
@@ -193,6 +194,12 @@ impl BuyerSession {
     /// As [`Buyer::restore_released`], with the value in the buyer's records.
     pub const fn restore_released(&mut self, index: u32) {
         self.buyer.restore_released(index);
+    }
+
+    /// As [`Buyer::require_signatures`].
+    #[doc(hidden)]
+    pub const fn require_signatures(&mut self, demand: Option<Demand>) {
+        self.buyer.require_signatures(demand);
     }
 
     /// As [`Buyer::set_guard`].

@@ -14,6 +14,7 @@ use weft_core::{
     tx::{Data, NetworkId, Offer, Payload, SealedBody},
     units::Amount,
 };
+use weft_formats::offer::Sensor;
 pub use weft_sealed::ledger_error::{LedgerError, LedgerFuture};
 
 use crate::ledger::OpenChannel;
@@ -54,6 +55,11 @@ pub trait Ledger: Send + Sync {
     /// Whether a listed offer is priced per net reading.
     fn is_net(&self, _offer: BodyId) -> LedgerFuture<'_, bool> {
         Box::pin(async { Ok(false) })
+    }
+
+    /// The sensor that a listed offer names as the signer of its readings.
+    fn sensor(&self, _offer: BodyId) -> LedgerFuture<'_, Option<Sensor>> {
+        Box::pin(async { Ok(None) })
     }
 
     /// Minimum deposit of a channel.

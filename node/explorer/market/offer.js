@@ -40,7 +40,7 @@ export async function offerView(main, id) {
   try {
     const client = await buyer();
     const wallet = await walletPanel(client);
-    const purchase = await purchasePanel(client, offer?.id ?? id, Boolean(offer), wallet.update);
+    const purchase = await purchasePanel(client, offer?.id ?? id, offer, wallet.update);
     replace(trade, purchase.element, wallet.element);
     return () => [purchase, wallet].forEach(({ end }) => end());
   } catch (error) {
@@ -55,9 +55,22 @@ const termsPanel = (offer) => panel("Terms and sample", "from the ledger",
     ["Freshness", freshness(offer)],
     ["Stream", streamLink(offer.stream, offer.source)],
     ["Seller", sellerOf(offer)],
+    signerOf(offer),
     ["Ends", relativeTime(offer.expiry), "A running seller renews its offer."],
     ["Offer", bodyLink(offer.id)],
   ])));
+
+/** @param {Offer} offer */
+function signerOf({ profile, manufacturer }) {
+  if (!profile?.sensor) return ["Signed by", "the seller", "No sensor signs these readings."];
+  const { address, partial } = profile.sensor;
+  const voucher = manufacturer
+    ? ["The manufacturer ", accountLink(manufacturer)] : "No manufacturer";
+  return ["Signed by", el("span", {}, "the sensor ", accountLink(address)), el("span", {},
+    partial ? "It signs some of the readings." : "It signs each reading.",
+    " This page verifies that. ", voucher,
+    " vouches for the key. Signatures do not prove that no reading is left out.")];
+}
 
 /**
  * The ledger has no names, and each seller could claim any name. So the visitor gives one.

@@ -15,7 +15,7 @@ import { unlistedNotice } from "./successor.js";
 import { amount, moment, number, untrusted, whole } from "../shared/words.js";
 
 /** @typedef {import("./buyer.js").Client} Client */
-/** @typedef {import("../charts/sparkline.js").Reading} Reading */
+/** @typedef {import("../../../client/js/src/index.js").PaidReading} Reading */
 /** @typedef {import("../../../client/js/src/index.js").Quote} Quote */
 
 /** The newest readings in the chart, and in the table. */
@@ -23,12 +23,16 @@ const [DRAWN, LISTED] = [300, 5];
 
 const LIMIT_DEFAULT = 1000n;
 
+const SIGNERS = { signed: "sensor", undated: "sensor, without time", unsigned: "seller" };
+
 class Purchase {
   /** @type {AbortController | undefined} */
   running;
   /** @type {Reading[]} */
   newest = [];
   count = 0;
+  /** Number of the readings with a verified signature of their sensor. */
+  signed = 0;
   spent = 0n;
   locked = 0n;
   isDrawn = true;
@@ -40,6 +44,7 @@ class Purchase {
   limit = el("input", { type: "number", min: 1, step: 1, value: LIMIT_DEFAULT, required: true,
     oninput: () => (this.hasOwnLimit = true) });
   period = new PeriodChoice(() => this.showPrice());
+  demand = el("input", { type: "checkbox" });
   terms = el("p", { class: "note message" });
   buyButton = el("button", { class: "button main" }, "Buy");
   stopButton = el("button", { class: "button", type: "button", onclick: () => this.stop() });
@@ -66,6 +71,7 @@ class Purchase {
   async load() {
     const { spent, locked, readings } = await this.client.bought(this.offer);
     Object.assign(this, { spent, locked, count: readings.length, newest: readings.slice(-DRAWN) });
+    this.signed = readings.filter(({ sensor }) => sensor).length;
     this.draw();
   }
 
@@ -119,6 +125,7 @@ class Purchase {
       await this.load();
       const readings = this.client.purchase(this.offer, {
         ...period, firstChunk: "next", signal,
+        sensorSignature: this.demand.checked ? "any" : undefined,
         maxSpend: this.spent + BigInt(this.limit.valueAsNumber),
         onNote: (note) => replace(this.message, sentence(note)),
         onGap: (note) => this.addGap(note),
@@ -193,6 +200,7 @@ class Purchase {
       chunk === reading.chunk && place === reading.place && Number(time) === Number(reading.time);
     if (this.newest.some(isKnown)) return;
     replace(this.message, "Buying. Each reading is verified against the ledger.");
+    if (reading.sensor) this.signed++;
     this.update({ count: this.count + 1, newest: [...this.newest.slice(1 - DRAWN), reading] });
   }
 
@@ -209,11 +217,14 @@ class Purchase {
     this.saveButton.hidden = this.count === 0;
     replace(this.totals, el("b", { class: "spent" }, amount(this.spent)),
       el("span", {}, `${currencyName} spent`),
-      el("b", { class: "count" }, whole(this.count)), el("span", {}, "readings bought"));
+      el("b", { class: "count" }, whole(this.count)), el("span", {}, "readings bought"),
+      this.signed > 0 && [el("b", { class: "signed" }, whole(this.signed)),
+        el("span", {}, "signed by the sensor")]);
     const rows = this.newest.slice(-LISTED).reverse().map((reading) =>
-      [moment(Number(reading.time)), untrusted(valuesOf(reading))]);
+      [moment(Number(reading.time)), untrusted(valuesOf(reading)),
+        SIGNERS[reading.signature ?? "unsigned"]]);
     replace(this.readings, this.count > 0 && [sparkline(this.newest, "Bought"),
-      table("Bought readings", [["Time", ""], ["Values", "wide"]], rows)]);
+      table("Bought readings", [["Time", ""], ["Values", "wide"], ["Signed by", ""]], rows)]);
   }
 }
 
@@ -255,13 +266,13 @@ const valuesOf = ({ values, units, text }) => Object.entries(values).map(([name,
 /**
  * @param {Client} client
  * @param {string} offer
- * @param {boolean} isListed
+ * @param {import("./offers.js").Offer | undefined} listed
  * @param {() => unknown} onChange
  */
-export async function purchasePanel(client, offer, isListed, onChange) {
+export async function purchasePanel(client, offer, listed, onChange) {
   const purchase = new Purchase(client, offer, onChange);
   await purchase.load();
-  if (isListed) purchase.preset();
+  if (listed) purchase.preset();
   /** @param {Event} event */
   const onsubmit = (event) => {
     event.preventDefault();
@@ -269,8 +280,9 @@ export async function purchasePanel(client, offer, isListed, onChange) {
   };
   const element = panel("Buy", "paid directly to the seller", el("div", { class: "inside" },
     el("form", { class: "controls", onsubmit },
-      isListed && [...purchase.period.elements,
-        el("label", {}, "Spend at most", purchase.limit), purchase.buyButton],
+      listed && [...purchase.period.elements, el("label", {}, "Spend at most", purchase.limit),
+        listed.profile?.sensor && el("label", {}, "Only signed by the sensor", purchase.demand),
+        purchase.buyButton],
       purchase.stopButton, purchase.saveButton),
     purchase.message, purchase.gaps, purchase.terms, purchase.totals, purchase.readings));
   return { element, end: () => purchase.running?.abort("left") };

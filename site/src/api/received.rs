@@ -10,11 +10,12 @@ use crate::{received, site::Site};
 
 pub(super) async fn choose(
     State(site): State<Arc<Site>>,
-    JsonBody(CopyChoice { device, accepted }): JsonBody<CopyChoice>,
+    JsonBody(choice): JsonBody<CopyChoice>,
 ) -> Answer<Vec<String>> {
+    let device = &choice.device;
     let (partner, name) = device.split_once('/').ok_or_else(|| {
         Error::usage(format!("{device:?} names no partner"))
             .next("write PARTNER/DEVICE, as `weft share` lists it")
     })?;
-    Ok(Json(received::choose(&site, partner, name, accepted).await?))
+    Ok(Json(received::choose(&site, partner, name, &choice).await?))
 }

@@ -12,7 +12,7 @@ use tokio::{
     task::{AbortHandle, JoinSet},
     time::{Instant, sleep, timeout},
 };
-use weft_client::host::{NameScope, StreamPattern, machine_time};
+use weft_client::host::{NameScope, StreamPattern, content::signed::Demand, machine_time};
 use weft_core::{digest::BodyId, tx::StreamName};
 use weft_gateway::shared::SharedDevice;
 use weft_market::access::Deletion;
@@ -78,6 +78,11 @@ impl Drop for RunningFetch {
     fn drop(&mut self) {
         self.task.abort();
     }
+}
+
+/// A text that somebody has damaged in the file still requires signatures.
+fn demand_of(text: &str) -> Demand {
+    text.parse().unwrap_or(Demand::signed_by(None))
 }
 
 /// Runs until the future is dropped.
@@ -318,6 +323,7 @@ impl Keeper<'_> {
                 stream: stream.clone(),
                 grant,
                 since,
+                demand: offer.sensor_signature.as_deref().map(demand_of),
             };
             let task = self.tasks.spawn(fetch.run());
             let running =

@@ -36,6 +36,8 @@ pub(super) struct Offer {
     pub(super) readers: FixedPeer,
     pub(super) grants: Vec<(BodyId, ReadScope)>,
     pub(super) admission: Admission,
+    /// The signatures that the owner of this site requires: `any`, or an address.
+    pub(super) sensor_signature: Option<String>,
 }
 
 /// Whether the site keeps a copy.
@@ -132,7 +134,9 @@ fn of_member(
             readers: member.card.readers.clone(),
             grants,
             admission: Admission::Unaccepted,
+            sensor_signature: None,
         };
+        offer.sensor_signature = choices.signatures.get(&offer.choice_key()).cloned();
         // Any member can give a Grant, so only a link stands for the owner's consent.
         match choices.devices.get(&offer.choice_key()) {
             Some(false) => offer.admission = Admission::Declined,

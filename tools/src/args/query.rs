@@ -61,6 +61,9 @@ struct PrivateArgs {
     /// weft-market]
     #[arg(long, value_name = "DIR")]
     market_dir: Option<PathBuf>,
+    /// Require that each private or bought reading is signed by its sensor: `any`, or its address
+    #[arg(long, value_name = "ADDRESS", conflicts_with = "sealed")]
+    sensor_signature: Option<String>,
 }
 
 impl QueryArgs {
@@ -74,6 +77,7 @@ impl QueryArgs {
         options.share.clone_from(&self.private.share);
         options.sealed = self.private.sealed;
         options.market_directory.clone_from(&self.private.market_dir);
+        options.sensor_signature.clone_from(&self.private.sensor_signature);
         options.pattern = self.pattern;
         options.local = self.local;
         options.series = self.series.selector()?;

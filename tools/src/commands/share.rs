@@ -43,6 +43,10 @@ pub(crate) struct Args {
     /// no acceptance
     #[arg(long, requires = "device", conflicts_with_all = ["receiver", "end", "decline"])]
     accept: bool,
+    /// With --accept: copy only readings that are signed by their sensor: `any`, or its address.
+    /// The copy begins again, and stops at another reading
+    #[arg(long, value_name = "ADDRESS", requires = "accept")]
+    sensor_signature: Option<String>,
     /// With PARTNER/DEVICE: delete this site's copy of that shared device, and keep none
     #[arg(long, requires = "device", conflicts_with_all = ["receiver", "end"])]
     decline: bool,
@@ -53,14 +57,28 @@ pub(crate) struct Args {
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let client = open_client(Settings::default(), output)?;
-    let Args { device, with, link, guest, since, until, commands, end, accept, decline, confirm } =
-        args;
+    let Args {
+        device,
+        with,
+        link,
+        guest,
+        since,
+        until,
+        commands,
+        end,
+        accept,
+        decline,
+        confirm,
+        ..
+    } = args;
     if confirm {
         client.internal().confirm_shares().await?;
     }
     match (device, with) {
         (Some(device), _) if accept || decline => {
-            for chosen in client.internal().choose_copy(device, accept).await? {
+            for chosen in
+                client.internal().choose_copy(device, accept, args.sensor_signature).await?
+            {
                 output.show(&chosen, || match chosen.accepted {
                     true => format!("accepted {}; the console shows it", chosen.device),
                     false => format!("declined {}; this site keeps no copy", chosen.device),

@@ -90,6 +90,10 @@ pub(crate) struct Args {
     /// For a range proof or a report: require this stream
     #[arg(long, value_name = "NAME")]
     stream: Option<String>,
+    /// For a range proof or a report: require that each reading is signed by its sensor: `any`, or
+    /// its address
+    #[arg(long, value_name = "ADDRESS")]
+    sensor_signature: Option<String>,
     /// For a range proof: omit the readings
     #[arg(long)]
     summary: bool,
@@ -129,7 +133,8 @@ pub(crate) async fn run(args: &Args, output: Output) -> Result<(), Failure> {
         args.check_no_reading("a range proof")?;
         return range_file::verify(&bytes, args, witness, output);
     }
-    if [&args.since, &args.until, &args.issuer, &args.stream].into_iter().any(Option::is_some) {
+    let required = [&args.since, &args.until, &args.issuer, &args.stream, &args.sensor_signature];
+    if required.into_iter().any(Option::is_some) {
         let cause = format!("{name} is no range proof, so it proves no span of a stream");
         return Err(Failure::new(Exit::NotProven, cause)
             .next("ask for a file of `weft proof STREAM --since TIME --until TIME`"));
@@ -193,6 +198,7 @@ impl Args {
         check.zone.clone_from(&self.zone);
         check.issuer.clone_from(&self.issuer);
         check.stream.clone_from(&self.stream);
+        check.sensor_signature.clone_from(&self.sensor_signature);
         check.owner.clone_from(&self.required.owner);
         check
     }

@@ -2,7 +2,7 @@
 
 import type { PaidReading } from "../buy.js";
 import type { Bytes } from "../bytes.js";
-import { ProofError } from "../errors.js";
+import { ProofError, RefusedError } from "../errors.js";
 import type { Nodes } from "../nodes.js";
 import { toContent } from "../reading.js";
 import { call } from "../wasm.js";
@@ -25,18 +25,32 @@ export async function fetchSample(
 
 /** The readings of a chunk that were measured in a period. A pack has its own times. */
 export async function toReadings(
-  stream: string, { sequence, batch, readings }: KeptChunk, [since, until]: Range = [0, Infinity],
+  stream: string, chunk: KeptChunk, [since, until]: Range = [0, Infinity],
 ): Promise<PaidReading[]> {
+  const { sequence, batch, readings, signatures } = chunk;
   const all = [];
   for (const [place, [stated, contentType, content]] of readings.entries()) {
     // A seller can state a time that JSON rounds to more than 64 bits.
     const time = Math.min(stated, Number.MAX_SAFE_INTEGER);
+    const signature = signatures?.marks[place] ?? "unsigned";
+    const mark = signature === "unsigned" ? { signature } : { signature, sensor: signatures?.sensor };
     for (const row of await call("decode", { stream, contentType, content, time })) {
       if (row.time < since || row.time >= until) continue;
-      all.push({ stream, chunk: sequence, place, batch, ...toContent(row) });
+      all.push({ stream, chunk: sequence, place, batch, ...mark, ...toContent(row) });
     }
   }
   return all;
+}
+
+/** Fails unless each reading meets the demand. An earlier purchase may have had none. */
+export async function requireSignatures(
+  readings: PaidReading[], sensorSignature: string,
+): Promise<void> {
+  const kinds = new Map(readings.map((one) => [`${one.signature} ${one.sensor}`, one]));
+  for (const { signature, sensor } of kinds.values()) {
+    const fault = await call("signatureOfReading", { signature, sensor, sensorSignature });
+    if (fault) throw new RefusedError("sensor_signature", `${fault}; select another period`);
+  }
 }
 
 /** Each reading once, sorted by time. The periods select by measurement, and by message. */

@@ -11,11 +11,12 @@ import { type RecordKeeper, liveEnd, passTurnOfMonth } from "./record.js";
 import { Seller } from "./seller.js";
 import { Session } from "./session.js";
 import type { Answer, Ending, Goal, Held, Results, SessionPlan, Task } from "./steps.js";
-import type { KeptChunk, OfferTerms } from "./types.js";
+import type { KeptChunk, OfferSensor, OfferTerms, SignatureTerms } from "./types.js";
 
 export interface BuyerOptions {
   committee?: Bytes;
   level?: string;
+  sensorSignature?: string;
   exposure?: bigint;
   /** Whether the store is open for reads only, so that its channel counts as open. */
   isReadOnly?: boolean;
@@ -53,6 +54,8 @@ export class Buyer {
   readonly channels: Channels;
   private listed?: Listing;
   private guard?: string;
+  /** Kept, so that a seller cannot take its promise back during the purchase. */
+  private sensor?: OfferSensor;
   /** The error of the last step that has failed. */
   private failure: unknown;
 
@@ -191,6 +194,7 @@ export class Buyer {
         if (!this.options.isReadOnly) await channels.survey();
         break;
       case "open":
+        await this.signatureTerms();
         await channels.open((await this.listing()).seller.offer, BigInt(step.deposit), step.first);
         break;
       case "move":
@@ -223,7 +227,19 @@ export class Buyer {
     this.keeper.stage({ stream: offer.stream, terms: toTerms(offer), genesis });
     const seller = this.listed?.seller ?? new Seller(offer);
     seller.update(offer);
+    this.sensor ??= offer.profile?.sensor;
     return this.listed ??= { seller, proofs: new Proofs(nodes, seller, committee, signal) };
+  }
+
+  /** Fails if the offer cannot meet the demand of the user. */
+  private async signatureTerms(): Promise<SignatureTerms> {
+    await this.listing();
+    const terms = { sensor: this.sensor, sensorSignature: this.options.sensorSignature };
+    const fault = await call("signatureOfOffer", terms);
+    if (!fault) return terms;
+    // A subscription waits, because a new offer names its sensor only after its first chunk.
+    const code = this.options.terms ? "refused" : "sensor_signature";
+    throw new RefusedError(code, `${fault}; choose another offer`);
   }
 
   private async price(): Promise<string | null> {
@@ -268,6 +284,7 @@ export class Buyer {
     const handle = await call("buyerStart", {
       ...goal, ...await proofs.trusted(), offer: seller.offer, channel: keeper.channel, level,
       signer: await this.ledger.poster.signer(signal), exposure: exposure?.toString(),
+      ...goal.machine !== undefined && await this.signatureTerms(),
     });
     const ticksMax = BigInt(goal.spendMax) / BigInt(keeper.channel.price);
     const session = new Session({

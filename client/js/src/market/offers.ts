@@ -32,6 +32,12 @@ export interface Offer {
   newestBatch?: Date;
   /** Estimate from the newest batches. */
   pricePerDay?: number;
+  /**
+   * The sensor that signs the readings itself; a purchase verifies that. With `isPartial`, the offer
+   * also has other readings. `manufacturer` is the account that vouches for the key on the ledger.
+   * Signatures do not prove completeness.
+   */
+  sensor?: { address: string; isPartial: boolean; manufacturer?: string };
   /** Statements of the seller, which nobody has checked. */
   claims: {
     description: string;
@@ -102,6 +108,10 @@ function toOffer({ id, seller, stream, title, unit, profile = {}, ...more }: Lis
     expiry: new Date(more.expiry),
     newestBatch: more.activity && new Date(more.activity.committed),
     pricePerDay: more.activity?.price_per_day ?? undefined,
+    sensor: profile.sensor && {
+      address: profile.sensor.address, isPartial: profile.sensor.partial ?? false,
+      manufacturer: more.manufacturer,
+    },
     claims: {
       description: more.description ?? "", fields, intervalMs, since: start, place, licence,
     },

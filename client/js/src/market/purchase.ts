@@ -6,7 +6,7 @@ import type { Bytes } from "../bytes.js";
 import { NotFoundError, RefusedError, UsageError } from "../errors.js";
 import type { CallOptions } from "../http.js";
 import { call } from "../wasm.js";
-import { sortedReadings, toReadings } from "./batches.js";
+import { requireSignatures, sortedReadings, toReadings } from "./batches.js";
 import { Buyer, requireRegular } from "./buyer.js";
 import { type Ledger, fetchDepositMin } from "./channels.js";
 import { StreamStores, lockStream } from "./held.js";
@@ -32,6 +32,11 @@ export interface PurchaseOptions extends StoreOptions, TrustOptions, PeriodOptio
   firstChunk?: number | "next";
   /** Required signer of the readings: the gateway, or the device per batch or per message. */
   level?: "gateway" | "batch" | "message";
+  /**
+   * Requires that a sensor has signed each reading itself: `"any"`, or its address. The signatures
+   * that an offer promises are verified in any case.
+   */
+  sensorSignature?: string;
   /** Most that a dishonest seller can take without a key. Default: the price of one chunk. */
   exposure?: bigint | number | string;
   /** Reports that a deposit is locked, and that the purchase waits for chunks. */
@@ -119,7 +124,10 @@ export async function* purchase(
         "readings can be missing at an edge of the period, where the seller lacks chunks");
     }
     const selection = seller.selectsByMessage ? { sent: wanted } : { measured: wanted };
-    yield* await sortedReadings(stream, kept.chunks(), selection);
+    const readings = await sortedReadings(stream, kept.chunks(), selection);
+    const { sensorSignature } = options;
+    if (sensorSignature !== undefined) await requireSignatures(readings, sensorSignature);
+    yield* readings;
   } finally {
     await Promise.all([lock?.close(), keeper.store.close()]);
   }

@@ -20,7 +20,7 @@ import { toTime } from "./times.js";
 import type { BudgetMonth, KeptChunk, PurchaseStore } from "./types.js";
 
 export interface SubscribeOptions
-  extends StoreOptions, TrustOptions, Pick<PurchaseOptions, "level" | "onNote"> {
+  extends StoreOptions, TrustOptions, Pick<PurchaseOptions, "level" | "sensorSignature" | "onNote"> {
   /** Address of the seller. */
   seller: string;
   /** Most that the payments of a calendar month in UTC and all deposits take together. */
@@ -47,7 +47,8 @@ const PLAN_MS = 1_000;
 const BROWSER_STREAMS_MAX = 5;
 
 /** Errors that no retry repairs, or whose loss each retry could repeat. */
-const FATAL_CODES = ["cheated", "invalid_proof", "usage", "directory_locked", "failed"];
+const FATAL_CODES =
+  ["cheated", "sensor_signature", "invalid_proof", "usage", "directory_locked", "failed"];
 
 export async function* subscribe(
   ledger: Ledger, pattern: string, options: SubscribeOptions,
@@ -84,7 +85,7 @@ class Subscription {
     private readonly pattern: string,
     private readonly options: SubscribeOptions,
   ) {
-    const { committee, level, onNote = console.warn } = options;
+    const { committee, level, sensorSignature, onNote = console.warn } = options;
     const stored = store.record?.subscription;
     const beforePayment = () => this.awaitMonth();
     const since = toTime("since", options.since ?? "now", Date.now());
@@ -98,7 +99,7 @@ class Subscription {
       ...place,
       since: stored?.since ?? since,
       listed: [],
-      options: { committee, level, onNote, beforePayment, limitsDeposit: true },
+      options: { committee, level, sensorSignature, onNote, beforePayment, limitsDeposit: true },
       deliver: (stream, chunk) => this.enqueue(stream, chunk),
       onChange: ({ id, record }) => this.tell({ kind: "funds", offer: id, ...fundsOf(record) }),
     };

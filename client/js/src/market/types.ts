@@ -16,10 +16,21 @@ export interface ListedOffer {
   description?: string;
   profile?: {
     fields?: { name: string; unit?: string }[]; interval_ms?: number; since?: number;
-    place?: { lat: number; lon: number }; licence?: string; url?: string;
+    place?: { lat: number; lon: number }; licence?: string; url?: string; sensor?: OfferSensor;
   };
+  manufacturer?: string;
   activity?: { committed: number; price_per_day: number | null };
 }
+
+/** The sensor that signs the readings of an offer. `partial`: the offer also has other readings. */
+export interface OfferSensor { address: string; partial?: boolean }
+
+/** The sensor that an offer names, and the demand of the user. */
+export interface SignatureTerms { sensor?: OfferSensor; sensorSignature?: string }
+
+export type Mark = "signed" | "undated" | "unsigned";
+
+export interface Marked { signature?: Mark; sensor?: string }
 
 export type OfferTerms =
   Pick<ListedOffer, "id" | "seller" | "source" | "stream" | "unit" | "price">;
@@ -105,6 +116,8 @@ export interface KeptChunk {
   sequence: number;
   batch: string;
   readings: [time: number, contentType: number, content: string][];
+  /** The mark of each reading, as verified at the purchase. Absent without signatures. */
+  signatures?: { sensor: string; marks: Mark[] };
 }
 
 export interface StoreName { directory: string; address: string; offer: string }

@@ -3,10 +3,12 @@
 use serde_json::Value;
 use weft_client::views::RangeFigures;
 use weft_core::{
-    count::{CountedReading, RangeProof},
+    address::NetworkKind,
+    count::{CountedReading, ProvenRange, RangeProof},
     keys::DeviceVerifier,
     time::Time,
 };
+use weft_formats::signed::{self, Demand, Mark};
 
 use crate::{
     Answer,
@@ -22,6 +24,7 @@ pub(crate) fn verify(request: Argument<'_>) -> Answer {
     let mut times = Vec::new();
     let leaves = range.readings.iter().map(|it| leaf(range.stream.as_str(), it, &mut times));
     let leaves = leaves.collect::<Answer>()?;
+    let sensors = sensors(&range, wanted_demand(request)?, trust.kind)?;
     let summary = RangeFigures::new(&range, times);
     Ok(object(vec![
         ("genesis", hex(&trust.genesis)),
@@ -37,7 +40,32 @@ pub(crate) fn verify(request: Argument<'_>) -> Answer {
         ("halts", range.halts.iter().map(|halt| span((halt.from, halt.to))).collect()),
         ("haltsSince", range.halts_since.as_millis().into()),
         ("leaves", leaves),
+        ("sensors", sensors),
     ]))
+}
+
+/// The user's `sensorSignature` in a request.
+pub(crate) fn wanted_demand(request: Argument<'_>) -> Answer<Option<Demand>> {
+    let Some(text) = request.field("sensorSignature").optional() else { return Ok(None) };
+    let invalid = |cause| format!("invalid sensorSignature: {cause}");
+    Ok(Some(text.text()?.parse().map_err(invalid)?))
+}
+
+/// Verifies each signature of a sensor, and returns the addresses of these sensors.
+fn sensors(range: &ProvenRange<'_>, demand: Option<Demand>, kind: NetworkKind) -> Answer {
+    let mut sensors = Vec::new();
+    for entry in &range.readings {
+        let marks = signed::check_entry(range.stream.as_str(), entry, &DeviceVerifier)?;
+        if let Some(demand) = demand {
+            marks.iter().try_for_each(|mark| demand.check(*mark))?;
+        }
+        if let Some(sensor) = marks.into_iter().find_map(Mark::sensor)
+            && !sensors.contains(&sensor)
+        {
+            sensors.push(sensor);
+        }
+    }
+    Ok(sensors.iter().map(|sensor| sensor.text(kind)).collect())
 }
 
 /// Returns the span that a proof states, without verification.

@@ -16,7 +16,7 @@ use weft_client::host::{
     offer_search::OfferSearch,
     time_text::TimeZone,
 };
-use weft_core::{digest::BodyId, time::Time};
+use weft_core::{address::NetworkKind, digest::BodyId, time::Time};
 
 use super::Client;
 use crate::{
@@ -29,6 +29,7 @@ use crate::{
         purchase::{OfferBuyer, Purchase},
         trust::BatchTrust,
     },
+    signatures::{parse_demand, sensor_text},
 };
 
 /// The limits of a purchase.
@@ -48,6 +49,9 @@ pub struct BuyOptions {
     pub since: Option<String>,
     /// The end of the period, exclusive. The default is now.
     pub until: Option<String>,
+    /// Requires that a sensor has signed each reading itself: `any`, or its address. The purchase
+    /// fails with the code `sensor_signature` at another reading, and pays nothing further.
+    pub sensor_signature: Option<String>,
 }
 
 impl BuyOptions {
@@ -56,7 +60,14 @@ impl BuyOptions {
     pub fn new(max_spend: u64) -> Self {
         let budget = Budget::of(max_spend);
         let directory = DIRECTORY_DEFAULT.into();
-        Self { budget, directory, committee: None, since: None, until: None }
+        Self {
+            budget,
+            directory,
+            committee: None,
+            since: None,
+            until: None,
+            sensor_signature: None,
+        }
     }
 
     fn period(&self) -> Result<Option<Range<Time>>, Error> {
@@ -81,6 +92,11 @@ pub struct BoughtReading {
     pub chunk: u64,
     /// The index within the chunk.
     pub place: usize,
+    /// `signed` if the sensor has signed value and time, `undated` if it had no clock and its site
+    /// has set the time, and otherwise `unsigned`.
+    pub signature: &'static str,
+    /// The address of the sensor that has signed.
+    pub sensor: Option<String>,
 }
 
 /// A running purchase.
@@ -92,6 +108,7 @@ pub struct BoughtStream {
     times: Range<Time>,
     stream: String,
     issuer: String,
+    kind: NetworkKind,
     notes: Notes,
 }
 
@@ -127,8 +144,9 @@ impl Client {
     pub async fn buy(&self, offer: &str, options: &BuyOptions) -> Result<BoughtStream, Error> {
         let kind = self.node.kind().await?;
         let period = options.period()?;
+        let demand = parse_demand(options.sensor_signature.as_deref())?;
         let turn = self.posts.lock().await;
-        let buyer = self.open_buyer(offer, options).await?;
+        let buyer = self.open_buyer(offer, options).await?.demanding(demand);
         let mut purchase = None;
         let mut kept = Vec::new();
         let listing = if let Some(times) = period.clone() {
@@ -152,6 +170,7 @@ impl Client {
             times,
             stream,
             issuer,
+            kind,
             notes: self.notes,
         })
     }
@@ -196,11 +215,12 @@ impl BoughtStream {
                     place,
                     batch,
                     reading,
+                    mark: purchase.stream.mark(place),
                 },
             ),
             None => self.kept.next(),
         };
-        let Some(KeptReading { chunk, place, batch, reading }) = next else {
+        let Some(KeptReading { chunk, place, batch, reading, mark }) = next else {
             self.purchase = None;
             return Ok(None);
         };
@@ -211,6 +231,8 @@ impl BoughtStream {
             body: batch,
             chunk,
             place,
+            signature: mark.name(),
+            sensor: sensor_text(mark, self.kind),
         }))
     }
 }

@@ -74,7 +74,7 @@ pub(crate) async fn file(
         let cause = format!("the proof exceeds {} MiB before {reached}", FILE_BYTES_MAX >> 20);
         return Err(Error::usage(cause).next(format!("split the span with {SINCE} and {UNTIL}")));
     }
-    let range = VerifiedRange::new(&verify(&whole, trust)?, trust);
+    let range = VerifiedRange::new(&verify(&whole, trust)?, trust)?;
     if selection.since.is_none() {
         note_earlier(
             &list(&query.selector.node, issuer, Some(&range.stream)).await?,

@@ -29,7 +29,7 @@ use weft_text::format::{date, quote};
 use super::{
     download::RangeParts,
     manage::list,
-    report_parts::{first_needed, prove_journal, prove_owner},
+    report_parts::{first_needed, prove_journal, prove_manufacturers, prove_owner},
     stamps::{self, OfferedStamps, StampSource},
     verified::verify,
 };
@@ -174,6 +174,13 @@ pub(crate) async fn begin(
     let drafting =
         spawn_blocking(move || PendingReport::new(proof, &stamps, query, trust, bounds, options));
     let mut pending = drafting.await.map_err(Error::failed)??;
+    match prove_manufacturers(&pending.query, &pending.draft.log, &pending.trust, patience).await {
+        Ok(proofs) => pending.draft.sensors = proofs,
+        Err(error) => {
+            let cause = error.cause();
+            remarks.push(format!("warning: the report shows no manufacturer: {cause}"));
+        }
+    }
     pending.remarks = remarks;
     if let Some(owner) = owner {
         pending.subject.owner = Some(owner.address);

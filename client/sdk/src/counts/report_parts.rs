@@ -1,11 +1,14 @@
 //! Parts of a report besides the readings of its period: owner, starting value and journal.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use data_encoding::BASE64;
 use weft_client::host::{
     SeriesFilter, TimeQuery,
-    content::{CLOCK_AHEAD_MAX, Decoded},
+    content::{CLOCK_AHEAD_MAX, Decoded, signed},
 };
 use weft_core::{
     codec::{Decode as _, Encode as _},
@@ -14,7 +17,7 @@ use weft_core::{
     market::batch::Chunk,
     time::Time,
 };
-use weft_report::{Choices, Journal, Period, journal::Entry};
+use weft_report::{Choices, Journal, Period, SENSORS_MAX, journal::Entry, log::Log};
 
 use super::{download::RangeParts, manage::list};
 use crate::{
@@ -61,6 +64,32 @@ pub(super) async fn prove_owner(
     let Some(published) = found else { return Ok(None) };
     let proof = await_certified(patience, || node.grant_proof(published.grant)).await?;
     Ok(Some(OwnerProof { address: published.owner.text(trust.kind), bytes: proof.to_bytes() }))
+}
+
+/// The state proofs of the devices whose keys have signed in `log`, and have a manufacturer.
+pub(super) async fn prove_manufacturers(
+    query: &Query,
+    log: &Log,
+    trust: &Trust,
+    patience: Duration,
+) -> Result<Vec<u8>, Error> {
+    let chunks = log.entries.iter().filter_map(|entry| entry.chunk.as_ref());
+    let sensors = chunks.filter_map(|chunk| signed::sensor(chunk.readings().last()?));
+    let node = &query.selector.node;
+    let mut proofs = Vec::new();
+    for sensor in BTreeSet::from_iter(sensors).into_iter().take(SENSORS_MAX) {
+        let address = sensor.text(trust.kind);
+        match node.device(&address).await {
+            Ok(device) if device.origin.is_some() => {
+                let proof = await_certified(patience, || node.device_proof(&address)).await?;
+                proof.encode(&mut proofs);
+            }
+            Err(error) if error.is_transient() => return Err(error.into()),
+            // The key of most sensors is no device of the ledger.
+            Ok(_) | Err(_) => {}
+        }
+    }
+    Ok(proofs)
 }
 
 /// The range proof of a journal, which opens the entries that a report of `query` needs.

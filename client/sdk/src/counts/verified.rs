@@ -19,7 +19,7 @@ use weft_core::{
     time::Time,
 };
 use weft_report::{
-    Figures, Report, ReportError,
+    Figures, Report, ReportError, Signatures,
     log::{Log, Row, check_halts},
 };
 use weft_text::format::date;
@@ -30,6 +30,7 @@ use crate::{
     argument::{Argument, COMMITTEE, SINCE, UNTIL},
     devices::names::resolve_offline,
     files::committee_file,
+    signatures::{parse_demand, refusal},
 };
 
 /// The trusted committee, and the statement that a range proof must make.
@@ -51,6 +52,8 @@ pub struct RangeCheck {
     pub issuer: Option<String>,
     /// The name that the stream must have.
     pub stream: Option<String>,
+    /// Requires that a sensor has signed each reading itself: `any`, or its address.
+    pub sensor_signature: Option<String>,
     /// The time zone of `since` and `until`. The default is UTC.
     #[doc(hidden)]
     #[serde(skip)]
@@ -101,6 +104,12 @@ pub struct VerifiedRange {
     pub commit: u64,
     /// The ledger time of that commit.
     pub commit_time: u64,
+    /// The addresses of the sensors that have signed readings themselves.
+    pub sensors: Vec<String>,
+    /// The number of readings that no sensor has signed.
+    pub unsigned: u64,
+    #[serde(skip)]
+    signatures: Signatures,
     #[serde(skip)]
     log: Log,
 }
@@ -161,10 +170,16 @@ impl RangeCheck {
             return Err(Error::usage("the file is no range proof of version 1"));
         }
         let proof = RangeProof::from_bytes(file).map_err(|error| invalid(error, trust))?;
-        let range = VerifiedRange::new(&verify(&proof, trust)?, trust);
+        let range = VerifiedRange::new(&verify(&proof, trust)?, trust)?;
         let VerifiedRange { issuer, stream, since, until, .. } = &range;
         self.compare(&Claim { issuer, stream, since: *since, until: *until })?;
+        self.compare_signatures(stream, &range.signatures)?;
         Ok(range)
+    }
+
+    fn compare_signatures(&self, stream: &str, signatures: &Signatures) -> Result<(), Error> {
+        let Some(demand) = parse_demand(self.sensor_signature.as_deref())? else { return Ok(()) };
+        signatures.require(demand).map_err(|fault| refusal(stream, fault))
     }
 
     /// Verifies a report. The required times are measurement times, and need complete evidence.
@@ -180,6 +195,7 @@ impl RangeCheck {
                 ReportError::Overturned(_) => {
                     "do not rely on its result; ask for a report of a newer release".to_owned()
                 }
+                ReportError::Signature(_) => "do not rely on it, and tell its author".to_owned(),
                 ReportError::Format => "verify it with a newer release".to_owned(),
                 ReportError::OtherNetwork { .. } => {
                     format!("if you trust that network, pass its file with {COMMITTEE:#}")
@@ -210,6 +226,7 @@ impl RangeCheck {
             )));
         }
         self.compare_owner(&report)?;
+        self.compare_signatures(&report.evidence.stream, &report.signatures)?;
         self.stamps.check(&report)?;
         Ok(report)
     }
@@ -261,14 +278,19 @@ impl RangeCheck {
 }
 
 impl VerifiedRange {
-    pub(super) fn new(range: &ProvenRange<'_>, trust: &Trust) -> Self {
+    pub(super) fn new(range: &ProvenRange<'_>, trust: &Trust) -> Result<Self, Error> {
         let log = Log::new(range);
+        let signatures =
+            Signatures::of_range(&log, trust, &HostVerifier).map_err(|error| match error {
+                ReportError::Signature(fault) => refusal(range.stream.as_str(), fault),
+                error => invalid(error, trust),
+            })?;
         let times =
             log.rows().map(|row| [row.decoded.time, row.committed].map(Time::from_millis).into());
         let summary = RangeFigures::new(range, times);
         let period =
             |(from, to): (Time, Time)| Period { from: from.as_millis(), to: to.as_millis() };
-        Self {
+        Ok(Self {
             issuer: range.issuer.text(trust.kind),
             stream: range.stream.to_string(),
             since: range.since.as_millis(),
@@ -283,14 +305,23 @@ impl VerifiedRange {
             later: range.later,
             commit: range.commit.0,
             commit_time: range.time.as_millis(),
+            sensors: signatures.sensors.iter().map(|sensor| sensor.address.clone()).collect(),
+            unsigned: signatures.unsigned as u64,
+            signatures,
             log,
-        }
+        })
     }
 
     /// Decodes the readings, in ledger order, as a query by time would. A SenML pack gives one
     /// result per time, and a sealed batch without its plaintext gives none.
     pub fn readings(&self) -> impl Iterator<Item = RangeReading> {
         self.log.rows().map(|Row { decoded, committed }| RangeReading { decoded, committed })
+    }
+
+    /// The sentences about the sensors that have signed, if any has.
+    #[doc(hidden)]
+    pub fn describe_signatures(&self) -> Option<String> {
+        self.signatures.finding().map(|finding| finding.text)
     }
 
     /// The figures that a report of all readings shows.

@@ -7,13 +7,13 @@ use std::{
 
 use weft_client::host::{
     NodeClient, TimeQuery,
-    content::{self, Decoded},
+    content::{self, Decoded, signed::Mark},
     market::{BatchProver, MarketError},
 };
 use weft_core::{digest::BodyId, market::batch::Chunk, tx::StreamName};
 use weft_market::purchase::SeenReadings;
 
-use super::{bought_file::BoughtFile, report_repeats};
+use super::{bought_file::BoughtFile, kept_marks::KeptMarks, report_repeats};
 use crate::{
     Error, ErrorKind, Notes,
     argument::ISSUER,
@@ -120,16 +120,18 @@ impl BoughtReadings {
         Ok(())
     }
 
-    /// Passes each row to `visit`, with the body of its batch.
+    /// Passes each row to `visit`, with the body of its batch and its mark.
     pub(crate) fn read(
         &self,
         notes: Notes,
-        mut visit: impl FnMut(BodyId, Decoded) -> Result<(), Error>,
+        mut visit: impl FnMut(BodyId, Decoded, Mark) -> Result<(), Error>,
     ) -> Result<(), Error> {
         // A new offer of the seller can have the chunks of an earlier one.
         let mut seen = HashSet::new();
         let mut readings = SeenReadings::for_export();
         for file in &self.files {
+            let mut marks = KeptMarks::default();
+            marks.add(file, |batch| !seen.contains(&batch))?;
             file.read(|chunk| {
                 if !seen.insert(chunk.batch) {
                     return Ok(());
@@ -142,7 +144,7 @@ impl BoughtReadings {
                     let time = reading.time.as_millis();
                     for mut row in content::decode(&file.stream, kind, &reading.bytes, time) {
                         row.item = item;
-                        visit(chunk.batch, row)?;
+                        visit(chunk.batch, row, marks.get(chunk.batch, item.into()))?;
                     }
                 }
                 Ok(())

@@ -2,6 +2,7 @@
 
 use weft_client::host::{
     codes,
+    content::signed::SignatureFault,
     market::{MarketError, SaleDetails},
 };
 use weft_market::{
@@ -18,7 +19,8 @@ use super::{DIRECTORY_LOCKED, SPENDING_LIMIT};
 use crate::{
     ChangeResult, Error, ErrorKind,
     argument::{
-        DIRECTORY, EXPOSURE, FIRST_CHUNK, KEY, LISTEN, MAX_SPEND, NODES, SINCE, SOLD_UNTIL,
+        DIRECTORY, EXPOSURE, FIRST_CHUNK, KEY, LISTEN, MAX_SPEND, NODES, SENSOR_SIGNATURE, SINCE,
+        SOLD_UNTIL,
     },
     session::shared_key::{INVALID_CALL, LOCAL_FAILURE},
 };
@@ -109,6 +111,9 @@ fn from_ledger(error: &LedgerError) -> Error {
         Repeat::CODE => failure.next(format!(
             "exports have them once; buy the later readings with {SINCE} or {FIRST_CHUNK}"
         )),
+        SignatureFault::CODE => {
+            failure.next(format!("choose another offer, or omit {SENSOR_SIGNATURE}"))
+        }
         "no_channel" => failure.next("list the open channels: `weft market channels`"),
         "not_yours" => {
             failure.next(format!("use the key of the channel's or offer's owner: {KEY:#}"))
@@ -147,6 +152,12 @@ pub(super) fn from_end(reason: &EndReason) -> Error {
         EndReason::TooDear { .. } => failure.next(format!("raise {EXPOSURE}")),
         EndReason::NotAsSealed { .. } | EndReason::Broken(_) => {
             failure.next("the chunk was not paid; choose another offer")
+        }
+        EndReason::Cheated { .. } if reason.signature_fault().is_some() => {
+            failure.with_code(SignatureFault::CODE).next(
+                "nothing further was paid; recover the rest of the deposit with `weft market \
+                 withdraw CHANNEL`",
+            )
         }
         EndReason::Cheated { .. } | EndReason::Silent { .. } => {
             failure.next("recover the rest of the deposit with `weft market withdraw CHANNEL`")

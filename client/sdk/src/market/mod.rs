@@ -9,6 +9,7 @@ mod directory_mark;
 mod ended_offer;
 pub(crate) mod errors;
 mod held_chunks;
+mod kept_marks;
 pub(crate) mod offers;
 pub mod pattern_sale;
 pub(crate) mod payments_file;

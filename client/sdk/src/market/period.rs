@@ -1,9 +1,10 @@
 //! Purchase of a period, and refunds: states the price, buys within it, and returns the deposit.
 
-use std::{ops::Range, time::Duration};
+use std::{collections::HashSet, ops::Range, time::Duration};
 
 use tokio::time::{sleep, timeout};
 use weft_client::host::{
+    content::signed::Mark,
     machine_time,
     market::{Budget, MarketError, PeriodPrice, post},
     time_text::{self, TimeZone},
@@ -27,6 +28,7 @@ use super::{
     SPENDING_LIMIT,
     bought_file::{BoughtChunk, BoughtFile},
     context::MarketContext,
+    kept_marks::KeptMarks,
     period_rows::first_time,
     purchase::OfferBuyer,
     report_gap, report_repeats,
@@ -35,6 +37,7 @@ use super::{
 use crate::{
     Error, ErrorKind, Notes,
     argument::{FIRST_CHUNK, MAX_SPEND, NODES, SINCE, UNTIL},
+    signatures::require,
 };
 
 /// Time in which a seller sends the keys of paid chunks before a refund.
@@ -50,6 +53,7 @@ pub struct KeptReading {
     /// Body with the batch of the chunk.
     pub batch: BodyId,
     pub reading: Reading,
+    pub mark: Mark,
 }
 
 /// The times from `since` until `until`, which is now by default. `None` without both.
@@ -157,7 +161,7 @@ impl OfferBuyer {
         let stream = file.stream.clone();
         let mut all = Vec::new();
         let mut seen = SeenReadings::for_export();
-        self.read_delivered(file, &price, |kept| {
+        self.read_delivered(file.clone(), &price, |kept| {
             if let Some(time_ms) = first_time(&stream, &kept.reading, &times)
                 && seen.admit(kept.batch, &kept.reading)
             {
@@ -176,7 +180,22 @@ impl OfferBuyer {
         }
         report_repeats(self.notes, &seen);
         all.sort_by_key(|(time_ms, kept)| (*time_ms, kept.chunk, kept.place));
-        Ok(all.into_iter().map(|(_, kept)| kept).collect())
+        self.mark(file, all.into_iter().map(|(_, kept)| kept).collect())
+    }
+
+    /// Verifies the signatures of `kept`, of which earlier purchases can have bought some without
+    /// a demand. Readings beyond the period, in its first and last chunk, are not among them.
+    fn mark(&self, own: BoughtFile, mut kept: Vec<KeptReading>) -> Result<Vec<KeptReading>, Error> {
+        let batches = HashSet::<BodyId>::from_iter(kept.iter().map(|one| one.batch));
+        let mut marks = KeptMarks::default();
+        for file in own.of_other_offers().iter().chain([&own]) {
+            marks.add(file, |batch| batches.contains(&batch))?;
+        }
+        for one in &mut kept {
+            one.mark = marks.get(one.batch, one.place);
+            require(self.demand, &own.stream, one.mark)?;
+        }
+        Ok(kept)
     }
 
     /// Fails unless the directory has each reading of `price`.
@@ -209,7 +228,7 @@ impl OfferBuyer {
                     return Ok(());
                 }
                 for (place, reading) in readings.into_iter().enumerate() {
-                    visit(KeptReading { chunk, place, batch, reading });
+                    visit(KeptReading { chunk, place, batch, reading, mark: Mark::Unsigned });
                 }
                 Ok(())
             })?;

@@ -10,6 +10,7 @@ use std::{
 use tokio::{sync::OnceCell, task::spawn_blocking, time::sleep};
 use weft_client::host::{
     Currency, NodeClient,
+    content::signed::Demand,
     market::{
         Budget, BuyerEndpoint, HttpLedger, MarketBuyer, MarketError, PeriodPrice, PurchaseEvent,
         PurchasedReading, StreamPurchase,
@@ -70,6 +71,7 @@ pub struct OfferBuyer {
     pub(super) context: AccountContext,
     pub(super) notes: Notes,
     pub(super) dir: PathBuf,
+    pub(super) demand: Option<Demand>,
     dial: Arc<BuyerEndpoint>,
     /// Found at its first use, because a refund must work without the seller.
     pub(super) held: OnceCell<Held>,
@@ -130,11 +132,18 @@ impl OfferBuyer {
             context,
             notes,
             dir,
+            demand: None,
             dial,
             held: OnceCell::new(),
             lock,
             is_subscribed,
         })
+    }
+
+    /// Buys only readings whose signatures meet `demand`.
+    #[must_use]
+    pub fn demanding(self, demand: Option<Demand>) -> Self {
+        Self { buyer: self.buyer.demanding(demand), demand, ..self }
     }
 
     /// Buys the chunks of `period`, or without one from the position of the directory on.

@@ -8,12 +8,16 @@ use std::{mem, ops::Range, sync::Arc, time::Duration};
 use tokio::time::sleep;
 use weft_client::host::{
     TimeQuery,
-    content::{self, Decoded},
+    content::{
+        self, Decoded,
+        signed::{self, Mark},
+    },
 };
 use weft_core::{
     address::Address,
     codec::Encode as _,
     digest::BodyId,
+    keys::HostVerifier,
     market::batch::{Reading, SealedBatch},
     time::Time,
     tx::{ContentType, Data, StreamName},
@@ -27,7 +31,7 @@ use weft_market::{
 use weft_text::format::time_span;
 
 use super::gateway::RemoteGateway;
-use crate::{Error, ErrorKind, Notes};
+use crate::{Error, ErrorKind, Notes, signatures::refusal};
 
 /// Pause before a new connection of a reader that follows.
 const RECONNECT_PAUSE: Duration = Duration::from_secs(1);
@@ -80,9 +84,20 @@ pub struct OpenedReading {
     pub item: u16,
     pub stream: StreamName,
     pub reading: Reading,
+    pub mark: Mark,
 }
 
 impl OpenedReading {
+    fn new(item: u16, reading: Reading, mark: Mark, stream: &StreamName) -> Self {
+        match FleetReading::parse(&reading) {
+            // A signature of the wrapped bytes says nothing about the stream inside of them.
+            Some(FleetReading { stream, reading, .. }) => {
+                Self { item, stream, reading, mark: Mark::Unsigned }
+            }
+            None => Self { item, stream: stream.clone(), reading, mark },
+        }
+    }
+
     pub fn decode(&self) -> Vec<Decoded> {
         let Reading { time, content_type, bytes } = &self.reading;
         let mut rows =
@@ -157,6 +172,7 @@ impl ChunkReader {
     pub(crate) async fn next_event(&mut self, end: u64) -> Result<Option<ReaderEvent>, Error> {
         let mut readings = Vec::new();
         let mut is_cut = false;
+        let mut marks = Vec::new();
         while self.query.next < end {
             let event = match self.peeked.take() {
                 Some(event) => Ok(event),
@@ -164,9 +180,13 @@ impl ChunkReader {
             };
             let (body, batch, blinding) = match event {
                 Ok(ChunkEvent::Chunk(chunk, all)) => {
-                    readings = (0..).zip(all).collect();
                     let whole = seal::open(&chunk.batch, &chunk.key, &chunk.ciphertext).ok();
-                    (chunk.body, chunk.batch, whole.and_then(|all| all.into_readings().pop()))
+                    let blinding = whole.and_then(|all| all.into_readings().pop());
+                    let stream = self.query.stream.as_str();
+                    marks = signed::check(stream, &all, blinding.as_ref(), &HostVerifier)
+                        .map_err(|fault| refusal(stream, fault))?;
+                    readings = (0..).zip(all).collect();
+                    (chunk.body, chunk.batch, blinding)
                 }
                 Ok(ChunkEvent::Excerpt(excerpt)) => {
                     readings
@@ -210,13 +230,11 @@ impl ChunkReader {
             self.query.next += 1;
             let Some((_, first)) = readings.first() else { continue };
             let is_fleet = first.content_type == FleetReading::CONTENT_TYPE;
-            let opened =
-                readings.into_iter().map(|(item, reading)| match FleetReading::parse(&reading) {
-                    Some(FleetReading { stream, reading, .. }) => {
-                        OpenedReading { item, stream, reading }
-                    }
-                    None => OpenedReading { item, stream: self.query.stream.clone(), reading },
-                });
+            let unmarked = if is_cut { Mark::Cut } else { Mark::Unsigned };
+            let opened = readings.into_iter().map(|(item, reading)| {
+                let mark = marks.get(usize::from(item)).copied().unwrap_or(unmarked);
+                OpenedReading::new(item, reading, mark, &self.query.stream)
+            });
             let posted = PostedBatch { body, batch, blinding, is_fleet, is_cut };
             return Ok(Some(ReaderEvent::Chunk(posted.into(), opened.collect())));
         }

@@ -8,7 +8,10 @@ use std::{collections::BTreeMap, path::PathBuf, sync::Arc};
 
 use weft_client::host::{
     BodyPosition, FinalReading, NodeClient, SeriesFilter, TimeQuery,
-    content::{CLOCK_AHEAD_MAX, Decoded},
+    content::{
+        CLOCK_AHEAD_MAX, Decoded,
+        signed::{Demand, Mark},
+    },
     machine_time,
     series::Tags,
 };
@@ -17,7 +20,7 @@ use weft_market::access::{AccessClientError, Denial};
 
 use super::{
     access::{AccessSearch, StreamAccess},
-    chunks::{ChunkReader, PostedBatch},
+    chunks::{ChunkReader, OpenedReading, PostedBatch},
     lookup,
     share::{Share, SharedPlace},
     sorted::SortedReadings,
@@ -31,6 +34,7 @@ use crate::{
         ALL_ISSUERS,
         newest::{NewestRows, group_of},
     },
+    signatures::{add_mark, require},
 };
 
 /// Readings that a query selects in memory: those of `last`, and bought ones.
@@ -54,6 +58,8 @@ pub struct PrivateAccess {
     pub registry: PathBuf,
     /// Whether a batch without a proof fails the query, in place of a note.
     pub requires_proofs: bool,
+    /// The signatures of their sensor that all readings need.
+    pub demand: Option<Demand>,
     /// The directory with bought readings.
     pub market: PathBuf,
     /// The owner in a name of the form `OWNER/DEVICE/STREAM`.
@@ -72,6 +78,8 @@ struct Selection<T> {
 struct Locator<'a> {
     node: &'a NodeClient,
     stream: &'a StreamName,
+    kind: NetworkKind,
+    demand: Option<Demand>,
     /// The batches of the rows so far.
     positions: BTreeMap<BodyId, BodyPosition>,
     sorted: SortedReadings,
@@ -86,6 +94,7 @@ impl PrivateAccess {
             key,
             registry: default_registry(),
             requires_proofs: false,
+            demand: None,
             market: DIRECTORY_DEFAULT.into(),
             owner: None,
             place: None,
@@ -156,17 +165,17 @@ impl PrivateAccess {
     ) -> Result<Option<SortedReadings>, Error> {
         let Some(bought) = self.bought(node, stream, query).await? else { return Ok(None) };
         let mut selection = Selection::new(query.clone());
-        bought.read(notes, |body, row| match group_of(filter, &row) {
-            Some(group) => selection.offer(group, row.time, (body, row)),
+        bought.read(notes, |body, row, mark| match group_of(filter, &row) {
+            Some(group) => selection.offer(group, row.time, (body, row, mark)),
             None => Ok(()),
         })?;
         let rows = Vec::from_iter(selection.rows.into_rows());
         if self.requires_proofs {
-            bought.prove(node, &rows.iter().map(|(body, _)| *body).collect()).await?;
+            bought.prove(node, &rows.iter().map(|(body, ..)| *body).collect()).await?;
         }
-        let mut locator = Locator::new(node, stream, bought.issuer);
-        for (body, row) in rows {
-            locator.add(body, row).await?;
+        let mut locator = self.locator(node, stream, bought.issuer).await?;
+        for (body, row, mark) in rows {
+            locator.add(body, row, mark).await?;
         }
         Ok(Some(locator.sorted))
     }
@@ -244,7 +253,7 @@ impl PrivateAccess {
             let Some(mut reader) = self.open(&access, first, query, kind).await? else {
                 return Ok(None);
             };
-            let mut locator = Locator::new(node, stream, reader.issuer().text(kind));
+            let mut locator = self.locator(node, stream, reader.issuer().text(kind)).await?;
             if query.last.is_none() {
                 self.receive_range(&mut reader, query, filter, &mut locator).await?;
                 return Ok(Some(locator.sorted));
@@ -252,11 +261,11 @@ impl PrivateAccess {
             let mut selection = Selection::new(TimeQuery { since: Some(start), ..query.clone() });
             selection.receive(&mut reader, filter).await?;
             if start == since || selection.rows.is_full() {
-                for (posted, row) in selection.rows.into_rows() {
+                for (posted, row, mark) in selection.rows.into_rows() {
                     if !locator.positions.contains_key(&posted.body) {
                         self.prove(&mut reader, &posted).await?;
                     }
-                    locator.add(posted.body, row).await?;
+                    locator.add(posted.body, row, mark).await?;
                 }
                 return Ok(Some(locator.sorted));
             }
@@ -273,18 +282,34 @@ impl PrivateAccess {
     ) -> Result<(), Error> {
         reader.set_window(query);
         while let Some((posted, readings)) = reader.next().await? {
-            let mut rows = Vec::from_iter(readings.iter().flat_map(|reading| reading.decode()));
-            rows.retain(|row| is_in_range(query, row.time) && filter.selector.matches(row));
+            let mut rows = Vec::from_iter(marked_rows(&readings));
+            rows.retain(|(row, _)| is_in_range(query, row.time) && filter.selector.matches(row));
             if !rows.is_empty() {
                 self.prove(reader, &posted).await?;
             }
-            for row in rows {
-                locator.add(posted.body, row).await?;
+            for (row, mark) in rows {
+                locator.add(posted.body, row, mark).await?;
             }
             // No later chunk has this batch.
             locator.positions.clear();
         }
         Ok(())
+    }
+
+    async fn locator<'a>(
+        &self,
+        node: &'a NodeClient,
+        stream: &'a StreamName,
+        issuer: String,
+    ) -> Result<Locator<'a>, Error> {
+        Ok(Locator {
+            node,
+            stream,
+            kind: node.kind().await?,
+            demand: self.demand,
+            positions: BTreeMap::new(),
+            sorted: SortedReadings::new(issuer),
+        })
     }
 
     async fn prove(&self, reader: &mut ChunkReader, posted: &PostedBatch) -> Result<(), Error> {
@@ -334,7 +359,7 @@ impl<T> Selection<T> {
     }
 }
 
-impl Selection<(Arc<PostedBatch>, Decoded)> {
+impl Selection<(Arc<PostedBatch>, Decoded, Mark)> {
     async fn receive(
         &mut self,
         reader: &mut ChunkReader,
@@ -343,9 +368,9 @@ impl Selection<(Arc<PostedBatch>, Decoded)> {
         reader.set_window(&self.query);
         while let Some((posted, readings)) = reader.next().await? {
             let posted = Arc::new(posted);
-            for row in readings.iter().flat_map(|reading| reading.decode()) {
+            for (row, mark) in marked_rows(&readings) {
                 if let Some(group) = group_of(filter, &row) {
-                    self.offer(group, row.time, (posted.clone(), row))?;
+                    self.offer(group, row.time, (posted.clone(), row, mark))?;
                 }
             }
         }
@@ -353,22 +378,24 @@ impl Selection<(Arc<PostedBatch>, Decoded)> {
     }
 }
 
-impl<'a> Locator<'a> {
-    fn new(node: &'a NodeClient, stream: &'a StreamName, issuer: String) -> Self {
-        Self { node, stream, positions: BTreeMap::new(), sorted: SortedReadings::new(issuer) }
-    }
-
+impl Locator<'_> {
     /// Adds a row of the batch in `body`.
-    async fn add(&mut self, body: BodyId, row: Decoded) -> Result<(), Error> {
+    async fn add(&mut self, body: BodyId, row: Decoded, mark: Mark) -> Result<(), Error> {
         let stream = self.stream.as_str();
+        require(self.demand, stream, mark)?;
         let issuer = &self.sorted.issuer;
-        let reading = match self.positions.get(&body) {
+        let mut reading = match self.positions.get(&body) {
             Some(known) => FinalReading::at(*known, row, stream.to_owned(), issuer.clone()),
             None => self.node.locate_reading(row, stream, issuer, body).await?,
         };
         self.positions.insert(body, reading.position());
+        add_mark(&mut reading, mark, self.kind);
         self.sorted.push(reading)
     }
+}
+
+fn marked_rows(readings: &[OpenedReading]) -> impl Iterator<Item = (Decoded, Mark)> {
+    readings.iter().flat_map(|reading| reading.decode().into_iter().map(|row| (row, reading.mark)))
 }
 
 fn is_in_range(query: &TimeQuery, time_ms: u64) -> bool {

@@ -23,7 +23,7 @@ use std::{
 
 use weft_client::host::{
     ClientError, NodeClient, SeriesFilter, StreamSummary, TimePage, TimeQuery, codes,
-    content::{Decoded, foreign},
+    content::{Decoded, foreign, signed::Mark},
     machine_time,
     series::Intervals,
     time_text::{self, TimeZone},
@@ -41,6 +41,7 @@ use crate::{
     files::committee_file,
     market::DIRECTORY_DEFAULT,
     private::{page::PrivateAccess, sorted::SortedReadings},
+    signatures::{parse_demand, require},
 };
 
 pub use self::{
@@ -122,6 +123,7 @@ impl Query {
         let private = PrivateAccess {
             share: args.share.clone(),
             sealed: args.sealed,
+            demand: parse_demand(args.sensor_signature.as_deref())?,
             market: args.market_directory.clone().unwrap_or_else(|| DIRECTORY_DEFAULT.into()),
             owner: selector.issuer.as_ref().and_then(|issuer| issuer.owner.clone()),
             ..PrivateAccess::of_key(key)
@@ -162,7 +164,16 @@ impl Query {
         }
         let mut page = self.checked_page(notes).await?;
         page.readings.retain(|reading| self.selects(&reading.decoded));
+        // Opened readings have met the demand already. Those of the node have no signature.
+        if let Some(reading) = page.readings.iter().find(|reading| reading.sensor.is_none()) {
+            require(self.private.demand, &reading.stream, Mark::Unsigned)?;
+        }
         Ok(Some(page))
+    }
+
+    /// Whether the user checks each reading, so that no table or figure of others can answer.
+    const fn checks_readings(&self) -> bool {
+        self.prover.is_some() || self.private.demand.is_some()
     }
 
     /// The next page, with its proofs checked. The page can have readings of other series.

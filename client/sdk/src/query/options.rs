@@ -43,6 +43,9 @@ pub struct ReadOptions {
     /// The directory of purchases, whose bought readings a query opens. The default is
     /// `weft-market`.
     pub market_directory: Option<PathBuf>,
+    /// Requires that a sensor has signed each private or bought reading itself: `any`, or its
+    /// address. The query fails with the code `sensor_signature` at another reading.
+    pub sensor_signature: Option<String>,
 }
 
 impl ReadOptions {

@@ -71,7 +71,7 @@ impl Query {
         let site = self.site.as_ref()?;
         let is_plain = self.private.share.is_none()
             && !self.private.sealed
-            && self.prover.is_none()
+            && !self.checks_readings()
             && self.stream.as_str().parse::<StreamFilter>().is_ok();
         if is_plain && (site.is_trusted || self.with_unproved) { Some(&site.client) } else { None }
     }

@@ -21,7 +21,7 @@ pub type NewestTimes = BTreeMap<String, Vec<String>>;
 impl Query {
     /// Whether the node gives this stream the same readings in its answer for a pattern.
     pub(super) async fn is_in_shared_answer(&self) -> bool {
-        self.prover.is_none()
+        !self.checks_readings()
             && !self.is_listed_as_sealed()
             && self.summary.as_ref().is_none_or(|it| self.selector.resolves_in_pattern(it))
             && !self

@@ -107,13 +107,13 @@ impl Query {
         if every.is_some() {
             request.zone = Some(self.zone.iana_name()?.to_owned());
         }
-        self.prover.is_none().then_some(request)
+        (!self.checks_readings()).then_some(request)
     }
 }
 
 impl Summaries {
     async fn add_stream(&mut self, query: &Query) -> Result<(), Error> {
-        if query.prover.is_none() && self.add_private(query).await? {
+        if !query.checks_readings() && self.add_private(query).await? {
             return Ok(());
         }
         if self.add_from_index(query, &[query]).await? {
@@ -164,7 +164,7 @@ impl Summaries {
         let Some(mut chunks) = chunks else {
             let bought = private.bought(&selector.node, stream, selection).await?;
             let Some(bought) = bought else { return Ok(false) };
-            bought.read(self.notes, |_, decoded| running.add(&decoded).map_err(Error::usage))?;
+            bought.read(self.notes, |_, decoded, _| running.add(&decoded).map_err(Error::usage))?;
             return self.add_page(running.finish()).map(|()| true);
         };
         while let Some((_, readings)) = chunks.next().await? {

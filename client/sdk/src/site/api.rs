@@ -439,6 +439,9 @@ pub struct CopyChoice {
     pub device: String,
     /// Whether the site keeps a copy.
     pub accepted: bool,
+    /// The copy then takes only readings that a sensor has signed: `any`, or its address.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sensor_signature: Option<String>,
 }
 
 /// The site's copy of a device that a partner shares.

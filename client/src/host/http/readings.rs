@@ -264,6 +264,8 @@ impl NodeClient {
             commit: commit.unwrap_or(0),
             leaf: known.and_then(|tx| tx.fate.leaf).unwrap_or(0),
             committed: record.map_or(0, |record| record.time),
+            signature: None,
+            sensor: None,
         })
     }
 

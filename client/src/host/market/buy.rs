@@ -13,10 +13,11 @@ use futures_util::{
 use tokio::{sync::oneshot, time::Instant};
 use weft_core::{
     digest::BodyId,
-    keys::Sign,
+    keys::{HostVerifier, Sign},
     market::{batch::Reading, objects::Listing},
     units::Amount,
 };
+use weft_formats::signed::{self, Demand, Mark, SignatureFault};
 use weft_market::{
     buyer::{EndReason, Event, PurchaseOptions},
     drive::{BuyerChannel, BuyerSession, BuyerSessionEvent, Dial, GroupCommitWriter, Ledger},
@@ -28,6 +29,7 @@ use super::{
     Budget, BuyerEndpoint, HttpLedger, MarketBuyer, MarketError, PeriodPrice, PurchaseEvent,
     PurchasedReading, blocking,
     channel_watch::{is_outdated, keep_open},
+    ledger::refused,
     purchase_driver::PurchaseDriver,
 };
 
@@ -47,6 +49,7 @@ pub struct StreamPurchase {
     /// The readings of the last chunk, and its blinding.
     chunk: Vec<Reading>,
     blinding: Option<Reading>,
+    marks: Vec<Mark>,
 }
 
 enum State {
@@ -109,6 +112,12 @@ impl StreamPurchase {
             Some(period) => Selection::Period { quoted: period.limit(), chunks: period.chunks },
             None => Selection::Live { from: budget.from },
         };
+        let listing = buyer.ledger.listing(offer).await?.ok_or(MarketError::NoOffer)?;
+        let sensor = buyer.ledger.sensor(offer).await?;
+        // Read once, so that a seller cannot take its promise back during the purchase.
+        buyer.demand = Demand::of_purchase(sensor.as_ref(), buyer.demand).map_err(|fault| {
+            refused(SignatureFault::CODE, &format!("{fault}; nothing was locked"))
+        })?;
         let limit = Amount(budget.max);
         let guard = mem::take(&mut buyer.guard);
         let order =
@@ -117,13 +126,14 @@ impl StreamPurchase {
         let mut purchase = Self {
             machine: PurchaseMachine::new(Goal::Buy(order)),
             state: State::Ended,
-            listing: buyer.ledger.listing(offer).await?.ok_or(MarketError::NoOffer)?,
+            listing,
             is_net: buyer.ledger.is_net(offer).await?,
             buyer,
             budget,
             ready: VecDeque::new(),
             chunk: Vec::new(),
             blinding: None,
+            marks: Vec::new(),
         };
         purchase.begin_step(driver)?;
         // The caller gets a purchase that has its channel, or has something to report.
@@ -168,6 +178,12 @@ impl StreamPurchase {
     /// All readings of the chunk with the last returned reading.
     pub fn chunk(&self) -> &[Reading] {
         &self.chunk
+    }
+
+    /// The signature of the reading at `place` in the chunk with the last returned reading.
+    #[doc(hidden)]
+    pub fn mark(&self, place: usize) -> Mark {
+        self.marks.get(place).copied().unwrap_or(Mark::Unsigned)
     }
 
     /// Stops paying. Readings that are already paid still arrive, then the purchase ends.
@@ -295,6 +311,7 @@ impl StreamPurchase {
         let _extension = keep_open(ledger.clone(), channel.channel.clone());
         let mut session = BuyerSession::new(options, channel, key, ledger, dial, writer);
         session.set_guard(plan.guard);
+        session.require_signatures(self.buyer.demand);
         session.restore_released(plan.released);
         session.stop_before(plan.stop_before.unwrap_or(u64::MAX));
         if self.is_net {
@@ -316,6 +333,9 @@ impl StreamPurchase {
             Event::Readings { sequence, batch, index: ticks, chunk } => {
                 let count = chunk.without_blinding().len();
                 let is_proved = self.buyer.ledger.is_proving();
+                // The session passes on no chunk with a fault.
+                let stream = self.listing.offer.stream.as_str();
+                self.marks = signed::check_chunk(stream, &chunk, &HostVerifier).unwrap_or_default();
                 let mut readings = chunk.into_readings();
                 self.blinding = readings.split_off(count).pop();
                 self.chunk.clone_from(&readings);

@@ -3,6 +3,7 @@
 use std::{ops::Range, sync::Arc};
 
 use weft_core::{digest::BodyId, keys::Sign, market::objects::Listing, time::Time, units::Amount};
+use weft_formats::signed::Demand;
 use weft_market::{
     drive::{ChannelSurvey, Dial, GroupCommitWriter, Inquirer, Ledger},
     frame::Supply,
@@ -21,6 +22,7 @@ pub struct MarketBuyer {
     pub(super) ledger: Arc<dyn Ledger>,
     pub(super) dial: Arc<dyn Dial>,
     pub(super) guard: RepeatGuard,
+    pub(super) demand: Option<Demand>,
 }
 
 /// The price of the readings in a period, as the seller states it. A purchase pays no more.
@@ -62,7 +64,7 @@ impl MarketBuyer {
         ledger: Arc<dyn Ledger>,
         dial: Arc<dyn Dial>,
     ) -> Self {
-        Self { records, writer, key, ledger, dial, guard: RepeatGuard::inactive() }
+        Self { records, writer, key, ledger, dial, guard: RepeatGuard::inactive(), demand: None }
     }
 
     /// Pays for nothing that the directory has from other purchases.
@@ -71,6 +73,13 @@ impl MarketBuyer {
     pub fn holding(self, held: Held) -> Self {
         let records = self.records.holding(held.chunks.ranges().to_vec());
         Self { records, guard: held.guard, ..self }
+    }
+
+    /// Buys only readings whose signatures meet `demand`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn demanding(self, demand: Option<Demand>) -> Self {
+        Self { demand, ..self }
     }
 
     /// The records of the purchases.

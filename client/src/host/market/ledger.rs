@@ -28,6 +28,7 @@ use weft_core::{
     tx::{Data, NetworkId, Offer, Payload, SealedBody, Transaction},
     units::{Amount, Sequence},
 };
+use weft_formats::offer::Sensor;
 use weft_market::{
     drive::{FailedBody, Ledger, LedgerError, LedgerFuture, Resumption},
     ledger::OpenChannel,
@@ -367,6 +368,13 @@ impl Ledger for HttpLedger {
                 .ok_or_else(|| refused(Outcome::NoOffer.code(), "the offer has ended"))?
                 .offer
                 .is_net())
+        })
+    }
+
+    fn sensor(&self, offer: BodyId) -> LedgerFuture<'_, Option<Sensor>> {
+        Box::pin(async move {
+            let shown = self.look_up(|| self.node.detailed_offer(offer)).await?;
+            Ok(shown.and_then(|offer| offer.described().1.sensor))
         })
     }
 

@@ -84,6 +84,7 @@ pub(crate) struct Args {
     /// Read from the tables of --to, in place of a node; includes all issuers
     #[arg(long, value_name = "URL")]
     #[arg(conflicts_with_all = ["last", "jsonl", "partial", "share", "pattern", "committee"])]
+    #[arg(conflicts_with = "sensor_signature")]
     history: Option<String>,
     /// Write all streams into tables, in a folder or at s3://BUCKET/PREFIX; continues after the
     /// last exported transaction
@@ -102,7 +103,8 @@ const CONTENT_CONFLICTS: [&str; 8] =
     ["jsonl", "long", "columns", "raw", "spreadsheet", "summary", "history", "to"];
 
 /// Arguments that have no meaning for the tables of `--to`.
-const SINGLE_FILE_ARGS: [&str; 23] = [
+const SINGLE_FILE_ARGS: [&str; 24] = [
+    "sensor_signature",
     "market_dir",
     "tags",
     "fields",

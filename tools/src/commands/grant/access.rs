@@ -121,6 +121,8 @@ struct Row<'a> {
     body: String,
     /// Whether the committee's proof of the batch was verified.
     proved: bool,
+    /// `signed` or `undated` with a verified sensor signature, or else `unsigned` or `cut`.
+    signature: &'static str,
     /// For evidence: the blinding in hexadecimal, in the first row of a chunk.
     #[serde(skip_serializing_if = "Option::is_none")]
     blinding: Option<String>,
@@ -195,6 +197,7 @@ fn show_reading(
             chunk: posted.batch.chunk,
             body: posted.body.to_string(),
             proved,
+            signature: opened.mark.name(),
         };
         output.show(&row, || {
             let time = time_text::format(Time::from_millis(row.decoded.time), &TimeZone::UTC);

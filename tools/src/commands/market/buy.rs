@@ -39,6 +39,7 @@ use weft_sdk::{
         purchase::{OfferBuyer, Purchase},
         trust::BatchTrust,
     },
+    signatures::{parse_demand, sensor_text},
 };
 use weft_text::{
     format::{grouped, hex, text_or_hex},
@@ -89,6 +90,10 @@ pub(crate) struct Args {
     /// per reading (message)
     #[arg(long, value_name = "LEVEL", default_value = "gateway", value_parser = parse_level)]
     level: SealLevel,
+    /// Require that each reading is signed by its sensor: `any`, or its address. The signatures
+    /// that an offer promises are verified in any case
+    #[arg(long, value_name = "ADDRESS", conflicts_with = "quote")]
+    sensor_signature: Option<String>,
     /// First chunk to buy, if the seller still has it [default: where this directory stopped, or
     /// the next one; a finished file is bought whole]
     #[arg(long, value_name = "CHUNK")]
@@ -126,12 +131,14 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         ..Budget::of(args.max.unwrap_or_default())
     };
     let trust = BatchTrust { committee: args.committee, trust_node: args.trust_node };
+    let demand = parse_demand(args.sensor_signature.as_deref())?;
     let buyer = client.internal().buyer(&args.offer, &args.context.dir, &trust).await?;
+    let buyer = buyer.demanding(demand);
     if args.quote {
         return quote(&buyer, times, output).await;
     }
+    let kind = client.node().kind().await?;
     if let Some(times) = times {
-        let kind = client.node().kind().await?;
         return buy_period(&buyer, times, budget, args.csv, zone, kind, output).await;
     }
     let file = if args.from.is_none() { buyer.quote_file().await? } else { None };
@@ -145,7 +152,8 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
             whole = Some((buyer.listing().await?, price.clone()));
         }
     }
-    let bought = async { follow(buyer.buy(budget, file).await?, args.limit, table, output).await };
+    let bought =
+        async { follow(buyer.buy(budget, file).await?, args.limit, table, kind, output).await };
     let bought = bought.await;
     if args.refund || (whole.is_some() && bought.is_ok()) {
         for channel in buyer.refund(None).await? {
@@ -163,6 +171,7 @@ async fn follow(
     mut purchase: Purchase,
     limit: Option<u64>,
     mut table: Option<Table>,
+    kind: NetworkKind,
     output: Output,
 ) -> Result<(), Failure> {
     let stream = purchase.stream.listing().offer.stream.as_str().to_owned();
@@ -185,23 +194,15 @@ async fn follow(
         };
         // After the limit the chunk is not confirmed, so the next run prints all its readings.
         let Some(bought) = bought.filter(|_| left > 0) else { return Ok(()) };
-        print(&stream, &bought, purchase.stream.blinding(), &mut table, output)?;
+        let mark = purchase.stream.mark(bought.place);
+        let row = ReadingRow::bought(&stream, &bought, purchase.stream.blinding());
+        let row = row.marked(mark.name(), sensor_text(mark, kind));
+        if let Some(table) = &mut table {
+            table.add(&row)?;
+        }
+        output.value(&row)?;
         left -= 1;
     }
-}
-
-fn print(
-    stream: &str,
-    bought: &PurchasedReading,
-    blinding: Option<&Reading>,
-    table: &mut Option<Table>,
-    output: Output,
-) -> Result<(), Failure> {
-    let row = ReadingRow::bought(stream, bought, blinding);
-    if let Some(table) = table {
-        table.add(&row)?;
-    }
-    output.value(&row)
 }
 
 /// CSV file for appending readings.
@@ -272,9 +273,17 @@ async fn buy_period(
     output.note(&describe(&price, &buyer.currency().await));
     let stream = offer.stream.as_str();
     let kept = buyer.buy_period(times.clone(), price, budget).await?;
+    let signed = kept.iter().filter(|one| one.mark.sensor().is_some()).count();
+    if signed > 0 {
+        output.note(&format!(
+            "the sensor's signature is verified for {signed} of {} readings",
+            kept.len()
+        ));
+    }
     let Some((destination, writer)) = table else {
-        return kept.iter().try_for_each(|KeptReading { chunk, place, batch, reading }| {
-            output.value(&ReadingRow::new(stream, *chunk, *place, reading, batch.to_string()))
+        return kept.iter().try_for_each(|KeptReading { chunk, place, batch, reading, mark }| {
+            let row = ReadingRow::new(stream, *chunk, *place, reading, batch.to_string());
+            output.value(&row.marked(mark.name(), sensor_text(*mark, kind)))
         });
     };
     let issuer = offer.source.text(kind);
@@ -371,6 +380,12 @@ pub(super) struct ReadingRow {
     /// Whether the committee's proof of the batch was verified; absent for a sample.
     #[serde(skip_serializing_if = "Option::is_none")]
     proved: Option<bool>,
+    /// `signed`, `undated` or `unsigned`; absent for a sample.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    signature: Option<&'static str>,
+    /// Address of the sensor whose signature was verified.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    sensor: Option<String>,
     /// Random bytes that end the chunk, in hexadecimal, for `weft agree evidence`; only at place 0.
     #[serde(skip_serializing_if = "Option::is_none")]
     blinding: Option<String>,
@@ -403,6 +418,8 @@ impl ReadingRow {
             batch,
             ticks: None,
             proved: None,
+            signature: None,
+            sensor: None,
             blinding: None,
         }
     }
@@ -416,6 +433,11 @@ impl ReadingRow {
         let PurchasedReading { chunk, place, batch, is_proved, ticks, reading } = bought;
         let row = Self::new(stream, *chunk, *place, reading, batch.to_string());
         Self { ticks: Some(*ticks), proved: Some(*is_proved), ..row }.with_blinding(blinding)
+    }
+
+    /// Adds the result of the check of the sensor's signature.
+    pub(super) fn marked(self, signature: &'static str, sensor: Option<String>) -> Self {
+        Self { signature: Some(signature), sensor, ..self }
     }
 
     fn with_blinding(self, blinding: Option<&Reading>) -> Self {

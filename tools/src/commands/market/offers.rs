@@ -1,9 +1,11 @@
 //! `weft market list` and `end`: search the offers by words, unit and area, and end an own one.
 
 use serde_json::json;
-use weft_client::host::{Currency, DetailedOffer, ListedOffer, OfferActivity, StreamFilter};
+use weft_client::host::{
+    Currency, DetailedOffer, ListedOffer, OfferActivity, StreamFilter, content::foreign,
+};
 use weft_core::units::Amount;
-use weft_sdk::{Area, OfferSearch, Profile};
+use weft_sdk::{Area, OfferSearch, OfferSensor, Profile};
 use weft_text::{
     format::{date, grouped, price_unit, span},
     labels::labelled,
@@ -79,6 +81,7 @@ fn describe(detailed: &DetailedOffer, near: Option<Area>, currency: &Currency) -
         (!text.is_empty()).then(|| format!("{text:?}")),
         Some(format!("{price} per {unit}, {sample}, expires {expiry}")),
         detailed.activity.map(|it| activity(it, currency)),
+        profile.sensor.as_ref().map(|it| signer(it, detailed.manufacturer.as_deref())),
         (!claims.is_empty()).then(|| format!("claimed by the seller: {claims}")),
         Some(format!("seller {}", labelled(seller))),
     ];
@@ -90,6 +93,19 @@ fn activity(activity: OfferActivity, currency: &Currency) -> String {
     let per_day = activity.price_per_day.map(|it| currency.amount(grouped(Amount(it))));
     let per_day = per_day.map(|price| format!(", about {price} per day"));
     format!("on the ledger: newest batch {age} ago{}", per_day.unwrap_or_default())
+}
+
+fn signer(sensor: &OfferSensor, manufacturer: Option<&str>) -> String {
+    let share = if sensor.partial { "some readings are" } else { "each reading is" };
+    let voucher = match manufacturer {
+        Some(address) => format!("the manufacturer {}", labelled(address)),
+        None => "no manufacturer".to_owned(),
+    };
+    format!(
+        "{share} signed by the sensor {}, which buyers verify\n  {voucher} vouches for that key; \
+         signatures do not prove completeness",
+        labelled(&foreign::line(&sensor.address))
+    )
 }
 
 fn claims(profile: &Profile, near: Option<Area>) -> Vec<String> {

@@ -46,6 +46,10 @@ pub(crate) struct Args {
     /// per reading (message)
     #[arg(long, value_name = "LEVEL", default_value = "gateway", value_parser = parse_level)]
     level: SealLevel,
+    /// Require that each reading is signed by its sensor: `any`, or its address. An offer that
+    /// names no such sensor waits
+    #[arg(long, value_name = "ADDRESS")]
+    sensor_signature: Option<String>,
     /// Genesis or committee file, as for `buy`
     #[arg(long, value_name = "FILE", conflicts_with = "trust_node")]
     committee: Option<PathBuf>,
@@ -65,6 +69,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     options.limit = args.limit;
     options.refund = args.refund;
     options.level = args.level;
+    options.sensor_signature = args.sensor_signature;
     options.committee = args.committee;
     options.trust_node = args.trust_node;
     let mut subscription = client.subscribe(&args.pattern, &options).await?;
@@ -80,7 +85,8 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
             next = subscription.next_paid() => {
                 let Some(next) = next? else { return Ok(()) };
                 let blinding = next.blinding.as_ref();
-                output.value(&ReadingRow::bought(&next.stream, &next.bought, blinding))?;
+                let row = ReadingRow::bought(&next.stream, &next.bought, blinding);
+                output.value(&row.marked(next.signature, next.sensor))?;
             }
         }
     }

@@ -14,7 +14,11 @@ use weft_text::{
 };
 
 use super::{Args, LABEL_WIDTH, content::Comparison, witness::Witness};
-use crate::{failure::Failure, output::Output, print::report::figure_lines};
+use crate::{
+    failure::Failure,
+    output::Output,
+    print::report::{figure_lines, line},
+};
 
 /// Size of the lines that are printed together, in bytes.
 const PRINTED_BYTES: usize = 1 << 16;
@@ -87,7 +91,9 @@ fn print(
     }
     let files = files.map(Comparison::text).unwrap_or_default();
     let statement = statement(labelled(&range.issuer));
-    let text = format!("proved       {statement}\n{}{files}", figures(range));
+    let signatures = range.describe_signatures().map(|text| line("signatures", &text));
+    let signatures = signatures.unwrap_or_default();
+    let text = format!("proved       {statement}\n{}{signatures}{files}", figures(range));
     witness.show_text(output, &text, LABEL_WIDTH)
 }
 

@@ -14,6 +14,7 @@ use weft_core::{
     time::Time,
     tx::NetworkId,
 };
+use weft_formats::signed::SignatureFault;
 use weft_market::{
     buyer::{
         Buyer, Counter, EndReason, Event, Exposure, Input, Out, PurchaseOptions, Settings, Ticket,
@@ -29,7 +30,7 @@ use super::{
     listing,
     purchase::with_machine,
     record::{counter, counter_view, range_view},
-    split, variant,
+    signatures, split, variant,
 };
 use crate::{
     Answer,
@@ -80,6 +81,7 @@ pub(crate) fn start(request: Argument<'_>) -> Answer {
     let settings = Settings { network: NetworkId(network), channel, wanted };
     let mut buyer = Buyer::new(settings, chain, Arc::new(key::open(signer)?.0), counter);
     buyer.restore_released(released);
+    buyer.require_signatures(signatures::demand(request)??);
     if let Some(machine) = machine
         && let Step::Session(plan) = with_machine(machine, PurchaseMachine::next_step)?
     {
@@ -190,30 +192,42 @@ impl Session {
             ("hello", bytes(true)),
             ("frames", bytes(false)),
             ("looks", looks.into_iter().map(lookup).collect()),
-            ("events", resent.into_iter().chain(events.iter().filter_map(event_view)).collect()),
+            (
+                "events",
+                resent
+                    .into_iter()
+                    .chain(events.iter().filter_map(|event| self.event_view(event)))
+                    .collect(),
+            ),
             ("closes", close.is_some().into()),
             ("redialMs", redial.map(|pause| pause.as_millis()).into()),
             ("epoch", self.trust.config.number.into()),
         ])
     }
+
+    fn event_view(&self, event: &Event) -> Option<Value> {
+        Some(match event {
+            Event::Began { .. } | Event::Paid { .. } => return None,
+            Event::Readings { sequence, batch, chunk, .. } => {
+                let stream = self.listing.offer.stream.as_str();
+                let mut view = chunk_view(*sequence, *batch, chunk);
+                if let Some(marks) = signatures::marks_view(stream, chunk, self.trust.kind) {
+                    view.as_object_mut()?.insert("signatures".to_owned(), marks);
+                }
+                variant("chunk", vec![("chunk", view)])
+            }
+            Event::Gap { from, to } => variant("gap", vec![("chunks", range_view(&(*from..*to)))]),
+            Event::Waiting(refusal) => {
+                variant("note", vec![("text", format!("waiting: {refusal}").into())])
+            }
+            Event::Ended(reason) => variant("end", vec![("code", end_code(reason).into())]),
+        })
+    }
 }
 
-fn event_view(event: &Event) -> Option<Value> {
-    Some(match event {
-        Event::Began { .. } | Event::Paid { .. } => return None,
-        Event::Readings { sequence, batch, chunk, .. } => {
-            variant("chunk", vec![("chunk", chunk_view(*sequence, *batch, chunk))])
-        }
-        Event::Gap { from, to } => variant("gap", vec![("chunks", range_view(&(*from..*to)))]),
-        Event::Waiting(refusal) => {
-            variant("note", vec![("text", format!("waiting: {refusal}").into())])
-        }
-        Event::Ended(reason) => variant("end", vec![("code", end_code(reason).into())]),
-    })
-}
-
-pub(super) const fn end_code(reason: &EndReason) -> &'static str {
+pub(super) fn end_code(reason: &EndReason) -> &'static str {
     match reason {
+        _ if reason.signature_fault().is_some() => SignatureFault::CODE,
         EndReason::Stopped => "stopped",
         EndReason::SpendCap { .. } | EndReason::DepositUsed | EndReason::ChainUsed => {
             "spending_limit"

@@ -10,6 +10,7 @@ mod planner;
 mod purchase;
 mod record;
 mod sample;
+mod signatures;
 
 use data_encoding::HEXLOWER;
 use serde_json::Value;
@@ -71,6 +72,8 @@ pub(crate) fn handle_request(name: &str, argument: Argument<'_>) -> Answer {
         "purchaseStep" => purchase::step(argument),
         "sample" => sample::verify(argument),
         "sampleBatches" => sample::batches(argument),
+        "signatureOfOffer" => signatures::offer_fault(argument),
+        "signatureOfReading" => signatures::reading_fault(argument),
         name => Err(crate::unknown(name)),
     }
 }

@@ -343,11 +343,12 @@ impl Internal<'_> {
         &self,
         device: String,
         accepted: bool,
+        sensor_signature: Option<String>,
     ) -> Result<Vec<CopyChoice>, Error> {
-        let choice = CopyChoice { device, accepted };
+        let choice = CopyChoice { device, accepted, sensor_signature };
         let devices: Vec<String> =
             self.require_site()?.post(&["shares", "acceptances"], &choice).await?;
-        Ok(devices.into_iter().map(|device| CopyChoice { device, accepted }).collect())
+        Ok(devices.into_iter().map(|device| CopyChoice { device, ..choice.clone() }).collect())
     }
 
     /// Ends the shares of `device` with one partner, or with all.

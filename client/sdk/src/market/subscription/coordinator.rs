@@ -37,6 +37,7 @@ use crate::{
         SPENDING_LIMIT, awaited_chunks::AwaitedMark, context::MarketContext, restores,
         trust::BatchTrust,
     },
+    signatures::parse_demand,
 };
 
 /// Interval of plans while no task ends.
@@ -89,6 +90,7 @@ impl Coordinator {
                 .next(format!("raise {BUDGET} to at least {}, or narrow the pattern", low.needed))
         })?;
 
+        let demand = parse_demand(options.sensor_signature.as_deref())?;
         restores::warn_buyer(&market.dir, notes);
         let account = market.open(notes).await?;
         account.ledger.require_key().await.map_err(MarketError::from)?;
@@ -135,6 +137,7 @@ impl Coordinator {
             dial: BuyerEndpoint::open().await?,
             since: state.since,
             level: options.level,
+            demand,
             requests: Semaphore::new(REQUESTS_MAX),
             locks: Mutex::default(),
             has_opened: Mutex::new(false),

@@ -68,6 +68,8 @@ pub struct SubscribeOptions {
     pub refund: bool,
     /// The required signer of the readings.
     pub level: SealLevel,
+    /// As in [`BuyOptions`](crate::BuyOptions). An offer that names no such sensor waits.
+    pub sensor_signature: Option<String>,
     /// As in [`BuyOptions`](crate::BuyOptions).
     pub committee: Option<PathBuf>,
     /// Whether the proofs of batches are not verified.
@@ -92,6 +94,9 @@ pub struct SubscribedReading {
     pub bought: PurchasedReading,
     /// The blinding of the chunk, with its first reading.
     pub blinding: Option<Reading>,
+    /// As in [`BoughtReading`].
+    pub signature: &'static str,
+    pub sensor: Option<String>,
 }
 
 struct DeliveredChunk {
@@ -113,6 +118,7 @@ impl SubscribeOptions {
             limit: None,
             refund: false,
             level: SealLevel::Gateway,
+            sensor_signature: None,
             committee: None,
             trust_node: false,
         }
@@ -150,11 +156,20 @@ impl Subscription {
     /// The call fails for a dishonest seller or node, and for a broken store.
     pub async fn next(&mut self) -> Result<Option<BoughtReading>, Error> {
         let Some(next) = self.next_paid().await? else { return Ok(None) };
-        let SubscribedReading { stream, issuer, bought, .. } = next;
+        let SubscribedReading { stream, issuer, bought, signature, sensor, .. } = next;
         let PurchasedReading { chunk, place, batch, reading, .. } = bought;
         let time_ms = reading.time.as_millis();
         let decoded = decode(&stream, reading.content_type, &reading.bytes, time_ms);
-        Ok(Some(BoughtReading { decoded, stream, issuer, body: batch, chunk, place }))
+        Ok(Some(BoughtReading {
+            decoded,
+            stream,
+            issuer,
+            body: batch,
+            chunk,
+            place,
+            signature,
+            sensor,
+        }))
     }
 
     /// Stops paying. [`Self::next`] returns the readings that are paid already, and then `None`.

@@ -16,6 +16,7 @@ use tokio::{
     time::{sleep, timeout},
 };
 use weft_client::host::{
+    content::signed::Demand,
     machine_time,
     market::{
         Budget, BuyerEndpoint, HttpLedger, MarketBuyer, MarketError, PurchaseEvent, StreamPurchase,
@@ -49,6 +50,7 @@ use crate::{
         purchase::{ChunkFiles, GAP_CAUSES, file_of},
         stream_lock::StreamLock,
     },
+    signatures::sensor_text,
 };
 
 /// Time for the seller's answers about the start and the backlog of a stream.
@@ -75,6 +77,7 @@ pub(super) struct TaskContext {
     pub(super) dial: Arc<BuyerEndpoint>,
     pub(super) since: Time,
     pub(super) level: SealLevel,
+    pub(super) demand: Option<Demand>,
     /// Limits the probes, openings and refunds in flight.
     pub(super) requests: Semaphore,
     /// The first channel opens alone, because its body can be the one that registers the key.
@@ -224,7 +227,7 @@ impl Task {
 
         let from = context.records.first_chunk(self.offer, held.start)?;
         let budget = Budget { level: context.level, from, ..Budget::of(limit.0) };
-        let buyer = self.buyer().holding(held);
+        let buyer = self.buyer().holding(held).demanding(context.demand);
         let has_opened = context.has_opened.lock().await;
         let first_opening = (!*has_opened).then_some(has_opened);
         let purchase = buyer.buy(self.offer, budget, None).await?;
@@ -267,7 +270,10 @@ impl Task {
             match event.transpose()? {
                 Some(PurchaseEvent::Reading(bought)) => {
                     files.add(&purchase, &bought)?;
+                    let mark = purchase.mark(bought.place);
                     readings.push(SubscribedReading {
+                        signature: mark.name(),
+                        sensor: sensor_text(mark, self.context.ledger.kind()),
                         stream: file.stream.clone(),
                         issuer: file.source.clone(),
                         blinding: if bought.place == 0 {

@@ -68,6 +68,10 @@ struct ListedOffer {
     /// The seller's claims about the data, if the description has any. `description` omits them.
     #[serde(skip_serializing_if = "Option::is_none")]
     profile: Option<Profile>,
+    /// Address of the account that has published the key of the profile's sensor as that of a
+    /// device which it has made. Every account can do that.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    manufacturer: Option<String>,
     /// The newest batches, if the request asks for them, and the node shows one to this reader.
     #[serde(skip_serializing_if = "Option::is_none")]
     activity: Option<OfferActivity>,
@@ -88,6 +92,7 @@ impl ListedOffer {
             description: description.to_owned(),
             description_data,
             profile,
+            manufacturer: None,
             activity: None,
             commit: now.commit.0,
         }
@@ -172,7 +177,8 @@ async fn offers(
         (wanted.find(archive, &market, now), now)
     });
     let ((found, next), now) = found.await?;
-    let offers = show(&api, query.activity.is_some().then_some(&reader), found, now).await;
+    let mut offers = show(&api, query.activity.is_some().then_some(&reader), found, now).await;
+    add_manufacturers(&api, &mut offers).await?;
     let next =
         next.map_or("0".to_owned(), |(stream, id)| HEXLOWER.encode(&[stream.0, id.0].concat()));
     Ok(Json(OfferPage { offers, next }))
@@ -255,6 +261,23 @@ async fn show(
     offers.iter().map(show).collect()
 }
 
+/// Adds the manufacturer that the ledger has for the sensor of each offer.
+async fn add_manufacturers(api: &SharedApi, offers: &mut [ListedOffer]) -> ApiResult<()> {
+    let sensor = |offer: &ListedOffer| offer.profile.as_ref()?.sensor.as_ref()?.account();
+    let sensors = Vec::from_iter(offers.iter().map(sensor));
+    if sensors.iter().all(Option::is_none) {
+        return Ok(());
+    }
+    let origins = api.read(move |store| {
+        let archive = Archive::new(store);
+        Vec::from_iter(sensors.into_iter().map(|sensor| archive.device(&sensor?)?.origin))
+    });
+    for (offer, origin) in offers.iter_mut().zip(origins.await?) {
+        offer.manufacturer = origin.map(|origin| origin.manufacturer.text(api.genesis.kind));
+    }
+    Ok(())
+}
+
 /// Returns a listed offer.
 #[cfg_attr(test, utoipa::path(
     get, path = "/v1/market/offers/{id}", tag = "market", params(ActivityParam, ("id" = String,)),
@@ -272,6 +295,7 @@ async fn offer(
 ) -> ApiResult<Json<ListedOffer>> {
     let (listing, details, now) = listed(&api, id).await?;
     let mut shown = show(&api, activity.map(|_| &reader), vec![(listing, details)], now).await;
+    add_manufacturers(&api, &mut shown).await?;
     Ok(Json(shown.swap_remove(0)))
 }
 

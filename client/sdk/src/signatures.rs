@@ -1,0 +1,50 @@
+//! Sensor signatures for all readers: the user's demand, its errors, and the marks in rows.
+
+use weft_client::host::{
+    FinalReading,
+    content::signed::{Demand, Mark, SignatureFault},
+};
+use weft_core::address::NetworkKind;
+
+use crate::{Error, ErrorKind, argument::SENSOR_SIGNATURE, devices::names::resolve_offline};
+
+/// Reads `any`, or the address or label of a sensor.
+pub fn parse_demand(text: Option<&str>) -> Result<Option<Demand>, Error> {
+    let Some(text) = text else { return Ok(None) };
+    let labelled = || resolve_offline(text).ok()?.parse().ok();
+    match text.parse::<Demand>().ok().or_else(labelled) {
+        Some(demand) => Ok(Some(demand)),
+        None => Err(Error::usage(format!("{text:?} is no address of a sensor"))
+            .during(SENSOR_SIGNATURE)
+            .next("pass the address that the sensor prints, or `any`")),
+    }
+}
+
+/// The error for readings of `stream` that a reader refuses.
+pub(crate) fn refusal(stream: &str, fault: SignatureFault) -> Error {
+    let next = match fault {
+        SignatureFault::Malformed | SignatureFault::Changed | SignatureFault::OtherStream => {
+            "do not rely on these readings, and tell their owner".to_owned()
+        }
+        _ => format!("select another period, or omit {SENSOR_SIGNATURE}"),
+    };
+    let cause = format!("{stream:?} is refused: {fault}");
+    Error::new(ErrorKind::NotProven, cause).with_code(SignatureFault::CODE).next(next)
+}
+
+/// Fails unless a reading of `stream` with this mark meets `demand`.
+pub(crate) fn require(demand: Option<Demand>, stream: &str, mark: Mark) -> Result<(), Error> {
+    let verdict = demand.map_or(Ok(()), |demand| demand.check(mark));
+    verdict.map_err(|fault| refusal(stream, fault))
+}
+
+/// The address of the sensor that has signed a reading.
+pub fn sensor_text(mark: Mark, kind: NetworkKind) -> Option<String> {
+    mark.sensor().map(|sensor| sensor.text(kind))
+}
+
+/// Leaves the rows of sensors that do not sign as they are.
+pub(crate) fn add_mark(reading: &mut FinalReading, mark: Mark, kind: NetworkKind) {
+    reading.sensor = sensor_text(mark, kind);
+    reading.signature = mark.sensor().map(|_| mark.name().to_owned());
+}
