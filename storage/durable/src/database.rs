@@ -170,7 +170,9 @@ impl Database {
 
     /// Syncs all writes.
     pub fn sync(&self) -> fjall::Result<()> {
-        self.noted(self.inner.persist(PersistMode::SyncAll))?;
+        // This includes the length and the blocks of the journal. A full sync would also write its
+        // time of change, which costs a further write to the disk.
+        self.noted(self.inner.persist(PersistMode::SyncData))?;
         // The system reports a failure to one sync only, which can be that of the worker.
         self.check()
     }
