@@ -270,6 +270,20 @@ async fn a_backlog_is_erased_by_the_times_of_its_points_and_not_by_its_arrival()
 }
 
 #[tokio::test]
+async fn the_filter_of_live_readings_has_new_erasures_and_those_from_before_a_start() {
+    let records = Arc::new(MemoryStore::default());
+    let reading = Reading { time: time(1), content_type: ContentType::TEXT, bytes: "1".into() };
+    let allows = async |store: &PrivateStore| {
+        store.erasure_filters(vec![stream()]).await.unwrap().pop().unwrap().allows(&reading)
+    };
+    let store = PrivateStore::open(records.clone());
+    assert!(allows(&store).await);
+    store.add_erasures(stream().device, &[Erasure::new(None, time(0)..time(2))]).await.unwrap();
+    assert!(!allows(&store).await);
+    assert!(!allows(&PrivateStore::open(records)).await);
+}
+
+#[tokio::test]
 async fn sweep_and_retention_pass_many_pages() {
     let (gateway, mut model) = (Gateway::with_chunks(0).await, Model::default());
     for number in 0..900 {

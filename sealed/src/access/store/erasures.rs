@@ -6,10 +6,16 @@
 //! Invariant: an erasure is never removed. A chunk, its gap, its remnant, its segment and the
 //! position of the sweep change in one batch, so a crash only repeats a page.
 
-use std::ops::Range;
+use std::{
+    collections::BTreeSet,
+    ops::Range,
+    sync::{Mutex, MutexGuard, PoisonError},
+};
 
+use tokio::sync::OnceCell;
 use weft_core::{
-    codec::Encode as _, device::AccountRef, digest::BodyId, market::batch::SealedBatch, time::Time,
+    address::Address, codec::Encode as _, device::AccountRef, digest::BodyId,
+    market::batch::SealedBatch, time::Time,
 };
 
 use super::{
@@ -27,6 +33,23 @@ use crate::{
 pub(super) const ERASURES: u8 = b'x';
 pub(super) const SWEPT: u8 = b'w';
 const REMNANT: u8 = b'c';
+
+/// The devices that can have an erasure. Each live reading is compared with the erasures, and a
+/// read of the store needs another thread.
+///
+/// A device joins before its erasure is written, and never leaves. So neither a cancelled write
+/// nor a concurrent load hides an erasure.
+#[derive(Default)]
+pub(super) struct ErasedDevices {
+    loaded: OnceCell<()>,
+    devices: Mutex<BTreeSet<Address>>,
+}
+
+impl ErasedDevices {
+    fn lock(&self) -> MutexGuard<'_, BTreeSet<Address>> {
+        self.devices.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
 
 impl PrivateStore {
     /// Adds erasures of a device, which hold for each read that begins afterwards, also for chunks
@@ -47,6 +70,7 @@ impl PrivateStore {
         if all.len() == count {
             return Ok(false);
         }
+        self.erased_devices.lock().insert(device.address);
         let mut writes = WriteBatch::default();
         let mut value = Vec::new();
         all.iter().for_each(|erasure| erasure.encode(&mut value));
@@ -58,6 +82,22 @@ impl PrivateStore {
     pub async fn devices_with_erasures(&self) -> Result<Vec<AccountRef>, StoreError> {
         let found = self.records.query(|records| records.all(ERASURES)).await?;
         found.iter().map(|(key, _)| Ok(split(key, "an erasure")?.0)).collect()
+    }
+
+    /// Whether one of `streams` can have an erasure. Only the first call reads the store.
+    pub(super) async fn can_have_erasures(
+        &self,
+        streams: &[PrivateStream],
+    ) -> Result<bool, StoreError> {
+        let erased = &self.erased_devices;
+        let load = async || {
+            let stored = self.devices_with_erasures().await?;
+            erased.lock().extend(stored.iter().map(|device| device.address));
+            Ok::<_, StoreError>(())
+        };
+        erased.loaded.get_or_try_init(load).await?;
+        let devices = erased.lock();
+        Ok(streams.iter().any(|stream| devices.contains(&stream.device.address)))
     }
 
     /// Deletes the erased readings from the final chunks of a stream, up to the first pending one.

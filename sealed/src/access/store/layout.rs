@@ -84,6 +84,9 @@ impl PrivateStore {
         &self,
         streams: Vec<PrivateStream>,
     ) -> Result<Vec<ErasureFilter>, StoreError> {
+        if !self.can_have_erasures(&streams).await? {
+            return Ok(vec![ErasureFilter(Vec::new()); streams.len()]);
+        }
         let read = move |records: &Records| {
             streams.iter().map(|stream| Ok(ErasureFilter(records.erasures_of(stream)?.0))).collect()
         };
