@@ -12,6 +12,7 @@ use std::{
 };
 
 use serde::{Deserialize, Serialize};
+use tokio::sync::Notify;
 use weft_core::time::{Span, Time};
 use weft_text::format::date;
 
@@ -74,6 +75,7 @@ pub(crate) struct DeviceProblems {
     records: Mutex<BTreeMap<(Subject, DeviceName), Record>>,
     /// The records that differ from those in the queue store. Locked after `records`.
     changed: Mutex<BTreeSet<(Subject, DeviceName)>>,
+    has_changed: Notify,
 }
 
 /// A problem in the queue store, so that it outlasts a restart.
@@ -117,7 +119,8 @@ enum Cause {
 
 impl DeviceProblems {
     pub(crate) fn new(devices: Arc<DeviceDirectory>, clock: Clock) -> Self {
-        Self { devices, clock, records: Mutex::default(), changed: Mutex::default() }
+        let has_changed = Notify::new();
+        Self { devices, clock, records: Mutex::default(), changed: Mutex::default(), has_changed }
     }
 
     /// Notes a mishap, and logs the first one of its problem.
@@ -139,7 +142,7 @@ impl DeviceProblems {
         }
         match lasting.filter(|earlier| at < earlier.stored_at + STORE_PAUSE) {
             Some(earlier) => record.stored_at = earlier.stored_at,
-            None => _ = lock(&self.changed).insert(key.clone()),
+            None => self.mark_changed(key.clone()),
         }
         records.insert(key, record);
     }
@@ -168,6 +171,11 @@ impl DeviceProblems {
         self.remove_ended(&mut records);
     }
 
+    /// Waits until [`Self::take_changes`] can have a change, for one caller.
+    pub(crate) async fn await_change(&self) {
+        self.has_changed.notified().await;
+    }
+
     /// Returns the name of each problem that has changed since the last call, with `None` for one
     /// that has ended.
     pub(crate) fn take_changes(&self) -> Vec<(String, Option<StoredProblem>)> {
@@ -190,7 +198,12 @@ impl DeviceProblems {
     fn remove_ended(&self, records: &mut BTreeMap<(Subject, DeviceName), Record>) {
         let now = self.clock.now();
         let ended = records.extract_if(.., |key, record| !self.lasts(key, record, now));
-        lock(&self.changed).extend(ended.map(|(key, _)| key));
+        ended.for_each(|(key, _)| self.mark_changed(key));
+    }
+
+    fn mark_changed(&self, key: (Subject, DeviceName)) {
+        lock(&self.changed).insert(key);
+        self.has_changed.notify_one();
     }
 
     fn lasts(&self, key: &(Subject, DeviceName), record: &Record, now: Time) -> bool {

@@ -9,6 +9,8 @@
 
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 
+use tokio::sync::Notify;
+
 use super::StoreError;
 use crate::lock::lock;
 
@@ -17,6 +19,7 @@ use crate::lock::lock;
 pub(super) struct GroupCommit {
     state: Mutex<State>,
     moved: Condvar,
+    failed: Notify,
 }
 
 #[derive(Debug, Default)]
@@ -36,10 +39,16 @@ impl GroupCommit {
         self.lock().failure.clone()
     }
 
+    /// Waits for the first failure, for one caller.
+    pub(super) async fn await_failure(&self) {
+        self.failed.notified().await;
+    }
+
     /// Stops all syncs, because a write failed.
     pub(super) fn fail(&self, failure: &StoreError) {
         self.lock().failure.get_or_insert_with(|| failure.clone());
         self.moved.notify_all();
+        self.failed.notify_one();
     }
 
     /// Returns after a sync that began after this call.
@@ -70,6 +79,7 @@ impl GroupCommit {
             Ok(()) => state.done = reached,
             Err(error) => {
                 state.failure.get_or_insert_with(|| error.clone());
+                self.failed.notify_one();
             }
         }
         drop(state);
@@ -88,6 +98,8 @@ mod tests {
         Barrier,
         atomic::{AtomicUsize, Ordering},
     };
+
+    use futures_util::FutureExt as _;
 
     use super::*;
 
@@ -128,9 +140,11 @@ mod tests {
     fn no_sync_runs_after_a_failed_one() {
         let synced = GroupCommit::default();
         synced.sync(|| Ok(())).unwrap();
+        assert_eq!(synced.await_failure().now_or_never(), None);
         let broken = || Err(StoreError::Disk("it is full".to_owned()));
         assert!(matches!(synced.sync(broken), Err(StoreError::Disk(_))));
         assert!(matches!(synced.failure(), Some(StoreError::Disk(_))));
+        assert_eq!(synced.await_failure().now_or_never(), Some(()));
         let never = || panic!("no further sync may run");
         assert!(matches!(synced.sync(never), Err(StoreError::Stopped)));
     }

@@ -43,8 +43,8 @@ use crate::{
 /// Maximum messages per sync. High, because a sync on a shared disk may take a second.
 const GROUP_MAX: usize = 2_048;
 
-/// Interval at which an idle writer checks for disk failures found by others.
-const IDLE_TIME: Duration = Duration::from_secs(1);
+/// Interval at which an idle writer looks for a changed file of reports.
+const IDLE_TIME: Duration = Duration::from_secs(10);
 
 /// Retry delay for clients while the queue is full.
 const FULL_PAUSE: Duration = Duration::from_secs(10);
@@ -189,6 +189,8 @@ impl Writer {
                 tokio::select! {
                     next = timeout(IDLE_TIME, incoming.recv()) => next.ok(),
                     () = self.deriver.changed() => None,
+                    () = problems.await_change() => None,
+                    () = self.store.synced.await_failure() => None,
                 }
             });
             if matches!(next, Some(Some(Incoming { can_wait: true, .. }))) {
@@ -295,15 +297,19 @@ impl Writer {
         backlog.follow_clock(&self.clock);
         // The backlog corrects only the messages that it has at a clock step.
         let stepped_to = (self.clock.followed_ms() != followed_ms).then(|| self.clock.now());
+        let now = self.clock.now();
+        let earlier_rest = backlog.rest_time(now);
         for (entry, packing) in &mut group.entries {
             entry.received = stepped_to.unwrap_or(entry.received);
             backlog.add(entry, *packing);
         }
-        // The sender looks for due bundles by itself, and each look visits all waiting devices.
+        // A wake-up costs a change of threads, and the look of the sender visits all waiting
+        // devices. The sender finds due bundles by itself, unless it rests for too long.
+        let rest = backlog.rest_time(now);
         let are_members = group.entries.iter().all(|(_, packing)| *packing == Packing::Bundle);
-        let can_gather = are_members && backlog.has_room_to_gather(self.clock.now());
+        let can_gather = !rest.is_zero() || (are_members && backlog.has_room_to_gather(now));
         drop(backlog);
-        if !can_gather {
+        if !can_gather || rest < earlier_rest {
             self.wakeup.notify_one();
         }
     }

@@ -53,6 +53,9 @@ const OWN_STREAM: &str = "weft-gateway";
 /// Polling interval for messages that become due without a notification.
 const BEAT: Duration = Duration::from_millis(100);
 
+/// Longest pause of the sender. Timers do not count the time in which a machine is suspended.
+const REST_MAX: Duration = Duration::from_secs(5);
+
 /// Longest wait at the start for the agreements that began while the gateway was stopped.
 const REPORTS_PATIENCE: Duration = Duration::from_secs(3);
 
@@ -102,13 +105,15 @@ impl Sender {
         tasks.spawn(pipeline.clone().await_protocol(has_protocol));
         tasks.spawn(pipeline.clone().release_held());
         tasks.spawn(pipeline.clone().resume_refused());
+        let mut pause = BEAT;
         loop {
             tokio::select! {
                 () = pipeline.wakeup().notified() => {}
                 Some(_) = tasks.join_next() => {}
-                () = sleep(BEAT) => {}
+                () = sleep(pause) => {}
             }
             pipeline.start(&mut tasks);
+            pause = pipeline.rest_time().clamp(BEAT, REST_MAX);
         }
     }
 

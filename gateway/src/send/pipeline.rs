@@ -286,6 +286,11 @@ impl DeliveryPipeline {
         &self.sender.wakeup
     }
 
+    /// Time for which no batch becomes ready without a notification.
+    pub(super) fn rest_time(&self) -> Duration {
+        self.backlog().rest_time(self.now())
+    }
+
     /// Starts the delivery of all batches that are ready.
     pub(super) fn start(self: &Arc<Self>, tasks: &mut JoinSet<()>) {
         self.sender.metrics.outgoing(OUTGOING_MAX - self.outgoing.available_permits());

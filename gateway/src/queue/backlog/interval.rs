@@ -4,7 +4,10 @@
 //! chunks of a stream keep the order of its messages. A bundle has at most one chunk of a stream,
 //! on which the restore check relies. One such bundle is sealed and submitted at a time.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    time::Duration,
+};
 
 use weft_core::{
     market::batch::SealedBatch,
@@ -156,6 +159,23 @@ impl Backlog {
         (has_interval && EventStream::parse(stream.as_str()).is_none()).then_some(stream)
     }
 
+    /// Time for which no waiting message becomes due by itself: the rest of the proof interval,
+    /// or zero while a message waits for anything else.
+    pub(crate) fn rest_time(&self, now: Time) -> Duration {
+        let Gathered { streams, due, opened, .. } = &self.gathered;
+        if !due.is_empty() || self.queues.values().any(|queue| !queue.waiting.is_empty()) {
+            return Duration::ZERO;
+        }
+        match opened {
+            Some(opened) => {
+                let elapsed = Duration::from_millis(now.as_millis().abs_diff(opened.as_millis()));
+                self.limits.proof_interval.saturating_sub(elapsed)
+            }
+            None if streams.is_empty() => Duration::MAX,
+            None => Duration::ZERO,
+        }
+    }
+
     /// Lets the gathered messages with a number below `end` leave at once.
     pub(crate) fn end_proof_interval(&mut self, end: u64) {
         self.gathered.release_below(end);
@@ -206,8 +226,6 @@ impl Backlog {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use proptest::prelude::*;
     use weft_core::{
         address::Address, device::AccountRef, digest::KeyId, market::batch::Reading,
@@ -284,6 +302,33 @@ mod tests {
     }
 
     #[test]
+    fn the_sender_rests_until_the_end_of_the_interval_unless_another_message_waits() {
+        let mut backlog = backlog();
+        let rest = |backlog: &Backlog, ms| backlog.rest_time(Time::from_millis(ms));
+        assert_eq!(rest(&backlog, 0), Duration::MAX);
+        let all = [entry(0, 1, 1_000), entry(1, 2, 21_000)];
+        all.iter().for_each(|entry| backlog.add(entry, Packing::Single));
+        assert_eq!(rest(&backlog, 21_000), Duration::from_secs(40));
+        assert_eq!(rest(&backlog, 61_000), Duration::ZERO);
+        assert_eq!(drain(&mut backlog, &all, 61_000).len(), 1);
+        assert_eq!(rest(&backlog, 61_000), Duration::MAX);
+
+        let content = Content::Reading {
+            stream: "s1/door".to_owned(),
+            content_type: ContentType::JSON,
+            time: Time::ZERO,
+            bytes: vec![1],
+        };
+        let public = Entry { content, ..entry(2, 1, 62_000) };
+        for (entry, packing) in [(public, Packing::Batch), (entry(3, 1, 62_000), Packing::Prompt)] {
+            backlog.add(&entry, packing);
+            assert_eq!(rest(&backlog, 62_000), Duration::ZERO);
+            backlog.remove(&[entry]);
+            assert_eq!(rest(&backlog, 62_000), Duration::MAX);
+        }
+    }
+
+    #[test]
     fn imported_readings_are_a_chunk_of_their_own_among_live_ones() {
         let mut backlog = backlog();
         let imported = |id| {
@@ -313,7 +358,10 @@ mod tests {
                 all.push(entry(id, sensor, now));
                 let packing = if chance == 0 { Packing::Prompt } else { Packing::Single };
                 backlog.add(all.last().unwrap(), packing);
-                sent.extend(drain(&mut backlog, &all, now));
+                let rest = backlog.rest_time(Time::from_millis(now));
+                let bundles = drain(&mut backlog, &all, now);
+                prop_assert!(bundles.is_empty() || rest.is_zero());
+                sent.extend(bundles);
                 let oldest = backlog.stats().oldest.map_or(now, Time::as_millis);
                 prop_assert!(now - oldest < INTERVAL_MS);
             }

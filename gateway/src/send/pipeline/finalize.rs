@@ -238,6 +238,7 @@ impl DeliveryPipeline {
             backlog.add(entry, self.sender.ingest.packing(&entry.device, &entry.content));
             backlog.defer(entry, not_before);
         }
+        self.sender.wakeup.notify_one();
     }
 
     /// Completes a body: stores the result durably, then notifies the device.

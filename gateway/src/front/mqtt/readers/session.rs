@@ -188,7 +188,12 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> ReaderSession<'_, Io> {
                 Some((message, _share)) = queue.recv() => {
                     let options = live_options(self.feed, self.subscriber, &message).await?;
                     if let Some(options) = options {
-                        self.send(Outbound::Reading(message, options)).await?;
+                        let reading = Outbound::Reading(message, options);
+                        self.link.buffer(reading).await.map_err(SessionError::Link)?;
+                    }
+                    // The readings that arrive together share one write.
+                    if queue.is_empty() {
+                        self.link.flush().await.map_err(SessionError::Link)?;
                     }
                 }
                 event = next_event(self.stored.as_mut()) => match event {
