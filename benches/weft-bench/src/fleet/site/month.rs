@@ -124,14 +124,16 @@ async fn publish(args: &Args, site: &SiteProcess) -> Result<(), Failure> {
     site.prove_all(rest.patience).await
 }
 
-/// Appends the rest of the month to the only private stream of a stopped site.
+/// Appends the rest of the month to the private sensor of a stopped site.
 async fn fill_private(dir: &Path) -> Result<(), StoreError> {
     let disk = FjallStore::open(dir)?;
     // On the disk, each chunk would take two syncs.
     let memory = Arc::new(MemoryStore::default());
     copy(&disk, &*memory)?;
     let store = PrivateStore::open(memory.clone());
-    let stream = store.streams().await?.pop();
+    // The store also has the streams of the site's journal.
+    let name = stream(PRIVATE);
+    let stream = store.streams().await?.into_iter().find(|it| it.name.as_str() == name);
     let stream = stream.ok_or(StoreError::Damaged { what: "the list of streams" })?;
     for numbers in Vec::from_iter(1..READINGS).chunks(CHUNK_READINGS) {
         let readings = numbers.iter().map(|number| {
@@ -234,7 +236,7 @@ impl ThreadTimes {
         Ok(Self(times.collect()))
     }
 
-    /// Omits threads that have ended. The site keeps an idle thread for 10 s.
+    /// Omits threads that have ended. The site keeps an idle thread for 100 ms.
     fn ms_since(&self, before: &Self) -> f64 {
         let earlier = |thread| before.0.get(thread).copied().unwrap_or_default();
         let grown = self.0.iter().map(|(thread, time)| time.saturating_sub(earlier(thread)));
