@@ -42,6 +42,8 @@ fn wrong_arguments_end_with_code_2() {
 fn a_site_refuses_the_options_of_other_fleets() {
     for (args, cause) in [
         ("--month", "--site"),
+        ("--idle", "--site"),
+        ("--site --idle --rate 5", "--rate"),
         ("--site --nodes 4", "--nodes"),
         ("--site --search", "--search"),
         ("--site --month --seconds 5", "--seconds"),

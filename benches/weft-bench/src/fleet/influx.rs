@@ -5,7 +5,7 @@
 use std::{
     fs, io,
     net::SocketAddr,
-    path::Path,
+    path::{Path, PathBuf},
     process::{Command, Stdio},
     time::{Duration, Instant},
 };
@@ -16,13 +16,13 @@ use tokio::{
     net::TcpStream,
     time::{sleep, sleep_until, timeout},
 };
-use weft_cli::failure::Failure;
+use weft_cli::{failure::Failure, output::Output};
 use weft_testing::ChildProcess;
 
-use super::{report::mib, sensor};
+use super::{Args, report::mib, sensor};
 use crate::{
-    gateway::DeviceLog,
-    process::free_ports,
+    gateway::{DeviceLog, Load},
+    process::reserve_ports,
     stats::{Latencies, tenths},
     usage::Usage,
 };
@@ -40,61 +40,103 @@ struct Writer {
     bytes: usize,
 }
 
+/// A running server that has the first readings of each sensor. Killed when dropped.
+pub(super) struct InfluxServer {
+    process: ChildProcess,
+    dir: PathBuf,
+    api: SocketAddr,
+    writer: Writer,
+    /// Number of the first readings, by sensor.
+    earlier: Vec<u32>,
+}
+
+impl InfluxServer {
+    /// Starts a server, and writes the readings of `warmup` at once. `None` if the user wants no
+    /// comparison, or has no server.
+    pub(super) async fn start(
+        args: &Args,
+        dir: &Path,
+        warmup: &[DeviceLog],
+        output: Output,
+    ) -> Result<Option<Self>, Failure> {
+        if args.no_influxdb {
+            return Ok(None);
+        }
+        if !is_installed() {
+            output.note("no comparison with InfluxDB: influxd of version 1 is not in PATH");
+            return Ok(None);
+        }
+        output.note("InfluxDB gets the same readings");
+        let dir = dir.join("influxdb");
+        let failed = |error| failure(&dir, &error);
+        let api = reserve_ports()?.api_address();
+        let rpc = reserve_ports()?.api_address();
+        let (process, mut writer) = launch(&dir, api, rpc).await.map_err(failed)?;
+        let earlier = Vec::from_iter(warmup.iter().map(|log| log.published.count()));
+        for (sensor, count) in (0..).zip(&earlier) {
+            for number in 0..*count {
+                writer.write(&sensor::line(sensor, number)).await.map_err(failed)?;
+            }
+        }
+        Ok(Some(Self { process, dir, api, writer, earlier }))
+    }
+
+    pub(super) fn usage(&self) -> Result<Usage, Failure> {
+        Usage::of(self.process.id())
+    }
+
+    /// Writes each reading of `load` at its time, and returns the figures per reading.
+    pub(super) async fn measure(mut self, load: Load) -> Result<Value, Failure> {
+        let failed = |error| failure(&self.dir, &error);
+        self.writer.bytes = 0;
+        let before = self.usage()?;
+        let start = Instant::now();
+        let schedule = load.schedule(start);
+        let mut latencies = Latencies::default();
+        for &(due, sensor, number) in &schedule {
+            let earlier = self.earlier.get(sensor as usize).copied().unwrap_or_default();
+            sleep_until(due.into()).await;
+            self.writer.write(&sensor::line(sensor, earlier + number)).await.map_err(failed)?;
+            latencies.record(due.elapsed());
+        }
+        sleep_until((start + Duration::from_secs(load.seconds.into())).into()).await;
+        let after = self.usage()?;
+
+        let stored = query(self.api, "select+count(rssi)+from+env").await.map_err(failed)?;
+        let stored = stored.pointer("/results/0/series/0/values/0/1").and_then(Value::as_u64);
+        let expected = u64::from(self.earlier.iter().sum::<u32>()) + schedule.len() as u64;
+        if stored != Some(expected) {
+            let stored = stored.unwrap_or_default();
+            let cause = format!("it has {stored} of {expected} readings");
+            return Err(failed(io::Error::other(cause)));
+        }
+        let each = |sum: u64| tenths(sum as f64 / schedule.len().max(1) as f64);
+        Ok(json!({
+            "cpu_us": tenths(after.cpu_us(&before, schedule.len())),
+            "wire_bytes": each(self.writer.bytes as u64),
+            "written_bytes": each(after.written_bytes.saturating_sub(before.written_bytes)),
+            "memory_mib": tenths(mib(&after)), "publish_to_ack": latencies.value(),
+        }))
+    }
+}
+
 /// Whether `influxd` of version 1 is in `PATH`. Later versions have other settings.
-pub(super) fn is_installed() -> bool {
+fn is_installed() -> bool {
     let version = Command::new("influxd").arg("version").stdin(Stdio::null()).output();
     version.is_ok_and(|version| version.stdout.starts_with(b"InfluxDB v1."))
 }
 
-/// Writes the readings of `warmup` at once, and then measures those of `logs`.
-pub(super) async fn measure(
-    dir: &Path,
-    warmup: &[DeviceLog],
-    logs: &[DeviceLog],
-) -> Result<Value, Failure> {
-    let failed = |error: io::Error| {
-        Failure::failed(format!("the comparison with InfluxDB failed: {error}"))
-            .next(format!("check {}, or pass --no-influxdb", dir.join("influxd.log").display()))
-    };
-    let ports = free_ports(2)?;
-    let [api, rpc] = ports.as_slice() else { return Err(Failure::failed("no free ports")) };
-    let (server, mut writer) =
-        start(dir, api.api_address(), rpc.api_address()).await.map_err(failed)?;
-    let mut schedule = Vec::new();
-    let mut written = 0;
-    for (sensor, (first, log)) in (0..).zip(warmup.iter().zip(logs)) {
-        let earlier = first.published.count();
-        for number in 0..earlier {
-            writer.write(&sensor::line(sensor, number)).await.map_err(failed)?;
-            written += 1;
-        }
-        let times = (0..).map_while(|number| log.published.time(number));
-        schedule.extend(times.zip(earlier..).map(|(time, number)| (time, sensor, number)));
-    }
-    schedule.sort_unstable();
-
-    writer.bytes = 0;
-    let before = Usage::of(server.id())?;
-    let latencies = writer.replay(&schedule).await.map_err(failed)?;
-    let after = Usage::of(server.id())?;
-    let stored = query(api.api_address(), "select+count(rssi)+from+env").await.map_err(failed)?;
-    let stored = stored.pointer("/results/0/series/0/values/0/1").and_then(Value::as_u64);
-    let expected = (written + schedule.len()) as u64;
-    if stored != Some(expected) {
-        let stored = stored.unwrap_or_default();
-        return Err(failed(io::Error::other(format!("it has {stored} of {expected} readings"))));
-    }
-    let each = |sum: u64| tenths(sum as f64 / schedule.len().max(1) as f64);
-    Ok(json!({
-        "cpu_us": tenths(after.cpu_us(&before, schedule.len())),
-        "wire_bytes": each(writer.bytes as u64),
-        "written_bytes": each(after.written_bytes.saturating_sub(before.written_bytes)),
-        "memory_mib": tenths(mib(&after)), "publish_to_ack": latencies.value(),
-    }))
+fn failure(dir: &Path, error: &io::Error) -> Failure {
+    Failure::failed(format!("the comparison with InfluxDB failed: {error}"))
+        .next(format!("check {}, or pass --no-influxdb", dir.join("influxd.log").display()))
 }
 
 /// Starts a server with the database `fleet`, without usage reports and without self-monitoring.
-async fn start(dir: &Path, api: SocketAddr, rpc: SocketAddr) -> io::Result<(ChildProcess, Writer)> {
+async fn launch(
+    dir: &Path,
+    api: SocketAddr,
+    rpc: SocketAddr,
+) -> io::Result<(ChildProcess, Writer)> {
     fs::create_dir_all(dir)?;
     // The build of Debian names the first setting differently.
     let config = format!(
@@ -132,19 +174,6 @@ async fn query(api: SocketAddr, statement: &str) -> io::Result<Value> {
 }
 
 impl Writer {
-    /// Writes each reading at its distance from the first one. Returns the times to the answers.
-    async fn replay(&mut self, schedule: &[(Instant, u32, u32)]) -> io::Result<Latencies> {
-        let delay = schedule.first().map_or(Duration::ZERO, |(first, ..)| first.elapsed());
-        let mut latencies = Latencies::default();
-        for (time, sensor, number) in schedule {
-            let due = *time + delay;
-            sleep_until(due.into()).await;
-            self.write(&sensor::line(*sensor, *number)).await?;
-            latencies.record(due.elapsed());
-        }
-        Ok(latencies)
-    }
-
     async fn write(&mut self, line: &str) -> io::Result<()> {
         let length = line.len();
         let request = format!(

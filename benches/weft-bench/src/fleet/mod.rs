@@ -29,6 +29,7 @@ use weft_cli::{failure::Failure, output::Output};
 use self::{
     audit::Certificates,
     deployment::Deployment,
+    influx::InfluxServer,
     lasting::StoreCopy,
     report::{Measurement, text},
 };
@@ -79,6 +80,9 @@ pub(crate) struct Args {
     /// With --site: measure a query over a month of a private and of a public sensor instead
     #[arg(long, requires = "site", conflicts_with_all = ["sensors", "rate", "seconds"])]
     month: bool,
+    /// With --site: measure the cost per second while the connected sensors send nothing instead
+    #[arg(long, requires = "site", conflicts_with_all = ["rate", "month"])]
+    idle: bool,
     /// With --site: number of alarm rules, which are spread over the sensors and raise no alarm
     #[arg(
         long,
@@ -122,6 +126,9 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     } else if args.month {
         let value = site::month::measure(&args, folder.path(), output).await?;
         output.show(&value, || site::month::text(&value))?;
+    } else if args.idle {
+        let value = site::idle::measure(&args, folder.path(), output).await?;
+        output.show(&value, || site::idle::text(&value))?;
     } else if args.site {
         let value = site::measure(&args, rate, folder.path(), output).await?;
         output.show(&value, || site::text(&value))?;
@@ -148,10 +155,8 @@ async fn measure(args: &Args, rate: u32, dir: &Path, output: Output) -> Result<V
     let mut value = measured.value(args);
     let lasting = after.count()?.since(before.count()?, measured.readings());
     extend(&mut value, json!({ "lasting_bytes": lasting }));
-    if !args.no_influxdb && influx::is_installed() {
-        output.note("sending the same readings to InfluxDB");
-        let influxdb = influx::measure(&dir.join("influxdb"), &warmup, &measured.logs).await?;
-        extend(&mut value, json!({ "influxdb": influxdb }));
+    if let Some(influx) = InfluxServer::start(args, dir, &warmup, output).await? {
+        extend(&mut value, json!({ "influxdb": influx.measure(measured.load).await? }));
     }
     Ok(value)
 }

@@ -76,6 +76,23 @@ fn site_benchmark_finds_each_private_reading() {
     assert_eq!(measured["readings"], 20);
     assert_eq!(measured["publish_to_subscriber"]["count"], 20);
     assert!(measured["lasting_bytes"]["private"].as_f64().unwrap() > 20.0, "{measured}");
+    assert_eq!(measured["influxdb"]["publish_to_ack"]["count"] == 20, has_influxdb(), "{measured}");
+}
+
+#[test]
+#[ignore = "slow, and needs weft-bench"]
+fn slow_idle_benchmark_measures_a_site_that_works_afterwards() {
+    let dir = tempfile::tempdir().unwrap();
+    let line = "--json bench fleet --site --idle --sensors 2 --seconds 1";
+    let measured = json(&run(dir.path(), &Vec::from_iter(line.split(' '))).ok());
+    assert_eq!(measured["event"], "idle_site");
+    assert!(measured["memory_mib"]["all"].as_f64().unwrap() > 1.0, "{measured}");
+    assert_eq!(measured["to_influxdb"]["memory_mib"].is_f64(), has_influxdb(), "{measured}");
+}
+
+fn has_influxdb() -> bool {
+    let version = std::process::Command::new("influxd").arg("version").output();
+    version.is_ok_and(|version| version.stdout.starts_with(b"InfluxDB v1."))
 }
 
 #[test]

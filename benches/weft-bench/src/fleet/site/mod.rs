@@ -6,26 +6,32 @@
 //! Invariant: a result is printed only if the site has each reading exactly once and proved.
 
 mod audit;
+pub(super) mod idle;
 pub(super) mod month;
 mod process;
 mod subscriber;
 
 use std::{path::Path, time::Instant};
 
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
+use tokio::task::JoinSet;
 use weft_cli::{failure::Failure, output::Output};
 
 use self::{process::SiteProcess, subscriber::Subscriber};
 use super::{
     Args,
+    influx::InfluxServer,
     lasting::{StoreCopy, private_bytes},
     report::{mib, to_acknowledgement},
 };
 use crate::{
-    gateway::{DeviceLog, Load, Protocol, extend, name, stream},
+    gateway::{Connection, DeviceLog, Load, Protocol, extend, name, stream},
     stats::{hundredths, latency_table, split, tenths},
     usage::{Usage, cores},
 };
+
+/// The figures that the site and InfluxDB both have.
+const COMPARED: [&str; 3] = ["cpu_us", "written_bytes", "memory_mib"];
 
 /// The counters of a site at one moment.
 struct Sample {
@@ -34,41 +40,62 @@ struct Sample {
     commits: u64,
 }
 
+/// A site whose sensors are connected, and have sent their first readings.
+struct SiteFleet {
+    site: SiteProcess,
+    subscriber: Subscriber,
+    connections: Vec<Connection>,
+    warmup: Vec<DeviceLog>,
+    /// Time to add a sensor, in ms.
+    add_ms: f64,
+    influx: Option<InfluxServer>,
+}
+
+impl SiteFleet {
+    async fn start(args: &Args, load: Load, dir: &Path, output: Output) -> Result<Self, Failure> {
+        output.note(&format!("starting a site with {} sensors in {}", args.sensors, dir.display()));
+        let site = SiteProcess::create(dir, &args.set).await?;
+        let began = Instant::now();
+        let mut tokens = Vec::new();
+        for sensor in 0..args.sensors {
+            tokens.push(site.add_device(&json!({ "name": name(sensor) })).await?);
+        }
+        let add_ms = 1e3 * began.elapsed().as_secs_f64() / f64::from(args.sensors);
+
+        let subscriber = Subscriber::start(&site).await?;
+        let token = |sensor: u32| tokens.get(sensor as usize).map(String::as_str);
+        let mut connections = load.connect_all(site.mqtt, Protocol::Mqtt, token).await?;
+        let warmup = load.publish_all(&mut connections).await?;
+        site.prove_all(load.patience).await?;
+        audit::find_all(&site, &[&warmup], load.patience).await?;
+        add_alarm_rules(&site, args).await?;
+        let influx = InfluxServer::start(args, dir, &warmup, output).await?;
+        Ok(Self { site, subscriber, connections, warmup, add_ms, influx })
+    }
+}
+
 pub(super) async fn measure(
     args: &Args,
     rate: u32,
     dir: &Path,
     output: Output,
 ) -> Result<Value, Failure> {
-    output.note(&format!("starting a site with {} sensors in {}", args.sensors, dir.display()));
-    let site = SiteProcess::create(dir, &args.set).await?;
-    let began = Instant::now();
-    let mut tokens = Vec::new();
-    for sensor in 0..args.sensors {
-        tokens.push(site.add_device(&json!({ "name": name(sensor) })).await?);
-    }
-    let add_ms = 1e3 * began.elapsed().as_secs_f64() / f64::from(args.sensors);
-
-    let subscriber = Subscriber::start(&site).await?;
-    let load = args.warmup(rate);
-    let token = |sensor: u32| tokens.get(sensor as usize).map(String::as_str);
-    let mut connections = load.connect_all(site.mqtt, Protocol::Mqtt, token).await?;
-    let warmup = load.publish_all(&mut connections).await?;
-    site.prove_all(load.patience).await?;
-    audit::find_all(&site, &[&warmup], load.patience).await?;
-    add_alarm_rules(&site, args).await?;
-
+    let SiteFleet { site, subscriber, mut connections, warmup, add_ms, influx } =
+        SiteFleet::start(args, args.warmup(rate), dir, output).await?;
     let private_before = private_bytes(&site.private_store(), &dir.join("private"))?;
     let store_before = StoreCopy::take(&site.node_store(), dir.join("before"))?;
     output.note(&format!("publishing {rate} readings per second for {} s", args.seconds));
     let load = args.load(rate, args.seconds);
     let before = Sample::of(&site).await?;
+    // At the same time, because the speed of a machine drifts.
+    let mut comparison = JoinSet::from_iter(influx.map(|influx| influx.measure(load)));
     let logs = load.publish_all(&mut connections).await?;
     site.prove_all(load.patience).await?;
     let after = Sample::of(&site).await?;
     let store_after = StoreCopy::take(&site.node_store(), dir.join("after"))?;
     let private_after = private_bytes(&site.private_store(), &dir.join("private"))?;
 
+    let influxdb = comparison.join_next().await.transpose().map_err(Failure::failed)?;
     audit::find_all(&site, &[&warmup, &logs], load.patience).await?;
     let to_subscriber = subscriber.latencies(&warmup, &logs, load.patience).await?;
     drop(site);
@@ -85,7 +112,33 @@ pub(super) async fn measure(
         "subscriber_to_ack_p99": hundredths(ratio), "alarm_rules": args.alarms,
     });
     extend(&mut value, further);
+    if let Some(influxdb) = influxdb {
+        add_comparison(&mut value, influxdb?);
+    }
     Ok(value)
+}
+
+/// Adds the figures of InfluxDB, and the site's as multiples of them; `null` for a multiple of 0.
+fn add_comparison(value: &mut Value, influxdb: Value) {
+    let mut ratios = Map::new();
+    for field in COMPARED {
+        let own = value.get(field).and_then(|parts| parts.get("all")?.as_f64());
+        let other = influxdb.get(field).and_then(Value::as_f64);
+        let ratio = own.zip(other).map(|(own, other)| hundredths(own / other));
+        ratios.insert(field.to_owned(), json!(ratio));
+    }
+    extend(value, json!({ "influxdb": influxdb, "to_influxdb": ratios }));
+}
+
+/// The lines of [`add_comparison`]; none without InfluxDB.
+fn comparison_text(value: &Value) -> String {
+    let mut text = String::new();
+    for (title, field) in [("InfluxDB", "influxdb"), ("site / InfluxDB", "to_influxdb")] {
+        if value[field].is_object() {
+            text.push_str(&format!("{title:<36}{}\n", split(&value[field], &COMPARED)));
+        }
+    }
+    text
 }
 
 /// Each rule has a limit and a silence, and must match the readings of its sensor.
@@ -157,11 +210,15 @@ pub(super) fn text(value: &Value) -> String {
     ] {
         text.push_str(&format!("{title:<36}{}\n", split(&value[field], parts)));
     }
-    let stages =
-        [("pub>ack", &value["publish_to_ack"]), ("pub>owner", &value["publish_to_subscriber"])];
+    text.push_str(&comparison_text(value));
+    let stages = [
+        ("pub>ack", &value["publish_to_ack"]),
+        ("pub>owner", &value["publish_to_subscriber"]),
+        ("InfluxDB", value.pointer("/influxdb/publish_to_ack").unwrap_or(&Value::Null)),
+    ];
     format!(
         "{text}\n{}p99 to the owner's subscriber is {} times that of the acknowledgement",
-        latency_table(stages),
+        latency_table(stages.into_iter().filter(|(_, of)| of.is_object())),
         value["subscriber_to_ack_p99"],
     )
 }

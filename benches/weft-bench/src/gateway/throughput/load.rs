@@ -189,6 +189,19 @@ impl Load {
         }
     }
 
+    /// Time, device and number of each message of a load with a fixed rate, the earliest first.
+    pub(crate) fn schedule(self, start: Instant) -> Vec<(Instant, u32, u32)> {
+        let end = start + Duration::from_secs(self.seconds.into());
+        let mut schedule = Vec::new();
+        for device in 0..self.devices {
+            let times = (0..).map_while(|number| self.due(start, device, number));
+            let times = times.take_while(|time| *time < end);
+            schedule.extend(times.zip(0..).map(|(time, number)| (time, device, number)));
+        }
+        schedule.sort_unstable();
+        schedule
+    }
+
     /// Scheduled time of a message, with a fixed rate.
     fn due(self, start: Instant, device: u32, number: u32) -> Option<Instant> {
         let turn = u64::from(self.devices) * 1_000_000;
@@ -323,6 +336,9 @@ mod tests {
         let load =
             Load { devices: 10, seconds: 1, window: 1, rate: Some(1_000), patience, sensor: None };
         assert_eq!(load.due(start, 3, 2), Some(start + Duration::from_millis(23)));
+        let schedule = load.schedule(start);
+        assert_eq!(schedule.len(), 1_000);
+        assert_eq!(schedule.get(23), Some(&(start + Duration::from_millis(23), 3, 2)));
         assert_eq!(Load { rate: None, ..load }.due(start, 3, 2), None);
     }
 }
