@@ -4,6 +4,7 @@
 #     sh xtask/setup.sh          what ./dev and ./package need
 #     sh xtask/setup.sh check    what ./check needs besides
 #     sh xtask/setup.sh release  what ./check --release needs besides
+#     sh xtask/setup.sh profile  what ./package needs besides for profile-guided optimisation
 #     sh xtask/setup.sh cross TRIPLE PREFIX
 #                                what ./package needs besides for a target and its PREFIX-gcc
 #
@@ -89,6 +90,15 @@ add_target() {
             say "went on without: $1"
     fi
 }
+
+if [ "$1" = profile ]; then
+    if has rustup && [ ! -x "$(rustc --print target-libdir)/../bin/llvm-profdata" ]; then
+        say "rustup component add llvm-tools"
+        timeout 300 rustup component add llvm-tools >/dev/null 2>&1 ||
+            say "went on without: llvm-tools"
+    fi
+    exit
+fi
 
 if [ "$1" = cross ]; then
     add_target "$2"
