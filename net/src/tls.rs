@@ -1,4 +1,4 @@
-//! TLS settings: TLS 1.3 with one key exchange, one cipher and one signature scheme.
+//! TLS settings: TLS 1.3 with one key exchange, AES-256 between nodes, and one signature scheme.
 //!
 //! Only X25519MLKEM768 is offered and accepted, which prevents a downgrade to a key exchange
 //! without a post-quantum half. Both ends present a certificate with an ML-DSA-44 key and prove
@@ -54,7 +54,12 @@ pub const SERVER_NAME: &str = "weft.invalid";
 /// The cryptographic algorithms of a connection.
 pub fn provider() -> CryptoProvider {
     CryptoProvider {
-        cipher_suites: vec![cipher_suite::TLS13_AES_256_GCM_SHA384],
+        // rustls starts no QUIC session without the cipher of the initial packets in this list.
+        // Each node offers AES-256 first and prefers it, so two nodes never agree on the other one.
+        cipher_suites: vec![
+            cipher_suite::TLS13_AES_256_GCM_SHA384,
+            cipher_suite::TLS13_AES_128_GCM_SHA256,
+        ],
         kx_groups: vec![kx_group::X25519MLKEM768],
         ..default_provider()
     }
@@ -92,6 +97,7 @@ impl Tls {
             .with_cert_resolver(self.certified.clone());
         config.alpn_protocols = protocols.iter().map(|protocol| protocol.to_vec()).collect();
         config.session_storage = Arc::new(NoServerSessionStorage {});
+        config.ignore_client_order = true;
         config.send_tls13_tickets = 0;
         config.max_early_data_size = 0;
         QuicServerConfig::with_initial(config.into(), initial_suite()).map_err(no_suite)
