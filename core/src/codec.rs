@@ -9,6 +9,8 @@
 #[cfg(feature = "alloc")]
 mod encode;
 mod sink;
+#[cfg(feature = "alloc")]
+mod varint;
 
 #[cfg(feature = "alloc")]
 use alloc::vec::Vec;
@@ -18,6 +20,9 @@ use bytes::Bytes;
 #[cfg(feature = "alloc")]
 pub use encode::{Encode, encode_blob, encode_list, encode_option, encode_text};
 pub use sink::{NoRoom, Sink, SliceSink};
+#[cfg(feature = "alloc")]
+#[doc(hidden)]
+pub use varint::Varint;
 
 /// A value that can be read from bytes.
 pub trait Decode: Sized {

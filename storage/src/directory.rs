@@ -3,7 +3,7 @@
 //! ```text
 //! lock      held by the process that has the store open
 //! format    the line `weft-store 4`; 5 to 10 with data of protocol 2 to 7; 11 with pieces;
-//!           12 with data of protocol 8; 13 with compressed bundles
+//!           12 with data of protocol 8; 13 with compressed bundles; 14 with blocks of leaves
 //! witness   totals of the last sync (`witness.rs`)
 //! data/     the database
 //! index/    the time index, which is derived from the database (`time_index`)
@@ -51,6 +51,8 @@ const FORMAT_PIECES: u8 = 11;
 const FORMAT_BUNDLES: u8 = 12;
 /// Format 12, and compressed bodies. A store gets this format with its first large bundle.
 const FORMAT_COMPRESSION: u8 = 13;
+/// Format 13, and the leaves of counts in blocks. A store gets this format with its first new leaf.
+const FORMAT_LEAF_BLOCKS: u8 = 14;
 
 /// A directory that this process alone uses.
 #[derive(Debug)]
@@ -70,11 +72,11 @@ impl Directory {
                 DirectoryError::Foreign(found) => StoreError::NotAStore { dir: dir(), found },
                 DirectoryError::File(path, source) => StoreError::File { path, source },
             })?;
-        match (FORMAT..=FORMAT_COMPRESSION).find(|known| format_line(*known) == actual) {
+        match (FORMAT..=FORMAT_LEAF_BLOCKS).find(|known| format_line(*known) == actual) {
             Some(format) => Ok(Self { locked, format: AtomicU8::new(format) }),
             None => Err(StoreError::Format {
                 dir: dir(),
-                expected: format_line(FORMAT_COMPRESSION),
+                expected: format_line(FORMAT_LEAF_BLOCKS),
                 actual,
             }),
         }
@@ -84,6 +86,9 @@ impl Directory {
     pub(crate) fn raise_format_for(&self, batch: &Batch) -> io::Result<()> {
         if self.format.load(Ordering::Relaxed) < FORMAT_EPOCHS && batch.needs_epochs() {
             self.raise_format(FORMAT_EPOCHS)?;
+        }
+        if batch.needs_leaf_blocks() {
+            self.raise_format(FORMAT_LEAF_BLOCKS)?;
         }
         batch.newest_protocol().map_or(Ok(()), |protocol| self.raise_format_for_protocol(protocol))
     }

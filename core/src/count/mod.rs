@@ -123,7 +123,7 @@ impl Tally {
 }
 
 impl CountedLeaf {
-    fn node(&self) -> [u8; DIGEST_BYTES] {
+    pub(crate) fn node(&self) -> [u8; DIGEST_BYTES] {
         merkle::leaf(&self.to_bytes())
     }
 }

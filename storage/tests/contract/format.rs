@@ -86,6 +86,16 @@ fn a_handover_to_a_newer_protocol_raises_the_format_whichever_program_stored_it(
 }
 
 #[test]
+fn the_first_block_of_counted_leaves_raises_the_format() {
+    let dir = tempfile::tempdir().unwrap();
+    let store = open(dir.path()).unwrap().store;
+    for (key, expected) in [(b"L", 4), (b"O", 4), (b"M", 14)] {
+        store.commit(&record(Table::State, key, b"leaf"), true).unwrap();
+        assert_eq!(format(dir.path()), format!("weft-store {expected}\n"));
+    }
+}
+
+#[test]
 fn a_batch_is_not_written_without_its_format() {
     let dir = tempfile::tempdir().unwrap();
     let store = open(dir.path()).unwrap().store;

@@ -270,7 +270,7 @@ impl Execution {
         self.ledger.note_gap(self.chain.time(), at, &mut tables);
         self.ledger.settle_due(at, &mut tables);
         let mut leaves = Vec::with_capacity(transactions.len());
-        for tx in transactions {
+        for (number, tx) in (0..).zip(transactions) {
             let executed = ledger::Executed {
                 id: tx.id,
                 body_id: tx.body_id,
@@ -279,7 +279,7 @@ impl Execution {
             };
             let outcome = self.ledger.execute(at, executed, &mut tables);
             if outcome == Outcome::Applied {
-                self.ledger.count_readings(at, executed, &tx.attachment, &mut tables);
+                self.ledger.count_readings(at, number, executed, &tx.attachment, &mut tables);
             }
             leaves.push(Leaf { tx: tx.id, body: tx.body_id, outcome });
         }

@@ -94,6 +94,13 @@ impl Batch {
         self.newest_protocol() >= Some(PROTOCOL_DEVICES)
     }
 
+    /// Whether the batch writes a block of counted leaves, which 0.3.0 would ignore.
+    #[doc(hidden)]
+    pub fn needs_leaf_blocks(&self) -> bool {
+        let mut writes = self.records.range(Table::State, &[StateKey::COUNT_BLOCK]);
+        writes.next().is_some_and(|(key, _)| key.starts_with(&[StateKey::COUNT_BLOCK]))
+    }
+
     /// The newest protocol to which the batch writes a handover.
     pub fn newest_protocol(&self) -> Option<u16> {
         let handovers = self.records.range(Table::Handover, &[]);

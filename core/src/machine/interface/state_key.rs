@@ -39,8 +39,10 @@ pub(crate) enum StateKey {
     Count(Address, StreamId, BodyId),
     /// The leaves of a count that this node has no records of.
     CountBase(BodyId),
-    /// Record of a leaf of a count, by its index.
+    /// Record of a leaf of a count, by its index. Only earlier releases write it.
     CountLeaf(BodyId, u64),
+    /// Consecutive leaves of a count, by the number of their block.
+    CountBlock(BodyId, u64),
     /// The leaves that a transaction of a commit has appended.
     CountedBy(CommitIndex, TxId),
     /// The commits that the change log has without a gap.
@@ -84,6 +86,9 @@ pub(crate) enum StateKey {
 }
 
 impl StateKey {
+    /// The letter of [`Self::CountBlock`].
+    pub(super) const COUNT_BLOCK: u8 = b'M';
+
     /// The mark of the public key `id`.
     pub(crate) fn missing_key(id: &KeyId) -> Self {
         Self::MissingKey(ObjectKey::account(&Address::of(*id)))
@@ -111,6 +116,9 @@ impl StateKey {
             Self::CountBase(id) => return [b"G".as_slice(), id.as_bytes()].concat(),
             Self::CountLeaf(id, index) => {
                 return [b"L".as_slice(), id.as_bytes(), &index.to_be_bytes()].concat();
+            }
+            Self::CountBlock(id, number) => {
+                return [&[Self::COUNT_BLOCK], &id.0[..], &number.to_be_bytes()].concat();
             }
             Self::CountedBy(commit, tx) => {
                 return [b"I".as_slice(), &commit.0.to_be_bytes(), tx.as_bytes()].concat();

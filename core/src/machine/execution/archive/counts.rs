@@ -6,16 +6,16 @@ use super::Archive;
 use crate::{
     address::Address,
     codec::Decode as _,
-    commit::{Certificate, Mountain, Path},
+    commit::{Certificate, Mountain, Path, merkle},
     count::{CountedReading, CountedStream, RangePart, Tally, later_nodes},
-    digest::{BodyId, DIGEST_BYTES, StreamId},
+    digest::{BodyId, DIGEST_BYTES, StreamId, TxId},
     machine::{
         LogEntry,
         execution::ledger::{
             Ledger,
             counts::{
                 self,
-                leaves::{self, LeafRecord},
+                leaves::{self, BLOCK_HEIGHT, LeafRecord, Origin},
             },
         },
     },
@@ -202,23 +202,44 @@ impl StoredLeaves<'_> {
 
     fn node(&self, height: u8, number: u64) -> Option<[u8; DIGEST_BYTES]> {
         let next = (number + 1) << height;
-        if next >= self.base.count() {
-            return self.record(next)?.nodes.digests().get(usize::from(height)).copied();
+        if next < self.base.count() {
+            let mut peaks = self.base.earlier.placed();
+            return Some(peaks.find(|peak| (peak.height, peak.number) == (height, number))?.digest);
         }
-        let mut peaks = self.base.earlier.placed();
-        peaks.find(|peak| (peak.height, peak.number) == (height, number)).map(|peak| peak.digest)
+        match height {
+            0 if next == self.base.count() => Some(self.base.last?.node()),
+            0 => Some(self.record(number)?.leaf.node()),
+            1..BLOCK_HEIGHT => {
+                let left = self.node(height - 1, 2 * number)?;
+                Some(merkle::node(&left, &self.node(height - 1, 2 * number + 1)?))
+            }
+            _ => {
+                self.record(next)?.nodes.digests().get(usize::from(height - BLOCK_HEIGHT)).copied()
+            }
+        }
+    }
+
+    fn transaction(&self, origin: Origin) -> Option<TxId> {
+        match origin {
+            Origin::Id(id) => Some(id),
+            Origin::Place(place) => {
+                let number = usize::try_from(place.number).ok()?;
+                Some(self.archive.leaves(place.index)?.get(number)?.tx)
+            }
+        }
     }
 
     /// The reading of a leaf. `loaded` keeps the last body, which can have further leaves.
     fn reading(
         &self,
         record: &LeafRecord,
-        loaded: &mut Option<(LogEntry, Body)>,
+        loaded: &mut Option<(Origin, (LogEntry, Body))>,
     ) -> Option<CountedReading> {
-        if loaded.as_ref().is_none_or(|(entry, _)| entry.id != record.tx) {
-            *loaded = self.archive.stored_body(&record.tx);
+        if loaded.as_ref().is_none_or(|(origin, _)| *origin != record.origin) {
+            let stored = self.archive.stored_body(&self.transaction(record.origin)?)?;
+            *loaded = Some((record.origin, stored));
         }
-        let (entry, body) = loaded.as_ref()?;
+        let (_, (entry, body)) = loaded.as_ref()?;
         let reading = body.readings().find(|reading| reading.member == record.member)?;
         let mut counted =
             CountedReading::new(record.leaf.time, &entry.attachment, (&entry.body, body), reading);

@@ -1,7 +1,9 @@
 //! Leaf log: the leaves of counts, stored as long as the commits that appended them.
 //!
 //! ```text
-//! CountLeaf   id 32 | index 8     -> leaf | transaction 32 | member | nodes that end before it
+//! CountBlock  id 32 | index / 16  -> for each leaf: index % 16 | digest 32 | varints of time,
+//!                                    commit, place and member + 1 | in the first: high nodes
+//! CountLeaf   id 32 | index 8     -> of 0.3.0 and earlier: leaf | transaction 32 | member | nodes
 //! CountBase   id 32               -> tally of the leaves before the first record
 //! CountedBy   commit 8 | TxId     -> id and index of each appended leaf
 //! ```
@@ -10,24 +12,54 @@
 //! records are not part of the state root, so a node from a snapshot lacks earlier ones.
 
 use alloc::vec::Vec;
+use core::iter;
 
 use crate::{
-    codec::{Decode, DecodeError, Encode, Reader, encode_list, encode_option},
+    codec::{Decode, DecodeError, Encode, Reader, Varint, encode_list},
     commit::{Leaf, Path},
     count::{CountedLeaf, CountedStream, Tally},
-    digest::{BodyId, TxId},
-    machine::interface::{StateKey, Table, Tables},
+    digest::{BodyId, DIGEST_BYTES, TxId},
+    machine::{
+        execution::chain::Place,
+        interface::{StateKey, Table, Tables},
+    },
+    time::Time,
     tx::Bundle,
     units::CommitIndex,
 };
 
+/// Height of the tree over one block. Lower nodes are not stored, but computed from their leaves.
+pub(crate) const BLOCK_HEIGHT: u8 = 4;
+
+/// Number of leaves that share a record. Each further leaf rewrites that record.
+const BLOCK_LEAVES: u64 = 1 << BLOCK_HEIGHT;
+
 /// A stored leaf.
 pub(crate) struct LeafRecord {
     pub(crate) leaf: CountedLeaf,
-    pub(crate) tx: TxId,
+    pub(crate) origin: Origin,
     pub(crate) member: Option<u16>,
-    /// The nodes that end with the leaf before this one, by height.
+    /// The nodes that end with the leaf before this one, by height from [`BLOCK_HEIGHT`] on.
     pub(crate) nodes: Path,
+}
+
+/// The transaction that has appended a leaf.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Origin {
+    Place(Place),
+    /// The form of 0.3.0 and earlier.
+    Id(TxId),
+}
+
+/// A leaf in a block.
+struct BlockEntry {
+    /// Index of the leaf within its block.
+    offset: u64,
+    leaf: CountedLeaf,
+    place: Place,
+    member: Option<u16>,
+    /// As in a [`LeafRecord`]. Empty unless `offset` is 0.
+    nodes: Path,
 }
 
 /// The leaves that one transaction has appended.
@@ -45,7 +77,7 @@ impl Appended {
         &mut self,
         count: &mut CountedStream,
         leaf: CountedLeaf,
-        tx: TxId,
+        place: Place,
         member: Option<u16>,
         tables: &mut Tables<'_>,
     ) {
@@ -53,11 +85,11 @@ impl Appended {
         if !has_last_record(count, tables) {
             tables.write_state(StateKey::CountBase(count.id), &count.tally);
         }
-        let nodes = Path::of(count.tally.push(leaf).iter().map(|node| node.digest).collect());
-        tables.write_state(
-            StateKey::CountLeaf(count.id, index),
-            &LeafRecord { leaf, tx, member, nodes },
-        );
+        let nodes = high_nodes(count.tally.push(leaf).iter().map(|node| node.digest));
+        let key = block_key(&count.id, index);
+        let mut block = tables.state_bytes(key).map(|bytes| bytes.to_vec()).unwrap_or_default();
+        BlockEntry { offset: index % BLOCK_LEAVES, leaf, place, member, nodes }.encode(&mut block);
+        tables.pending.set_state(key, Some(block.into()));
         self.0.push(LeafPlace { count: count.id, index });
     }
 
@@ -76,12 +108,43 @@ pub(crate) fn base(count: &CountedStream, tables: &Tables<'_>) -> Tally {
 }
 
 pub(crate) fn record(count: &BodyId, index: u64, tables: &Tables<'_>) -> Option<LeafRecord> {
-    tables.read_state(StateKey::CountLeaf(*count, index))
+    let mut entries = block(count, index, tables).into_iter();
+    let Some(entry) = entries.rfind(|entry| entry.offset == index % BLOCK_LEAVES) else {
+        return tables.read_state(StateKey::CountLeaf(*count, index));
+    };
+    let BlockEntry { leaf, place, member, nodes, .. } = entry;
+    Some(LeafRecord { leaf, origin: Origin::Place(place), member, nodes })
+}
+
+const fn block_key(count: &BodyId, index: u64) -> StateKey {
+    StateKey::CountBlock(*count, index / BLOCK_LEAVES)
+}
+
+/// The stored leaves of the block of `index`. State sync and pruning can leave any of them out.
+fn block(count: &BodyId, index: u64, tables: &Tables<'_>) -> Vec<BlockEntry> {
+    let bytes = tables.state_bytes(block_key(count, index)).unwrap_or_default();
+    let mut reader = Reader::new(&bytes);
+    let next = || (reader.remaining() > 0).then(|| BlockEntry::decode(&mut reader));
+    iter::from_fn(next).collect::<Result<_, _>>().expect("a record is what was written")
+}
+
+fn high_nodes(all: impl Iterator<Item = [u8; DIGEST_BYTES]>) -> Path {
+    Path::of(all.skip(BLOCK_HEIGHT.into()).collect())
+}
+
+/// Removes the record of a leaf. A block leaves with its newest leaf; the base hides the others.
+fn remove_record(count: &BodyId, index: u64, tables: &mut Tables<'_>) {
+    let entries = block(count, index, tables);
+    match entries.iter().rposition(|entry| entry.offset == index % BLOCK_LEAVES) {
+        None => tables.remove_state(StateKey::CountLeaf(*count, index)),
+        Some(at) if at + 1 == entries.len() => tables.remove_state(block_key(count, index)),
+        Some(_) => {}
+    }
 }
 
 fn has_last_record(count: &CountedStream, tables: &Tables<'_>) -> bool {
     let last = count.tally.count().checked_sub(1);
-    last.is_some_and(|last| tables.state_bytes(StateKey::CountLeaf(count.id, last)).is_some())
+    last.is_some_and(|last| record(&count.id, last, tables).is_some())
 }
 
 /// Moves the leaves of a stored commit into the bases of their counts.
@@ -101,7 +164,7 @@ pub(crate) fn prune(commit: CommitIndex, transactions: &[Leaf], tables: &mut Tab
                 base.push(record.leaf);
                 tables.write_state(StateKey::CountBase(count), &base);
             }
-            tables.remove_state(StateKey::CountLeaf(count, index));
+            remove_record(&count, index, tables);
         }
     }
 }
@@ -111,22 +174,42 @@ pub(in super::super) fn forget(count: &BodyId, tables: &mut Tables<'_>) {
     tables.remove_state(StateKey::CountBase(*count));
 }
 
-impl Encode for LeafRecord {
+impl Encode for BlockEntry {
     fn encode(&self, out: &mut Vec<u8>) {
-        self.leaf.encode(out);
-        self.tx.encode(out);
-        encode_option(self.member.map(u16::to_le_bytes).as_ref(), out);
-        self.nodes.encode(out);
+        let Self { offset, leaf, place, member, nodes } = self;
+        Varint(*offset).encode(out);
+        out.extend_from_slice(&leaf.digest);
+        let member = member.map_or(0, |member| u64::from(member) + 1);
+        for number in [leaf.time.as_millis(), place.index.0, place.number.into(), member] {
+            Varint(number).encode(out);
+        }
+        if *offset == 0 {
+            nodes.encode(out);
+        }
     }
 }
 
+impl Decode for BlockEntry {
+    fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        let offset = Varint::read(reader)?;
+        let digest = reader.array()?;
+        let leaf = CountedLeaf { time: Time::from_millis(Varint::read(reader)?), digest };
+        let index = CommitIndex(Varint::read(reader)?);
+        let place = Place { index, number: Varint::read(reader)? };
+        let member = Varint::read::<u16>(reader)?.checked_sub(1);
+        let nodes = if offset == 0 { Path::decode(reader)? } else { Path::default() };
+        Ok(Self { offset, leaf, place, member, nodes })
+    }
+}
+
+/// Decodes the value of [`StateKey::CountLeaf`].
 impl Decode for LeafRecord {
     fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
         Ok(Self {
             leaf: CountedLeaf::decode(reader)?,
-            tx: TxId::decode(reader)?,
+            origin: Origin::Id(TxId::decode(reader)?),
             member: reader.flag()?.then(|| reader.u16()).transpose()?,
-            nodes: Path::decode(reader)?,
+            nodes: high_nodes(Path::decode(reader)?.digests().iter().copied()),
         })
     }
 }

@@ -23,7 +23,10 @@ use crate::{
     count::{CountedReading, CountedStream, Tally},
     digest::{BodyId, Hasher, KeyId, StreamId},
     halt::Halts,
-    machine::interface::{Reads, StateKey, Table, Tables, scan},
+    machine::{
+        execution::chain::Place,
+        interface::{Reads, StateKey, Table, Tables, scan},
+    },
     object::{Object, ObjectKey},
     outcome::Outcome,
     tx::{Attachment, CountEnd, CountStart, StreamName},
@@ -94,10 +97,12 @@ pub(super) fn end(end: &CountEnd, set: &mut Changeset<'_>) -> Result<(), Outcome
 }
 
 impl Ledger {
-    /// Appends the readings of an applied transaction to their counts.
+    /// Appends the readings of an applied transaction to their counts. `number` is the place of the
+    /// transaction in its commit.
     pub(crate) fn count_readings(
         &self,
         at: Moment,
+        number: u32,
         tx: Executed<'_>,
         attachment: &Attachment,
         tables: &mut Tables<'_>,
@@ -106,6 +111,7 @@ impl Ledger {
             return;
         }
         let issuer = &tx.body.issuer;
+        let place = Place { index: at.index, number };
         let mut counts = BTreeMap::new();
         let mut appended = leaves::Appended::default();
         for reading in tx.body.readings() {
@@ -119,7 +125,7 @@ impl Ledger {
             };
             let Some(count) = count else { continue };
             let counted = CountedReading::new(at.time, attachment, (&tx.body_id, tx.body), reading);
-            appended.push(count, counted.leaf(), tx.id, reading.member, tables);
+            appended.push(count, counted.leaf(), place, reading.member, tables);
         }
         appended.write(at.index, tx.id, tables);
         for count in counts.into_values().flatten() {

@@ -91,6 +91,6 @@ fn a_stream_without_a_count_costs_no_read() {
     damaged.flush();
     let tx = Executed { id: TxId::ZERO, body_id: other.id(), body: &other, anchor_ok: true };
     let attachment = Attachment { parents: [TxId::ZERO; 2], anchor: CommitRef::NONE, nonce: 0 };
-    net.ledgers[0].0.count_readings(net.moment(), tx, &attachment, &mut damaged.tables());
+    net.ledgers[0].0.count_readings(net.moment(), 0, tx, &attachment, &mut damaged.tables());
     assert!(damaged.pending.is_empty());
 }

@@ -14,8 +14,9 @@ use super::{
     *,
 };
 use crate::{
+    commit::Leaf,
     epoch::PROTOCOL_BUNDLES,
-    machine::{Archive, LogEntry},
+    machine::{Archive, LogEntry, execution::chain::Leaves},
     object::ObjectKey,
     tx::{Attachment, Body, Bundle, BundleMember, CommitRef, CountEnd, CountStart, Seal},
     units::Position,
@@ -65,9 +66,15 @@ impl Network {
         let tx = Executed { id, body_id: body.id(), body, anchor_ok: true };
         let [outcome, other] = self.ledgers.each_mut().map(|(ledger, store)| {
             let outcome = ledger.execute(at, tx, &mut store.tables());
+            let index = at.index.0.to_be_bytes();
+            let earlier = store.tables().read::<Leaves>(Table::Leaves, &index);
+            let mut leaves = earlier.map(|leaves| leaves.0).unwrap_or_default();
             if outcome == Outcome::Applied {
-                ledger.count_readings(at, tx, &attachment, &mut store.tables());
+                let number = leaves.len().try_into().unwrap();
+                ledger.count_readings(at, number, tx, &attachment, &mut store.tables());
             }
+            leaves.push(Leaf { tx: id, body: tx.body_id, outcome });
+            store.tables().write(Table::Leaves, &index, &Leaves(leaves));
             outcome
         });
         assert_eq!(outcome, other);

@@ -2,14 +2,15 @@
 
 use super::{super::evidence::record, counts::counts, *};
 use crate::{
+    codec::encode_option,
     commit::{
-        Certificate, CommitRecord, Leaf,
+        Certificate, CommitRecord, Path,
         certificate_tests::{NETWORK, certify, committee},
     },
     committee::Committee,
-    count::{RangeError, RangePart},
+    count::{RangeError, RangePart, Tally},
     keys::DeviceVerifier,
-    machine::{NoRange, RangeRequest, execution::ledger::counts::leaves},
+    machine::{NoRange, RangeRequest, execution::ledger::counts::leaves, interface::StateKey},
     units::Round,
 };
 
@@ -51,6 +52,22 @@ impl Log {
         tables.write(Table::Commit, &index.0.to_be_bytes(), &record);
         let (committee, keys) = committee(1);
         certify(record.vote(), &committee, &keys)
+    }
+
+    /// Gives each leaf a record of its own, as 0.3.0 has written them.
+    fn store_as_released(&mut self) {
+        let id = counts(&mut self.net).remove(0).id;
+        let mut tables = self.net.store().tables();
+        let mut tally = Tally::default();
+        for (index, (_, _, tx)) in (0..).zip(&self.posted) {
+            let record = leaves::record(&id, index, &tables).unwrap();
+            let mut value = [record.leaf.to_bytes(), tx.to_bytes()].concat();
+            encode_option(record.member.map(u16::to_le_bytes).as_ref(), &mut value);
+            let nodes = tally.push(record.leaf).iter().map(|node| node.digest).collect();
+            Path::of(nodes).encode(&mut value);
+            tables.pending.set_state(StateKey::CountLeaf(id, index), Some(value.into()));
+        }
+        (0..3).for_each(|block| tables.remove_state(StateKey::CountBlock(id, block)));
     }
 
     fn prune(&mut self, reading: usize) {
@@ -104,6 +121,28 @@ fn each_span_is_provable_also_after_pruning() {
                     Err(NoRange::Pruned(first))
                 );
             }
+        }
+    }
+}
+
+#[test]
+fn spans_cross_blocks_and_the_leaves_of_a_release_and_pruning_leaves_no_record() {
+    const TOTAL: u8 = 41;
+    for released in [0, 19] {
+        let mut log = Log::new(released);
+        log.store_as_released();
+        (released..TOTAL).for_each(|_| log.post());
+        let certificate = log.certify();
+        for pruned in 0..TOTAL {
+            for (from, to) in [(pruned, pruned + 1), (pruned.max(17), TOTAL), (TOTAL, TOTAL)] {
+                let part = log.part(log.span(from, to), &certificate).unwrap();
+                assert_eq!(log.check(&part), Ok(((from..to).collect(), u64::from(TOTAL - to))));
+            }
+            log.prune(pruned.into());
+        }
+        let tables = log.net.store().tables();
+        for letter in [b"L", b"M", b"I"] {
+            assert_eq!(tables.first_key(Table::State, letter), None);
         }
     }
 }
