@@ -175,7 +175,7 @@ fn a_directory_is_locked_and_has_one_format() {
     drop(store);
     fs::write(dir.path().join("format"), "weft-shelf 9\n").unwrap();
     let refused = FjallStore::open(dir.path()).unwrap_err().to_string();
-    assert!(refused.contains("weft-shelf 9") && refused.contains("weft-shelf 1"), "{refused}");
+    assert!(refused.contains("weft-shelf 9") && refused.contains("weft-shelf 2"), "{refused}");
 }
 
 #[test]

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! lock      locked by the process that uses the directory
-//! format    the line `weft-shelf 1`
+//! format    the line `weft-shelf 1`; 2 with the packed chunks of a private store
 //! data/     the database
 //! bill      a copy of the bill, which needs no lock
 //! ```
@@ -14,7 +14,10 @@ use std::{
     fmt,
     ops::Range,
     path::Path,
-    sync::{Mutex, OnceLock, PoisonError},
+    sync::{
+        Mutex, OnceLock, PoisonError,
+        atomic::{AtomicBool, Ordering},
+    },
 };
 
 use bytes::Bytes;
@@ -33,12 +36,18 @@ use crate::{bill::Month, drive::clock};
 /// it is part of existing directories.
 const FORMAT: &str = "weft-shelf 1";
 
+/// The same, and the packed chunks of a private store, which 0.3.0 would neither read nor erase.
+const FORMAT_PACKED: &str = "weft-shelf 2";
+
 /// Size of the read cache, in bytes. A small cache suffices: chunks are read sequentially, and the
 /// newest are in memory anyway.
 const CACHE_BYTES: u64 = 16 << 20;
 
 /// Size of a memtable, in bytes: fjall's default, with which all stores were created.
 const MEMTABLE_BYTES: u64 = 64 << 20;
+
+/// Size of a memtable for a private store, in bytes. A start reads that much back into memory.
+const PRIVATE_MEMTABLE_BYTES: u64 = 8 << 20;
 
 /// First byte of the keys of the bill. No [`Table`] has it, so earlier versions ignore them.
 const BILL_TABLE: u8 = 8;
@@ -57,6 +66,8 @@ pub struct FjallStore {
     /// file of the bill, if the store keeps one.
     writing: Mutex<Option<BillFile>>,
     failure: OnceLock<String>,
+    /// Whether the directory has [`FORMAT_PACKED`].
+    is_packed: AtomicBool,
     /// The last field, because the lock must outlive the database.
     directory: LockedDirectory,
 }
@@ -87,22 +98,23 @@ impl FjallStore {
     /// As [`Self::open`], for a store that has no payments.
     #[doc(hidden)]
     pub fn open_without_bill(dir: &Path) -> Result<Self, StoreError> {
-        Self::open_with(dir, MEMTABLE_BYTES)
+        Self::open_with(dir, PRIVATE_MEMTABLE_BYTES)
     }
 
     fn open_with(dir: &Path, memtable_bytes: u64) -> Result<Self, StoreError> {
-        let directory = lock(dir)?;
+        let (directory, format) = lock(dir)?;
         let (database, records) = open_database(&dir.join("data"), memtable_bytes)
             .map_err(|cause| StoreError::Stopped { cause })?;
         let writing = Mutex::default();
         let failure = OnceLock::new();
-        Ok(Self { database, records, writing, failure, directory })
+        let is_packed = AtomicBool::new(format == FORMAT_PACKED);
+        Ok(Self { database, records, writing, failure, is_packed, directory })
     }
 
     /// Whether `dir` has a store.
     #[doc(hidden)]
     pub fn exists(dir: &Path) -> bool {
-        weft_durable::read_text(dir.join("format")).is_ok_and(|found| found.trim_end() == FORMAT)
+        weft_durable::read_text(dir.join("format")).is_ok_and(|found| is_known(found.trim_end()))
     }
 
     /// Writes all present records into a new store in `dir`, whose files then have no deleted one.
@@ -253,6 +265,15 @@ impl Store for FjallStore {
         self.list_keys(disk_key(table, from)..disk_key(table, end), limit)
     }
 
+    fn mark_packed(&self) -> Result<(), StoreError> {
+        if !self.is_packed.load(Ordering::Relaxed) {
+            let written = self.directory.write_format(FORMAT_PACKED);
+            written.map_err(|error| self.stop("cannot write the format", &error.into()))?;
+            self.is_packed.store(true, Ordering::Relaxed);
+        }
+        Ok(())
+    }
+
     fn reclaim(&self) -> Result<(), StoreError> {
         self.check_failure()?;
         let reclaimed = self.database.reclaim(MEMTABLE_BYTES);
@@ -286,11 +307,17 @@ fn open_database(path: &Path, memtable_bytes: u64) -> Result<(Database, Keyspace
         .map_err(|error| describe("cannot open the database", &error, path))
 }
 
-/// Creates `dir` if necessary, locks it, and checks that it is empty or has the right format.
-fn lock(dir: &Path) -> Result<LockedDirectory, StoreError> {
+fn is_known(format: &str) -> bool {
+    [FORMAT, FORMAT_PACKED].contains(&format)
+}
+
+/// Creates `dir` if necessary, locks it, and checks that it is empty or has a known format.
+fn lock(dir: &Path) -> Result<(LockedDirectory, String), StoreError> {
     match LockedDirectory::open(dir, FORMAT) {
-        Ok((directory, actual)) if actual == FORMAT => Ok(directory),
-        Ok((_, actual)) => Err(StoreError::Format { dir: dir.into(), expected: FORMAT, actual }),
+        Ok((directory, actual)) if is_known(&actual) => Ok((directory, actual)),
+        Ok((_, actual)) => {
+            Err(StoreError::Format { dir: dir.into(), expected: FORMAT_PACKED, actual })
+        }
         Err(DirectoryError::Locked) => Err(StoreError::Locked { dir: dir.into() }),
         Err(DirectoryError::Foreign(found)) => Err(StoreError::Foreign { dir: dir.into(), found }),
         Err(DirectoryError::File(path, source)) => Err(StoreError::File { path, source }),

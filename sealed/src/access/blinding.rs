@@ -1,24 +1,35 @@
 //! Private chunks: each has a key of its own, and a blinding as its last reading.
+//!
+//! Invariant: a blinding without signatures follows from the key of its chunk alone, which decrypts
+//! that blinding anyway. So the store keeps only the key, whose deletion destroys both.
 
 use weft_core::{
     codec::DecodeError,
-    market::batch::{Reading, SealLevel},
+    digest::{Domain, Hasher},
+    market::batch::{Chunk, Reading, SealLevel},
+    time::Time,
     tx::ContentType,
 };
 use weft_formats::signed::Signatures;
 
 use super::{ReleasedChunk, random};
-use crate::seal::{self, OpenError, Sealed, StreamSecret};
+use crate::seal::{self, OpenError, Sealed};
 
 /// Seals `readings` under a new random key. Returns the sealed chunk and its key.
 pub(super) fn seal_blinded(
     sequence: u64,
-    readings: Vec<Reading>,
+    mut readings: Vec<Reading>,
 ) -> Result<(Sealed, [u8; 32]), DecodeError> {
-    let chunk = seal::blind(readings, ContentType::RAW)?;
-    let secret = StreamSecret::new(random());
-    let sealed = seal::seal(&secret, sequence, SealLevel::Gateway, &chunk);
-    Ok((sealed, secret.key(sequence)))
+    let key = random();
+    let blinding = readings.last().map(|last| blinding_of(&key, last.time));
+    readings.extend(blinding);
+    Ok((seal::seal_with_key(&key, sequence, SealLevel::Gateway, &Chunk::new(readings)?), key))
+}
+
+/// The blinding of the chunk with this key, after a last reading at `time`.
+pub(super) fn blinding_of(key: &[u8; 32], time: Time) -> Reading {
+    let bytes = Hasher::new(Domain::ChunkKey).chain(key).chain(b"blinding").finish();
+    Reading { time, content_type: ContentType::RAW, bytes: bytes.into() }
 }
 
 /// As [`seal_blinded`], with the `signatures` of the readings in the blinding.
@@ -31,8 +42,8 @@ pub(super) fn seal_with_signatures(
         return seal_blinded(sequence, readings);
     }
     let chunk = seal::blind_with_signatures(readings, signatures)?;
-    let secret = StreamSecret::new(random());
-    Ok((seal::seal(&secret, sequence, SealLevel::Gateway, &chunk), secret.key(sequence)))
+    let key = random();
+    Ok((seal::seal_with_key(&key, sequence, SealLevel::Gateway, &chunk), key))
 }
 
 impl ReleasedChunk {

@@ -44,6 +44,8 @@ pub use self::{
 };
 #[cfg(not(target_family = "wasm"))]
 pub use blinding::{blind, blind_with_signatures, random};
+#[cfg(not(target_family = "wasm"))]
+pub(crate) use secret::{ciphertext_of, seal_with_key};
 
 /// Length of the authentication tag that sealing adds, in bytes.
 pub const TAG_BYTES: usize = 16;

@@ -59,7 +59,16 @@ pub struct Sealed {
 /// # Panics
 /// If the cipher fails, which is impossible for a valid chunk.
 pub fn seal(secret: &StreamSecret, sequence: u64, level: SealLevel, chunk: &Chunk) -> Sealed {
-    let key = secret.key(sequence);
+    seal_with_key(&secret.key(sequence), sequence, level, chunk)
+}
+
+/// As [`seal`], with the key of the chunk. Equal arguments give equal bytes.
+pub(crate) fn seal_with_key(
+    key: &[u8; 32],
+    sequence: u64,
+    level: SealLevel,
+    chunk: &Chunk,
+) -> Sealed {
     let (first, last) = span(chunk);
     let mut batch = SealedBatch {
         level,
@@ -69,10 +78,16 @@ pub fn seal(secret: &StreamSecret, sequence: u64, level: SealLevel, chunk: &Chun
         count: u16::try_from(chunk.readings().len()).expect("a chunk has at most 4,096 readings"),
         plain_root: chunk.root(),
         ciphertext: [0; DIGEST_BYTES],
-        key_commitment: key_commitment(&key),
+        key_commitment: key_commitment(key),
     };
+    let ciphertext = ciphertext_of(&batch, key, chunk);
+    batch.ciphertext = ciphertext_digest(&ciphertext);
+    Sealed { batch, ciphertext }
+}
+
+/// The ciphertext from which [`open`](super::open) returns `chunk`.
+pub(crate) fn ciphertext_of(batch: &SealedBatch, key: &[u8; 32], chunk: &Chunk) -> Bytes {
     let mut bytes = chunk.to_bytes();
-    encrypt(&key, nonce(&batch), &additional_data(&batch), &mut bytes);
-    batch.ciphertext = ciphertext_digest(&bytes);
-    Sealed { batch, ciphertext: bytes.into() }
+    encrypt(key, nonce(batch), &additional_data(batch), &mut bytes);
+    bytes.into()
 }

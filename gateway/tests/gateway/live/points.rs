@@ -85,9 +85,11 @@ async fn a_retried_live_point_needs_no_index() {
     })
     .await;
     let files = closed_store(&network).await;
-    let (oldest, _) = files.list(Table::Ciphertext, &[], 1).unwrap().remove(0);
+    // The key of the first block has that of the oldest chunk. A plain record hides a packed one.
+    let (block, _) = files.list(Table::Single, b"B", 1).unwrap().remove(0);
+    let oldest = &block[1..block.len() - 2];
     let mut damage = WriteBatch::default();
-    damage.put(Table::Ciphertext, &oldest, vec![0; 64]);
+    damage.put(Table::Ciphertext, oldest, vec![0; 64]);
     files.write(&damage).unwrap();
     drop(files);
 

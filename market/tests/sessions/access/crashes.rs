@@ -106,7 +106,5 @@ async fn a_pending_chunk_holds_back_later_chunks_and_the_erasure() {
     assert_eq!(gateway.store.streams().await.unwrap(), [stream()]);
     assert!(gateway.store.erase(&stream()).await.unwrap());
     assert_eq!(gateway.responses(&request).await, [Response::Denied(Denial::NoStream)]);
-    for table in [Table::Chunk, Table::Ciphertext] {
-        assert_eq!(gateway.disk.list(table, &[], 1).unwrap(), []);
-    }
+    assert!(gateway.has_no_chunks());
 }

@@ -109,9 +109,12 @@ impl Model {
     /// Sweeps, and checks that the disk has the key of a chunk exactly if the chunk is intact.
     async fn sweep(&mut self, gateway: &Gateway) {
         gateway.store.sweep(&stream()).await.unwrap();
-        let heads = gateway.disk.list(Table::Chunk, &[], usize::MAX).unwrap();
-        let key_of = |head: &Bytes| key_commitment(head[123..155].try_into().unwrap());
-        let stored = Vec::from_iter(heads.iter().map(|(_, head)| key_of(head)));
+        // These chunks are small. A block has their count, and then 66 bytes for each.
+        let blocks = gateway.disk.list_between(Table::Single, b"B", b"C", usize::MAX).unwrap();
+        let first_pieces = blocks.iter().filter(|(key, _)| key.ends_with(&[0, 0]));
+        let heads = first_pieces.flat_map(|(_, it)| it[1..].chunks(66).take(it[0].into()));
+        let key_of = |head: &[u8]| key_commitment(head[2..34].try_into().unwrap());
+        let stored = Vec::from_iter(heads.map(key_of));
         let spans = Self { erased: self.erased.clone(), ..Self::default() };
         for chunk in self.finals() {
             let count = chunk.messages.len();
@@ -124,7 +127,7 @@ impl Model {
         let intact = self.chunks.iter().map(|chunk| chunk.commitment).filter(|it| *it != [0; 32]);
         assert_eq!(stored, Vec::from_iter(intact));
         let ciphertexts = gateway.disk.list(Table::Ciphertext, &[], usize::MAX).unwrap();
-        assert_eq!(ciphertexts.len(), self.chunks.len());
+        assert_eq!(stored.len() + ciphertexts.len(), self.chunks.len(), "the others are remnants");
     }
 
     fn expire(&mut self, limit: u64) -> u64 {

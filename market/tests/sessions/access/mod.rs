@@ -155,6 +155,13 @@ impl Gateway {
         Self { disk, store, ledger, service: Arc::new(service) }
     }
 
+    /// Whether the disk has neither packed nor plain chunks.
+    fn has_no_chunks(&self) -> bool {
+        let is_empty = |table| self.disk.list(table, &[], 1).unwrap().is_empty();
+        let packed = self.disk.list_between(Table::Single, b"B", b"D", 1).unwrap();
+        packed.is_empty() && is_empty(Table::Chunk) && is_empty(Table::Ciphertext)
+    }
+
     /// Opens a gateway that has one final chunk for each message below `count`.
     async fn with_chunks(count: u64) -> Self {
         let gateway = Self::open(Arc::default(), i64::MAX, false);

@@ -31,7 +31,7 @@ async fn a_reader_at_any_position_learns_of_each_later_gap_and_gets_each_later_c
         assert_eq!(read(&gateway, next).await, format!("{start} {far}"));
     }
     assert!(gateway.store.erase(&stream()).await.unwrap());
-    assert_eq!(gateway.disk.list(Table::Ciphertext, &[], 1).unwrap(), []);
+    assert!(gateway.has_no_chunks());
     gateway.deliver(&[10]).await.unwrap();
     assert_eq!(gateway.store.next_kept(&stream(), 2).await.unwrap(), 2, "the gaps are erased too");
 }

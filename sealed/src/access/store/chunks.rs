@@ -286,8 +286,18 @@ pub(super) struct ChunkHead {
 
 impl ChunkHead {
     pub(super) fn put(&self, stream: &[u8], writes: &mut WriteBatch) {
-        let value = [self.batch.to_bytes(), self.key.to_vec(), self.body.to_bytes()].concat();
-        writes.put(Table::Chunk, &numbered(stream, self.batch.chunk), value);
+        writes.put(Table::Chunk, &numbered(stream, self.batch.chunk), self.to_bytes());
+    }
+
+    pub(super) fn to_bytes(&self) -> Vec<u8> {
+        [self.batch.to_bytes(), self.key.to_vec(), self.body.to_bytes()].concat()
+    }
+
+    pub(super) fn parse(value: &[u8]) -> Result<Self, StoreError> {
+        let what = "a private chunk";
+        let (batch, rest) = split(value, what)?;
+        let (key, rest) = split_array(rest, what)?;
+        Ok(Self { batch, key, body: split(rest, what)?.0 })
     }
 }
 
@@ -297,12 +307,8 @@ impl Records {
         stream: &[u8],
         sequence: u64,
     ) -> Result<Option<ChunkHead>, StoreError> {
-        let what = "a private chunk";
         let found = self.0.read(Table::Chunk, &numbered(stream, sequence))?;
-        let Some(value) = found else { return Ok(None) };
-        let (batch, rest) = split(&value, what)?;
-        let (key, rest) = split_array(rest, what)?;
-        Ok(Some(ChunkHead { batch, key, body: split(rest, what)?.0 }))
+        found.as_deref().map(ChunkHead::parse).transpose()
     }
 
     /// Whether the chunk is stored and its batch is final.

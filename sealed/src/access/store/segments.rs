@@ -21,7 +21,7 @@ const SEGMENT: u8 = b'y';
 const PIECE: u8 = b'z';
 
 /// Maximum size of a piece, in bytes.
-const PIECE_BYTES: usize = 1_000;
+pub(super) const PIECE_BYTES: usize = 1_000;
 
 /// Description of a stored segment.
 #[derive(Clone, Debug, PartialEq, Eq)]

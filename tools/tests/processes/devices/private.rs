@@ -224,6 +224,7 @@ fn erase(story: &Story, gateway: Process) {
     wait_until(|| gateway.errors().contains("chunks erased"));
     gateway.kill();
     let store = story.store();
+    assert_eq!(store.list_between(Table::Single, b"B", b"D", 1).unwrap(), [], "packed chunks");
     for table in [Table::Chunk, Table::Ciphertext] {
         assert_eq!(store.list(table, &[], 1).unwrap(), []);
     }
