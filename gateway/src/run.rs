@@ -82,7 +82,7 @@ impl SiteHandles {
         let chunks = engine.chunks.clone();
         let series = PrivateSeries::new(chunks, ingest.devices.clone(), engine.stop.clone());
         Self {
-            access: AccessHandle::new(queue, &engine.reported),
+            access: AccessHandle::new(queue, &engine.reported, &ingest.devices),
             history: HistoryHandle::new(ingest, queue),
             journal: JournalHandle::new(ingest, live),
             hosted_rows: HostedRows(Arc::new(series)),

@@ -27,9 +27,9 @@ use weft_core::{
 pub use self::{
     commands::CommandChange,
     error::ChangeError,
-    new_entry::NewEntry,
+    new_entry::{NamedEntry, NewEntry, add_claims, add_entries},
     privacy::PrivacyChange,
-    profile::ProfileChange,
+    profile::{ProfileChange, check_shown_name},
     quota::{QuotaChange, QuotaRequest},
     retention::RetentionChange,
 };
@@ -155,7 +155,7 @@ impl DeviceChange {
         if !all.devices.contains_key(name) && !Claims::load(registry)?.devices.contains_key(name) {
             return Err(ChangeError::unknown(registry, name));
         }
-        let inputs = Inputs::load(registry)?;
+        let mut inputs = Inputs::load(registry)?;
         let mut old = inputs.devices.get(name).cloned().unwrap_or_default();
         let keep_levels = old.keep_levels.filter(|is_set| *is_set);
         if self.reset_input {
@@ -169,7 +169,7 @@ impl DeviceChange {
             )));
         }
         settings.check_new(name)?;
-        Ok(inputs.with(name, settings))
+        Ok(inputs.set(name, settings).then_some(inputs))
     }
 
     fn plan_reports(
@@ -234,11 +234,13 @@ fn token_hash(
     let hashes @ [public, private] = [token.hash(), PrivateDevices::token_hash(token)];
     match all.devices.iter().find(|(other, entry)| *other != name && hashes.contains(&entry.token))
     {
-        Some((other, _)) => {
-            Err(ChangeError::Invalid(format!("{other} has this token; create a random one")))
-        }
+        Some((other, _)) => Err(token_taken(other)),
         None => Ok(if is_private { private } else { public }),
     }
+}
+
+fn token_taken(other: &DeviceName) -> ChangeError {
+    ChangeError::Invalid(format!("{other} has this token; create a random one"))
 }
 
 /// Refuses an entry with which a gateway could not read the file, or could not post.

@@ -5,12 +5,13 @@
 use std::{
     collections::BTreeMap,
     path::{Path, PathBuf},
+    sync::Arc,
 };
 
 use serde::{Deserialize, Serialize};
 use weft_core::address::{Address, AddressError, NetworkKind};
 
-use crate::{DeviceName, RegistryError, registry::load_or_default};
+use crate::{DeviceName, RegistryError, registry::load_shared};
 
 /// Content of `claimed.toml`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -52,7 +53,13 @@ impl Claims {
 
     /// Reads the file beside `registry`. A file that never existed has no entries.
     pub fn load(registry: &Path) -> Result<Self, RegistryError> {
-        load_or_default(registry, &Self::path(registry))
+        Self::load_shared(registry).map(Arc::unwrap_or_clone)
+    }
+
+    /// As [`Self::load`], without a copy of the content.
+    #[doc(hidden)]
+    pub fn load_shared(registry: &Path) -> Result<Arc<Self>, RegistryError> {
+        load_shared(registry, &Self::path(registry))
     }
 }
 

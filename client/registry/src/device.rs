@@ -3,7 +3,7 @@
 //! Invariant: a [`DeviceName`] is a single level of a topic and a single segment of a path, and
 //! contains no character with a meaning in either.
 
-use std::{fmt, str::FromStr};
+use std::{fmt, str::FromStr, sync::Arc};
 
 use serde::{Deserialize, Serialize};
 use weft_client::host::names;
@@ -18,7 +18,7 @@ pub const NAME_BYTES_MAX: usize = names::NAME_BYTES_MAX;
 /// addresses, UUIDs and mail addresses.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
-pub struct DeviceName(String);
+pub struct DeviceName(Arc<str>);
 
 impl DeviceName {
     /// Returns the name as text.
@@ -32,7 +32,7 @@ impl FromStr for DeviceName {
 
     fn from_str(text: &str) -> Result<Self, DeviceNameError> {
         if names::is_device_name(text) {
-            return Ok(Self(text.to_owned()));
+            return Ok(Self(text.into()));
         }
         Err(DeviceNameError)
     }
@@ -48,7 +48,7 @@ impl TryFrom<String> for DeviceName {
 
 impl From<DeviceName> for String {
     fn from(name: DeviceName) -> Self {
-        name.0
+        name.as_str().to_owned()
     }
 }
 

@@ -6,6 +6,7 @@ use std::{
     borrow::Cow,
     collections::BTreeMap,
     path::{Path, PathBuf},
+    sync::Arc,
 };
 
 use jiff::{
@@ -16,7 +17,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de, ser};
 use weft_client::host::content::series::Declaration;
 
 use crate::{
-    ChangeError, DeviceName, RegistryError, TopicPattern, TopicRule, registry::load_or_default,
+    ChangeError, DeviceName, RegistryError, TopicPattern, TopicRule, registry::load_shared,
 };
 
 /// Maximum topic rules and ignored topics of a device, which each message is compared with.
@@ -96,7 +97,11 @@ impl Inputs {
 
     /// Reads the file beside `registry`. A file that never existed has no entries.
     pub fn load(registry: &Path) -> Result<Self, RegistryError> {
-        let inputs: Self = load_or_default(registry, &Self::path(registry))?;
+        Self::load_shared(registry).map(Arc::unwrap_or_clone)
+    }
+
+    pub(crate) fn load_shared(registry: &Path) -> Result<Arc<Self>, RegistryError> {
+        let inputs: Arc<Self> = load_shared(registry, &Self::path(registry))?;
         inputs.check(registry).map(|()| inputs)
     }
 
@@ -105,15 +110,13 @@ impl Inputs {
         checked.map_err(|cause| RegistryError::Syntax { path: Self::path(registry), cause })
     }
 
-    /// Returns the content with `settings` for `name`; `None` if that is no change.
-    pub(crate) fn with(mut self, name: &DeviceName, settings: InputSettings) -> Option<Self> {
-        if self.devices.remove(name).unwrap_or_default() == settings {
-            return None;
-        }
+    /// Gives `name` these settings. Returns whether that is a change.
+    pub(crate) fn set(&mut self, name: &DeviceName, settings: InputSettings) -> bool {
+        let is_change = self.devices.remove(name).unwrap_or_default() != settings;
         if settings != InputSettings::default() {
             self.devices.insert(name.clone(), settings);
         }
-        Some(self)
+        is_change
     }
 }
 

@@ -9,6 +9,7 @@ mod device;
 mod inputs;
 mod operator;
 mod owner;
+mod parsed;
 mod private;
 mod profiles;
 mod record;
@@ -21,6 +22,8 @@ mod topic_rule;
 mod trace;
 pub mod used;
 
+#[doc(hidden)]
+pub use self::change::{NamedEntry, add_claims, add_entries, check_shown_name};
 pub use self::{
     change::{
         ChangeError, CommandChange, DeviceChange, NewEntry, PrivacyChange, ProfileChange,

@@ -66,6 +66,15 @@ impl Profiles {
         self.devices.get(name).cloned().unwrap_or_default()
     }
 
+    /// Gives `name` this profile. Returns whether that is a change.
+    pub(crate) fn set(&mut self, name: &DeviceName, profile: Profile) -> bool {
+        let is_change = self.devices.remove(name).unwrap_or_default() != profile;
+        if profile != Profile::default() {
+            self.devices.insert(name.clone(), profile);
+        }
+        is_change
+    }
+
     /// Stores the file with `profile` for `name`, unless that is no change.
     pub(crate) fn store(
         mut self,
@@ -73,13 +82,7 @@ impl Profiles {
         name: &DeviceName,
         profile: Profile,
     ) -> Result<(), RegistryError> {
-        if self.devices.remove(name).unwrap_or_default() == profile {
-            return Ok(());
-        }
-        if profile != Profile::default() {
-            self.devices.insert(name.clone(), profile);
-        }
-        registrar.store_profiles(&self)
+        if self.set(name, profile) { registrar.store_profiles(&self) } else { Ok(()) }
     }
 }
 

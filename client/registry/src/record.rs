@@ -4,6 +4,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     ops::Bound,
     path::Path,
+    sync::Arc,
 };
 
 use serde::{Deserialize, Serialize};
@@ -11,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     Claim, Claims, Commands, Device, DeviceCommands, DeviceName, InputSettings, Inputs, Partner,
     PrivateDevices, Profiles, Quota, Registry, RegistryError, Report, Reports, Retention,
-    Retentions, TraceSettings,
+    Retentions, TokenHash, TraceSettings,
 };
 
 /// One device of a gateway. The record has no token or seed, and no hash of one.
@@ -86,12 +87,12 @@ pub struct DevicePage {
 /// Content of all device files.
 #[derive(Debug)]
 pub struct DeviceFiles {
-    registry: Registry,
-    claims: Claims,
+    registry: Arc<Registry>,
+    claims: Arc<Claims>,
     commands: Commands,
     private: BTreeSet<DeviceName>,
     profiles: Profiles,
-    inputs: Inputs,
+    inputs: Arc<Inputs>,
     reports: Reports,
     retentions: Retentions,
     trace: TraceSettings,
@@ -101,12 +102,12 @@ impl DeviceFiles {
     /// Reads `registry` and the files beside it.
     pub fn load(registry: &Path) -> Result<Self, RegistryError> {
         Ok(Self {
-            registry: Registry::load(registry)?,
-            claims: Claims::load(registry)?,
+            registry: Registry::load_shared(registry)?,
+            claims: Claims::load_shared(registry)?,
             commands: Commands::load(registry)?,
             private: PrivateDevices::load(registry)?.map(|file| file.devices).unwrap_or_default(),
             profiles: Profiles::load(registry)?,
-            inputs: Inputs::load(registry)?,
+            inputs: Inputs::load_shared(registry)?,
             reports: Reports::load(registry)?,
             retentions: Retentions::load(registry)?,
             trace: TraceSettings::load(registry)?,
@@ -126,15 +127,44 @@ impl DeviceFiles {
 
     /// Returns up to `limit` records whose names follow `after`.
     pub fn page(&self, after: Option<&DeviceName>, limit: usize) -> DevicePage {
-        let streams = self.reports.streams.keys();
-        let mut names: BTreeSet<DeviceName> =
-            streams.filter_map(|stream| stream.split_once('/')?.0.parse().ok()).collect();
-        names.extend(self.registry.devices.keys().chain(self.claims.devices.keys()).cloned());
-        names.extend(self.private.iter().chain(self.inputs.devices.keys()).cloned());
+        let names = self.names();
         let mut later = names.iter().filter(|name| Some(*name) > after);
         let devices = Vec::from_iter(later.by_ref().take(limit).map(|name| self.join(name)));
         let next = later.next().and(devices.last()).map(|last| last.name.clone());
         DevicePage { devices, next }
+    }
+
+    /// Returns the name of each record, for a caller that needs only some of the records.
+    #[doc(hidden)]
+    pub fn names(&self) -> BTreeSet<DeviceName> {
+        let streams = self.reports.streams.keys();
+        let reporting = streams.filter_map(|stream| stream.split_once('/')?.0.parse().ok());
+        let listed = self.registry.devices.keys().chain(self.claims.devices.keys());
+        let listed = listed.chain(&self.private).chain(self.inputs.devices.keys());
+        listed.cloned().chain(reporting).collect()
+    }
+
+    /// Returns the hash of the token of `name`, which its record lacks.
+    #[doc(hidden)]
+    pub fn token_hash(&self, name: &DeviceName) -> Option<TokenHash> {
+        self.registry.devices.get(name).map(|entry| entry.token)
+    }
+
+    /// Returns at least each name whose record or token differs from that in `old`.
+    #[doc(hidden)]
+    pub fn changed_since(&self, old: &Self) -> BTreeSet<DeviceName> {
+        // These keys are no names of devices, or one entry concerns several devices.
+        if self.reports != old.reports || self.trace != old.trace {
+            return self.names().into_iter().chain(old.names()).collect();
+        }
+        let mut names = differing(&self.registry.devices, &old.registry.devices);
+        names.extend(differing(&self.claims.devices, &old.claims.devices));
+        names.extend(differing(&self.commands.devices, &old.commands.devices));
+        names.extend(differing(&self.profiles.devices, &old.profiles.devices));
+        names.extend(differing(&self.inputs.devices, &old.inputs.devices));
+        names.extend(differing(&self.retentions.devices, &old.retentions.devices));
+        names.extend(self.private.symmetric_difference(&old.private).cloned());
+        names
     }
 
     fn join(&self, name: &DeviceName) -> DeviceRecord {
@@ -168,4 +198,16 @@ impl DeviceFiles {
             sources: sources.map(|(name, source)| (name.clone(), source.stream.clone())).collect(),
         }
     }
+}
+
+fn differing<V: PartialEq>(
+    new: &BTreeMap<DeviceName, V>,
+    old: &BTreeMap<DeviceName, V>,
+) -> BTreeSet<DeviceName> {
+    if new == old {
+        return BTreeSet::new();
+    }
+    let changed = new.iter().filter(|(name, value)| old.get(name) != Some(value));
+    let gone = old.keys().filter(|name| !new.contains_key(name));
+    changed.map(|(name, _)| name).chain(gone).cloned().collect()
 }

@@ -8,13 +8,15 @@ use std::{
     fs::{self, File},
     io,
     path::{Path, PathBuf},
+    sync::Arc,
 };
 
-use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use serde::{Deserialize, Serialize};
 
 use crate::{
     Claims, Commands, Device, DeviceName, Inputs, Profiles, Reports, Retentions, TraceSettings,
     owner::{self, Readers},
+    parsed::{self, Content},
     private::PrivateDevices,
     used,
 };
@@ -94,16 +96,28 @@ pub struct Registry {
 impl Registry {
     /// Reads the registry at `path`. A file that never existed is an empty registry.
     pub fn load(path: &Path) -> Result<Self, RegistryError> {
-        let registry: Self = load_or_default(path, path)?;
+        Self::load_shared(path).map(Arc::unwrap_or_clone)
+    }
+
+    /// As [`Self::load`], without a copy of the content.
+    #[doc(hidden)]
+    pub fn load_shared(path: &Path) -> Result<Arc<Self>, RegistryError> {
+        let registry: Arc<Self> = load_shared(path, path)?;
         registry.check_size().map(|()| registry)
     }
 
-    pub(crate) fn check_size(&self) -> Result<(), RegistryError> {
-        let actual = self.devices.len();
+    /// Fails if the registry has no room for so many further devices.
+    #[doc(hidden)]
+    pub fn check_room(&self, further: usize) -> Result<(), RegistryError> {
+        let actual = self.devices.len().saturating_add(further);
         if actual > DEVICES_MAX {
             return Err(RegistryError::TooMany { actual });
         }
         Ok(())
+    }
+
+    pub(crate) fn check_size(&self) -> Result<(), RegistryError> {
+        self.check_room(0)
     }
 }
 
@@ -188,7 +202,7 @@ impl Registrar {
         &self,
         path: &Path,
         header: &str,
-        content: &impl Serialize,
+        content: &impl Content,
         readers: Readers,
     ) -> Result<(), RegistryError> {
         let name = used::file_name(path);
@@ -197,7 +211,9 @@ impl Registrar {
             path: path.into(),
             cause: error.to_string(),
         })?;
-        owner::replace(&self.path, path, &format!("{header}{text}"), readers)?;
+        let text = [header, &text].concat();
+        owner::replace(&self.path, path, &text, readers)?;
+        parsed::note_written(text, content);
         used::change_list(&used::list_path(&self.path), |names| names.extend([name]))
     }
 }
@@ -231,22 +247,30 @@ pub fn lock_registry(path: &Path) -> Result<File, RegistryError> {
 }
 
 /// Reads a TOML file of `registry`. A file that never existed has the default content.
-pub(crate) fn load_or_default<T: DeserializeOwned + Default>(
+pub(crate) fn load_or_default<T: Content + Default>(
     registry: &Path,
     path: &Path,
 ) -> Result<T, RegistryError> {
-    let Some(text) = read(registry, path)? else { return Ok(T::default()) };
-    toml::from_str(&text)
+    load_shared(registry, path).map(Arc::unwrap_or_clone)
+}
+
+/// As [`load_or_default`], without a copy of the content.
+pub(crate) fn load_shared<T: Content + Default>(
+    registry: &Path,
+    path: &Path,
+) -> Result<Arc<T>, RegistryError> {
+    let Some(text) = read(registry, path)? else { return Ok(Arc::default()) };
+    parsed::parse(&text)
         .map_err(|error| RegistryError::Syntax { path: path.into(), cause: error.to_string() })
 }
 
 /// Reads a TOML file with a secret, so an error quotes no line. `None` if the file never existed.
-pub(crate) fn load_secret<T: DeserializeOwned>(
+pub(crate) fn load_secret<T: Content>(
     registry: &Path,
     path: PathBuf,
 ) -> Result<Option<T>, RegistryError> {
     let Some(text) = read(registry, &path)? else { return Ok(None) };
-    toml::from_str(&text).map(Some).map_err(|error| {
+    parsed::parse(&text).map(Arc::unwrap_or_clone).map(Some).map_err(|error| {
         let before = error.span().and_then(|span| text.get(..span.start)).unwrap_or_default();
         let cause = format!("line {}: {}", before.split('\n').count(), error.message());
         RegistryError::Syntax { path, cause }

@@ -68,16 +68,16 @@ pub(crate) async fn follow(
     blocks: &Blocks,
     logins: &LoginService,
     node: &NodeClient,
-    mut claims: Claims,
+    claims: Arc<Claims>,
 ) {
+    let mut follower = DeviceFollower::new(blocks, logins, node, claims);
     loop {
-        let mut follower = DeviceFollower::new(blocks, logins, node, &claims);
-        let changed = blocks.devices.claims_other_than(&claims);
-        let next = follow_until(&mut follower, node, changed).await;
-        for name in claims.devices.keys().filter(|name| !next.devices.contains_key(name)) {
-            blocks.set(name, false).await;
-        }
-        claims = next;
+        // The follower adopts new claims by itself. But the end of a claim also ends its block, and
+        // must not wait for a node.
+        let ended = blocks.devices.await_ended_claim(follower.claims.clone());
+        follow_until(&mut follower, node, ended).await;
+        follower.adopt_claims().await;
+        follower.warns = true;
     }
 }
 
@@ -85,8 +85,9 @@ struct DeviceFollower<'a> {
     blocks: &'a Blocks,
     logins: &'a LoginService,
     node: &'a NodeClient,
-    /// Names with their generations, by address.
-    names: BTreeMap<&'a str, Vec<(&'a DeviceName, u32)>>,
+    claims: Arc<Claims>,
+    /// The names of `claims` with their generations, by address.
+    names: BTreeMap<String, Vec<(DeviceName, u32)>>,
     /// Cleared after the first read of all devices, so that polling does not repeat warnings.
     warns: bool,
     /// Changed devices, with the commit of the change. A read can reach a node that is behind the
@@ -99,20 +100,26 @@ impl LedgerFollower<DeviceEvent> for DeviceFollower<'_> {
     type Error = ClientError;
 
     async fn read_all(&mut self) -> Result<Option<u64>, ClientError> {
-        if self.names.is_empty() && !self.logins.is_on() {
-            return std::future::pending().await;
+        self.adopt_claims().await;
+        while self.names.is_empty() && !self.logins.is_on() {
+            self.blocks.devices.claims_other_than(&self.claims).await;
+            self.adopt_claims().await;
         }
         let commit = self.node.network().await?.last_commit.index;
-        let mut addresses = BTreeSet::from_iter(self.names.keys().map(|&text| text.to_owned()));
+        let mut addresses = BTreeSet::from_iter(self.names.keys().cloned());
         addresses.extend(self.blocks.devices.logins().iter().map(|(_, one)| one.address.clone()));
         for address in addresses {
-            self.refresh(&address).await;
+            self.refresh(&address, self.warns).await;
         }
         self.warns = false;
         Ok(Some(commit))
     }
 
     async fn update(&mut self, events: Vec<DeviceEvent>) -> Result<(), ClientError> {
+        // The stream stays open, so a new claim costs one read, whatever the number of the others.
+        for address in self.adopt_claims().await {
+            self.refresh(&address, true).await;
+        }
         if events.is_empty() {
             return self.confirm_changes().await;
         }
@@ -120,7 +127,7 @@ impl LedgerFollower<DeviceEvent> for DeviceFollower<'_> {
             if let Some(address) = event.content.device
                 && self.is_followed(&address)
             {
-                self.refresh(&address).await;
+                self.refresh(&address, false).await;
                 self.unconfirmed.insert(address, event.commit);
             }
         }
@@ -128,10 +135,10 @@ impl LedgerFollower<DeviceEvent> for DeviceFollower<'_> {
     }
 
     async fn wait_until_due(&mut self) {
-        if self.unconfirmed.is_empty() {
-            return std::future::pending().await;
+        tokio::select! {
+            _ = self.blocks.devices.claims_other_than(&self.claims) => {}
+            () = sleep_until(self.next_confirmation), if !self.unconfirmed.is_empty() => {}
         }
-        sleep_until(self.next_confirmation).await;
     }
 
     fn handle_interruption(&mut self, _: Interruption<ClientError>) -> Duration {
@@ -144,21 +151,36 @@ impl<'a> DeviceFollower<'a> {
         blocks: &'a Blocks,
         logins: &'a LoginService,
         node: &'a NodeClient,
-        claims: &'a Claims,
+        claims: Arc<Claims>,
     ) -> Self {
-        let mut names = BTreeMap::<_, Vec<_>>::new();
-        for (name, claim) in &claims.devices {
-            names.entry(claim.address.as_str()).or_default().push((name, claim.generation));
-        }
         Self {
             blocks,
             logins,
             node,
-            names,
+            names: names_by_address(&claims),
+            claims,
             warns: true,
             unconfirmed: BTreeMap::new(),
             next_confirmation: Instant::now(),
         }
+    }
+
+    /// Takes the present claims, and ends the block of each name that has lost its claim. Returns
+    /// the addresses of the new and the changed claims.
+    async fn adopt_claims(&mut self) -> BTreeSet<String> {
+        let next = self.blocks.devices.claims();
+        if next == self.claims {
+            return BTreeSet::new();
+        }
+        for name in self.claims.devices.keys().filter(|name| !next.devices.contains_key(name)) {
+            self.blocks.set(name, false).await;
+        }
+        let known = &self.claims.devices;
+        let new = next.devices.iter().filter(|(name, claim)| known.get(name) != Some(claim));
+        let addresses = new.map(|(_, claim)| claim.address.clone()).collect();
+        self.names = names_by_address(&next);
+        self.claims = next;
+        addresses
     }
 
     async fn confirm_changes(&mut self) -> Result<(), ClientError> {
@@ -166,7 +188,7 @@ impl<'a> DeviceFollower<'a> {
         let newest = self.node.network().await?.last_commit.index;
         for (address, commit) in &self.unconfirmed {
             if *commit <= newest {
-                self.refresh(address).await;
+                self.refresh(address, false).await;
             }
         }
         self.unconfirmed.retain(|_, commit| *commit > newest);
@@ -181,7 +203,7 @@ impl<'a> DeviceFollower<'a> {
         parse_address(address).ok().filter(|it| self.blocks.devices.logins().get(it).is_some())
     }
 
-    async fn refresh(&self, address: &str) {
+    async fn refresh(&self, address: &str, warns: bool) {
         let names = self.names.get(address).map_or(&[][..], Vec::as_slice);
         let login = self.logged_in(address);
         let device = loop {
@@ -192,7 +214,7 @@ impl<'a> DeviceFollower<'a> {
                     break None;
                 }
                 Err(error) => {
-                    if self.warns {
+                    if warns {
                         tracing::warn!(%error, address, "cannot read a device of claimed.toml");
                     }
                     return;
@@ -209,4 +231,12 @@ impl<'a> DeviceFollower<'a> {
             self.blocks.set(name, !is_admitted).await;
         }
     }
+}
+
+fn names_by_address(claims: &Claims) -> BTreeMap<String, Vec<(DeviceName, u32)>> {
+    let mut names = BTreeMap::<_, Vec<_>>::new();
+    for (name, claim) in &claims.devices {
+        names.entry(claim.address.clone()).or_default().push((name.clone(), claim.generation));
+    }
+    names
 }

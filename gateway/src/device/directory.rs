@@ -49,7 +49,7 @@ pub(crate) struct DeviceDirectory {
     token_owners: Mutex<BTreeMap<[u8; 32], DeviceName>>,
     inputs: RwLock<BTreeMap<DeviceName, Arc<InputSettings>>>,
     trace: Mutex<Arc<TraceSettings>>,
-    claims: watch::Sender<Claims>,
+    claims: watch::Sender<Arc<Claims>>,
     addresses: Mutex<AddressBook>,
     private_names: Mutex<PrivateNames>,
     endpoint: Mutex<Option<(SocketAddr, EndpointSeed)>>,
@@ -108,7 +108,7 @@ impl DeviceDirectory {
             clock,
             rights,
         };
-        directory.set_registry(Registry::load(path)?)?;
+        directory.set_registry(Registry::load_shared(path)?)?;
         directory.load_inputs()?;
         directory.load_claims()?;
         directory.load_private()?;
@@ -159,7 +159,7 @@ impl DeviceDirectory {
     }
 
     fn load_registry(&self) -> Result<(), RegistryError> {
-        let registry = Registry::load(&self.path)?;
+        let registry = Registry::load_shared(&self.path)?;
         let devices = registry.devices.len();
         // The settings of a new device are written first, and apply to its first message.
         self.reload_inputs();
@@ -178,11 +178,11 @@ impl DeviceDirectory {
         noted.map_err(|cause| RegistryError::Unwritable { path: self.path.clone(), cause })
     }
 
-    fn set_registry(&self, registry: Registry) -> Result<(), RegistryError> {
+    fn set_registry(&self, registry: Arc<Registry>) -> Result<(), RegistryError> {
         self.tell_site(|rights| rights.note_entries(&registry))?;
         let owners = registry.devices.iter().map(|(name, device)| (device.token.0, name.clone()));
         *lock(&self.token_owners) = owners.collect();
-        *self.registry.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(registry);
+        *self.registry.write().unwrap_or_else(PoisonError::into_inner) = registry;
         Ok(())
     }
 
@@ -200,13 +200,23 @@ impl DeviceDirectory {
     }
 
     fn load_claims(&self) -> Result<(), RegistryError> {
-        let claims = Claims::load(&self.path)?;
+        let claims = Claims::load_shared(&self.path)?;
         self.tell_site(|rights| rights.note_claims(&claims))?;
+        let known = self.claims();
+        if claims == known {
+            return Ok(());
+        }
         let mut book = AddressBook::default();
         let mut sorted = Vec::from_iter(&claims.devices);
         sorted.sort_by_key(|(_, claim)| claim.generation);
         for (name, claim) in sorted {
-            let Ok(address) = parse_address(&claim.address) else { continue };
+            let is_known = known.devices.get(name) == Some(claim);
+            let parsed = lock(&self.addresses).by_name.get(name).map(|it| it.address);
+            let address = match parsed {
+                Some(address) if is_known => Ok(address),
+                _ => parse_address(&claim.address),
+            };
+            let Ok(address) = address else { continue };
             book.by_name.insert(name.clone(), AccountRef { address, generation: claim.generation });
             book.by_address.insert(address, (name.clone(), claim.generation));
         }
@@ -377,14 +387,25 @@ impl DeviceDirectory {
     }
 
     /// Returns the content of `claimed.toml`.
-    pub(crate) fn claims(&self) -> Claims {
+    pub(crate) fn claims(&self) -> Arc<Claims> {
         self.claims.borrow().clone()
     }
 
     /// Returns the content of `claimed.toml` as soon as that differs from `known`.
-    pub(crate) async fn claims_other_than(&self, known: &Claims) -> Claims {
+    pub(crate) async fn claims_other_than(&self, known: &Arc<Claims>) -> Arc<Claims> {
         let mut versions = self.claims.subscribe();
         versions.wait_for(|claims| claims != known).await.expect("the sender is borrowed").clone()
+    }
+
+    /// Returns once a name of `known`, or of a later version, loses or changes its claim.
+    pub(crate) async fn await_ended_claim(&self, mut known: Arc<Claims>) {
+        loop {
+            let next = self.claims_other_than(&known).await;
+            if known.devices.iter().any(|(name, claim)| next.devices.get(name) != Some(claim)) {
+                return;
+            }
+            known = next;
+        }
     }
 
     pub(crate) fn is_private(&self, name: &str) -> bool {

@@ -8,7 +8,10 @@ pub use weft_market::access::TokenGroup;
 use weft_market::access::{Denial, PrivateStore, Query, QueryToken, SignedRequest};
 
 use crate::{
-    agreements::ReportedStreams, device::DeviceName, private::ChunkStore, queue::CurrentStore,
+    agreements::ReportedStreams,
+    device::{DeviceDirectory, DeviceName},
+    private::ChunkStore,
+    queue::CurrentStore,
 };
 
 /// The kinds of MQTT session, as routes of a site's table.
@@ -50,6 +53,7 @@ pub struct AccessHandle {
     current: Arc<CurrentStore>,
     chunks: Arc<ChunkStore>,
     reported: Arc<ReportedStreams>,
+    devices: Arc<DeviceDirectory>,
 }
 
 /// The routes of MQTT and CoAP about which a gateway asks [`AccessRules::is_open`].
@@ -95,9 +99,19 @@ pub fn presented_token(request: &Request) -> Option<String> {
 }
 
 impl AccessHandle {
-    pub(crate) fn new(queue: &super::QueueHandle, reported: &Arc<ReportedStreams>) -> Self {
+    pub(crate) fn new(
+        queue: &super::QueueHandle,
+        reported: &Arc<ReportedStreams>,
+        devices: &Arc<DeviceDirectory>,
+    ) -> Self {
         let reported = reported.clone();
-        Self { current: queue.current.clone(), chunks: queue.chunks.clone(), reported }
+        let devices = devices.clone();
+        Self { current: queue.current.clone(), chunks: queue.chunks.clone(), reported, devices }
+    }
+
+    /// Applies the device files that the site has written itself to the next message. Blocks.
+    pub fn reload_devices(&self) {
+        self.devices.reload_all();
     }
 
     /// The time of the last message of a device. Blocks.

@@ -143,7 +143,7 @@ impl LiveReader {
 
     /// The names of the devices that can have private streams.
     pub(super) fn devices(&self) -> impl Iterator<Item = DeviceName> + use<> {
-        self.live.0.context.devices.claims().devices.into_keys()
+        Vec::from_iter(self.live.0.context.devices.claims().devices.keys().cloned()).into_iter()
     }
 
     /// Whether the stream belongs to the present claim of its name.

@@ -65,13 +65,25 @@ impl Upkeep<'_> {
 
     /// Erases the streams of sold and retired devices, after each period or change of a device.
     pub(super) async fn erase_streams(&self, consumer: &dyn ChunkConsumer) -> Infallible {
-        let mut changes = self.ingest.devices.changes();
+        let devices = &self.ingest.devices;
+        let count_names = || devices.registry().devices.len() + devices.claims().devices.len();
+        let mut changes = devices.changes();
+        let mut names = count_names();
         loop {
             if let Err(error) = self.erase_once(consumer).await {
                 tracing::error!(cause = self.chunks.report(&error), "cannot erase chunks");
             }
+            // An addition ends no stream, and must not cost a look at each other device.
+            let other_change = async {
+                while changes.changed().await.is_ok() {
+                    let before = std::mem::replace(&mut names, count_names());
+                    if names <= before {
+                        break;
+                    }
+                }
+            };
             // A timeout begins the next run, too.
-            let _ = timeout(PERIOD, changes.changed()).await;
+            let _ = timeout(PERIOD, other_change).await;
         }
     }
 

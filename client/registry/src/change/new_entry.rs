@@ -1,19 +1,22 @@
-//! New entries of the registry.
+//! New entries of the registry. Any number of them share one write of each file.
 //!
 //! Invariant: the input settings and `private.toml` name a device before the registry has its
 //! token, so they apply to its first message.
 
-use std::{net::SocketAddr, path::Path};
+use std::{collections::BTreeMap, net::SocketAddr, path::Path};
 
 use serde::{Deserialize, Serialize};
 use weft_client::host::machine_time;
 
 use super::{
-    ChangeError, is_private,
+    ChangeError,
     privacy::{add_private, check_listen, check_no_report},
-    token_hash,
+    token_taken,
 };
-use crate::{Device, DeviceName, InputSettings, Inputs, Profiles, Quota, Registrar, Token};
+use crate::{
+    Claim, Claims, Device, DeviceName, InputSettings, Inputs, PrivateDevices, Profile, Profiles,
+    Quota, Registrar, Registry, RegistryError, Token,
+};
 
 /// An enabled device to add.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -37,6 +40,17 @@ pub struct NewEntry {
     pub input: InputSettings,
 }
 
+/// An entry of [`add_entries`].
+#[derive(Clone, Debug)]
+pub struct NamedEntry {
+    /// The name of the device.
+    pub name: DeviceName,
+    /// Its token and settings.
+    pub entry: NewEntry,
+    /// A result of [`check_shown_name`](super::check_shown_name).
+    pub shown_name: Option<String>,
+}
+
 impl NewEntry {
     /// Refuses invalid values. Reads no file.
     pub fn check(&self, name: &DeviceName) -> Result<(), ChangeError> {
@@ -47,43 +61,104 @@ impl NewEntry {
     /// Adds the device `name` to the files of `registry`, durably. An entry with the same token
     /// stays as it is. A removed device returns with its claim, its shown name and its readings.
     pub fn apply(&self, registry: &Path, name: &DeviceName) -> Result<(), ChangeError> {
-        self.check(name)?;
-        let mut registrar = Registrar::open(registry)?;
-        let is_private = is_private(registry, name)?;
-        let hash = token_hash(&self.token, name, self.private || is_private, &registrar.registry)?;
-        let profiles = Profiles::load(registry)?;
+        let named = NamedEntry { name: name.clone(), entry: self.clone(), shown_name: None };
+        add_entries(registry, &[named])
+    }
+}
+
+/// As [`NewEntry::apply`] for each entry. After a refusal, none of them is added.
+pub fn add_entries(registry: &Path, entries: &[NamedEntry]) -> Result<(), ChangeError> {
+    entries.iter().try_for_each(|NamedEntry { name, entry, .. }| entry.check(name))?;
+    let mut registrar = Registrar::open(registry)?;
+    let private = PrivateDevices::load(registry)?.map(|file| file.devices).unwrap_or_default();
+    check_tokens(entries, &registrar.registry)?;
+    let mut profiles = Profiles::load(registry)?;
+    let mut inputs = Inputs::load(registry)?;
+    let mut has_new_profiles = false;
+    let mut has_new_inputs = false;
+    let mut added = Vec::new();
+    for named @ NamedEntry { name, entry, shown_name } in entries {
+        let was_private = private.contains(name);
+        let hash = match entry.private || was_private {
+            true => PrivateDevices::token_hash(&entry.token),
+            false => entry.token.hash(),
+        };
         let mut profile = profiles.of(name);
         match registrar.registry.devices.get(name) {
-            Some(entry) if entry.token == hash => return Ok(()),
-            Some(entry) if entry.enabled || !profile.removed => {
+            Some(old) if old.token == hash => continue,
+            Some(old) if old.enabled || !profile.removed => {
                 return Err(ChangeError::Exists(name.clone()));
             }
-            Some(_) if self.private && !is_private => {
+            Some(_) if entry.private && !was_private => {
                 check_no_report(registry, name, machine_time())?;
                 profile.was_public = true;
             }
             _ => {}
         }
-        let entry = Device { batch: self.batch, quota: self.quota, ..Device::new(hash) };
-        let is_returning = registrar.registry.devices.insert(name.clone(), entry).is_some();
-        registrar.registry.check_size()?;
-        let inputs = Inputs::load(registry)?;
-        let mut input = self.input.clone().or(InputSettings::default());
+        let device = Device { batch: entry.batch, quota: entry.quota, ..Device::new(hash) };
+        let is_returning = registrar.registry.devices.insert(name.clone(), device).is_some();
+        let mut input = entry.input.clone().or(InputSettings::default());
         if is_returning {
             // The device continues its streams under their names.
             input.keep_levels = inputs.devices.get(name).and_then(|old| old.keep_levels);
             profile.reuses = profile.reuses.saturating_add(1);
         }
-        if let Some(inputs) = inputs.with(name, input) {
-            registrar.store_inputs(&inputs)?;
-        }
-        profiles.store(&registrar, name, profile.clone())?;
-        if self.private {
-            add_private(&registrar, registry, name, self.listen)?;
-        }
-        registrar.write_registry(&[])?;
-        // The mark of a removal ends last, so that a repeat after a crash still finds it.
-        profile.removed = false;
-        Ok(Profiles::load(registry)?.store(&registrar, name, profile)?)
+        profile.shown_name = shown_name.clone().or(profile.shown_name);
+        has_new_inputs |= inputs.set(name, input);
+        has_new_profiles |= profiles.set(name, profile);
+        added.push(named);
     }
+    if added.is_empty() {
+        return Ok(());
+    }
+    registrar.registry.check_size()?;
+    if has_new_inputs {
+        registrar.store_inputs(&inputs)?;
+    }
+    if has_new_profiles {
+        registrar.store_profiles(&profiles)?;
+    }
+    let new_private = Vec::from_iter(added.iter().filter(|it| it.entry.private).map(|it| &it.name));
+    if !new_private.is_empty() {
+        let listen = added.iter().find_map(|it| it.entry.listen);
+        add_private(&registrar, registry, new_private, listen)?;
+    }
+    registrar.write_registry(&[])?;
+    // The mark of a removal ends last, so that a repeat after a crash still finds it.
+    let mut has_returned = false;
+    for NamedEntry { name, .. } in added {
+        has_returned |= profiles.set(name, Profile { removed: false, ..profiles.of(name) });
+    }
+    if has_returned {
+        registrar.store_profiles(&profiles)?;
+    }
+    Ok(())
+}
+
+/// Links each name to its new Device, durably. A name that has a Device keeps it.
+pub fn add_claims(registry: &Path, new: Vec<(DeviceName, Claim)>) -> Result<(), RegistryError> {
+    let registrar = Registrar::open(registry)?;
+    let mut claims = Claims::load(registry)?;
+    for (name, claim) in new {
+        claims.devices.entry(name).or_insert(claim);
+    }
+    registrar.store_claims(&claims)
+}
+
+/// Refuses a token that two devices would have. Some senders name their device by the token alone.
+fn check_tokens(entries: &[NamedEntry], all: &Registry) -> Result<(), ChangeError> {
+    let mut owners = BTreeMap::new();
+    for NamedEntry { name, entry, .. } in entries {
+        for hash in [entry.token.hash(), PrivateDevices::token_hash(&entry.token)] {
+            if let Some(other) = owners.insert(hash.0, name) {
+                return Err(token_taken(other));
+            }
+        }
+    }
+    for (other, entry) in &all.devices {
+        if owners.get(&entry.token.0).is_some_and(|name| *name != other) {
+            return Err(token_taken(other));
+        }
+    }
+    Ok(())
 }

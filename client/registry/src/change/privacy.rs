@@ -67,7 +67,7 @@ impl PrivacyChange {
         }
         profiles.store(&registrar, name, profile)?;
         if self.private {
-            add_private(&registrar, registry, name, self.listen)?;
+            add_private(&registrar, registry, [name], self.listen)?;
         }
         registrar.registry.devices.insert(name.clone(), Device { token, ..old });
         registrar.write_registry(&[])?;
@@ -141,11 +141,11 @@ pub(super) fn check_no_report(
     )))
 }
 
-/// Adds `name` to `private.toml`, which gets a new key if the file is new.
-pub(super) fn add_private(
+/// Adds `names` to `private.toml`, which gets a new key if the file is new.
+pub(super) fn add_private<'a>(
     registrar: &Registrar,
     registry: &Path,
-    name: &DeviceName,
+    names: impl IntoIterator<Item = &'a DeviceName>,
     listen: Option<SocketAddr>,
 ) -> Result<(), RegistryError> {
     let private = PrivateDevices::load(registry)?.or_else(PrivateDevices::generate);
@@ -154,6 +154,6 @@ pub(super) fn add_private(
         RegistryError::Unwritable { path: PrivateDevices::path(registry), cause }
     })?;
     private.listen = listen.unwrap_or(private.listen);
-    private.devices.insert(name.clone());
+    private.devices.extend(names.into_iter().cloned());
     registrar.store_private(&private)
 }

@@ -45,7 +45,7 @@ impl ProfileChange {
         let profiles = Profiles::load(registry)?;
         let mut profile = profiles.of(name);
         if let Some(text) = &self.shown_name {
-            profile.shown_name = check_shown_name(registry, name, text.trim())?;
+            profile.shown_name = check_shown_name(name, text, |other| is_known(registry, other))?;
         }
         if self.remove {
             // A claimed device without an entry gets one, because it could log in with its key.
@@ -61,16 +61,17 @@ impl ProfileChange {
 }
 
 pub(super) fn is_known(registry: &Path, name: &DeviceName) -> Result<bool, ChangeError> {
-    Ok(Registry::load(registry)?.devices.contains_key(name)
-        || Claims::load(registry)?.devices.contains_key(name))
+    Ok(Registry::load_shared(registry)?.devices.contains_key(name)
+        || Claims::load_shared(registry)?.devices.contains_key(name))
 }
 
-/// Returns the shown name to store for `name`.
-fn check_shown_name(
-    registry: &Path,
+/// Returns the shown name to store for `name`. `is_device` tells the names of all devices.
+pub fn check_shown_name(
     name: &DeviceName,
     text: &str,
+    is_device: impl FnOnce(&DeviceName) -> Result<bool, ChangeError>,
 ) -> Result<Option<String>, ChangeError> {
+    let text = text.trim();
     if text.is_empty() || text == name.as_str() {
         return Ok(None);
     }
@@ -81,7 +82,7 @@ fn check_shown_name(
         )));
     }
     if let Ok(other) = text.parse()
-        && is_known(registry, &other)?
+        && is_device(&other)?
     {
         let cause = format!("{other} is the name of another device; select another shown name");
         return Err(ChangeError::Invalid(cause));

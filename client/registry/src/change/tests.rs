@@ -197,3 +197,35 @@ fn a_change_of_the_quota_keeps_all_else() {
     let unknown = bytes.apply(&files.registry, &"other".parse().unwrap());
     assert_eq!(unknown.unwrap_err().code(), ChangeError::UNKNOWN);
 }
+
+#[test]
+fn a_list_is_added_as_a_whole_and_its_names_are_the_only_changed_ones() {
+    let files = Files::claimed();
+    let named = |name: &str, token: &Token| NamedEntry {
+        name: name.parse().unwrap(),
+        entry: NewEntry { private: true, ..entry(token) },
+        shown_name: Some(format!("Room {name}")),
+    };
+    let [first, second] = [token(), token()];
+    let before = DeviceFiles::load(&files.registry).unwrap();
+    let changed = || {
+        let names = DeviceFiles::load(&files.registry).unwrap().changed_since(&before);
+        Vec::from_iter(names.into_iter().map(String::from))
+    };
+    for refused in [named("hall", &second), named("b", &first), named("a", &second)] {
+        assert!(add_entries(&files.registry, &[named("a", &first), refused]).is_err());
+        assert!(changed().is_empty());
+    }
+    for _ in 0..2 {
+        add_entries(&files.registry, &[named("a", &first), named("b", &second)]).unwrap();
+        assert_eq!(changed(), ["a", "b"]);
+    }
+    assert!(add_entries(&files.registry, &[named("c", &second)]).is_err());
+    let added = DeviceFiles::load(&files.registry).unwrap().record(&"b".parse().unwrap()).unwrap();
+    assert!(added.private && added.shown_name.unwrap() == "Room b");
+
+    let claim = files.record().claim;
+    let other = Claim::new(Address::of(KeyId([2; 32])).text(NetworkKind::Test), 1);
+    add_claims(&files.registry, vec![(files.name.clone(), other)]).unwrap();
+    assert_eq!(files.record().claim, claim);
+}

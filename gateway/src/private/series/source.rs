@@ -71,8 +71,8 @@ impl PrivateSource {
         if let Some(device) = self.session.borrow().only_device() {
             return vec![device];
         }
-        let claims = self.devices.claims().devices.into_values();
-        let devices = claims.filter_map(|claim| {
+        let claims = self.devices.claims();
+        let devices = claims.devices.values().filter_map(|claim| {
             let address = parse_address(&claim.address).ok()?;
             Some(AccountRef { address, generation: claim.generation })
         });

@@ -5,9 +5,9 @@
 //!
 //! Left out on purpose: storage. A confirmation that a crash has lost is found missing again.
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, future::pending, mem, sync::Arc, time::Duration};
 
-use tokio::task::spawn_blocking;
+use tokio::{task::spawn_blocking, time::timeout};
 use weft_client::host::{ClientError, Final, codes, devices::DeviceEvent, names::PublishedName};
 use weft_core::{
     digest::BodyId,
@@ -18,7 +18,7 @@ use weft_core::{
 
 use super::{DeliveryPipeline, seal::SealFailure};
 use crate::{
-    device::{Claims, parse_address},
+    device::{Claims, DeviceDirectory, parse_address},
     follow::{Interruption, LedgerFollower, follow_until},
 };
 
@@ -42,11 +42,14 @@ enum ConfirmError {
     Paused,
 }
 
-/// Reads the names of all claims, and then each new Grant.
+/// Reads the names of all claims, and then those of new claims and each new Grant.
 struct NameFollower<'a> {
     pipeline: &'a Arc<DeliveryPipeline>,
-    claims: Claims,
+    devices: &'a DeviceDirectory,
+    claims: Arc<Claims>,
     backoff: Backoff,
+    /// The pause before the next read of all names. A change of the claims ends it.
+    pause: Duration,
     /// The sequence of a failed attempt serves the next one, so that failures leave no gaps.
     sequence: Option<Sequence>,
     has_warned: bool,
@@ -56,14 +59,59 @@ impl LedgerFollower<DeviceEvent> for NameFollower<'_> {
     type Error = ConfirmError;
 
     async fn read_all(&mut self) -> Result<Option<u64>, ConfirmError> {
-        if self.claims.devices.is_empty() {
-            return std::future::pending().await;
+        let changed = self.devices.claims_other_than(&self.claims);
+        if timeout(mem::take(&mut self.pause), changed).await.is_ok() {
+            self.backoff.reset();
         }
+        self.claims = self.devices.claims();
+        while self.claims.devices.is_empty() {
+            self.claims = self.devices.claims_other_than(&self.claims).await;
+        }
+        let commit = self.pipeline.sender.node.network().await?.last_commit.index;
+        let names = self.unconfirmed_since(&Claims::default()).await?;
+        self.pipeline.confirm(names, &mut self.sequence).await?;
+        Ok(Some(commit))
+    }
+
+    async fn update(&mut self, events: Vec<DeviceEvent>) -> Result<(), ConfirmError> {
+        let known = mem::replace(&mut self.claims, self.devices.claims());
+        let mut names = Vec::new();
+        if known != self.claims {
+            names = self.unconfirmed_since(&known).await?;
+        }
+        for DeviceEvent { content, .. } in events {
+            if matches!(content.kind.as_str(), "grant_issuance" | "grant_update") {
+                names.extend(self.pipeline.own_names(content.grants, &self.claims).await?);
+            }
+        }
+        self.pipeline.confirm(names, &mut self.sequence).await
+    }
+
+    async fn wait_until_due(&mut self) {
+        self.devices.claims_other_than(&self.claims).await;
+    }
+
+    fn handle_interruption(&mut self, cause: Interruption<ConfirmError>) -> Duration {
+        if let Interruption::Follower(ConfirmError::Seal(error)) = cause
+            && !mem::replace(&mut self.has_warned, true)
+        {
+            tracing::warn!(%error, "cannot sign a confirmation of names; check the key");
+        }
+        self.pause = self.backoff.next_pause();
+        Duration::ZERO
+    }
+}
+
+impl NameFollower<'_> {
+    /// Returns the Grants to confirm, of those claims that `known` lacks.
+    async fn unconfirmed_since(&self, known: &Claims) -> Result<Vec<BodyId>, ClientError> {
         let node = &self.pipeline.sender.node;
         let signer = self.pipeline.poster.address();
-        let commit = node.network().await?.last_commit.index;
         let mut names = Vec::new();
-        for claim in self.claims.devices.values() {
+        for (name, claim) in &self.claims.devices {
+            if known.devices.get(name) == Some(claim) {
+                continue;
+            }
             let Ok(address) = parse_address(&claim.address) else { continue };
             let address = address.text(self.pipeline.kind);
             if let Some(name) = node.name_of(&address).await?
@@ -73,27 +121,7 @@ impl LedgerFollower<DeviceEvent> for NameFollower<'_> {
                 names.push(name.grant);
             }
         }
-        self.pipeline.confirm(names, &mut self.sequence).await?;
-        Ok(Some(commit))
-    }
-
-    async fn update(&mut self, events: Vec<DeviceEvent>) -> Result<(), ConfirmError> {
-        let mut names = Vec::new();
-        for DeviceEvent { content, .. } in events {
-            if matches!(content.kind.as_str(), "grant_issuance" | "grant_update") {
-                names.extend(self.pipeline.own_names(content.grants, &self.claims).await?);
-            }
-        }
-        self.pipeline.confirm(names, &mut self.sequence).await
-    }
-
-    fn handle_interruption(&mut self, cause: Interruption<ConfirmError>) -> Duration {
-        if let Interruption::Follower(ConfirmError::Seal(error)) = cause
-            && !std::mem::replace(&mut self.has_warned, true)
-        {
-            tracing::warn!(%error, "cannot sign a confirmation of names; check the key");
-        }
-        self.backoff.next_pause()
+        Ok(names)
     }
 }
 
@@ -103,17 +131,14 @@ impl DeliveryPipeline {
         let devices = &self.sender.ingest.devices;
         let mut follower = NameFollower {
             pipeline: &self,
+            devices,
             claims: devices.claims(),
+            pause: Duration::ZERO,
             backoff: Backoff::new(PAUSE_MIN, PAUSE_MAX),
             sequence: None,
             has_warned: false,
         };
-        loop {
-            let known = follower.claims.clone();
-            let changed = devices.claims_other_than(&known);
-            follower.claims = follow_until(&mut follower, &self.sender.node, changed).await;
-            follower.backoff.reset();
-        }
+        follow_until(&mut follower, &self.sender.node, pending()).await
     }
 
     /// Returns those `grants` that publish a name of `claims`.
