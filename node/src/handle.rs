@@ -135,10 +135,16 @@ impl NodeHandle {
         found.await.ok()
     }
 
-    /// The Grants by `giver` and the requests to it, unless they are void or over. `None` if the
-    /// store cannot be read.
-    pub async fn valid_grants_by(&self, giver: Address) -> Option<Vec<Grant>> {
-        self.api.get()?.upgrade()?.valid_grants_by(giver).await.ok()
+    /// The ids of the Grants by `giver` and of the requests to it. `None` if the store cannot be
+    /// read.
+    pub async fn grant_ids_by(&self, giver: Address) -> Option<Vec<BodyId>> {
+        self.api.get()?.upgrade()?.grant_ids_by(giver).await.ok()
+    }
+
+    /// The Grants and requests with these ids, unless they are void or over. `None` if the store
+    /// cannot be read.
+    pub async fn valid_grants(&self, ids: Vec<BodyId>) -> Option<Vec<Grant>> {
+        self.api.get()?.upgrade()?.valid_grants(ids).await.ok()
     }
 
     /// The published name of each of `devices` that has one. `None` if the store cannot be read.

@@ -321,8 +321,7 @@ async fn of_queries(site: &Site, records: &[DeviceRecord]) -> Result<Vec<Credent
             record.claim.as_ref().is_some_and(|claim| claim.address == address)
         };
         let shown = records.iter().find(is_its).map_or(address.as_str(), |it| it.name.as_str());
-        // No name of a device has a plus.
-        let name = if login.is_empty() { shown.to_owned() } else { format!("{shown}+{login}") };
+        let name = query_name(shown, &login);
         let opens = format!("queries of {shown}, or of all devices");
         let key = query_key(site, device.address, &login);
         all.push(Credential::new(CredentialKind::Query, &name, opens).with_key(&key));
@@ -330,7 +329,12 @@ async fn of_queries(site: &Site, records: &[DeviceRecord]) -> Result<Vec<Credent
     Ok(all)
 }
 
-async fn query_groups(site: &Site) -> Result<Vec<TokenGroup>, Error> {
+/// The name of the query tokens that `login` has requested. No name of a device has a plus.
+pub(crate) fn query_name(device: &str, login: &str) -> String {
+    if login.is_empty() { device.to_owned() } else { format!("{device}+{login}") }
+}
+
+pub(crate) async fn query_groups(site: &Site) -> Result<Vec<TokenGroup>, Error> {
     let owner = parse_address(&site.owner).map_err(Error::failed)?;
     site.parts()?.access.query_tokens(owner).await.map_err(Error::failed)
 }

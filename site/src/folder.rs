@@ -257,6 +257,10 @@ impl Folder {
         self.0.join("later-payments.toml")
     }
 
+    pub(crate) fn open_claims(&self) -> PathBuf {
+        self.0.join("open-claims.toml")
+    }
+
     pub(crate) fn rights(&self) -> PathBuf {
         self.0.join("rights.toml")
     }

@@ -50,6 +50,10 @@ const OUTSIDE_PORTS: RangeInclusive<u16> = 4882..=4885;
 const NODE_CACHE_BYTES: u64 = 16 << 20;
 const NODE_LIVE_BYTES: u64 = 128 << 20;
 
+/// Limit of the node's expanded keys, in bytes: those of 100 frequent signers. Each claim of a
+/// device brings a key of 20 KiB that never signs again.
+const NODE_KEY_BYTES: u64 = 2 << 20;
+
 /// Settings that follow from the folder and the ports, or that keep readings from strangers.
 const FIXED: [&str; 17] = [
     "node.node.data_dir",
@@ -338,6 +342,7 @@ impl SiteSettings {
         let defaults = [
             Setting::new("api.open_offers", "true".to_owned()),
             Setting::new("store.cache_bytes", NODE_CACHE_BYTES.to_string()),
+            Setting::new("ingest.expanded_key_bytes", NODE_KEY_BYTES.to_string()),
             Setting::new("machine.live_bytes", NODE_LIVE_BYTES.to_string()),
         ];
         let given = [&defaults[..], &self.of_part("node.")].concat();

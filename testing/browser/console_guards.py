@@ -15,6 +15,8 @@ from program import ask
 OTHER_NAME = "site.test"
 # Session, status, currency and overview.
 HOME_ROUTES = 4
+# Few enough that a request ends within the patience of the test.
+LIST_DEVICES = 100
 PAGE_DEVICES = 24
 PAGE_CREDENTIALS = 10
 
@@ -106,8 +108,10 @@ def check_markup(tab: Tab, site: Site) -> None:
 
 def check_fleet(tab: Tab, site: Site, count: int) -> None:
     """Home asks for the same few URLs, however many devices the site has."""
-    for number in range(count):
-        site.call("PUT", f"/admin/devices/probe-{number:04}", {"token": secrets.token_hex(20)})
+    waiting = [{"name": f"probe-{it:04}", "token": secrets.token_hex(20)} for it in range(count)]
+    while waiting:
+        done = site.call("POST", "device-lists", {"devices": waiting[:LIST_DEVICES]})["done"]
+        del waiting[:done]
     tab.page.goto("about:blank")
     tab.requests.clear()
     tab.page.goto(f"{site.url}/console")

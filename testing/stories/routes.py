@@ -160,6 +160,7 @@ OPERATOR = (
     "* /site/v1/alarms*",
     "POST /site/v1/forgotten-sensors",
     "* /site/v1/devices",
+    "POST /site/v1/device-lists*",
     "* /site/v1/devices/{name}",
     "POST /site/v1/devices/{name}/tokens",
     "POST /site/v1/devices/{name}/notes",

@@ -4,6 +4,7 @@
 //! text                   decodes any encoding to UTF-8
 //! table, lines           splits text into rows or lines
 //! file                   validates a whole file before its first reading is posted
+//! device_list            reads the names of new devices
 //! known_rows             recognizes the rows of an earlier export
 //! history                reads and sorts the file of an import into a site
 //! ```
@@ -14,6 +15,7 @@
 #![doc(hidden)]
 #![allow(missing_docs, reason = "the items are no released interface")]
 
+pub mod device_list;
 mod entry;
 pub mod file;
 pub mod fuzz;

@@ -41,6 +41,28 @@ pub struct FormatOptions {
     pub(crate) omits_time: bool,
 }
 
+/// The options of [`FormatOptions`] for a table without times and numbers.
+#[derive(Clone, Debug, clap::Args)]
+#[command(next_help_heading = "Options for the file")]
+pub struct LayoutOptions {
+    /// Encoding of the text, such as windows-1252
+    #[arg(long, value_name = "NAME", value_parser = parse_encoding)]
+    encoding: Option<&'static Encoding>,
+    /// Column separator: one character, or `tab`
+    #[arg(long, value_name = "CHARACTER", value_parser = parse_separator)]
+    separator: Option<u8>,
+    /// Line number of the column names
+    #[arg(long, value_name = "LINE")]
+    header: Option<u64>,
+}
+
+impl LayoutOptions {
+    pub fn to_options(&self) -> FormatOptions {
+        let Self { encoding, separator, header } = *self;
+        FormatOptions { encoding, separator, header, ..FormatOptions::default() }
+    }
+}
+
 impl FormatOptions {
     /// Parses the options of an import into a site.
     pub fn from_settings(settings: &ImportSettings) -> Result<Self, Error> {

@@ -9,7 +9,7 @@ use weft_sdk::{Error, NewDevice, site::credentials::LoginRole};
 
 use super::caller::LoggedIn;
 use crate::{
-    api::devices::records,
+    api::devices::load_files,
     counter::{BOND_IN_DUST, FIRST_STREAMS},
     site::Site,
 };
@@ -59,17 +59,25 @@ impl LoggedIn {
             self.require(LoginRole::Owner, "a public device, or one with another signer")?;
         }
         self.may_use_name(site, &device.name.parse().map_err(Error::usage)?)?;
-        let dust = site.node_client().network().await?.config.decoded().params.dust.0;
-        // A removed device keeps its bonds.
-        let devices = records(site).await?.len();
-        if !leaves_half(devices + 1, dust, site.client.balance().await?) {
+        if !self.may_lock_bonds(site, 1).await? {
             let action = "a further device, because the bonds could lock half of the site's money";
             self.require(LoginRole::Owner, action)?;
         }
         Ok(())
     }
 
-    fn may_use_name(&self, site: &Site, name: &DeviceName) -> Result<(), Error> {
+    /// Whether this login may lock the bonds of so many `further` devices.
+    pub(crate) async fn may_lock_bonds(&self, site: &Site, further: usize) -> Result<bool, Error> {
+        if self.role.is_owner() {
+            return Ok(true);
+        }
+        let dust = site.node_client().network().await?.config.decoded().params.dust.0;
+        // A removed device keeps its bonds.
+        let devices = load_files(site).await?.names().len().saturating_add(further);
+        Ok(leaves_half(devices, dust, site.client.balance().await?))
+    }
+
+    pub(crate) fn may_use_name(&self, site: &Site, name: &DeviceName) -> Result<(), Error> {
         if site.parts()?.access.has_agreement(name) {
             self.require(LoginRole::Owner, "a change of a device that an agreement reads")?;
         }

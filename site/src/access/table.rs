@@ -354,6 +354,8 @@ pub(crate) const TABLE: &[Row] = &[
         open_to: &[OPERATOR],
         routes: &[
             "POST /site/v1/devices",
+            "POST /site/v1/device-lists",
+            "POST /site/v1/device-lists/checks",
             "PATCH /site/v1/devices/{name}",
             "DELETE /site/v1/devices/{name}",
             "POST /site/v1/devices/{name}/tokens",

@@ -21,7 +21,7 @@ use weft_sdk::{
 };
 
 use super::{Answer, JsonBody};
-use crate::{access::caller::LoggedIn, credentials, site::Site};
+use crate::{access::caller::LoggedIn, credentials, owner::claims::ClaimLock, signers, site::Site};
 
 /// Request of `PATCH /devices/{name}`: an object with one member.
 #[derive(Deserialize)]
@@ -55,12 +55,17 @@ pub(super) async fn add(
             .into());
     }
     site.require_progress()?;
+    let lock = ClaimLock::take(&site).await?;
     login.may_add(&site, &device).await?;
     super::rights::check_name(&site, &device.name).await?;
     device.claim = true;
     device.private = !device.public;
     device.input.keep_levels.get_or_insert(true);
-    let token = site.client.add_device(&device).await?;
+    let token = match signers::published(&site, &[&device.name]).await?.is_empty() {
+        true => site.client.internal().add_with_free_name(&device).await?,
+        false => site.client.add_device(&device).await?,
+    };
+    drop(lock);
     // No failure may hide a token that is in force already.
     if let Some(address) = &token.address
         && let Err(error) = credentials::remove_query_tokens(&site, address).await
@@ -182,7 +187,7 @@ pub(crate) async fn records(site: &Site) -> Result<Vec<DeviceRecord>, Error> {
     Ok(load_files(site).await?.page(None, usize::MAX).devices)
 }
 
-async fn load_files(site: &Site) -> Result<DeviceFiles, Error> {
+pub(crate) async fn load_files(site: &Site) -> Result<DeviceFiles, Error> {
     let registry = site.plan.registry.clone();
     Ok(spawn_blocking(move || DeviceFiles::load(&registry)).await.map_err(Error::failed)??)
 }

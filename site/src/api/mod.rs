@@ -11,6 +11,7 @@ mod changes;
 mod chunks;
 mod committee;
 mod credentials;
+mod device_lists;
 pub(crate) mod devices;
 mod download;
 pub(crate) mod export;
@@ -100,6 +101,8 @@ fn routes() -> Vec<Route> {
         Route::new(Method::DELETE, "/call-ids", changes::forget),
         Route::new(Method::GET, "/devices", devices::list),
         Route::new(Method::POST, "/devices", devices::add),
+        Route::new(Method::POST, "/device-lists", device_lists::add),
+        Route::new(Method::POST, "/device-lists/checks", device_lists::check),
         Route::new(Method::GET, "/overview", overview::list),
         Route::new(Method::GET, "/devices/{name}", overview::show),
         Route::new(Method::PATCH, "/devices/{name}", devices::change),

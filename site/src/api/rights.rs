@@ -7,13 +7,16 @@ use axum::{
     extract::{Path, State},
 };
 use weft_client::host::machine_time;
-use weft_core::device::Receiver;
-use weft_gateway::hosted::DeviceRights as _;
-use weft_registry::{DeviceRecord, parse_address};
+use weft_core::{
+    address::Address,
+    device::{Grant, Receiver},
+};
+use weft_gateway::hosted::{DeviceRights as _, TokenGroup, TokenRules as _};
+use weft_registry::{DeviceName, DeviceRecord, parse_address};
 use weft_sdk::{
     Error, ErrorKind,
     devices::{PAGE, for_each},
-    grants::{is_in_force, is_share},
+    grants::is_share,
     site::{
         rights::{DeviceRights, ListedRight, RightKind},
         sales::device_of,
@@ -24,8 +27,21 @@ use weft_text::{
     ids::short,
 };
 
-use super::{Answer, JsonBody, devices::find_record};
-use crate::{alarms, rights::reaches, site::Site};
+use super::{
+    Answer, JsonBody,
+    devices::{find_record, load_files},
+    shares,
+};
+use crate::{alarms, credentials, rights::reaches, site::Site};
+
+/// The rights of the site that can reach many devices.
+struct Given {
+    /// The name of each reader token, with its patterns.
+    tokens: Vec<(String, Vec<String>)>,
+    query_groups: Vec<TokenGroup>,
+    /// The Grants to read or command.
+    shares: Vec<Grant>,
+}
 
 pub(super) async fn list(
     State(site): State<Arc<Site>>,
@@ -49,7 +65,7 @@ pub(super) async fn inherit(
             .into());
     }
     rights.retain(|right| right.withheld && request.rights.iter().any(|it| is_same(it, right)));
-    site.rights.inherit(&name, request.added, &rights)?;
+    site.rights.inherit(&[(name.clone(), DeviceRights { added: request.added, rights })])?;
     list(State(site), Path(name)).await
 }
 
@@ -73,26 +89,34 @@ pub(crate) async fn check_name(site: &Site, name: &str) -> Result<(), Error> {
     Ok(())
 }
 
+/// The rights that leave out each of the devices, for those that have some.
+pub(super) async fn withheld_from(
+    site: &Site,
+    names: &[&DeviceName],
+) -> Result<Vec<(String, DeviceRights)>, Error> {
+    let files = load_files(site).await?;
+    let given = Given::read(site).await?;
+    let mut all = Vec::new();
+    for record in names.iter().filter_map(|name| files.record(name)) {
+        let added = site.rights.added(record.name.as_str());
+        let withheld = DeviceRights { added, rights: given.reaching(site, &record)? }.withheld();
+        if !withheld.rights.is_empty() {
+            all.push((record.name.to_string(), withheld));
+        }
+    }
+    Ok(all)
+}
+
 async fn rights_of(site: &Site, name: &str) -> Result<DeviceRights, Error> {
     let record = find_record(site, name).await?;
     let added = site.rights.added(name);
-    let mut rights = Vec::new();
+    let mut rights = Given::read(site).await?.reaching(site, &record)?;
     let mut add = |kind, name: &str, text, withheld| {
         rights.push(ListedRight { kind, name: name.to_owned(), text, withheld });
     };
-    for (pattern, sale) in site.sales.get().sales.iter().filter(|(it, _)| reaches(it, name)) {
-        let text = format!("the sale of {pattern:?}");
-        add(RightKind::Sale, pattern, text, sale.withheld.contains(name));
-    }
     for stream in other_offers(site, name).await? {
         let text = format!("the offer of {stream:?} by a seller outside of the site");
         add(RightKind::Offer, &stream, text, false);
-    }
-    for (token, patterns) in site.rights.tokens()? {
-        if patterns.iter().any(|pattern| reaches(pattern, name)) {
-            let text = format!("the reader token {token}");
-            add(RightKind::Token, &token, text, !site.rights.token_opens(&token, name));
-        }
     }
     for rule in alarms::list(site).iter().map(|it| &it.rule).filter(|it| reaches(&it.stream, name))
     {
@@ -107,7 +131,6 @@ async fn rights_of(site: &Site, name: &str) -> Result<DeviceRights, Error> {
         let text = format!("the retention of {}", span(keep_ms));
         add(RightKind::Retention, name, text, false);
     }
-    rights.extend(grants(site, &record).await?);
     Ok(DeviceRights { added, rights })
 }
 
@@ -130,40 +153,81 @@ async fn other_offers(site: &Site, name: &str) -> Result<Vec<String>, Error> {
     Ok(streams)
 }
 
-/// The Grants to read or command the device, or all devices of its owner.
-async fn grants(site: &Site, record: &DeviceRecord) -> Result<Vec<ListedRight>, Error> {
-    let Some(claim) = &record.claim else { return Ok(Vec::new()) };
-    let address = parse_address(&claim.address).map_err(Error::failed)?;
-    let node = site.node_client();
-    let page =
-        async |after: Option<String>| node.grants_by(&site.owner, after.as_deref(), PAGE).await;
-    let access = site.access.get();
-    let roster = site.members.roster();
-    let mut rights = Vec::new();
-    for_each(page, |info| {
-        let grant = info.decoded();
-        let id = grant.id.to_string();
-        let is_open = is_in_force(&info, machine_time()) && !access.ending.contains(&id);
-        if !is_open
-            || !is_share(grant)
-            || grant.rights.device.is_some_and(|it| it.address != address)
-        {
-            return Ok(());
-        }
-        let receiver = match &grant.rights.receiver {
-            Receiver::Account(to) if site.guests.contains(to.address) => "a guest".to_owned(),
-            Receiver::Account(to) => {
-                let account = to.address.text(site.plan.kind);
-                roster.name_of_account(&account).map_or(account, str::to_owned)
-            }
-            Receiver::Anyone => "anyone".to_owned(),
-            _ => "a group".to_owned(),
+impl Given {
+    async fn read(site: &Site) -> Result<Self, Error> {
+        let mut shares = shares::given_grants(site).await?;
+        shares.retain(is_share);
+        let query_groups = credentials::query_groups(site).await?;
+        Ok(Self { tokens: site.rights.tokens()?, query_groups, shares })
+    }
+
+    /// The sales, tokens and shares that reach a device.
+    fn reaching(&self, site: &Site, record: &DeviceRecord) -> Result<Vec<ListedRight>, Error> {
+        let name = record.name.as_str();
+        let mut rights = Vec::new();
+        let mut add = |kind, name: &str, text, withheld| {
+            rights.push(ListedRight { kind, name: name.to_owned(), text, withheld });
         };
-        let text = format!("the share with {receiver} ({}, {})", grant.rights.actions, short(&id));
-        let withheld = !site.rights.grant_covers(grant, address);
-        rights.push(ListedRight { kind: RightKind::Grant, name: id, text, withheld });
-        Ok(())
-    })
-    .await?;
-    Ok(rights)
+        for (pattern, sale) in site.sales.get().sales.iter().filter(|(it, _)| reaches(it, name)) {
+            let text = format!("the sale of {pattern:?}");
+            add(RightKind::Sale, pattern, text, sale.withheld.contains(name));
+        }
+        for (token, patterns) in &self.tokens {
+            if patterns.iter().any(|pattern| reaches(pattern, name)) {
+                let text = format!("the reader token {token}");
+                add(RightKind::Token, token, text, !site.rights.token_opens(token, name));
+            }
+        }
+        if let Some(claim) = &record.claim {
+            let address = parse_address(&claim.address).map_err(Error::failed)?;
+            if record.has_private_readings() {
+                rights.extend(self.query_tokens(site, name, address));
+            }
+            rights.extend(self.grants(site, address));
+        }
+        Ok(rights)
+    }
+
+    /// The site keeps no query token. It knows for which device each login has requested some, and
+    /// when it has issued one for all devices. An earlier one can never open a newer device.
+    fn query_tokens(&self, site: &Site, name: &str, address: Address) -> Vec<ListedRight> {
+        let right =
+            |name, text| ListedRight { kind: RightKind::Query, name, text, withheld: false };
+        let mut rights = Vec::new();
+        for group in self.query_groups.iter().filter(|group| group.device.address == address) {
+            let listed = credentials::query_name(name, &group.login);
+            let text = format!("the query tokens of the credential query/{listed}");
+            rights.push(right(listed, text));
+        }
+        if !self.query_groups.is_empty()
+            && let Some(newest) = site.rights.editions().pop()
+            && site.rights.edition_opens(newest, address)
+        {
+            rights.push(right("*".to_owned(), "the query tokens for all devices".to_owned()));
+        }
+        rights
+    }
+
+    /// The Grants on the device, or on all devices of its owner.
+    fn grants(&self, site: &Site, address: Address) -> Vec<ListedRight> {
+        let roster = site.members.roster();
+        let describe = |grant: &Grant| {
+            let id = grant.id.to_string();
+            let receiver = match &grant.rights.receiver {
+                Receiver::Account(to) if site.guests.contains(to.address) => "a guest".to_owned(),
+                Receiver::Account(to) => {
+                    let account = to.address.text(site.plan.kind);
+                    roster.name_of_account(&account).map_or(account, str::to_owned)
+                }
+                Receiver::Anyone => "anyone".to_owned(),
+                _ => "a group".to_owned(),
+            };
+            let actions = grant.rights.actions;
+            let text = format!("the share with {receiver} ({actions}, {})", short(&id));
+            let withheld = !site.rights.grant_covers(grant, address);
+            ListedRight { kind: RightKind::Grant, name: id, text, withheld }
+        };
+        let is_on_it = |grant: &&Grant| grant.rights.device.is_none_or(|it| it.address == address);
+        self.shares.iter().filter(is_on_it).map(describe).collect()
+    }
 }

@@ -303,10 +303,10 @@ pub(crate) async fn grants_to(site: &Site, receiver: &str) -> Result<Vec<Grant>,
     Ok(in_force(site, grants))
 }
 
-/// The owner's Grants in force. The journal asks around each change, so this makes no request.
-async fn given_grants(site: &Site) -> Result<Vec<Grant>, Error> {
-    let owner = parse_address(&site.owner).map_err(Error::failed)?;
-    Ok(in_force(site, site.node.valid_grants_by(owner).await.ok_or_else(unreadable)?))
+/// The owner's Grants in force, without the names. The journal asks around each change, so this
+/// makes no request.
+pub(super) async fn given_grants(site: &Site) -> Result<Vec<Grant>, Error> {
+    Ok(in_force(site, crate::signers::other_grants(site).await?))
 }
 
 /// Drops the requests, and the Grants that have expired or that the site has ended.
@@ -321,7 +321,7 @@ fn in_force(site: &Site, mut grants: Vec<Grant>) -> Vec<Grant> {
     grants
 }
 
-fn unreadable() -> Error {
+pub(crate) fn unreadable() -> Error {
     Error::new(ErrorKind::Unreachable, "the site's node cannot read its ledger now")
         .next("try again; if the error stays, run `weft doctor`")
 }

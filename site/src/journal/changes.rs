@@ -5,9 +5,12 @@
 //!
 //! Invariant: a fact is updated in the same step that returns its entry.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, de::IgnoredAny};
 use serde_json::{Map, Value};
 
 use super::{
@@ -28,9 +31,33 @@ pub(crate) struct Fact {
     pub(super) subject: String,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) device: Option<String>,
-    /// Only a difference here is a change. Stored as text, because TOML lacks null.
-    #[serde(with = "json_text")]
-    pub(super) value: Value,
+    /// Only a difference here is a change.
+    pub(super) value: JsonText,
+}
+
+/// A value as its JSON text, because TOML lacks null. The text also needs a tenth of the memory.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(try_from = "String", into = "String")]
+pub(super) struct JsonText(Arc<str>);
+
+impl JsonText {
+    pub(super) fn parse(&self) -> Value {
+        serde_json::from_str(&self.0).unwrap_or_default()
+    }
+}
+
+impl TryFrom<String> for JsonText {
+    type Error = serde_json::Error;
+
+    fn try_from(text: String) -> Result<Self, Self::Error> {
+        serde_json::from_str::<IgnoredAny>(&text).map(|_| Self(text.into()))
+    }
+}
+
+impl From<JsonText> for String {
+    fn from(text: JsonText) -> Self {
+        text.0.as_ref().to_owned()
+    }
 }
 
 /// The facts that one request of a login can change.
@@ -48,7 +75,11 @@ pub(super) struct Claim {
 
 impl Fact {
     pub(crate) fn new(subject: &str, value: Value) -> Self {
-        Self { subject: subject.to_owned(), device: None, value }
+        Self {
+            subject: subject.to_owned(),
+            device: None,
+            value: JsonText(value.to_string().into()),
+        }
     }
 
     pub(crate) fn of_device(self, device: &str) -> Self {
@@ -76,11 +107,13 @@ pub(super) fn compare(
     claims: &[Claim],
 ) -> Vec<Entry> {
     let mut entries = Vec::new();
-    for key in BTreeSet::from_iter(known.keys().chain(present.keys()).cloned()) {
+    let changed = present.iter().filter(|(key, fact)| known.get(*key) != Some(fact));
+    let gone = known.keys().filter(|key| !present.contains_key(*key));
+    for key in BTreeSet::from_iter(changed.map(|(key, _)| key).chain(gone).cloned()) {
         let old = known.get(&key);
         let new = present.get(&key);
         let Some(fact) = new.or(old) else { continue };
-        if old.map(|it| &it.value) == new.map(|it| &it.value) {
+        if old.map(|it| it.value.parse()) == new.map(|it| it.value.parse()) {
             continue;
         }
         let covering = Vec::from_iter(claims.iter().filter(|claim| claim.covers(source, fact)));
@@ -117,7 +150,8 @@ fn describe(
         Action::OfLogin(action) if by.is_some() => action,
         Action::OfLogin(_) | Action::Never => return None,
     };
-    let [old, new] = match [old, new].map(|side| side.map(|fact| &fact.value)) {
+    let values = [old, new].map(|side| side.map(|fact| fact.value.parse()));
+    let [old, new] = match values.each_ref().map(Option::as_ref) {
         [Some(Value::Object(old)), Some(Value::Object(new))] => differing(old, new).map(Some),
         sides => sides.map(|side| side.and_then(visible)),
     };

@@ -3,18 +3,20 @@
 //! Invariants: a fact changes only when somebody changes the setting, so it has no state of
 //! operation. A secret, a payload or the value of a tag appears only as a hidden digest.
 
-use std::collections::BTreeMap;
+use std::{
+    collections::BTreeMap,
+    sync::{Mutex, PoisonError},
+};
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use tokio::task::spawn_blocking;
-use weft_registry::{DeviceRecord, Registry, TokenHash};
+use weft_registry::{DeviceFiles, DeviceRecord, Retentions, TokenHash};
 use weft_sdk::{Error, site::sales::device_of};
 
 use super::changes::{Fact, Facts};
 use crate::{
     alarms,
-    api::{devices::records, shares, tokens},
+    api::{devices::load_files, shares, tokens},
     site::Site,
     values,
 };
@@ -45,6 +47,11 @@ pub(super) enum Source {
     Downloads,
     Renewals,
 }
+
+/// The facts of the devices, with the files from which they follow. Each request for a device
+/// reads these facts twice, so only those of changed devices are built again.
+#[derive(Default)]
+pub(super) struct DeviceFacts(Mutex<Option<(DeviceFiles, Facts)>>);
 
 /// The word for one kind of difference, and whether that difference gets an entry.
 #[derive(Clone, Copy)]
@@ -125,8 +132,8 @@ impl Source {
             Self::Settings => settings(site)?,
             Self::TimeZone => named([("time zone", json!(site.values.chosen_zone()))]),
             Self::Stamps => named(site.stamps.fact().map(|it| ("time-stamp authority", it))),
-            Self::Devices => devices(site).await?,
-            Self::Erasures => records(site).await?.iter().flat_map(erasures).collect(),
+            Self::Devices => site.journal.devices.update(load_files(site).await?),
+            Self::Erasures => all_erasures(site).await?,
             Self::Rights => rights(site),
             Self::Values => descriptions(site),
             Self::Receivers => named(site.receivers.facts()),
@@ -212,36 +219,57 @@ fn settings(site: &Site) -> Result<Facts, Error> {
     Ok(named(all))
 }
 
-/// A removed device has no fact, although its record stays.
-async fn devices(site: &Site) -> Result<Facts, Error> {
-    let path = site.plan.registry.clone();
-    let registry = spawn_blocking(move || Registry::load(&path)).await.map_err(Error::failed)??;
-    let fact = |record: DeviceRecord| {
-        let token = registry.devices.get(&record.name).map(|entry| digest(&entry.token));
-        let commands = record.commands.as_ref().map(|it| &it.commands);
-        let reports = record.reports.iter().filter(|(_, report)| report.end > 0);
-        let keep_ms = record.retention.as_ref().and_then(|it| it.keep_ms);
-        let mut input = json!(record.input);
-        let reply = take(&mut input, "reply");
-        let own = json!({
-            "#token": token,
-            "shown_name": record.shown_name,
-            "private": record.private,
-            "address": record.claim.as_ref().map(|claim| &claim.address),
-            "retention": keep_ms.map(weft_text::format::span),
-            "commands": Vec::from_iter(commands.iter().flat_map(|all| all.keys())),
-            "#definitions": commands.map(digest),
-            "#reply": (!reply.is_null()).then(|| digest(&reply)),
-            "agreements": BTreeMap::from_iter(reports.map(|(stream, it)| (stream, &it.agreement))),
-            "trace_partners": Vec::from_iter(record.partners.keys()),
-            "trace_sources": Vec::from_iter(record.sources.keys()),
-        });
-        let mut entry = json!(record.entry);
-        let quota = take(&mut entry, "quota");
-        let name = record.name.as_str();
-        (name.to_owned(), Fact::new(name, joined([own, entry, quota, input])).of_device(name))
-    };
-    Ok(records(site).await?.into_iter().filter(|record| !record.removed).map(fact).collect())
+impl DeviceFacts {
+    /// A removed device has no fact, although its record stays.
+    fn update(&self, files: DeviceFiles) -> Facts {
+        let mut last = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let (changed, mut facts) = match last.take() {
+            Some((old, facts)) => (files.changed_since(&old), facts),
+            None => (files.names(), Facts::new()),
+        };
+        for name in changed {
+            match files.record(&name).filter(|record| !record.removed) {
+                Some(record) => {
+                    facts.insert(name.to_string(), device(&record, files.token_hash(&name)))
+                }
+                None => facts.remove(name.as_str()),
+            };
+        }
+        *last = Some((files, facts.clone()));
+        facts
+    }
+}
+
+fn device(record: &DeviceRecord, token: Option<TokenHash>) -> Fact {
+    let token = token.as_ref().map(digest);
+    let commands = record.commands.as_ref().map(|it| &it.commands);
+    let reports = record.reports.iter().filter(|(_, report)| report.end > 0);
+    let keep_ms = record.retention.as_ref().and_then(|it| it.keep_ms);
+    let mut input = json!(record.input);
+    let reply = take(&mut input, "reply");
+    let own = json!({
+        "#token": token,
+        "shown_name": record.shown_name,
+        "private": record.private,
+        "address": record.claim.as_ref().map(|claim| &claim.address),
+        "retention": keep_ms.map(weft_text::format::span),
+        "commands": Vec::from_iter(commands.iter().flat_map(|all| all.keys())),
+        "#definitions": commands.map(digest),
+        "#reply": (!reply.is_null()).then(|| digest(&reply)),
+        "agreements": BTreeMap::from_iter(reports.map(|(stream, it)| (stream, &it.agreement))),
+        "trace_partners": Vec::from_iter(record.partners.keys()),
+        "trace_sources": Vec::from_iter(record.sources.keys()),
+    });
+    let mut entry = json!(record.entry);
+    let quota = take(&mut entry, "quota");
+    let name = record.name.as_str();
+    Fact::new(name, joined([own, entry, quota, input])).of_device(name)
+}
+
+async fn all_erasures(site: &Site) -> Result<Facts, Error> {
+    let names = Retentions::load(&site.plan.registry)?.devices.into_keys();
+    let files = load_files(site).await?;
+    Ok(names.filter_map(|name| files.record(&name)).flat_map(|it| erasures(&it)).collect())
 }
 
 fn erasures(record: &DeviceRecord) -> Vec<(String, Fact)> {

@@ -6,7 +6,7 @@ use std::{cmp::Reverse, collections::BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use weft_gateway::live::{JournalHandle, LiveQuery};
-use weft_report::journal::{OWNER_STREAM, SITE_STREAM, device_of};
+use weft_report::journal::{NOTE, OWNER_STREAM, SITE_STREAM, device_of};
 use weft_sdk::{Error, ErrorKind, site::credentials::LoginRole};
 
 use super::{Entry, is_of_devices, stream_of, stream_of_kind};
@@ -60,6 +60,8 @@ pub(crate) async fn read(
     let journal = &site.parts()?.journal;
     let streams = select_streams(site, query, role).await?;
     let limit = if query.limit == 0 { LIMIT_DEFAULT } else { query.limit.min(LIMIT_MAX) };
+    // A device that takes the name of a removed one continues its claim, and so its stream.
+    let taken_over = query.device.as_ref().map_or(0, |device| site.rights.taken_over(device));
     let mut found = Vec::new();
     let mut seen = BTreeSet::new();
     let mut until = query.until;
@@ -69,7 +71,8 @@ pub(crate) async fn read(
         for (time, listed) in entries {
             // The queue forgets ids after a while, and then stores a late repeat.
             let is_new = seen.insert((listed.entry.id.clone(), listed.entry.time));
-            if is_new && query.selects(&listed.entry) {
+            let is_of_predecessor = listed.entry.kind == NOTE && listed.entry.time < taken_over;
+            if is_new && !is_of_predecessor && query.selects(&listed.entry) {
                 found.push((time, listed));
             }
         }

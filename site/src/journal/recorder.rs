@@ -31,7 +31,7 @@ use weft_sdk::Error;
 use super::{
     Entry,
     changes::{Claim, Facts, compare, json_text},
-    facts::Source,
+    facts::{DeviceFacts, Source},
     ledger::{self, LedgerNotes},
     new_entry, write,
 };
@@ -57,6 +57,7 @@ const READ_TIME: Duration = Duration::from_secs(5);
 pub(crate) struct Recorder {
     known: StateFile<Known>,
     pub(super) notes: StateFile<Notes>,
+    pub(super) devices: DeviceFacts,
     /// Also has the claims that a full disk has refused.
     claims: Mutex<Vec<Claim>>,
     requests: AtomicU64,
@@ -103,6 +104,7 @@ impl Recorder {
             known: StateFile::open(folder.journal())?,
             claims: Mutex::new(notes.get().claims.clone()),
             notes,
+            devices: DeviceFacts::default(),
             requests: AtomicU64::new(0),
             has_released: Notify::new(),
             comparing: AsyncMutex::new(0),
@@ -339,7 +341,7 @@ mod tests {
         let known = include_str!("../../../testing/compat/files/journal.toml");
         let known: Known = toml::from_str(known).unwrap();
         assert_eq!(known.unsent[0].action, "added");
-        assert_eq!(known.facts[&Source::Logins]["night"].value["role"], "viewer");
+        assert_eq!(known.facts[&Source::Logins]["night"].value.parse()["role"], "viewer");
         let notes = include_str!("../../../testing/compat/files/journal-claims.toml");
         let notes: Notes = toml::from_str(notes).unwrap();
         assert_eq!(notes.claims[0].device.as_deref(), Some("freezer"));

@@ -51,6 +51,7 @@ const EFFECTS: &[(Effect, &[&str])] = &[
             "PATCH /admin/devices/{name}",
         ],
     ),
+    (Effect::Changes(&[Devices, Rights]), &["POST /site/v1/device-lists"]),
     (Effect::ChangesDevice(&[Rights]), &["POST /site/v1/devices/{name}/rights"]),
     (
         Effect::Changes(&[Rules]),
@@ -144,6 +145,7 @@ const EFFECTS: &[(Effect, &[&str])] = &[
             "POST /site/v1/reports",
             "POST /site/v1/reports/context",
             "POST /site/v1/devices/{name}/erasure-previews",
+            "POST /site/v1/device-lists/checks",
             "POST /site/v1/flush",
             "POST /site/v1/stamps",
             "POST /site/v1/connections",

@@ -2,6 +2,7 @@
 //!
 //! ```text
 //! change   a change of the site itself, such as the Grant of a share
+//! claims   the claims and names of many devices, which wait for the ledger together
 //! ids      the rule that decides what a call with an id does
 //! later    the payments that the ledger has and this folder lacks
 //! sweep    records the results for which no caller has waited
@@ -17,6 +18,7 @@
 //! a payment waits for no backlog.
 
 mod change;
+pub(crate) mod claims;
 mod ids;
 mod later;
 mod sweep;
@@ -59,6 +61,7 @@ use weft_sdk::{
 
 pub(crate) use self::{change::change, later::UsedSequences, sweep::run};
 use self::{
+    claims::OpenClaims,
     ids::{Attempt, Claim, Decision},
     later::{LaterPayments, moves_money},
 };
@@ -83,6 +86,7 @@ pub(crate) struct Signer {
     signing: Mutex<Option<Range<u64>>>,
     poster: OnceCell<Poster>,
     later: LaterPayments,
+    claims: OpenClaims,
     /// Whether the ledger has caught up since the start. A rolled-back disk looks like a restart.
     is_current: watch::Sender<bool>,
     /// Wakes [`run`] after a signature that can move money.
@@ -108,6 +112,7 @@ impl Signer {
             signing: Mutex::default(),
             poster: OnceCell::new(),
             later: LaterPayments::open(folder, is_behind)?,
+            claims: OpenClaims::open(folder)?,
             is_current: watch::Sender::new(false),
             has_signed: Notify::new(),
         })

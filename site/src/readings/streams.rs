@@ -14,7 +14,7 @@ use weft_registry::DeviceRecord;
 use weft_sdk::{Error, query::is_sealed};
 
 use super::{failure, local, public::PublicSource};
-use crate::{api::devices::records, site::Site};
+use crate::{api::devices::load_files, site::Site};
 
 /// A stream, with the sources that can have its readings.
 #[derive(Clone, Default)]
@@ -76,12 +76,13 @@ pub(crate) async fn devices(
 ) -> Result<Vec<DeviceRecord>, Error> {
     let covering = filter.covering();
     let prefix = covering.prefix();
-    let mut devices = records(site).await?;
-    devices.retain(|device| {
-        let start = format!("{}/", device.name);
-        start.starts_with(prefix) || prefix.starts_with(&start)
+    let files = load_files(site).await?;
+    let mut names = files.names();
+    names.retain(|name| match prefix.split_once('/') {
+        Some((device, _)) => name.as_str() == device,
+        None => name.as_str().starts_with(prefix),
     });
-    Ok(devices)
+    Ok(names.iter().filter_map(|name| files.record(name)).collect())
 }
 
 /// Adds the other streams of the ledger that `filter` selects to those of the site's devices.

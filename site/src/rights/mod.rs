@@ -26,7 +26,7 @@ use weft_sdk::{
     Error, ErrorKind,
     grants::is_share,
     site::{
-        rights::{ListedRight, RightKind},
+        rights::{self as api, RightKind},
         sales::device_of,
     },
 };
@@ -124,23 +124,27 @@ impl Rights {
         self.change(|record| record.add_token(name))
     }
 
-    /// Extends rights to the device that got `name` at the time `added`.
-    pub(crate) fn inherit(
-        &self,
-        name: &str,
-        added: u64,
-        rights: &[ListedRight],
-    ) -> Result<(), Error> {
+    /// The time at which the present device has taken `name` over from a removed one, in ms.
+    pub(crate) fn taken_over(&self, name: &str) -> u64 {
+        self.record.get().devices.get(name).map_or(0, |device| device.taken_over)
+    }
+
+    /// Extends rights to devices, each of which got its name at the time `added`.
+    pub(crate) fn inherit(&self, all: &[(String, api::DeviceRights)]) -> Result<(), Error> {
         self.record.update(|record| {
-            if record.devices.get(name).map_or(0, |device| device.added) != added {
-                let cause = format!("the name {name} has got another device meanwhile");
-                return Err(Error::new(ErrorKind::Refused, cause)
-                    .next(format!("review its rights with `weft device rights {name}`")));
+            for (name, api::DeviceRights { added, rights }) in all {
+                if record.devices.get(name).map_or(0, |device| device.added) != *added {
+                    let cause = format!("the name {name} has got another device meanwhile");
+                    return Err(Error::new(ErrorKind::Refused, cause)
+                        .next(format!("review its rights with `weft device rights {name}`")));
+                }
+                rights.iter().for_each(|right| record.inherit(name, right.kind, &right.name));
             }
-            rights.iter().for_each(|right| record.inherit(name, right.kind, &right.name));
             self.sales.update(|stored| {
-                let sales = rights.iter().filter(|right| right.kind == RightKind::Sale);
-                sales.for_each(|sale| stored.extend_to(&sale.name, name));
+                for (name, api::DeviceRights { rights, .. }) in all {
+                    let sales = rights.iter().filter(|right| right.kind == RightKind::Sale);
+                    sales.for_each(|sale| stored.extend_to(&sale.name, name));
+                }
                 Ok(())
             })
         })

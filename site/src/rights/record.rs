@@ -5,7 +5,11 @@
 //!
 //! Invariant: a right that is older than a device covers it only after [`Record::inherit`].
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Not,
+    sync::OnceLock,
+};
 
 use serde::{Deserialize, Serialize};
 use weft_registry::{Claim, Claims, Profiles, Registry, TokenHash};
@@ -24,7 +28,28 @@ pub(super) struct Record {
     pub(super) devices: BTreeMap<String, KnownDevice>,
     /// Each value of the clock at which a query token for all devices was issued.
     pub(super) editions: BTreeSet<u64>,
+    #[serde(skip)]
+    by_address: AddressIndex,
 }
+
+/// The names that have each claim, from the first lookup on. A query of all devices looks each one
+/// up. The index follows from the record, so it is neither copied nor compared.
+#[derive(Debug, Default)]
+struct AddressIndex(OnceLock<BTreeMap<String, Vec<String>>>);
+
+impl Clone for AddressIndex {
+    fn clone(&self) -> Self {
+        Self::default()
+    }
+}
+
+impl PartialEq for AddressIndex {
+    fn eq(&self, _: &Self) -> bool {
+        true
+    }
+}
+
+impl Eq for AddressIndex {}
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
@@ -34,9 +59,15 @@ pub(super) struct KnownDevice {
     /// The ledger time of its addition, in ms, for a comparison with that of a Grant.
     added_on_ledger: u64,
     /// Whether it has taken over the claim of a removed device.
+    #[serde(skip_serializing_if = "Not::not")]
     is_successor: bool,
+    /// For a successor: the time of the machine at its addition, in ms, which the clock can exceed.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub(super) taken_over: u64,
+    #[serde(skip_serializing_if = "Not::not")]
     is_removed: bool,
     /// The number of reuses of its name, as `profiles.toml` had it last.
+    #[serde(skip_serializing_if = "is_zero")]
     reuses: u64,
     /// Whether the owner has announced its return, for the next version of the registry.
     #[serde(skip)]
@@ -48,6 +79,10 @@ pub(super) struct KnownDevice {
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     inherited_grants: BTreeSet<String>,
     claim: Option<Claim>,
+}
+
+const fn is_zero(number: &u64) -> bool {
+    *number == 0
 }
 
 /// The state of the site when a device is added.
@@ -123,6 +158,7 @@ impl Record {
 
     /// As [`Self::see_entries`], for the claims. The first claim of a device leaves it the same.
     pub(super) fn see_claims(&mut self, claims: &Claims) -> Vec<String> {
+        self.by_address = AddressIndex::default();
         let mut new = Vec::new();
         for (name, device) in &mut self.devices {
             let claim = name.parse().ok().and_then(|name| claims.devices.get(&name)).cloned();
@@ -148,6 +184,9 @@ impl Record {
         device.added = self.clock;
         device.added_on_ledger = addition.ledger_time;
         device.inherited_grants.clear();
+        if device.is_successor {
+            device.taken_over = addition.time;
+        }
         let tokens = addition.tokens.iter();
         let reaching = tokens.filter(|(_, patterns)| patterns.iter().any(|it| reaches(it, name)));
         device.withheld_tokens = reaching.map(|(token, _)| token.clone()).collect();
@@ -168,9 +207,13 @@ impl Record {
                 device.withheld_tokens.remove(right);
             }
             RightKind::Grant => {
-                let claim = device.claim.clone();
-                for named in self.devices.values_mut().filter(|it| it.claim == claim) {
-                    named.inherited_grants.insert(right.to_owned());
+                let Some(claim) = device.claim.clone() else { return };
+                for other in self.names_at(&claim.address).to_vec() {
+                    if let Some(named) = self.devices.get_mut(&other)
+                        && named.claim.as_ref() == Some(&claim)
+                    {
+                        named.inherited_grants.insert(right.to_owned());
+                    }
                 }
             }
             // The sales keep their own exceptions, and nothing else is withheld.
@@ -216,8 +259,20 @@ impl Record {
 
     /// A device that has got a further name keeps the records of its earlier ones.
     fn names_of(&self, address: &str) -> impl Iterator<Item = &KnownDevice> {
-        let is_at = move |claim: &Claim| claim.address == address;
-        self.devices.values().filter(move |device| device.claim.as_ref().is_some_and(is_at))
+        self.names_at(address).iter().filter_map(|name| self.devices.get(name))
+    }
+
+    fn names_at(&self, address: &str) -> &[String] {
+        let index = self.by_address.0.get_or_init(|| {
+            let mut index = BTreeMap::<_, Vec<_>>::new();
+            for (name, device) in &self.devices {
+                if let Some(claim) = &device.claim {
+                    index.entry(claim.address.clone()).or_default().push(name.clone());
+                }
+            }
+            index
+        });
+        index.get(address).map_or(&[], Vec::as_slice)
     }
 }
 

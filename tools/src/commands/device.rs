@@ -6,6 +6,7 @@
 mod change;
 mod correct;
 mod entry;
+mod import;
 mod list;
 mod owner;
 mod pairing;
@@ -37,6 +38,8 @@ pub(crate) struct Args {
 enum Action {
     /// Add a device and print its token, its password for MQTT, HTTP and CoAP
     New(entry::NewArgs),
+    /// At a site: add the devices of a CSV file, and write their tokens to a file
+    Import(import::Args),
     /// Make a device private or public; change its quota; change or show its time field and topics
     Set(entry::SetArgs),
     /// Change the name that lists show; token, topics and streams stay
@@ -158,6 +161,7 @@ pub(crate) async fn run(mut args: Args, output: Output) -> Result<(), Failure> {
     match args.action {
         Action::List(args) => list::run(gateway, args, output).await,
         Action::New(args) => entry::add(gateway, args, output).await,
+        Action::Import(args) => import::run(&client()?, args, output.of_change()).await,
         Action::Set(args) => match args.privacy() {
             Some(privacy) => entry::set_with_privacy(gateway, args, privacy, output).await,
             None => entry::set(&client()?, args, output).await,

@@ -71,7 +71,7 @@ const GROUPS: [(&str, Groups); 2] = [
     (
         "weft device",
         &[
-            ("Daily use", "new claim list show history rename off on replace remove"),
+            ("Daily use", "new import claim list show history rename off on replace remove"),
             ("At the gateway", "set token rights endpoint report retention erase"),
             ("Ownership", "name sell buy retire"),
             ("Devices with their own key", "key pair login presence batch"),

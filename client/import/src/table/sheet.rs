@@ -44,8 +44,27 @@ impl<'a> Sheet<'a> {
         options: &'a FormatOptions,
         is_known: impl Fn(&str) -> bool,
     ) -> Result<Self, Error> {
+        Self::read_with(file, options, is_known, 2)
+    }
+
+    /// As [`Self::read`], for a table that needs only one known column.
+    pub(crate) fn read_below_first(
+        file: &TextFile,
+        options: &'a FormatOptions,
+        is_known: impl Fn(&str) -> bool,
+    ) -> Result<Self, Error> {
+        Self::read_with(file, options, is_known, 1)
+    }
+
+    fn read_with(
+        file: &TextFile,
+        options: &'a FormatOptions,
+        is_known: impl Fn(&str) -> bool,
+        known_min: usize,
+    ) -> Result<Self, Error> {
         let (head, is_cut) = head(file)?;
-        let layout = Layout::find(&head, is_cut, &locate_names(&head, options, is_known))?;
+        let located = locate_names(&head, options, is_known, known_min);
+        let layout = Layout::find(&head, is_cut, &located)?;
         let mut rows: Vec<_> =
             rows(BufReader::new(file.text()?), &layout)?.collect::<Result<_, _>>()?;
         rows.retain(|row| !layout.is_repeated_by(row));
@@ -142,14 +161,15 @@ fn first_cells(rows: &[Record], matches: impl Fn(&str) -> bool) -> BTreeMap<usiz
     found
 }
 
-/// Sets the separator and the first line that give the most known names, if those are several.
+/// Sets the separator and the first line that give the most known names, at least `known_min`.
 fn locate_names(
     head: &str,
     options: &FormatOptions,
     is_known: impl Fn(&str) -> bool,
+    known_min: usize,
 ) -> FormatOptions {
     let mut found = options.clone();
-    let mut most = 1;
+    let mut most = known_min - 1;
     for separator in options.separator.map_or(SEPARATORS.to_vec(), |declared| vec![declared]) {
         for record in Records::new(head.as_bytes(), separator, 0).map_while(Result::ok) {
             let count = record.fields.iter().filter(|name| is_known(name)).count();

@@ -18,10 +18,11 @@ use weft_registry::{DeviceName, DeviceNameError};
 use super::{Feature, Ledger, Session, registry::RegistryAccess};
 use crate::{Error, session::Applied};
 
+pub(crate) use self::naming::NameState;
 pub use self::{
     entry::{DeviceToken, NewDevice, replace_token},
     list::ListedDevice,
-    naming::NamedDevice,
+    naming::{NamedDevice, claim_id, name_payload},
     replace::Replacement,
     retire::{Holdings, Retirement},
 };

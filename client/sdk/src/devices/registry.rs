@@ -134,7 +134,7 @@ impl RegistryAccess {
     pub async fn is_listed(&self, name: &DeviceName) -> Result<bool, Error> {
         match &self.remote {
             Some(remote) => Ok(remote.record(name).await?.is_some_and(|one| one.entry.is_some())),
-            None => Ok(Registry::load(&self.location)?.devices.contains_key(name)),
+            None => Ok(Registry::load_shared(&self.location)?.devices.contains_key(name)),
         }
     }
 

@@ -15,6 +15,7 @@ use weft_core::{
     tx::{Payload, SealedBody},
     units::Sequence,
 };
+use weft_registry::DeviceName;
 
 use super::{
     Resolver,
@@ -61,6 +62,8 @@ pub struct Ledger {
     /// Ledger time at the start of the command.
     pub time: Time,
     pub notes: Notes,
+    /// A name that the account is known not to have published.
+    pub(crate) free_name: Option<DeviceName>,
 }
 
 /// An account that changes devices or Grants.
@@ -88,7 +91,7 @@ impl Ledger {
         let kind = node.kind().await?;
         let time = Time::from_millis(network.last_commit.time);
         let resolver = Resolver::new(&node, kind, registry, key);
-        Ok(Self { node, kind, names, resolver, protocol, time, notes })
+        Ok(Self { node, kind, names, resolver, protocol, time, notes, free_name: None })
     }
 
     /// Checks that `features`, a noun in the plural, exist on the network.

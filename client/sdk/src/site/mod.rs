@@ -7,6 +7,7 @@ pub mod api;
 mod client;
 pub mod code;
 pub mod credentials;
+pub mod device_lists;
 pub mod finder;
 pub mod imports;
 pub(crate) mod key;

@@ -32,6 +32,8 @@ pub enum RightKind {
     /// An offer of the owner that another program than the site serves.
     Offer,
     Token,
+    /// The query tokens of one login for the device, or those for all devices.
+    Query,
     Grant,
     /// An agreement to which the gateway reports readings.
     Agreement,

@@ -38,7 +38,7 @@ use crate::{
     output::Output,
 };
 
-/// The readers of a device of a site. Only a new device certainly has no query token.
+/// The readers of a device of a site.
 const ONLY_YOU: &str = "private: only you read it, until you share it";
 const AT_THE_SITE: &str = "private: its readings stay off the ledger";
 const PUBLIC: &str = "public: each node of the network gets its readings";
@@ -91,7 +91,7 @@ pub(super) struct NewArgs {
 
 /// Options for the daily quota of one device.
 #[derive(Debug, clap::Args)]
-struct QuotaArgs {
+pub(super) struct QuotaArgs {
     /// Maximum number of messages per day [default for a new device: 1000000]
     #[arg(long, value_name = "COUNT")]
     messages: Option<u64>,
@@ -105,7 +105,7 @@ struct QuotaArgs {
 }
 
 impl QuotaArgs {
-    fn change(&self) -> QuotaChange {
+    pub(super) fn change(&self) -> QuotaChange {
         let mut change = QuotaChange::default();
         change.messages_per_day = self.messages;
         change.bytes_per_day = self.bytes;
@@ -461,7 +461,7 @@ impl SetArgs {
 }
 
 impl InputArgs {
-    fn into_settings(self) -> InputSettings {
+    pub(super) fn into_settings(self) -> InputSettings {
         let mut settings = InputSettings::default();
         settings.time_field = self.time_field;
         self.declaration.apply(&mut settings);

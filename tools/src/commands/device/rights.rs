@@ -12,7 +12,7 @@ use crate::{failure::Failure, output::Output};
 pub(super) struct Args {
     /// Name of the device
     pub(super) name: String,
-    /// Extend the sales, reader tokens and shares that leave the device out to it
+    /// Extend the sales, tokens and shares that leave the device out to it
     #[arg(long)]
     inherit: bool,
 }
@@ -26,7 +26,7 @@ pub(super) async fn run(client: &Client, args: Args, output: Output) -> Result<(
     }
     output.show(&json!({ "device": name, "added": all.added, "rights": all.rights }), || {
         if all.rights.is_empty() {
-            return format!("no sale, reader token, share or alarm rule reaches {name}");
+            return format!("no sale, token, share or alarm rule reaches {name}");
         }
         let lines = all.rights.iter().map(|right| {
             let state = if right.withheld { "withheld" } else { "applies" };

@@ -6,7 +6,7 @@ use super::TestSite;
 use crate::support::{http, json};
 
 /// A user on another machine, with a login that `site` has made.
-fn log_in(site: &TestSite, name: &str, role: &str) -> TestSite {
+pub(super) fn log_in(site: &TestSite, name: &str, role: &str) -> TestSite {
     let code = site.value(&format!("login --new {name} --role {role}"));
     let user = TestSite::stopped();
     assert_eq!(user.value(&format!("login {}", code["code"].as_str().unwrap()))["role"], role);

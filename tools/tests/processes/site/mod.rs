@@ -4,6 +4,7 @@ mod access;
 mod alarms;
 mod answers;
 mod backup;
+mod device_lists;
 mod export;
 mod journal;
 mod kills;

@@ -28,6 +28,10 @@ fn tokens_and_sales_leave_out_a_new_device_until_the_owner_agrees() {
     let query = token_of(&site, "grant token --private * --device hall --all-devices");
     assert!(reads(&site, &reader, "hall", "11.125") && reads(&site, &query, "hall", "11.125"));
 
+    let rights = site.run("device rights hall").ok();
+    assert!(rights.contains("query/hall") && rights.contains("tokens for all devices"), "{rights}");
+    site.run("note hall Calibrated").ok();
+
     let added = site.run("device new cam");
     for part in ["left out of the sale", "reader token grafana", "watched by the alarm rule warm"] {
         assert!(added.err.contains(part), "{added:?}");
@@ -49,8 +53,12 @@ fn tokens_and_sales_leave_out_a_new_device_until_the_owner_agrees() {
     site.run("device remove hall").ok();
     assert!(!site.run("device on hall").ok().contains(ONLY_YOU));
     assert!(reads(&site, &reader, "hall", "11.125") && reads(&site, &query, "hall", "11.125"));
+    assert!(site.run("journal hall").ok().contains("Calibrated"));
     site.run("device remove hall").ok();
     assert!(site.run("device new hall").ok().contains(ONLY_YOU));
+    site.run("note hall Mounted").ok();
+    let notes = site.run("journal hall --kind note").ok();
+    assert!(notes.contains("Mounted") && !notes.contains("Calibrated"), "{notes}");
     assert!(!reads(&site, &reader, "hall", "11.125") && !reads(&site, &later, "cam", "22.125"));
     assert!(!site.run("device new shed --inherit").ok().contains(ONLY_YOU));
 

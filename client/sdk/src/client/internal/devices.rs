@@ -16,12 +16,12 @@ use weft_text::{ids::ShortId, labels};
 use super::Internal;
 use crate::{
     Client, Command, CommandReport, DeviceToken, Error, ErrorKind, ListedDevice, NamedDevice,
-    Notes,
+    NewDevice, Notes,
     account::open_unlocked,
     commands::CommandGateway,
     devices::{
         Resolver,
-        manage::{ChangedDevice, Manager, Replacement, parse_name},
+        manage::{ChangedDevice, Manager, NameState, Replacement, parse_name},
         private::listen_at,
         registry::{RegistryAccess, Request},
     },
@@ -74,6 +74,12 @@ impl Internal<'_> {
     /// As [`Client::devices`], with the removed devices.
     pub async fn all_devices(&self) -> Result<Vec<ListedDevice>, Error> {
         self.manager()?.list().await
+    }
+
+    /// As [`Client::add_device`], inside of a site that has found the name among no published ones.
+    pub async fn add_with_free_name(&self, device: &NewDevice) -> Result<DeviceToken, Error> {
+        let _turn = self.client.posts.lock().await;
+        self.manager()?.add_named(device, self.client.offline_advertiser()?, NameState::Free).await
     }
 
     /// Sets the name for people. Token, topics and streams stay. Needs no node.

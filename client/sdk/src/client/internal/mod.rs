@@ -7,6 +7,7 @@
 //! its client.
 
 pub mod agreements;
+mod device_import;
 mod devices;
 mod grants;
 mod live;

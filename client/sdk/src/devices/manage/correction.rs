@@ -88,7 +88,7 @@ impl Manager {
         // The gateway refuses a device with a report, so a claim would lock its bonds in vain.
         let is_reported = record.reports.values().any(|report| report.is_running(now));
         if record.claim.is_none() && !is_reported {
-            let claimed = self.claim_name(name, None).await;
+            let claimed = self.claim_name(name, None, super::NameState::Unknown).await;
             claimed.map_err(|error| error.during("a private device needs an owner"))?;
             self.registry.notes.note(&format!("claimed {name}: a private device needs an owner"));
         }

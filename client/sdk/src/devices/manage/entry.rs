@@ -12,7 +12,7 @@ use weft_registry::{
 };
 use weft_text::ids::short;
 
-use super::{Manager, parse_name};
+use super::{Manager, NameState, parse_name};
 use crate::{
     Error, ErrorKind,
     advertise::Advertiser,
@@ -87,7 +87,16 @@ impl Manager {
     pub async fn add(
         &self,
         device: &NewDevice,
+        advertiser: Advertiser,
+    ) -> Result<DeviceToken, Error> {
+        self.add_named(device, advertiser, NameState::Unknown).await
+    }
+
+    pub(crate) async fn add_named(
+        &self,
+        device: &NewDevice,
         mut advertiser: Advertiser,
+        state: NameState,
     ) -> Result<DeviceToken, Error> {
         let NewDevice { batch, private, listen, quota, .. } = *device;
         let name = &parse_name(&device.name)?;
@@ -104,7 +113,7 @@ impl Manager {
                 }
                 _ => error,
             })?;
-            self.claim_name(name, device.signed_by.as_deref()).await?;
+            self.claim_name(name, device.signed_by.as_deref(), state).await?;
             advertiser = advertiser.on_network(self.node.kind().await?);
         } else if device.signed_by.is_some() {
             return Err(Error::usage("only a claimed device has a signer").next("also claim it"));

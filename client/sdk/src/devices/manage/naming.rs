@@ -37,6 +37,14 @@ pub struct NamedDevice {
     pub signer: String,
 }
 
+/// The caller's knowledge of a name among the published names of the account.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum NameState {
+    /// A claim reads all names of the account.
+    Unknown,
+    Free,
+}
+
 /// A name to publish.
 struct Naming<'a> {
     name: &'a DeviceName,
@@ -55,7 +63,7 @@ impl Manager {
             let next = format!("add and claim it with `weft device new {name} --claim`");
             return Err(self.registry.unknown(name).next(next));
         }
-        self.claim_name(name, signed_by).await
+        self.claim_name(name, signed_by, NameState::Unknown).await
     }
 
     /// As [`Self::claim`], also without an entry. A second call completes an interrupted one.
@@ -63,8 +71,10 @@ impl Manager {
         &self,
         name: &DeviceName,
         signed_by: Option<&str>,
+        state: NameState,
     ) -> Result<NamedDevice, Error> {
         let mut session = self.session().await?;
+        session.ledger.free_name = (state == NameState::Free).then(|| name.clone());
         let signer = self.signer(signed_by, &session.ledger).await?;
         let named = self.claim_and_publish(name, signer, &mut session).await;
         let is_refused = |error: &Error| error.result() == Some(ChangeResult::Refused);
@@ -206,7 +216,7 @@ pub(super) async fn withdraw(session: &mut Session, names: &[PublishedName]) -> 
 }
 
 /// The call id under which a repeat finds an open claim, until the name is published.
-fn claim_id(name: &DeviceName) -> String {
+pub fn claim_id(name: &DeviceName) -> String {
     format!("weft claim {name}")
 }
 
@@ -284,15 +294,23 @@ async fn handle_failed_claim(error: Error, name: &DeviceName, session: &Session)
     }
 }
 
+/// The payload that publishes `name`, and `signer` as the account that signs the readings.
+pub fn name_payload(name: &DeviceName, device: AccountRef, signer: Address) -> Payload {
+    let rights = PublishedName::rights(name.as_str(), device, signer);
+    let rights = rights.expect("each device name fits into a scope");
+    Payload::GrantIssuance(Box::new(GrantIssuance::New { rights, expiry: None }))
+}
+
 impl Naming<'_> {
     fn payload(&self) -> Payload {
-        let rights = PublishedName::rights(self.name.as_str(), self.device, self.signer);
-        let rights = rights.expect("each device name fits into a scope");
-        Payload::GrantIssuance(Box::new(GrantIssuance::New { rights, expiry: None }))
+        name_payload(self.name, self.device, self.signer)
     }
 
     /// Refuses a name that the owner has published for another device.
     async fn check(&self, Session { ledger, account, .. }: &Session) -> Result<(), Error> {
+        if ledger.free_name.as_ref() == Some(self.name) {
+            return Ok(());
+        }
         let names = ledger.node.names_by(&account.address().text(ledger.kind)).await?;
         let name = self.name;
         let is_other =

@@ -74,6 +74,6 @@ pub async fn next_key(session: &Session, device: &Device, file: &Path) -> Result
 }
 
 /// A key for one signature.
-pub(super) fn single_use_key() -> Result<HostKey, Error> {
+pub fn single_use_key() -> Result<HostKey, Error> {
     Ok(Seed::generate(Scheme::MlDsa44)?.key()?)
 }

@@ -55,27 +55,34 @@ impl LedgerState<'_> {
             || rights.parent.is_some_and(has_ended)
     }
 
-    /// The Grants and requests in all pages of an index that are neither over nor void.
-    fn valid_grants(&self, page: impl Fn(Option<BodyId>) -> Vec<BodyId>) -> Vec<Grant> {
-        let mut ids = Vec::new();
-        loop {
-            let further = page(ids.last().copied());
-            if further.is_empty() {
-                break;
-            }
-            ids.extend(further);
-        }
+    /// The Grants and requests with these ids that are neither over nor void.
+    fn valid_grants(&self, ids: &[BodyId]) -> Vec<Grant> {
         ids.iter().filter_map(|id| self.grant(id).ok()).filter(|it| !self.is_void(it)).collect()
     }
 }
 
+/// The ids in all pages of an index.
+fn all_ids(page: impl Fn(Option<BodyId>) -> Vec<BodyId>) -> Vec<BodyId> {
+    let mut ids = Vec::new();
+    loop {
+        let further = page(ids.last().copied());
+        if further.is_empty() {
+            return ids;
+        }
+        ids.extend(further);
+    }
+}
+
 impl Api {
-    /// All that [`grants`] lists for a giver, but the void ones.
-    pub(crate) async fn valid_grants_by(&self, giver: Address) -> ApiResult<Vec<Grant>> {
+    pub(crate) async fn grant_ids_by(&self, giver: Address) -> ApiResult<Vec<BodyId>> {
         self.read_ledger(move |ledger| {
-            ledger.valid_grants(|after| ledger.archive.grants_by(&giver, after, GRANTS_PER_PAGE))
+            all_ids(|after| ledger.archive.grants_by(&giver, after, GRANTS_PER_PAGE))
         })
         .await
+    }
+
+    pub(crate) async fn valid_grants(&self, ids: Vec<BodyId>) -> ApiResult<Vec<Grant>> {
+        self.read_ledger(move |ledger| ledger.valid_grants(&ids)).await
     }
 
     /// The newest name that the present owner has published, for each device that has one.
@@ -85,9 +92,9 @@ impl Api {
     ) -> ApiResult<BTreeMap<Address, String>> {
         self.read_ledger(move |ledger| {
             let named = devices.into_iter().filter_map(|device| {
-                let grants = ledger.valid_grants(|after| {
-                    ledger.archive.grants_to(&device, after, GRANTS_PER_PAGE)
-                });
+                let ids =
+                    all_ids(|after| ledger.archive.grants_to(&device, after, GRANTS_PER_PAGE));
+                let grants = ledger.valid_grants(&ids);
                 let names = grants.iter().filter_map(PublishedName::of);
                 Some((device, names.max_by_key(PublishedName::order)?.name))
             });
