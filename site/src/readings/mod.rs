@@ -99,6 +99,7 @@ pub(crate) fn local(site: &Site) -> Result<LocalReadings, Error> {
 
 fn local_row(stream: &LocalStream, gateway: &str, row: LiveRow) -> SiteRow {
     SiteRow {
+        signature: None,
         decoded: row.decoded,
         stream: stream.name().to_owned(),
         issuer: stream.shared().map_or(gateway, |device| &device.issuer).to_owned(),

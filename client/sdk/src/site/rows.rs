@@ -86,6 +86,9 @@ pub struct SiteRow {
     pub cut: bool,
     /// The place of a proved reading, or of its batch, in the ledger.
     pub position: Option<BodyPosition>,
+    /// The mark and the sensor of a signature that this program has verified. No site states them.
+    #[serde(skip)]
+    pub signature: Option<(String, String)>,
 }
 
 /// An answer that is read line by line.
@@ -108,15 +111,18 @@ struct Lines {
 impl From<FinalReading> for SiteRow {
     fn from(reading: FinalReading) -> Self {
         let position = Some(reading.position());
-        let FinalReading { decoded, stream, issuer, .. } = reading;
-        Self { decoded, stream, issuer, private: false, proved: true, cut: false, position }
+        let FinalReading { decoded, stream, issuer, signature, sensor, .. } = reading;
+        let signature = signature.zip(sensor);
+        Self { decoded, stream, issuer, private: false, proved: true, cut: false, position, signature }
     }
 }
 
 impl From<SiteRow> for FinalReading {
     fn from(row: SiteRow) -> Self {
         let position = row.position.unwrap_or(BodyPosition::UNKNOWN);
-        Self::at(position, row.decoded, row.stream, row.issuer)
+        let mut reading = Self::at(position, row.decoded, row.stream, row.issuer);
+        (reading.signature, reading.sensor) = row.signature.unzip();
+        reading
     }
 }
 
@@ -174,6 +180,7 @@ impl RowsAnswer {
         let mut rows = Vec::new();
         for reading in page.readings.into_iter().filter(|it| streams.contains_key(&it.stream)) {
             rows.push(SiteRow {
+                signature: None,
                 decoded: reading.decoded,
                 stream: reading.stream,
                 issuer: String::new(),
