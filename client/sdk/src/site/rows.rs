@@ -113,7 +113,16 @@ impl From<FinalReading> for SiteRow {
         let position = Some(reading.position());
         let FinalReading { decoded, stream, issuer, signature, sensor, .. } = reading;
         let signature = signature.zip(sensor);
-        Self { decoded, stream, issuer, private: false, proved: true, cut: false, position, signature }
+        Self {
+            decoded,
+            stream,
+            issuer,
+            private: false,
+            proved: true,
+            cut: false,
+            position,
+            signature,
+        }
     }
 }
 

@@ -1,0 +1,93 @@
+//! Device import: checks and adds a list of devices at a site, in as many requests as that takes.
+
+use std::collections::BTreeSet;
+
+use weft_registry::{DeviceName, Token};
+
+use super::Internal;
+use crate::{
+    Error, ErrorKind, NewDevice, Notes,
+    site::{
+        SiteClient,
+        device_lists::{DEVICES_MAX, DeviceList, ListCheck, ListItem, ListProgress},
+    },
+};
+
+/// A list of devices for a site.
+pub struct DeviceImport {
+    site: SiteClient,
+    /// A request without devices.
+    settings: DeviceList,
+    items: Vec<ListItem>,
+    notes: Notes,
+}
+
+impl Internal<'_> {
+    /// Begins an empty list. Each device gets privacy, batching, quota and input of `settings`.
+    pub fn device_import(&self, settings: NewDevice) -> Result<DeviceImport, Error> {
+        let NewDevice { public, batch, quota, input, .. } = settings;
+        Ok(DeviceImport {
+            site: self.require_site()?,
+            settings: DeviceList { public, batch, quota, input, ..DeviceList::default() },
+            items: Vec::new(),
+            notes: self.client.notes,
+        })
+    }
+}
+
+impl DeviceImport {
+    /// Extends the earlier rights that match a device to it.
+    pub const fn inherit(&mut self) {
+        self.settings.inherit = true;
+    }
+
+    /// The caller stores `token` before [`Self::add`], because the site keeps only its hash.
+    pub fn push(&mut self, name: DeviceName, token: Token, shown_name: Option<String>) {
+        self.items.push(ListItem { name, token, shown_name });
+    }
+
+    /// Checks all devices. The last request counts those of the others, for limits and balance.
+    pub async fn check(&self) -> Result<ListCheck, Error> {
+        let mut all = ListCheck::default();
+        for devices in self.items.chunks(DEVICES_MAX) {
+            let devices = devices.to_vec();
+            let request = DeviceList { devices, further: all.unclaimed, ..self.settings.clone() };
+            let answer = self.site.post::<ListCheck>(&["device-lists", "checks"], &request).await;
+            let part = answer.map_err(|error| match error.kind() {
+                ErrorKind::NotFound => {
+                    error.next("upgrade the site, or add each device with `weft device new`")
+                }
+                _ => error,
+            })?;
+            all.new += part.new;
+            all.unclaimed += part.unclaimed;
+            all.problems.extend(part.problems);
+            all.bonds = part.bonds;
+            all.limit = part.limit;
+        }
+        Ok(all)
+    }
+
+    /// Adds all devices. Returns the rights that leave one out, or have done so until now.
+    pub async fn add(&self) -> Result<BTreeSet<String>, Error> {
+        let total = self.items.len();
+        let mut withheld = BTreeSet::new();
+        let mut done = 0;
+        while done < total {
+            let devices = self.items.iter().skip(done).take(DEVICES_MAX).cloned().collect();
+            let request = DeviceList { devices, ..self.settings.clone() };
+            let answer = self.site.post::<ListProgress>(&["device-lists"], &request).await;
+            let part =
+                answer.map_err(|it| it.during(format!("stopped after {done} of {total}")))?;
+            if part.done == 0 {
+                return Err(Error::failed("the site has taken no device of a request"));
+            }
+            done += part.done;
+            withheld.extend(part.withheld);
+            if part.added > 0 && done < total {
+                self.notes.note(&format!("{done} of {total} devices"));
+            }
+        }
+        Ok(withheld)
+    }
+}
