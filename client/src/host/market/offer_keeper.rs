@@ -51,7 +51,7 @@ const OFFERS_PER_PAUSE: usize = 16;
 const DESCRIBE_PAUSE_MIN: Duration = Duration::from_secs(2);
 const DESCRIBE_PAUSE_MAX: Duration = Duration::from_secs(6 * 3_600);
 
-/// Number of stored readings from which no further chunk is opened for a missing description.
+/// Number of stored readings from which no further chunk is opened for the description.
 const STORED_READINGS: usize = 64;
 
 /// The offer of a sale, as last seen on the ledger.
@@ -94,8 +94,8 @@ pub(super) struct OfferKeeper {
 }
 
 impl Observations {
-    /// Continues the profile that is on the ledger. Without one, it observes the newest stored
-    /// chunks, because a finished table has no further readings.
+    /// Continues the profile that is on the ledger, with the newest stored chunks: a finished table
+    /// has no further readings, and a slow sensor needs hours to show a new rate.
     pub(super) async fn open(
         wanted: &WantedOffer,
         records: &SellerRecords,
@@ -103,17 +103,14 @@ impl Observations {
         has_readings: bool,
     ) -> Result<Self, MarketError> {
         let listed = wanted.details.profile.clone();
-        let is_described = listed.since.is_some();
         let observations = Self {
             signers: Mutex::new(Signers { sensor: listed.sensor.clone(), has_readings }),
             observer: Mutex::new(ProfileObserver::new(listed)),
             changed: Notify::new(),
             signers_changed: Notify::new(),
         };
-        if !is_described {
-            for reading in newest_readings(records, secret).await? {
-                observations.add(wanted.offer.stream.as_str(), &reading);
-            }
+        for reading in newest_readings(records, secret).await? {
+            observations.add(wanted.offer.stream.as_str(), &reading);
         }
         Ok(observations)
     }

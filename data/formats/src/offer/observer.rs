@@ -16,6 +16,9 @@ const NAME_BYTES_MAX: usize = 48;
 /// The first so many readings are decoded, and then one in so many.
 const DECODED: u64 = 64;
 
+/// Pause after which each reading is decoded, in ms.
+const SLOW_PAUSE_MS: u64 = 10_000;
+
 /// Number of recent pauses between readings, whose median is the interval.
 const PAUSES_MAX: usize = 33;
 
@@ -53,7 +56,9 @@ impl ProfileObserver {
             self.pauses_ms.pop_front();
         }
         self.count += 1;
-        if self.count <= DECODED || self.count.is_multiple_of(DECODED) {
+        // The next decoded reading of a slow sensor can be days away.
+        let is_slow = pause.is_some_and(|ms| ms >= SLOW_PAUSE_MS);
+        if is_slow || self.count <= DECODED || self.count.is_multiple_of(DECODED) {
             has_changed |= self.update_interval();
             for row in decode(stream, reading.content_type, &reading.bytes, time_ms) {
                 for field in row.series().fields.iter().filter(|it| it.value.value.is_some()) {
@@ -110,5 +115,17 @@ mod tests {
         let Profile { fields, interval_ms, since, .. } = observer.profile;
         let expected = ProfileField { name: "temp_degC".into(), unit: Some("degC".into()) };
         assert_eq!((fields, interval_ms, since), (vec![expected], Some(60_000), Some(60_000)));
+    }
+
+    #[test]
+    fn the_rate_of_a_burst_gives_way_to_that_of_a_slow_sensor() {
+        let mut observer = ProfileObserver::default();
+        let burst = (0..DECODED).map(|index| index * 42);
+        for ms in burst.chain((1..=17).map(|hour| hour * 3_600_000)) {
+            let time = Time::from_millis(ms);
+            let bytes = b"1".to_vec();
+            observer.observe("a", &Reading { time, content_type: ContentType::JSON, bytes });
+        }
+        assert!(observer.profile.interval_ms > Some(3_000_000));
     }
 }
