@@ -35,6 +35,7 @@ const KINDS = {
   login: "Login", code: "Unused login link", ticket: "Invitation", link: "Guest link",
   share: "Share", reader: "Reader token", query: "Query tokens", device: "Device token",
   alarm: "Alarm rule", receiver: "Receiver", schedule: "Scheduled reports",
+  hook: "Payment hook",
 };
 /** These stay after the end of their login, because they would otherwise fail unnoticed. */
 const LASTING_KINDS = ["device", "share", "alarm", "receiver", "schedule"];

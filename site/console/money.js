@@ -5,6 +5,7 @@ import { el, figure } from "../shared/dom.js";
 import { saveFile } from "../shared/download.js";
 import { amount, short, untrusted, whole } from "../shared/words.js";
 import { get, networkId, request } from "./api.js";
+import { creditSection } from "./credits.js";
 import { button, copyable, item, list, menu, note, section, toast } from "./forms.js";
 import { slot } from "./page.js";
 import { Payer } from "./payment.js";
@@ -51,6 +52,7 @@ export async function showMoney({ page, status }) {
       el("div", { class: "row" }, button("Pay", () => payer.askToPay(), "main"))),
     open.element,
     el("dl", { class: "figures amounts" }, balance.element),
+    creditSection(page),
     statementSection(page, status),
     section("Receive", null, el("div", { class: "inside form" },
       note("Members pay you by your name. Others need this address."),

@@ -6,13 +6,15 @@ import { pill, unitName, untrusted } from "../shared/words.js";
 import { get, post, remove } from "./api.js";
 import {
   ask, button, confirm, field, item, list, menu, note, notices, numberField, optionalNumber,
+  textBox,
 } from "./forms.js";
 import { groupBy } from "./quantities.js";
 import { counted, sentence, topicOf } from "./wording.js";
 
 /**
  * @typedef {object} Sale
- * @property {{stream: string, price: number, per?: string, title?: string, sample?: number}} terms
+ * @property {{stream: string, price: number, per?: string, title?: string, sample?: number,
+ *   description?: string, licence?: string}} terms
  * @property {boolean} suspended
  * @property {{stream: string, offer: string | null, unit: string | null, buyers: number,
  *   problem: string | null}[]} streams
@@ -31,8 +33,36 @@ export const saleList = (sales) => list(sales.map(({ terms, suspended, streams }
       problem && el("span", { class: "wrong" }, sentence(problem))],
     suspended && pill("warn", "Suspended"),
     offered.length > 0 && el("a", { class: "button small", href: "market" }, "See offer"),
+    !suspended && button("Change", () => askToChange(terms), "small"),
     button("Stop", end, "small"));
 }), "Nothing is for sale. Buyers pay for each reading, in the money of your network.");
+
+/** @param {Partial<Sale["terms"]>} terms */
+const termFields = ({ price = 1, per, title }) => [
+  numberField(`Price per ${unitName(per ?? "reading")} (${currencyName})`, "price",
+    { required: true, min: 1, step: 1, value: price }),
+  field("Title of the offer", { name: "title", value: title }, "Optional."),
+];
+
+/** @param {Sale["terms"]} terms those that the form lacks stay */
+function askToChange(terms) {
+  const description = textBox("Description", { name: "description" }, "Optional.");
+  description.querySelector("textarea")?.append(terms.description ?? "");
+  ask("Change this sale", {
+    fields: [...termFields(terms), description,
+      field("Licence", { name: "licence", value: terms.licence }, "Optional, such as CC-BY-4.0."),
+      note("After a new price, buyers get their deposits back. Subscribers continue if the price"
+        + " is within their limit.")],
+    action: "Save",
+    submit: async (values) => notices((await post("sales", {
+      ...terms,
+      price: Number(values.price),
+      title: values.title || null,
+      description: values.description || null,
+      licence: values.licence || null,
+    })).notes),
+  });
+}
 
 /**
  * @param {string} name of the device
@@ -46,12 +76,10 @@ export async function askToSell(name, streams) {
   const all = `${name}/#`;
   /** @param {string} stream */
   const fieldsOf = (stream) => {
-    const { price = 1, per, title, sample = 0 } = termsOf(stream) ?? {};
+    const sample = termsOf(stream)?.sample ?? 0;
     const samples = [["0", "None"], [String(sample || ""), "Some older readings"]];
     return [
-      numberField(`Price per ${unitName(per ?? "reading")} (${currencyName})`, "price",
-        { required: true, min: 1, step: 1, value: price }),
-      field("Title of the offer", { name: "title", value: title }, "Optional."),
+      ...termFields(termsOf(stream) ?? {}),
       menu("Free sample", "sample", sample === 0 ? samples : samples.toReversed()),
       stream === all && menu("Streams that you stopped selling", "relist",
         [["", "Leave them out"], [all, "Sell them again"]]),

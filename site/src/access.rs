@@ -63,6 +63,9 @@ pub(crate) struct Access {
     pub(crate) suspension: Option<Suspension>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) origins: Vec<Origin>,
+    /// The token of the payment hook.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) hook: Option<TokenHash>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -189,6 +192,10 @@ impl Access {
     pub(crate) fn find_login(&self, token: &TokenHash) -> Option<LoggedIn> {
         let (name, login) = self.logins.iter().find(|(_, login)| login.token.equals(token))?;
         Some(LoggedIn { name: Some(name.clone()), role: login.role, token: *token })
+    }
+
+    pub(crate) fn is_hook(&self, token: &str) -> bool {
+        self.hook.is_some_and(|hook| hook.matches(token.as_bytes()))
     }
 
     pub(crate) fn is_suspended(&self, grant: &str) -> bool {

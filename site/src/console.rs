@@ -28,6 +28,7 @@ static ASSETS: &[Asset] = &assets![
     "connection.js" SCRIPT,
     "console.css" STYLES,
     "credentials.js" SCRIPT,
+    "credits.js" SCRIPT,
     "describe.js" SCRIPT,
     "device.js" SCRIPT,
     "downloads.js" SCRIPT,

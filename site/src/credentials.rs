@@ -15,6 +15,7 @@ use weft_sdk::{
     site::{
         api::ListedShare,
         credentials::{CredentialKind, EndedCredential, ListedCredential},
+        credits::HOOK_NAME,
     },
 };
 
@@ -102,6 +103,7 @@ pub(crate) async fn end(
         }
         CredentialKind::Code => site.access.update(|it| Ok(it.login_codes.remove(&key))).map(drop),
         CredentialKind::Ticket => site.access.update(|it| Ok(it.tickets.remove(&key))).map(drop),
+        CredentialKind::Hook => site.access.update(|it| Ok(it.hook.take())).map(drop),
         CredentialKind::Link => site.access.update(|access| {
             access.end_link(&key);
             Ok(())
@@ -298,6 +300,10 @@ fn of_access(access: &Access, shares: &[ListedShare], now: u64) -> Vec<Credentia
     for (name, ticket) in &access.tickets {
         let opens = format!("joining the network, with a balance of {}", ticket.balance);
         all.push(Credential::new(CredentialKind::Ticket, name, opens).until(Some(ticket.until)));
+    }
+    if access.hook.is_some() {
+        let opens = "crediting addresses, up to its daily limit";
+        all.push(Credential::new(CredentialKind::Hook, HOOK_NAME, opens));
     }
     for (grant, link) in &access.links {
         let guest = access.guest(grant);

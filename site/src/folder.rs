@@ -16,6 +16,7 @@
 //! values.toml      descriptions of values, and the time zone
 //! stamps/          time stamps on all counts               stamps.toml   their authority
 //! journal.toml     the settings as the journal has recorded them; the gateway has its entries
+//! credits.toml     the limit of the payment hook, and the top-ups that wait for the owner
 //! abandoned/       ledgers that the site has left after a second history
 //! ```
 

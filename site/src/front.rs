@@ -7,6 +7,7 @@
 //! A login counts only over TLS or from this machine. An open answer ends with its login.
 
 mod admission;
+mod customers;
 mod devices;
 
 use std::{
@@ -34,6 +35,7 @@ use weft_registry::OperatorToken;
 use weft_sdk::{Error, ErrorKind};
 use weft_tls::Accepted;
 
+pub(crate) use self::admission::no_hook;
 use crate::{
     access::caller::{Admission, LoggedIn},
     api::{self, Refusal},
@@ -91,6 +93,9 @@ async fn handle(
     if admission == Admission::Visitor {
         request.extensions_mut().insert(Visitor);
     }
+    if let Some(answer) = customers::open(site, &mut request).await? {
+        return Ok(answer);
+    }
     let is_status = request.uri().path() == "/v1/status";
     let acting = login.as_ref().filter(|_| admission == Admission::Login);
     let mut response = dispatch(&front, request, acting).await.map_err(refusal)?;
@@ -117,7 +122,7 @@ fn abort_at(body: Body, ended: impl Future + Send + 'static) -> Body {
     }))
 }
 
-/// On this port, each caller is a buyer and nothing else, whatever token it sends.
+/// On this port, each caller is a buyer and nothing else. Only an account token counts.
 async fn handle_buyer(
     State(site): State<Weak<Site>>,
     mut request: Request,
@@ -128,9 +133,14 @@ async fn handle_buyer(
     if let Some(refused) = admission::refuse_buyer(&request) {
         return Err(refused);
     }
-    request.headers_mut().remove(AUTHORIZATION);
+    if customers::account_token(&request).is_none() {
+        request.headers_mut().remove(AUTHORIZATION);
+    }
     request.extensions_mut().insert(Visitor);
     let site = site.upgrade().ok_or_else(node_stopped).map_err(refusal)?;
+    if let Some(answer) = customers::open(&site, &mut request).await? {
+        return Ok(answer);
+    }
     let mut response = call_node(&site, request).await.map_err(refusal)?;
     response.headers_mut().insert(SITE_HEADER, HeaderValue::from_static("shop"));
     Ok(response)

@@ -25,6 +25,7 @@ mod console;
 pub mod copies;
 mod counter;
 mod credentials;
+mod credits;
 mod first_start;
 mod folder;
 mod front;

@@ -25,6 +25,7 @@ use crate::{
     alarms::AlarmStore,
     archive::{CheckedBackup, Existing, RestoredPlace, install},
     backup::{self, BackupState},
+    credits::Credits,
     first_start::open_members,
     folder::{Folder, cannot_use, read_optional, remove_file},
     journal, later_payments,
@@ -92,6 +93,7 @@ pub fn restore(
         folder.as_owner(|| Ok(read_optional(&folder.members()).unwrap_or_default()))?;
     let later_backups = folder.as_owner(|| Ok(BackupState::open(folder).ok()))?.map(|it| it.get());
     let later_reports = folder.as_owner(|| Ok(ScheduledReports::open(folder).ok()))?;
+    let later_credits = folder.as_owner(|| Ok(Credits::open(folder).ok()))?;
     let mut notes = Vec::new();
     let mut roster = Arc::default();
     install(backup, std::slice::from_ref(&place), |draft| {
@@ -110,6 +112,7 @@ pub fn restore(
         roster = restore_members(&draft, later_members.as_deref(), &mut notes)?;
         notes.extend(restore_backups(&draft, later_backups.as_deref())?);
         notes.extend(ScheduledReports::open(&draft)?.restore(later_reports.as_ref())?);
+        notes.extend(Credits::open(&draft)?.restore(later_credits.as_ref())?);
         if AlarmStore::open(&draft).is_ok_and(|alarms| alarms.has_rules()) {
             notes.push(
                 "note: the alarm rules of the backup apply at once, also those that you have \

@@ -341,6 +341,7 @@ impl SiteSettings {
     pub(crate) fn node(&self, folder: &Folder) -> Result<NodeSettings, Error> {
         let defaults = [
             Setting::new("api.open_offers", "true".to_owned()),
+            Setting::new("currency.seller", self.name.clone()),
             Setting::new("store.cache_bytes", NODE_CACHE_BYTES.to_string()),
             Setting::new("ingest.expanded_key_bytes", NODE_KEY_BYTES.to_string()),
             Setting::new("machine.live_bytes", NODE_LIVE_BYTES.to_string()),

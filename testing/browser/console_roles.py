@@ -195,7 +195,8 @@ def check_shop(owner: Tab, site: Site) -> None:
     expect(buyer.page.get_by_role("search")).to_have_count(1)
     buyer.look("shop")
     buyer.page.locator(".offer h2 a").click()
-    address = buyer.page.locator(".trade code", has_text="weft send").inner_text().split()[2]
+    address = buyer.page.locator(".funding").inner_text()
+    buyer.sees("Your prepaid credit")
     site.weft.run("send", address, "5000").ok()
     buyer.sees("5,000")
     buyer.page.get_by_role("combobox").select_option(label="All stored readings")
@@ -204,6 +205,8 @@ def check_shop(owner: Tab, site: Site) -> None:
     expect(buyer.page.locator(".trade .count")).not_to_have_text("0")
     expect(links).to_have_text(["API", "Health"])
     buyer.look("shop-offer")
+    buyer.open("market/bill")
+    buyer.sees("Top-up of 5,000 base units")
     buyer.open("streams")
     expect(buyer.page).to_have_url(f"{shop}/market#/market")
     # The client asks each node whether it has deleted readings, and expects this refusal.

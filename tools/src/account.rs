@@ -78,6 +78,10 @@ pub(crate) async fn ask_kind(settings: &Settings) -> Result<Option<NetworkKind>,
     Ok(kind.ok().and_then(Result::ok))
 }
 
+pub(crate) fn lacks_default_key() -> bool {
+    account::default_key_file().is_ok_and(|file| !file.exists())
+}
+
 /// The kind for a command that also works without a node. Asks only nodes that the user selected.
 pub(crate) async fn selected_kind(
     settings: &Settings,

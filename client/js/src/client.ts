@@ -10,8 +10,12 @@ import { type FollowOptions, follow } from "./follow.js";
 import type { CallOptions } from "./http.js";
 import { Key } from "./key.js";
 import { fetchSample } from "./market/batches.js";
-import { type Bill, type BillOptions, type Currency, bill, fetchCurrency } from "./market/bill.js";
+import { type Bill, type BillOptions, bill } from "./market/bill.js";
 import type { Ledger } from "./market/channels.js";
+import { type Currency, fetchCurrency } from "./market/currency.js";
+import {
+  type PaymentProof, type PaymentProofOptions, accountToken, paymentProofs,
+} from "./market/customer.js";
 import { type Offer, type OfferOptions, fetchOffer, searchOffers } from "./market/offers.js";
 import {
   type Bought, type PurchaseOptions, type Quote, type Refund, type TrustOptions,
@@ -205,7 +209,17 @@ export class Client {
 
   /** Lists each credit, debit, lock and refund of an account, with the balances around them. */
   async statement(options: StatementOptions = {}): Promise<Statement> {
-    return fetchStatement(this.nodes, options.account ?? await this.address(options), options);
+    if (options.account) return fetchStatement(this.nodes, options.account, options);
+    const token = await accountToken(this.ledger, options.signal);
+    return fetchStatement(this.nodes, await this.address(options), options, token);
+  }
+
+  /**
+   * Returns the proofs of the account's top-ups and payments at a shop, the oldest first. Keep
+   * them: they stay valid if the shop is restored from a backup.
+   */
+  paymentProofs(options: PaymentProofOptions = {}): Promise<PaymentProof[]> {
+    return paymentProofs(this.ledger, options);
   }
 
   /** Lists the offers that words, a unit, an area and a pattern select, or all. */
@@ -251,7 +265,7 @@ export class Client {
     return bill(this.ledger, options);
   }
 
-  /** Returns the name of the base unit and how to get it, if the node states them. */
+  /** Returns the name and the value of the base unit, and who sells it, as the node states them. */
   currency({ signal }: CallOptions = {}): Promise<Currency> {
     return fetchCurrency(this.nodes, signal);
   }

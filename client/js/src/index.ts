@@ -13,9 +13,9 @@ export {
 export type { FollowOptions } from "./follow.js";
 export type { CallOptions } from "./http.js";
 export { Key } from "./key.js";
-export {
-  type Bill, type BillOptions, type BillRow, type Currency, billToCsv,
-} from "./market/bill.js";
+export { type Bill, type BillOptions, type BillRow, billToCsv } from "./market/bill.js";
+export type { Currency } from "./market/currency.js";
+export type { PaymentProof, PaymentProofOptions } from "./market/customer.js";
 export type { Offer, OfferOptions } from "./market/offers.js";
 export type { Bought, PurchaseOptions, Quote, Refund, TrustOptions } from "./market/purchase.js";
 export type { StoreOptions } from "./market/stores.js";

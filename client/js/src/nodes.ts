@@ -20,6 +20,10 @@ export class Endpoint {
 
   constructor(readonly url: string, private readonly token?: string) {}
 
+  get hasToken(): boolean {
+    return Boolean(this.token);
+  }
+
   open(request: Request): Promise<Chunks> {
     return open(this.url, { token: this.token, ...request });
   }

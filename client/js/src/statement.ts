@@ -50,11 +50,13 @@ interface Page {
 
 export async function fetchStatement(
   nodes: Nodes, address: string, { partner, cause, signal, ...period }: StatementOptions,
+  token?: string,
 ): Promise<Statement> {
   const path = `/v1/accounts/${encodeURIComponent(address)}/statement`;
   const [since, until] = [period.since, period.until].map(toParameter);
+  const request = { path, signal, ...(token && { token }) };
   const fetch = (after?: string) =>
-    nodes.json<Page>({ path, query: { since, until, partner, cause, after }, signal });
+    nodes.json<Page>({ ...request, query: { since, until, partner, cause, after } });
   const [first, entries] = [await fetch(), [] as StatementEntry[]];
   for (let page = first; ; page = await fetch(page.next ?? undefined)) {
     for (const { time, amount, change, balance, ...entry } of page.entries) {

@@ -79,9 +79,9 @@ export async function toClaim(
 
 /** Fetches the proof of a transaction, a body or a member. Refuses the proof of another id. */
 export async function fetchProof(
-  nodes: Nodes, id: string, options: ProofOptions,
+  nodes: Nodes, id: string, options: ProofOptions, token?: string,
 ): Promise<Uint8Array> {
-  const proof = await fetchUnchecked(nodes, id, options);
+  const proof = await fetchUnchecked(nodes, id, options, token);
   const ids = await call("claimedIds", toHex(proof), ProofError);
   if (ids.includes(id.toLowerCase())) return proof;
   throw new ProofError(`the node sent the proof of ${ids[0]}, not of ${id}`);
@@ -89,10 +89,11 @@ export async function fetchProof(
 
 /** As `fetchProof`, for a caller that compares the id when it verifies the proof. */
 export function fetchUnchecked(
-  nodes: Nodes, id: string, { epoch, signal }: ProofOptions,
+  nodes: Nodes, id: string, { epoch, signal }: ProofOptions, token?: string,
 ): Promise<Uint8Array> {
   const path = `/v1/proofs/${encodeURIComponent(id)}`;
-  return waitForProof(nodes, { path, query: { trust: epoch, protocol: PROTOCOL }, signal });
+  const query = { trust: epoch, protocol: PROTOCOL };
+  return waitForProof(nodes, { path, query, signal, ...(token && { token }) });
 }
 
 /** Repeats a request for a proof until the validators have signed what the proof needs. */

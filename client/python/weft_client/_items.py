@@ -62,6 +62,7 @@ def offer(item: Any) -> Offer:
     texts = {name: item[name] for name in ("id", "seller", "stream", "title", "unit")}
     profile, activity = item.get("profile") or {}, item.get("activity") or {}
     interval, place = profile.get("interval_ms"), profile.get("place")
+    shop = item.get("shop") or {}
     return Offer(
         **texts,
         price=int(item["price"]),
@@ -75,6 +76,10 @@ def offer(item: Any) -> Offer:
         place=place and (place["lat"], place["lon"]),
         licence=profile.get("licence"),
         sensor=_offer_sensor(profile.get("sensor"), item.get("manufacturer")),
+        seller_name=shop.get("seller"),
+        contact=shop.get("contact"),
+        real_price=shop.get("price"),
+        real_price_per_day=shop.get("price_per_day"),
     )
 
 

@@ -109,6 +109,11 @@ class Offer:
     """Latitude and longitude."""
     licence: str | None = field(default=None, compare=False)
     sensor: OfferSensor | None = field(default=None, compare=False)
+    seller_name: str | None = field(default=None, compare=False)
+    contact: str | None = field(default=None, compare=False)
+    real_price: str | None = field(default=None, compare=False)
+    """The price in real money, such as "0.0007 EUR", if the shop states the value of a unit."""
+    real_price_per_day: str | None = field(default=None, compare=False)
 
 
 @dataclass(frozen=True)

@@ -11,6 +11,7 @@ use weft_core::{
 };
 
 use super::{
+    ShopFacts,
     content::offer::{self, Profile},
     text,
 };
@@ -55,6 +56,9 @@ pub struct DetailedOffer {
     /// The newest batches, in the answer to a search. Absent if the node shows none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub activity: Option<OfferActivity>,
+    /// Seller, contact and real prices, as far as the node states them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub shop: Option<ShopFacts>,
 }
 
 /// The newest batches of an offer, as the ledger has them.

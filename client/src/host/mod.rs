@@ -88,7 +88,7 @@ pub use clock::{
     CLOCK_DIFFERENCE_MAX, ClockComparison, clock_problem, machine_time, machine_uptime,
 };
 pub use counts::StreamCount;
-pub use currency::Currency;
+pub use currency::{Currency, ShopFacts};
 #[doc(hidden)]
 pub use delivery::Finding;
 pub use error::{ClientError, Problem};

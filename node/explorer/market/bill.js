@@ -5,7 +5,8 @@ import { currencyName, money } from "./currency.js";
 import { el, empty, panel, replace, table } from "../shared/dom.js";
 import { saveFile } from "../shared/download.js";
 import { nameOf } from "../shared/names.js";
-import { walletPanel } from "./wallet.js";
+import { proofsPanel } from "./proofs.js";
+import { isCustomer, walletPanel } from "./wallet.js";
 import { accountLink } from "./links.js";
 import { amount, unitName, untrusted } from "../shared/words.js";
 
@@ -24,12 +25,15 @@ const COLUMNS = [["Month", "", "Month of the delivery, in UTC"], ["Seller", ""],
 export async function billView(main) {
   const client = await buyer();
   const [bill, wallet] = await Promise.all([client.bill(), walletPanel(client)]);
+  const proofs = el("div", {});
   replace(main,
     el("div", { class: "title" }, el("h1", {}, "Your bill"),
       el("a", { href: "#/market" }, "All offers")),
     panel("Purchases in this browser", `in ${currencyName}`, bill.rows.length ? billOf(bill)
       : empty("No purchases", "This browser has bought nothing with its key.")),
-    el("div", { class: "columns trade" }, wallet.element));
+    el("div", { class: "columns trade" }, wallet.element), proofs);
+  // A browser without a store has bought nothing.
+  if (isCustomer()) proofsPanel(client).then((shown) => replace(proofs, shown), () => undefined);
   return wallet.end;
 }
 

@@ -8,12 +8,18 @@ const UNNAMED = "base units";
 export let currencyName = UNNAMED;
 /** @type {string | null} */
 export let howToGet = null;
+/**
+ * The shop that sells base units as prepaid credit, as far as the node states one.
+ * @type {{seller?: string, account?: string, contact?: string, value?: string, top_up?: string}}
+ */
+export let shop = {};
 
 /** Asks the node. Each view of the market does so first. */
 export async function loadCurrency() {
   const stated = await json("/v1/market/currency").catch(() => ({}));
   currencyName = stated.name ?? UNNAMED;
   howToGet = stated.how_to_get ?? null;
+  shop = stated;
 }
 
 /** @param {bigint | number | string} units */

@@ -3,11 +3,14 @@
 import { buyer, sentence } from "./buyer.js";
 import { el, empty, facts, panel, replace } from "../shared/dom.js";
 import { nameForm } from "../shared/names.js";
-import { json } from "../shared/node.js";
-import { fieldNames, freshness, perDay, price, sampleOf, sellerState } from "./offers.js";
+import { at, json } from "../shared/node.js";
+import {
+  fieldNames, freshness, perDay, price, sampleOf, sellerName, sellerState,
+} from "./offers.js";
 import { purchasePanel } from "./purchase.js";
+import { contactLink, shopNote } from "./shop.js";
 import { rememberOffer, unlistedNotice } from "./successor.js";
-import { walletPanel } from "./wallet.js";
+import { isCustomer, walletPanel } from "./wallet.js";
 import { accountLink, bodyLink, streamLink } from "./links.js";
 import { moment, relativeTime, span, untrusted } from "../shared/words.js";
 
@@ -32,10 +35,11 @@ export async function offerView(main, id) {
       offer && sellerState(offer), el("a", { href: "#/market" }, "All offers"),
       el("a", { href: "#/market/bill" }, "Your bill")),
     !offer && el("p", { class: "notice" }, unlistedNotice(id)),
-    trade,
+    shopNote(), trade,
     offer && el("div", { class: "columns" }, termsPanel(offer), claimsPanel(offer)),
     offer && el("p", { class: "note" }, "Buy with your own key: ",
-      el("code", {}, `weft market buy ${offer.id} --max 1000`),
+      el("code", {}, `weft market buy ${offer.id} --max 1000`,
+        isCustomer() && ` --node ${at("/.")}`),
       ". Add ", el("code", {}, "--since 7d --csv week.csv"), " for stored readings."));
   try {
     const client = await buyer();
@@ -56,6 +60,7 @@ const termsPanel = (offer) => panel("Terms and sample", "from the ledger",
     ["Stream", streamLink(offer.stream, offer.source)],
     ["Seller", sellerOf(offer)],
     signerOf(offer),
+    ...(offer.shop?.contact ? [["Contact", contactLink(offer.shop.contact)]] : []),
     ["Ends", relativeTime(offer.expiry), "A running seller renews its offer."],
     ["Offer", bodyLink(offer.id)],
   ])));
@@ -73,10 +78,12 @@ function signerOf({ profile, manufacturer }) {
 }
 
 /**
- * The ledger has no names, and each seller could claim any name. So the visitor gives one.
+ * The ledger has no names. A shop states its own, and the visitor can name each other seller.
  * @param {Offer} offer
  */
-function sellerOf({ seller }) {
+function sellerOf(offer) {
+  const { seller } = offer;
+  if (offer.shop?.seller) return el("span", {}, sellerName(offer), accountLink(seller));
   const link = el("span", {}, accountLink(seller));
   return el("div", { class: "row" }, link, el("details", {}, el("summary", {}, "Name this seller"),
     nameForm(seller, () => replace(link, accountLink(seller)))));

@@ -8,6 +8,7 @@ import { sparkline } from "../charts/sparkline.js";
 import { host } from "../shared/host.js";
 import { readerToken } from "../shared/token.js";
 import { accountLink } from "./links.js";
+import { shopNote } from "./shop.js";
 import { pill, relativeTime, span, unitName, untrusted } from "../shared/words.js";
 
 /** @typedef {import("../../../client/js/src/market/types.js").ListedOffer} Offer */
@@ -37,7 +38,7 @@ export async function offersView(main, query) {
     el("div", { class: "title" }, el("h1", {}, "Market"),
       el("p", { class: "lead" }, "Data streams for sale, paid per reading."),
       el("a", { href: "#/market/bill" }, "Your bill and key")),
-    searchForm(query), ownOffers(), cards, rest);
+    shopNote(), searchForm(query), ownOffers(), cards, rest);
   const wanted = INPUTS.flatMap(([name]) => (query.get(name) ? [[name, query.get(name)]] : []));
   const search = { ...Object.fromEntries(wanted), activity: "1", limit: String(PAGE) };
   let after = "0";
@@ -104,7 +105,7 @@ function card(offer) {
     el("p", {}, el("b", {}, price(offer)), perDay(offer) && ` · ${perDay(offer)}`),
     el("p", { class: "row" }, sellerState(offer), freshness(offer)),
     claimed && el("p", { class: "note" }, "The seller claims: ", untrusted(claimed)),
-    el("p", { class: "note" }, "Seller ", accountLink(offer.seller)));
+    el("p", { class: "note" }, "Seller ", sellerName(offer), accountLink(offer.seller)));
 }
 
 /**
@@ -153,11 +154,18 @@ export const freshness = ({ activity }) => el("span", { class: "note", title: "F
     : "This node does not show the newest batch");
 
 /** @param {Offer} offer */
-export const price = (offer) => `${money(offer.price)} per ${unitName(offer.unit)}`;
+export const sellerName = ({ shop }) => shop?.seller && [untrusted(shop.seller), " "];
+
+/** @type {(units: string | number, real?: string | null) => string} */
+const withReal = (units, real) => (real ? `${money(units)} (${real})` : money(units));
 
 /** @param {Offer} offer */
-export const perDay = ({ activity }) =>
-  (activity?.price_per_day ? `about ${money(Math.ceil(activity.price_per_day))} per day` : null);
+export const price = (offer) =>
+  `${withReal(offer.price, offer.shop?.price)} per ${unitName(offer.unit)}`;
+
+/** @param {Offer} offer */
+export const perDay = ({ activity, shop }) => (activity?.price_per_day
+  ? `about ${withReal(Math.ceil(activity.price_per_day), shop?.price_per_day)} per day` : null);
 
 /** @param {Offer} offer */
 export const fieldNames = ({ profile }) =>

@@ -2,13 +2,19 @@
 
 import { isKeySaved, requestPersistence, restoreKey, saveKey } from "./backup.js";
 import { sentence } from "./buyer.js";
-import { currencyName, howToGet, money } from "./currency.js";
+import { currencyName, howToGet, money, shop } from "./currency.js";
 import { el, panel, replace } from "../shared/dom.js";
 import { at, json, often } from "../shared/node.js";
+import { readerToken } from "../shared/token.js";
 import { accountLink } from "./links.js";
+import { keepProofs } from "./proofs.js";
+import { topUp } from "./shop.js";
 import { amount, untrusted } from "../shared/words.js";
 
 const UPDATE_MS = 3000;
+
+/** Whether the visitor has only a shop's ledger, and so needs its own proofs. */
+export const isCustomer = () => Boolean(shop.account) && !readerToken();
 
 /** @param {import("./buyer.js").Client} client */
 export async function walletPanel(client) {
@@ -17,8 +23,15 @@ export async function walletPanel(client) {
   const message = el("p", { class: "note message", role: "status" });
   const warning = el("p", { class: "notice", hidden: true }, "Save your key now. This browser has ",
     "the only copy, and may delete it. Safari does so after seven days without a visit.");
+  // The balance up to which this page has kept the proofs. The next update repeats a failure.
+  /** @type {bigint | undefined} */
+  let proven;
   const update = () => client.balance().then(async (units) => {
     replace(balance, amount(units));
+    if (isCustomer() && units !== proven) {
+      proven = units;
+      keepProofs(client).catch(() => (proven = undefined));
+    }
     const wasWarned = !warning.hidden;
     warning.hidden = await isKeySaved() || (units === 0n && !wasWarned);
     if (!wasWarned && !warning.hidden) requestPersistence();
@@ -48,15 +61,18 @@ export async function walletPanel(client) {
     return "The key is restored.";
   };
   const file = el("input", { type: "file", hidden: true, onchange: action(restore) });
-  const element = panel("Your account in this browser", accountLink(address),
+  const title = shop.seller ? "Your prepaid credit" : "Your account in this browser";
+  // The visitor of a shop has no account from which to run `weft send`.
+  const funding = howToGet || shop.seller ? address : `weft send ${address} 10000`;
+  const element = panel(title, accountLink(address),
     el("div", { class: "inside" },
       el("p", { class: "readout" }, balance, el("span", {}, untrusted(currencyName))),
       faucet.open && el("div", {}, el("button",
         { class: "button", type: "button", onclick: action(() => fund(address)) },
         "Get test money")),
-      howToGet && el("p", { class: "note" }, `How to get ${currencyName}: `, untrusted(howToGet)),
-      el("p", { class: "note" }, "This page keeps its own key in this browser, so send small ",
-        "amounts only: ", el("code", {}, howToGet ? address : `weft send ${address} 10000`)),
+      topUp(address),
+      el("p", { class: "note" }, "This page keeps its own key in this browser, so add small ",
+        "amounts only: ", el("code", { class: "funding" }, funding)),
       warning,
       el("div", { class: "row" }, file,
         el("button", { class: "button", type: "button", onclick: action(save) }, "Save key"),

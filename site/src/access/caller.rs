@@ -25,6 +25,7 @@ pub(crate) struct Caller {
     pub(crate) reader: Option<TokenReach>,
     pub(crate) is_local: bool,
     pub(crate) is_inside: bool,
+    pub(crate) is_hook: bool,
     pub(crate) finds_shop_open: bool,
 }
 
@@ -51,6 +52,7 @@ impl Caller {
             Principal::Buyer => (self.finds_shop_open, Admission::Visitor),
             Principal::Local => (self.is_local, Admission::Unchanged),
             Principal::Inside => (self.is_inside, Admission::Unchanged),
+            Principal::Hook => (self.is_hook, Admission::Unchanged),
             Principal::Reader => (self.reader.is_some(), Admission::Unchanged),
             Principal::FullReader => (self.reader == Some(TokenReach::All), Admission::Unchanged),
             Principal::Outsider

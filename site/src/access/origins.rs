@@ -101,6 +101,7 @@ impl Access {
                 CredentialKind::Code => drop(self.login_codes.remove(&origin.key)),
                 CredentialKind::Ticket => drop(self.tickets.remove(&origin.key)),
                 CredentialKind::Link => self.end_link(&origin.key),
+                CredentialKind::Hook => self.hook = None,
                 CredentialKind::Reader | CredentialKind::Query => origin.is_ended = true,
                 CredentialKind::Login
                 | CredentialKind::Share
@@ -142,6 +143,7 @@ impl Access {
             CredentialKind::Code => self.login_codes.contains_key(key),
             CredentialKind::Ticket => self.tickets.contains_key(key),
             CredentialKind::Link => self.links.contains_key(key),
+            CredentialKind::Hook => self.hook.is_some(),
             CredentialKind::Share => !self.ending.contains(key),
             CredentialKind::Reader
             | CredentialKind::Query

@@ -8,8 +8,8 @@ use axum::http::Method;
 use weft_sdk::site::credentials::LoginRole;
 
 use self::Principal::{
-    Buyer, CodeHolder, CommandSender, Device, FullReader, Guest, Inside, Local, Login, Outsider,
-    QueryHolder, Reader,
+    Buyer, CodeHolder, CommandSender, Device, FullReader, Guest, Hook, Inside, Local, Login,
+    Outsider, QueryHolder, Reader,
 };
 
 const VIEWER: Principal = Login(LoginRole::Viewer);
@@ -31,6 +31,8 @@ pub(crate) enum Principal {
     FullReader,
     /// A program on the site's machine that has read `operator.token` since the start.
     Inside,
+    /// The holder of the token of the payment hook.
+    Hook,
     /// A login with this role or a higher one.
     Login(LoginRole),
     // The routes of the following principals check the secret or the signature by themselves.
@@ -117,6 +119,16 @@ pub(crate) const TABLE: &[Row] = &[
         subject: "the bonds and deposits of an account; a buyer sees only those of the market",
         open_to: &[Buyer, Local, FullReader, VIEWER],
         routes: &["GET /v1/accounts/{address}/locks"],
+    },
+    Row {
+        subject: "statements; a buyer gets only its own, with an account token",
+        open_to: &[Buyer, FullReader, OWNER],
+        routes: &["GET /v1/accounts/{address}/statement"],
+    },
+    Row {
+        subject: "a buyer's own payments in one commit, with an account token",
+        open_to: &[Buyer],
+        routes: &["GET /v1/market/payments/{commit}"],
     },
     Row {
         subject: "posting transactions; a buyer posts only those of a purchase",
@@ -251,7 +263,6 @@ pub(crate) const TABLE: &[Row] = &[
             "GET /v1/dag",
             "GET /v1/evidence",
             "GET /v1/accounts/{address}/history",
-            "GET /v1/accounts/{address}/statement",
             "GET /v1/accounts/{address}/statement.csv",
             "GET /v1/accounts/{address}/received",
             "GET /v1/accounts/{address}/agreements",
@@ -387,6 +398,16 @@ pub(crate) const TABLE: &[Row] = &[
             "POST /site/v1/counts",
             "GET /site/v1/bill",
         ],
+    },
+    Row {
+        subject: "crediting a customer's payment",
+        open_to: &[Hook, OWNER],
+        routes: &["POST /site/v1/credits"],
+    },
+    Row {
+        subject: "the payment hook, and the top-ups that wait",
+        open_to: &[OWNER],
+        routes: &["GET /site/v1/credits", "POST /site/v1/credits/decisions", "POST /site/v1/hook"],
     },
     Row {
         subject: "importing readings, which passes quotas and alarms",

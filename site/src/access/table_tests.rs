@@ -94,6 +94,7 @@ fn each_caller_gets_its_own_routes_and_no_higher_ones() {
     let local = Caller { is_local: true, ..buyer };
     let reader = Caller { reader: Some(TokenReach::Streams), ..outsider };
     let [viewer, operator, owner] = LoginRole::ALL.map(|it| Caller { role: Some(it), ..outsider });
+    let hook = Caller { is_hook: true, ..outsider };
     let local_viewer = Caller { is_local: true, ..viewer };
     for (caller, route, expected) in [
         (outsider, "GET /healthz", Some(Unchanged)),
@@ -119,6 +120,10 @@ fn each_caller_gets_its_own_routes_and_no_higher_ones() {
         (operator, "POST /site/v1/login-codes", None),
         (operator, "PUT /admin/devices/door", None),
         (owner, "POST /site/v1/payments", Some(Login)),
+        (operator, "POST /site/v1/credits", None),
+        (hook, "POST /site/v1/credits", Some(Unchanged)),
+        (hook, "GET /site/v1/credits", None),
+        (hook, "POST /site/v1/credits/decisions", None),
     ] {
         let (method, path) = route.split_once(' ').unwrap();
         let row = find(&method.parse().unwrap(), path).unwrap();
@@ -134,6 +139,7 @@ fn name_of(principal: Principal) -> &'static str {
         Principal::Reader => "reader token",
         Principal::FullReader => "reader token with `--all`",
         Principal::Inside => "the site itself",
+        Principal::Hook => "token of the payment hook",
         Principal::Login(role) => role.name(),
         Principal::CodeHolder => "ticket or login code",
         Principal::Guest => "link",

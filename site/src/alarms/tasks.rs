@@ -128,6 +128,7 @@ async fn watch_storage(site: &Site) -> Infallible {
         site.alarms.report_problem("disk", disk);
         let copies = site.received.room_warning().map_or(BackupHealth::Fine, BackupHealth::Problem);
         site.alarms.report_problem("copies of shared devices", copies);
+        crate::credits::report(site);
         sleep(DISK_INTERVAL).await;
     }
 }

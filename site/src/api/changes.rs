@@ -20,7 +20,7 @@ use weft_sdk::{
         },
         payment::Payment,
     },
-    site::credentials::CredentialKind,
+    site::{credentials::CredentialKind, credits::GivenAmount},
 };
 
 use super::{Answer, JsonBody};
@@ -36,20 +36,12 @@ const TIMEOUT_MAX_MS: u64 = 120_000;
 pub(super) struct NewPayment {
     id: String,
     to: String,
-    amount: Amount,
+    amount: GivenAmount,
     #[serde(default)]
     reference: String,
     #[serde(default)]
     confirm_unpaid: bool,
     timeout_ms: Option<u64>,
-}
-
-/// An amount can exceed the integers of JavaScript.
-#[derive(Deserialize)]
-#[serde(untagged, expecting = "amount: expected a whole number, or its digits as a string")]
-enum Amount {
-    Number(u64),
-    Digits(String),
 }
 
 /// Answer of `POST /payments`.
@@ -74,10 +66,7 @@ pub(super) async fn pay(
     State(site): State<Arc<Site>>,
     JsonBody(request): JsonBody<NewPayment>,
 ) -> Answer<Paid> {
-    let amount = match &request.amount {
-        Amount::Number(amount) => *amount,
-        Amount::Digits(text) => text.parse().map_err(|it| Error::usage(it).during("amount"))?,
-    };
+    let amount = request.amount.parse()?;
     parse_address(&request.to).map_err(|error| {
         Error::usage(error).during("to").next("pass an address; GET /site/v1/members lists them")
     })?;

@@ -11,6 +11,7 @@ mod changes;
 mod chunks;
 mod committee;
 mod credentials;
+mod credits;
 mod device_lists;
 pub(crate) mod devices;
 mod download;
@@ -172,6 +173,7 @@ fn routes() -> Vec<Route> {
     routes.extend(routes_of_alarms());
     routes.extend(routes_of_values());
     routes.extend(routes_of_stamps());
+    routes.extend(routes_of_credits());
     routes
 }
 
@@ -248,6 +250,15 @@ fn routes_of_stamps() -> Vec<Route> {
         Route::new(Method::GET, "/stamps/list", stamps::list),
         Route::new(Method::POST, "/stamp-authority", stamps::set_authority),
         Route::new(Method::DELETE, "/stamp-authority", stamps::remove_authority),
+    ]
+}
+
+fn routes_of_credits() -> Vec<Route> {
+    vec![
+        Route::new(Method::POST, "/credits", credits::add),
+        Route::new(Method::GET, "/credits", credits::list),
+        Route::new(Method::POST, "/credits/decisions", credits::decide),
+        Route::new(Method::POST, "/hook", credits::change_hook),
     ]
 }
 

@@ -64,6 +64,7 @@ pub(crate) async fn of(site: &Site) -> Result<SiteStatus, Error> {
     warnings.extend(of_owner_key(site).await);
     warnings.extend(site.renewal.warning());
     warnings.extend(site.sales.warnings());
+    warnings.extend(site.credits.warning());
     warnings.extend(site.alarms.warnings());
     warnings.extend(of_running(site).await?);
     warnings.extend(site.counter.warning());

@@ -84,6 +84,11 @@ pub(super) async fn admit(
             return Err(problem(StatusCode::UNAUTHORIZED, "login", detail));
         }
     }
+    if row.has(Principal::Hook) && login.is_none() {
+        require_confidential(request).map_err(refusal)?;
+        let token = bearer_token(request.headers());
+        caller.is_hook = token.is_some_and(|token| site.access.get().is_hook(token));
+    }
     caller.is_local = row.has(Principal::Local) && is_local(site, request);
     if let Some(admission) = caller.admission(row) {
         return Ok(admission);
@@ -173,6 +178,9 @@ fn closed(
     {
         return for_part(part, error);
     }
+    if row.has(Principal::Hook) {
+        return refusal(no_hook());
+    }
     if part == Part::Api {
         return refusal(api::no_login("this route needs a login"));
     }
@@ -204,6 +212,11 @@ fn closed(
     }
 }
 
+pub(crate) fn no_hook() -> Error {
+    api::no_login("this route needs the token of the payment hook, or a login")
+        .next("a renewal or a restore ends that token; `weft market hook` gives a new one")
+}
+
 /// An error in the form that the clients of `part` expect.
 pub(super) fn for_part(part: Part, error: Error) -> Response {
     if part == Part::Api {
@@ -231,7 +244,7 @@ fn not_served(part: Part, unlisted: &Unlisted) -> Response {
 }
 
 /// A refusal in the form of node and gateway, whose clients show only the detail.
-fn problem(status: StatusCode, code: &str, detail: &str) -> Response {
+pub(super) fn problem(status: StatusCode, code: &str, detail: &str) -> Response {
     let body = json!({
         "type": format!("/problems/{code}"), "title": code.replace('_', " "),
         "status": status.as_u16(), "code": code, "detail": detail,

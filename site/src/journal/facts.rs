@@ -43,6 +43,7 @@ pub(super) enum Source {
     Shares,
     Acceptances,
     Sales,
+    Credits,
     Backups,
     Downloads,
     Renewals,
@@ -63,7 +64,7 @@ pub(super) enum Action {
 }
 
 impl Source {
-    pub(super) const ALL: [Self; 21] = [
+    pub(super) const ALL: [Self; 22] = [
         Self::Settings,
         Self::TimeZone,
         Self::Stamps,
@@ -82,6 +83,7 @@ impl Source {
         Self::Shares,
         Self::Acceptances,
         Self::Sales,
+        Self::Credits,
         Self::Backups,
         Self::Downloads,
         Self::Renewals,
@@ -115,6 +117,8 @@ impl Source {
             Self::Shares => ("share", [Always("added"), Always("changed"), Always("ended")]),
             Self::Acceptances => ("share", [Always("answered"), Always("answered"), Never]),
             Self::Sales => ("sale", [Always("added"), Always("changed"), Always("ended")]),
+            // The transfer of an approved one has its own entry.
+            Self::Credits => ("money", [Always("top-up held"), Always("top-up decided"), Never]),
             Self::Backups => ("backup", usual),
             Self::Downloads => ("backup", [Always("downloaded"), Never, Never]),
             Self::Renewals => ("key", [Always("renewal confirmed"), Never, Never]),
@@ -146,9 +150,7 @@ impl Source {
             Self::Logins => named(access.logins.iter().map(|(name, login)| {
                 (name, json!({ "role": login.role, "#token": digest(&login.token) }))
             })),
-            Self::Tokens => named(tokens::stored(site)?.iter().map(|token| {
-                (&token.name, json!({ "read": token.read, "all": token.all, "until": token.until }))
-            })),
+            Self::Tokens => all_tokens(site)?,
             Self::Tickets => named(access.tickets.iter().map(|(name, ticket)| {
                 let balance = ticket.balance.to_string();
                 let secret = digest(&ticket.secret);
@@ -158,6 +160,7 @@ impl Source {
             Self::Shares => given_shares(site).await?,
             Self::Acceptances => site.received.choice_facts(),
             Self::Sales => sales(site),
+            Self::Credits => named(site.credits.facts()),
             Self::Backups => backups(site),
             Self::Downloads => {
                 let state = site.backups.state.get();
@@ -217,6 +220,18 @@ fn settings(site: &Site) -> Result<Facts, Error> {
         all.insert(key, if is_hidden { json!({ "#value": digest(&text) }) } else { text.into() });
     }
     Ok(named(all))
+}
+
+fn all_tokens(site: &Site) -> Result<Facts, Error> {
+    let readers = tokens::stored(site)?.into_iter().map(|token| {
+        (token.name, json!({ "read": token.read, "all": token.all, "until": token.until }))
+    });
+    // No reader token has a space in its name.
+    let hook = site.access.get().hook.map(|token| {
+        let limit = site.credits.daily_limit().to_string();
+        ("payment hook".to_owned(), json!({ "daily_limit": limit, "#token": digest(&token) }))
+    });
+    Ok(named(readers.chain(hook)))
 }
 
 impl DeviceFacts {

@@ -18,7 +18,11 @@ use weft_registry::parse_address;
 use weft_sdk::{Error, session::once};
 
 use super::{Entry, facts::Source, routes::current_actor, write};
-use crate::{api::devices::records, owner::UsedSequences, site::Site};
+use crate::{
+    api::devices::records,
+    owner::{UsedSequences, credit},
+    site::Site,
+};
 
 /// Signers that wait for their body. A further one replaces the oldest, whose entry then lacks it.
 const SIGNERS_MAX: usize = 4_096;
@@ -188,7 +192,8 @@ async fn describe(
                 members.insert("reference".to_owned(), reference.into());
             }
             let subject = if let [only] = &*names { only.clone() } else { "several".to_owned() };
-            ("money", "paid", subject, Some(new))
+            let action = if credit::id_of(payload).is_some() { "credited" } else { "paid" };
+            ("money", action, subject, Some(new))
         }
         Payload::ChannelOpen(open) => {
             let new =

@@ -10,7 +10,7 @@ use serde::Deserialize;
 
 use super::{
     facts::Source::{
-        self, Acceptances, Backups, Codes, Devices, Downloads, Erasures, Logins, Members,
+        self, Acceptances, Backups, Codes, Credits, Devices, Downloads, Erasures, Logins, Members,
         Receivers, Renewals, Rights, Rules, Sales, Schedules, Shares, Stamps, Tickets, TimeZone,
         Tokens, Values,
     },
@@ -96,6 +96,8 @@ const EFFECTS: &[(Effect, &[&str])] = &[
         &["DELETE /site/v1/partners/{name}", "PATCH /site/v1/members/{name}"],
     ),
     (Effect::Changes(&[Members, Tickets]), &["POST /site/v1/partners"]),
+    (Effect::Changes(&[Credits]), &["POST /site/v1/credits", "POST /site/v1/credits/decisions"]),
+    (Effect::Changes(&[Tokens]), &["POST /site/v1/hook"]),
     (Effect::Changes(&[Tickets]), &["POST /site/v1/tickets"]),
     (Effect::Changes(&[Codes]), &["POST /site/v1/login-codes"]),
     (Effect::Changes(&[Tokens]), &["POST /site/v1/tokens", "DELETE /site/v1/tokens/{name}"]),
@@ -223,6 +225,11 @@ async fn named_device(route: &str, request: &mut Request) -> Option<String> {
     let body = read_body(std::mem::take(request.body_mut())).await.ok()?;
     *request.body_mut() = body.clone().into();
     serde_json::from_slice(&body).ok().map(|NamedBody { name }| name)
+}
+
+/// Runs `work` for a caller that has a name in the journal, but no login.
+pub(crate) async fn acting_as<T>(actor: &str, work: impl Future<Output = T>) -> T {
+    ACTOR.scope(actor.to_owned(), work).await
 }
 
 /// The login whose request the present task serves.

@@ -19,11 +19,15 @@ use weft_core::{
     codec::Decode as _,
     digest::BodyId,
     time::Time,
-    tx::{Payload, Transaction},
+    tx::{Payload, SealedBody, Transaction},
 };
 use weft_sdk::{
     Error, ErrorKind,
-    session::{once, owner::UNCONFIRMED},
+    session::{
+        journal::{Record, Settled},
+        once,
+        owner::UNCONFIRMED,
+    },
 };
 use weft_text::format::date;
 
@@ -104,6 +108,14 @@ struct LaterPayment {
     found_at: u64,
 }
 
+/// A payment that a scan has met.
+struct Found {
+    body: BodyId,
+    payment: LaterPayment,
+    /// The record of a top-up, whose reference has its id.
+    credit: Option<Record>,
+}
+
 impl State for Scanned {}
 impl State for Listed {}
 
@@ -167,6 +179,16 @@ impl LaterPayments {
         scanned.restored.iter().filter(|it| it.time >= time.as_millis()).map(|it| it.commit).min()
     }
 
+    /// The time of the last start from a copy.
+    pub(super) fn last_restore(&self) -> Option<Time> {
+        self.scanned.get().restored.last().map(|it| Time::from_millis(it.time))
+    }
+
+    /// The reason for which a scan can have missed payments.
+    pub(super) fn blind_spot(&self) -> Option<String> {
+        self.listed.get().blind_spot(machine_time().as_millis())
+    }
+
     /// Takes a payment off the list, because its id is known now.
     pub(super) fn explain(&self, body: BodyId) -> Result<(), Error> {
         let body = body.to_string();
@@ -203,18 +225,21 @@ impl LaterPayments {
             has_missing |= self.scan_range(site, range, &mut found).await?;
         }
         if !found.is_empty() {
-            let mut unrecorded = found.iter().map(|(body, _)| *body).collect();
+            let mut unrecorded = found.iter().map(|it| it.body).collect();
             super::journal(site).await?.remove_recorded(&mut unrecorded);
-            found.retain(|(body, _)| unrecorded.contains(body));
+            found.retain(|it| unrecorded.contains(&it.body));
         }
         // A gap that the ledger has closed has no body either.
         let is_pruned = has_missing && lacks_commit(site, before.commit + 1).await?;
         if is_pruned || !found.is_empty() {
             self.listed.update(|listed| {
-                let payments = found.into_iter().map(|(_, payment)| payment);
+                let payments = found.iter().map(|it| it.payment.clone());
                 listed.add(payments, is_pruned, machine_time().as_millis());
                 Ok(())
             })?;
+        }
+        for record in found.iter().filter_map(|it| it.credit.as_ref()) {
+            super::credit::adopt(site, record).await?;
         }
         self.store(used)
     }
@@ -225,7 +250,7 @@ impl LaterPayments {
         &self,
         site: &Site,
         range: Range<u64>,
-        found: &mut Vec<(BodyId, LaterPayment)>,
+        found: &mut Vec<Found>,
     ) -> Result<bool, Error> {
         let first_foreign = range.start.max(self.first_counter.get().copied().unwrap_or(0));
         let mut missing = range.end.saturating_sub(first_foreign);
@@ -240,7 +265,7 @@ impl LaterPayments {
             // The bodies of a page are usually the newest ones.
             self.signed().iter().any(|body| unknown.remove(body) && unknown.is_empty());
             for entry in page.items.iter().filter(|entry| unknown.contains(&entry.body)) {
-                found.extend(read_payment(site, entry).await?.map(|it| (entry.body, it)));
+                found.extend(read_payment(site, entry).await?);
             }
             if page.next.0 <= next {
                 break;
@@ -271,22 +296,29 @@ async fn lacks_commit(site: &Site, index: u64) -> Result<bool, Error> {
 }
 
 /// `None` if the body has moved no money.
-async fn read_payment(site: &Site, entry: &HistoryEntry) -> Result<Option<LaterPayment>, Error> {
+async fn read_payment(site: &Site, entry: &HistoryEntry) -> Result<Option<Found>, Error> {
     let is_applied = entry.fate.outcome.as_ref().is_some_and(TxOutcome::is_applied);
     if !is_applied || matches!(entry.content, BodyView::Data(_)) {
         return Ok(None);
     }
     let bytes = site.node_client().transaction_bytes(entry.id).await?;
-    let body = Transaction::from_bytes(&bytes).map_err(Error::failed)?.body;
+    let Transaction { body, seal, .. } = Transaction::from_bytes(&bytes).map_err(Error::failed)?;
     if !moves_money(&body.payload) {
         return Ok(None);
     }
-    Ok(once::summary(&body.payload, site.plan.kind).map(|summary| LaterPayment {
+    let Some(summary) = once::summary(&body.payload, site.plan.kind) else { return Ok(None) };
+    let payment = LaterPayment {
         body: entry.body.to_string(),
-        summary,
+        summary: summary.clone(),
         signed_at: body.time.as_millis().min(INTEGER_MAX),
         found_at: machine_time().as_millis(),
-    }))
+    };
+    let credit = super::credit::id_of(&body.payload).map(|id| {
+        let mut record = Record::new(SealedBody { body, seal }, Some(summary), Some(id));
+        record.settled = Some(Settled::of(Some(entry.id), entry.fate.clone()));
+        record
+    });
+    Ok(Some(Found { body: entry.body, payment, credit }))
 }
 
 /// The highest integer of TOML.
@@ -313,6 +345,10 @@ impl Listed {
                 date(*signed_at)
             ));
         }
+        self.blind_spot(now)
+    }
+
+    fn blind_spot(&self, now: u64) -> Option<String> {
         self.pruned_at.filter(|time| is_kept(*time, now)).map(|time| {
             format!(
                 "the owner made transactions before {} that this site lacks, as after a restore, \

@@ -3,6 +3,7 @@
 //! ```text
 //! change   a change of the site itself, such as the Grant of a share
 //! claims   the claims and names of many devices, which wait for the ledger together
+//! credit   a top-up of a customer, under the id of its payment provider
 //! ids      the rule that decides what a call with an id does
 //! later    the payments that the ledger has and this folder lacks
 //! sweep    records the results for which no caller has waited
@@ -19,6 +20,7 @@
 
 mod change;
 pub(crate) mod claims;
+pub(crate) mod credit;
 mod ids;
 mod later;
 mod sweep;
@@ -129,7 +131,10 @@ impl Signer {
 
 impl OwnerSigner for Site {
     fn sign(&self, order: Order) -> Reply<'_, Signed> {
-        Box::pin(sign(self, order))
+        Box::pin(async move {
+            order.once.as_deref().into_iter().try_for_each(credit::refuse_id)?;
+            sign(self, order).await
+        })
     }
 
     fn deliver(&self, delivery: Delivery) -> Reply<'_, Delivered> {
@@ -154,6 +159,7 @@ impl OwnerSigner for Site {
         Box::pin(async move {
             let id = record.once.as_deref().unwrap_or_default();
             once::check_id(id)?;
+            credit::refuse_id(id)?;
             let lock = SigningLock::acquire(self).await?;
             if let Some(record) = lock.check(&record, id)
                 && lock.journal.find_id(id)?.is_none()
@@ -239,11 +245,7 @@ async fn sign(site: &Site, mut order: Order) -> Result<Signed, Error> {
             break;
         }
         drop(lock);
-        let mut is_current = site.signer.is_current.subscribe();
-        timeout(LEDGER_TIME, is_current.wait_for(|it| *it))
-            .await
-            .map(drop)
-            .map_err(|_| stalled())?;
+        await_current(site).await?;
         lock = SigningLock::acquire(site).await?;
     }
     if is_guarded {
@@ -254,16 +256,12 @@ async fn sign(site: &Site, mut order: Order) -> Result<Signed, Error> {
             site.signer.later.require_none(summary.as_deref().unwrap_or_default())?;
         }
     }
-    let sealed = lock.seal(&order).await?;
-    crate::journal::note_signature(site, sealed.body.id(), Some(&order.payload))?;
-    // The store of the seller keeps its batches.
-    if sealed.body.readings().next().is_none() {
-        lock.journal.replace(&Record::new(sealed.clone(), summary, order.once))?;
-    }
-    if moves_money(&order.payload) {
-        site.signer.has_signed.notify_one();
-    }
-    Ok(sealed.into())
+    lock.sign_new(&order).await
+}
+
+async fn await_current(site: &Site) -> Result<(), Error> {
+    let mut is_current = site.signer.is_current.subscribe();
+    timeout(LEDGER_TIME, is_current.wait_for(|it| *it)).await.map(drop).map_err(|_| stalled())
 }
 
 async fn deliver(site: &Site, delivery: Delivery) -> Result<Delivered, Error> {
@@ -352,6 +350,22 @@ impl<'a> SigningLock<'a> {
         Ok(Reserved { first: first.0, count })
     }
 
+    /// Signs and stores a new body.
+    async fn sign_new(&mut self, order: &Order) -> Result<Signed, Error> {
+        let site = self.site;
+        let sealed = self.seal(order).await?;
+        crate::journal::note_signature(site, sealed.body.id(), Some(&order.payload))?;
+        // The store of the seller keeps its batches.
+        if sealed.body.readings().next().is_none() {
+            let summary = once::summary(&order.payload, site.plan.kind);
+            self.journal.replace(&Record::new(sealed.clone(), summary, order.once.clone()))?;
+        }
+        if moves_money(&order.payload) {
+            site.signer.has_signed.notify_one();
+        }
+        Ok(sealed.into())
+    }
+
     async fn seal(&mut self, order: &Order) -> Result<SealedBody, Error> {
         let Order { payload, sequence, lasting, .. } = order;
         let key = self.account.signer();
@@ -379,7 +393,9 @@ impl<'a> SigningLock<'a> {
             let commit = self.poster.node().commit(None).await.ok();
             if !lasting {
                 let ledger_time = Time::from_millis(commit.as_ref().map_or(0, |it| it.time));
-                draft = draft.expires(machine_time().max(ledger_time) + LIFETIME);
+                let is_credit = order.once.as_deref().is_some_and(credit::is_id);
+                let lifetime = if is_credit { credit::LIFETIME } else { LIFETIME };
+                draft = draft.expires(machine_time().max(ledger_time) + lifetime);
             }
             if needs_beacon && let Some(beacon) = commit.and_then(|commit| commit.beacon()) {
                 draft = draft.beacon(beacon);

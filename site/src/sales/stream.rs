@@ -17,9 +17,8 @@ use weft_sdk::{
 
 use super::{StreamProgress, await_set, notes::NOTES, stored::StoredSale};
 use crate::{
-    api::values::find_streams,
     site::Site,
-    values::{self, api::Description, newest, offer},
+    values::{self, api::Description, offer, sensors::NewestReading},
 };
 
 /// First and longest pause after a failure.
@@ -53,6 +52,7 @@ impl StreamTasks<'_> {
         let mut backoff = Backoff::new(RETRY_PAUSE_MIN, RETRY_PAUSE_MAX);
         let mut collisions = 0;
         let mut next_permit = None;
+        let mut seen = Vec::new();
         while !*self.is_closing.borrow() && sales.get().offered.contains(stream) {
             let sale = sales.get().sale_of(stream).cloned();
             let revision = sale.as_ref().map(|sale| sale.revision);
@@ -67,7 +67,9 @@ impl StreamTasks<'_> {
                     self.await_change(stream, revision).await;
                     continue;
                 }
-                Some(sale) => self.sell(stream, &sale, permit).await.map(|next| next_permit = next),
+                Some(sale) => {
+                    self.sell(stream, &sale, &mut seen, permit).await.map(|next| next_permit = next)
+                }
             };
             let Err(error) = result else {
                 backoff.reset();
@@ -106,10 +108,12 @@ impl StreamTasks<'_> {
         stream: &str,
         revision: u64,
         stated: &[Description],
+        seen: &mut Vec<NewestReading>,
     ) -> ChangePermit<'_> {
         tokio::select! {
             () = self.await_change(stream, Some(revision)) => {}
             () = offer::await_change(self.site, stream, stated) => {}
+            () = Box::pin(offer::await_field(self.site, stream, stated, seen)) => {}
         }
         tokio::select! {
             biased;
@@ -124,11 +128,12 @@ impl StreamTasks<'_> {
         &self,
         stream: &str,
         stored: &StoredSale,
+        seen: &mut Vec<NewestReading>,
         permit: ChangePermit<'_>,
     ) -> Result<ChangePermit<'_>, Error> {
         let sales = &self.site.sales;
         let stated = offer::published(&values::own_descriptions(self.site), stream);
-        let sale = match Box::pin(self.start(stream, stored, &stated, permit)).await {
+        let sale = match Box::pin(self.start(stream, stored, &stated, seen, permit)).await {
             Ok(Some(sale)) => sale,
             Ok(None) => return Ok(None),
             Err(error) if error.code() == Some(SaleDetails::ENDED) => {
@@ -146,7 +151,7 @@ impl StreamTasks<'_> {
         let mut next_permit = None;
         let served = tokio::select! {
             biased;
-            permit = self.await_stop(stream, stored.revision, &stated) => {
+            permit = self.await_stop(stream, stored.revision, &stated, seen) => {
                 next_permit = permit;
                 Ok(())
             }
@@ -168,6 +173,7 @@ impl StreamTasks<'_> {
         stream: &str,
         stored: &StoredSale,
         stated: &[Description],
+        seen: &mut Vec<NewestReading>,
         permit: ChangePermit<'_>,
     ) -> Result<Option<Sale>, Error> {
         let _permit = match permit {
@@ -181,9 +187,8 @@ impl StreamTasks<'_> {
         let mut options = stored.terms.apply(self.options.clone())?;
         options.streams = self.site.sales.get().offered.len();
         if options.describe && !stated.is_empty() {
-            let readings =
-                newest::load(self.site, &find_streams(self.site, stream).await?, 1).await?;
-            offer::describe(&mut options, stated.to_vec(), &readings);
+            offer::look(self.site, stream, seen).await?;
+            offer::describe(&mut options, stated.to_vec(), seen);
         }
         let sale = self.source.sell(stream, &self.seller.with_terms(options)).await?;
         sale.map(Some).ok_or_else(|| {

@@ -4,16 +4,24 @@
 //!
 //! Invariant: an offer states only the descriptions of fields that its stream has.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, time::Duration};
 
-use weft_core::tx::Title;
-use weft_sdk::SellOptions;
+use tokio::time::sleep;
+use weft_core::{time::Backoff, tx::Title};
+use weft_sdk::{Error, SellOptions};
 
-use super::{Descriptions, api::Description, sensors::NewestReading};
-use crate::site::Site;
+use super::{Descriptions, api::Description, newest, sensors::NewestReading};
+use crate::{api::values::find_streams, site::Site};
 
 /// Maximum length of the text with the owner's own one, in bytes. The profile needs the rest.
 const TEXT_BYTES_MAX: usize = 600;
+
+/// Kept readings of one stream. Later fields and series are then not described.
+const SEEN_MAX: usize = 256;
+
+/// First and longest pause between two looks for a described field that a stream has not had yet.
+const FIELD_PAUSE_MIN: Duration = Duration::from_secs(5);
+const FIELD_PAUSE_MAX: Duration = Duration::from_secs(600);
 
 /// The parts of the descriptions that an offer of `stream` can state.
 pub(crate) fn published(all: &[Description], stream: &str) -> Vec<Description> {
@@ -38,7 +46,53 @@ pub(crate) async fn await_change(site: &Site, stream: &str, stated: &[Descriptio
     }
 }
 
-/// Adds `stated` to the options of a sale, for the fields of the stream's newest `readings`.
+/// Adds those of the newest readings of `stream` to `seen` that have a further field or series.
+pub(crate) async fn look(
+    site: &Site,
+    stream: &str,
+    seen: &mut Vec<NewestReading>,
+) -> Result<(), Error> {
+    for reading in newest::load(site, &find_streams(site, stream).await?, 1).await? {
+        let of_series = || seen.iter().filter(|earlier| earlier.tags == reading.tags);
+        let is_known = |name: &str| of_series().any(|earlier| has_field(earlier, name));
+        let is_new =
+            of_series().count() == 0 || reading.values.iter().any(|it| !is_known(&it.name));
+        if is_new && seen.len() < SEEN_MAX {
+            seen.push(reading);
+        }
+    }
+    Ok(())
+}
+
+/// Returns when `stream` has a described field that the readings in `seen` have lacked.
+pub(crate) async fn await_field(
+    site: &Site,
+    stream: &str,
+    stated: &[Description],
+    seen: &mut Vec<NewestReading>,
+) {
+    let lacking = |seen: &[NewestReading]| {
+        let fields = stated.iter().filter_map(|it| it.field.as_deref());
+        fields.filter(|name| !seen.iter().any(|reading| has_field(reading, name))).count()
+    };
+    let before = lacking(seen);
+    if before == 0 {
+        return std::future::pending().await;
+    }
+    let mut backoff = Backoff::new(FIELD_PAUSE_MIN, FIELD_PAUSE_MAX);
+    while lacking(seen) == before {
+        sleep(backoff.next_pause()).await;
+        if let Err(error) = look(site, stream, seen).await {
+            tracing::debug!(stream, %error, "the offer keeps its description");
+        }
+    }
+}
+
+fn has_field(reading: &NewestReading, name: &str) -> bool {
+    reading.values.iter().any(|value| value.name == name)
+}
+
+/// Adds `stated` to the options of a sale, for the fields of the stream's `readings`.
 pub(crate) fn describe(
     options: &mut SellOptions,
     stated: Vec<Description>,

@@ -1,7 +1,7 @@
 //! `weft status`: shows the state of a node and its peers.
 
 use serde_json::{Value, json};
-use weft_client::host::{Peer, ReadinessCheck, Status};
+use weft_client::host::{Peer, ReadinessCheck, Status, codes};
 
 use crate::{
     failure::Failure, output::Output, print::retention::RetentionStatus, target::Target,
@@ -22,7 +22,15 @@ pub(crate) struct Args {
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let node = args.target.client()?;
     let status = node.status().await?;
-    let peers = node.peers().await?;
+    let peers = match node.peers().await {
+        Err(error) if error.has_code(codes::UNAUTHORIZED) => {
+            return Err(Failure::from(error).next(
+                "only the owner of a site sees its status; as a buyer, use `weft market list`, \
+                 `weft balance` and `weft statement`",
+            ));
+        }
+        peers => peers?,
+    };
     // A proxy may pass only the routes below /v1.
     let checks = node.readiness().await.map(|readiness| readiness.checks).ok();
     let failed = checks.map(|checks| Vec::from_iter(checks.into_iter().filter(|check| !check.ok)));

@@ -1,16 +1,13 @@
 // Bill of a buyer: its payments by month of delivery, seller and stream, from its own records.
 
 import { toCsvLine } from "../csv.js";
-import { RefusedError, UsageError } from "../errors.js";
-import type { Nodes } from "../nodes.js";
+import { UsageError } from "../errors.js";
 import { call } from "../wasm.js";
 import { Channels, type Ledger } from "./channels.js";
+import { fetchCurrency } from "./currency.js";
 import { RecordKeeper } from "./record.js";
 import { type StoreOptions, Stores } from "./stores.js";
 import type { PurchaseRecord } from "./types.js";
-
-/** The name of the base unit and how to get it, as far as the node's operator states them. */
-export interface Currency { name?: string; howToGet?: string }
 
 export interface BillOptions extends StoreOptions {
   /** One month in UTC, such as `"2027-01"`. Default: all. */
@@ -46,18 +43,6 @@ export interface BillRow {
 /** The columns of `weft market bill --csv`. */
 const HEADER = "month,side,account,partner,partner_name,stream,unit,quantity,unit_price,amount," +
   "currency,undelivered,lapsed,unconfirmed\n";
-
-export async function fetchCurrency(nodes: Nodes, signal?: AbortSignal): Promise<Currency> {
-  try {
-    const request = { path: "/v1/market/currency", signal };
-    const stated = await nodes.json<{ name: string | null; how_to_get: string | null }>(request);
-    return { name: stated.name ?? undefined, howToGet: stated.how_to_get ?? undefined };
-  } catch (error) {
-    // An older node lacks the route.
-    if (error instanceof RefusedError) return {};
-    throw error;
-  }
-}
 
 export async function bill(ledger: Ledger, options: BillOptions): Promise<Bill> {
   const { month, signal } = options;

@@ -11,6 +11,7 @@ import type { Nodes } from "../nodes.js";
 import type { Poster } from "../poster.js";
 import type { Submitter } from "../submitter.js";
 import { type Sealed, call } from "../wasm.js";
+import { fetchCurrency, fundingAdvice } from "./currency.js";
 import type { RecordKeeper } from "./record.js";
 import type { Channel, ListedOffer } from "./types.js";
 
@@ -135,8 +136,10 @@ export class Channels {
     await keeper.save({ channel: undefined });
     if (outcome.code !== "insufficient") throw withoutEffect(id, outcome, "refused");
     const least = await fetchDepositMin(ledger, signal);
+    const address = await ledger.poster.address(signal);
+    const advice = fundingAdvice(await fetchCurrency(ledger.nodes, signal), address);
     const detail = `insufficient balance for a deposit of ${deposit}; the minimum deposit is ` +
-      `${least}, and its unused part returns; fund the account`;
+      `${least}, and its unused part returns; ${advice}`;
     throw withoutEffect(id, { ...outcome, detail }, "refused");
   }
 

@@ -38,6 +38,8 @@ export interface Offer {
    * Signatures do not prove completeness.
    */
   sensor?: { address: string; isPartial: boolean; manufacturer?: string };
+  /** Statements of the shop: its name and contact, and the prices in real money. */
+  shop?: { seller?: string; contact?: string; price?: string; pricePerDay?: string };
   /** Statements of the seller, which nobody has checked. */
   claims: {
     description: string;
@@ -112,9 +114,19 @@ function toOffer({ id, seller, stream, title, unit, profile = {}, ...more }: Lis
       address: profile.sensor.address, isPartial: profile.sensor.partial ?? false,
       manufacturer: more.manufacturer,
     },
+    ...(more.shop && { shop: toShop(more.shop) }),
     claims: {
       description: more.description ?? "", fields, intervalMs, since: start, place, licence,
     },
+  };
+}
+
+function toShop(stated: NonNullable<ListedOffer["shop"]>): Offer["shop"] {
+  return {
+    seller: stated.seller ?? undefined,
+    contact: stated.contact ?? undefined,
+    price: stated.price ?? undefined,
+    pricePerDay: stated.price_per_day ?? undefined,
   };
 }
 

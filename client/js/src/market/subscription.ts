@@ -8,7 +8,7 @@ import type { PaidReading } from "../buy.js";
 import { UsageError, WeftError, hasCode, isTransient } from "../errors.js";
 import { call } from "../wasm.js";
 import { toReadings } from "./batches.js";
-import { fetchCurrency } from "./bill.js";
+import { fetchCurrency } from "./currency.js";
 import { type Ledger, fetchDepositMin } from "./channels.js";
 import { listOffers, toTerms } from "./offers.js";
 import { type PurchaseOptions, type TrustOptions, toAmount } from "./purchase.js";

@@ -20,6 +20,7 @@ export interface ListedOffer {
   };
   manufacturer?: string;
   activity?: { committed: number; price_per_day: number | null };
+  shop?: Record<"seller" | "contact" | "price" | "price_per_day", string | null>;
 }
 
 /** The sensor that signs the readings of an offer. `partial`: the offer also has other readings. */

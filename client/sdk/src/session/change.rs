@@ -214,7 +214,10 @@ impl Change {
         match self.acknowledged() {
             Err(error) if error.code() == Some("insufficient") => {
                 let currency = poster.node().currency().await;
-                let next = currency.with_advice(error.next_step().unwrap_or_default());
+                let mut next = currency.with_advice(error.next_step().unwrap_or_default());
+                if let Some(advice) = currency.top_up_advice(&poster.address()) {
+                    next = format!("{next}; {advice}");
+                }
                 Err(error.next(next))
             }
             result => result,

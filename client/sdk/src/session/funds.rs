@@ -94,11 +94,11 @@ impl Funds {
         let kind = node.kind().await?;
         let address = account.text(kind);
         let missing = total.0 - balance.0;
-        let next = match kind {
+        let currency = node.currency().await;
+        let next = currency.top_up_advice(&address).unwrap_or_else(|| match kind {
             NetworkKind::Test => format!("get test money with `weft faucet {address}`"),
             NetworkKind::Public => format!("fund the account with `weft send {address} {missing}`"),
-        };
-        let currency = node.currency().await;
+        });
         let needs = currency.amount(needs);
         let cause = format!("insufficient balance: the account needs {needs}, has {has}");
         Err(Error::new(ErrorKind::Refused, currency.with_advice(cause)).next(next))

@@ -53,6 +53,10 @@ const REPORT_TIME: Duration = Duration::from_secs(3);
 const DONE_AGE_MIN: Duration = Duration::from_secs(90 * 24 * 3_600);
 const DONE_COUNT_MIN: usize = 10_000;
 
+/// Start of the call ids of a shop's top-ups. No argument of a program can contain it. These ids
+/// are never deleted, because a payment provider can repeat a payment of any age.
+pub const CREDIT_ID_PREFIX: &str = "\0";
+
 /// A signed body.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Record {
@@ -375,7 +379,12 @@ impl Journal {
         }
         // One call in 256 pays for the listing.
         if record.once.is_some() && record.body.starts_with("00") {
-            let older = self.list(DONE).into_iter().rev().skip(DONE_COUNT_MIN);
+            let lasting = format!("id-{}", hex(CREDIT_ID_PREFIX.as_bytes()));
+            let mut files = self.list(DONE);
+            files.retain(|(_, path)| {
+                path.file_name().is_some_and(|name| !name.to_string_lossy().starts_with(&lasting))
+            });
+            let older = files.into_iter().rev().skip(DONE_COUNT_MIN);
             for (_, path) in older.filter(|(age, _)| *age > DONE_AGE_MIN) {
                 let _ = fs::remove_file(path);
             }

@@ -51,6 +51,8 @@ pub enum CredentialKind {
     Receiver,
     /// A schedule of reports.
     Schedule,
+    /// The token with which a payment provider credits addresses.
+    Hook,
 }
 
 /// An entry of `GET /credentials`.
@@ -113,7 +115,7 @@ impl LoginRole {
 }
 
 impl CredentialKind {
-    const ALL: [Self; 11] = [
+    const ALL: [Self; 12] = [
         Self::Login,
         Self::Code,
         Self::Ticket,
@@ -125,6 +127,7 @@ impl CredentialKind {
         Self::Alarm,
         Self::Receiver,
         Self::Schedule,
+        Self::Hook,
     ];
 
     pub const fn name(self) -> &'static str {
@@ -140,6 +143,7 @@ impl CredentialKind {
             Self::Alarm => "alarm",
             Self::Receiver => "receiver",
             Self::Schedule => "schedule",
+            Self::Hook => "hook",
         }
     }
 

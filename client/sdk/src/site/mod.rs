@@ -3,10 +3,12 @@
 //! A site is one process with node, gateway and the owner's account (docs/spec/site.md). Its
 //! context has one URL for node and gateway, the login as operator token, and the key `site:owner`.
 
+pub mod account_token;
 pub mod api;
 mod client;
 pub mod code;
 pub mod credentials;
+pub mod credits;
 pub mod device_lists;
 pub mod finder;
 pub mod imports;

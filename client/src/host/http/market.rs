@@ -113,6 +113,19 @@ impl NodeClient {
         stated.unwrap_or_default().checked()
     }
 
+    /// Returns the bodies of a commit that have moved the money of the account whose token this
+    /// client has. Only a site has this route.
+    #[doc(hidden)]
+    pub async fn own_payments(&self, commit: u64) -> Result<Vec<BodyId>, ClientError> {
+        #[derive(serde::Deserialize)]
+        struct Answer {
+            #[serde(with = "crate::host::text::list")]
+            bodies: Vec<BodyId>,
+        }
+        let path = ["v1", "market", "payments", &commit.to_string()];
+        self.json(&path, &[]).await.map(|answer: Answer| answer.bodies)
+    }
+
     /// Returns the index of the oldest commit that the node keeps; 1 for a complete history.
     pub(crate) async fn lowest_commit(&self) -> Result<u64, ClientError> {
         let status: serde_json::Value = self.json(&["v1", "status"], &[]).await?;

@@ -47,33 +47,73 @@ pub struct CurrencyConfig {
     /// empty.
     #[serde(deserialize_with = "currency_advice")]
     pub how_to_get: String,
+    /// Value of one base unit in real money, such as `0.0001 EUR`. Offers then also show real
+    /// prices. Default empty.
+    #[serde(deserialize_with = "currency_value")]
+    pub value: String,
+    /// Name of the shop that sells base units as prepaid credit. Default empty, and at a
+    /// site its name.
+    #[serde(deserialize_with = "shop_text")]
+    pub seller: String,
+    /// The way to reach that shop, such as a mail address. Default empty.
+    #[serde(deserialize_with = "shop_text")]
+    pub contact: String,
+    /// URL of a page that sells base units. The address of the buyer replaces `{address}`, or else
+    /// becomes the parameter `address`. Default empty.
+    #[serde(deserialize_with = "top_up_link")]
+    pub top_up: String,
 }
 
 impl CurrencyConfig {
     /// The texts as the API states them.
     pub fn stated(&self) -> Currency {
-        Currency::new(&self.name, &self.how_to_get)
+        let mut currency = Currency::new(&self.name, &self.how_to_get);
+        currency.value = Some(self.value.clone());
+        currency.seller = Some(self.seller.clone());
+        currency.contact = Some(self.contact.clone());
+        currency.top_up = Some(self.top_up.clone());
+        currency.checked()
     }
+}
+
+/// Reads a text that is empty, or that `field` keeps through [`Currency::checked`].
+fn stated_text<'de, D: Deserializer<'de>>(
+    from: D,
+    field: fn(&mut Currency) -> &mut Option<String>,
+    expected: &str,
+) -> Result<String, D::Error> {
+    let text = String::deserialize(from)?;
+    let mut currency = Currency::default();
+    *field(&mut currency) = Some(text.clone());
+    if text.is_empty() || field(&mut currency.checked()).is_some() {
+        return Ok(text);
+    }
+    Err(D::Error::custom(format!("expected {expected}")))
 }
 
 fn currency_name<'de, D: Deserializer<'de>>(from: D) -> Result<String, D::Error> {
-    let text = String::deserialize(from)?;
-    if text.is_empty() || Currency::new(&text, "").name.is_some() {
-        return Ok(text);
-    }
     let limit = Currency::NAME_BYTES_MAX;
-    Err(D::Error::custom(format!(
-        "expected one line of at most {limit} bytes, with no digit first"
-    )))
+    let expected = format!("one line of at most {limit} bytes, with no digit first");
+    stated_text(from, |it| &mut it.name, &expected)
 }
 
 fn currency_advice<'de, D: Deserializer<'de>>(from: D) -> Result<String, D::Error> {
-    let text = String::deserialize(from)?;
-    if text.is_empty() || Currency::new("", &text).how_to_get.is_some() {
-        return Ok(text);
-    }
-    let limit = Currency::HOW_TO_GET_BYTES_MAX;
-    Err(D::Error::custom(format!("expected one line of at most {limit} bytes")))
+    let expected = format!("one line of at most {} bytes", Currency::HOW_TO_GET_BYTES_MAX);
+    stated_text(from, |it| &mut it.how_to_get, &expected)
+}
+
+fn currency_value<'de, D: Deserializer<'de>>(from: D) -> Result<String, D::Error> {
+    stated_text(from, |it| &mut it.value, "a number with a point and a code, such as 0.0001 EUR")
+}
+
+fn shop_text<'de, D: Deserializer<'de>>(from: D) -> Result<String, D::Error> {
+    let expected = format!("one line of at most {} bytes", Currency::TEXT_BYTES_MAX);
+    stated_text(from, |it| &mut it.contact, &expected)
+}
+
+fn top_up_link<'de, D: Deserializer<'de>>(from: D) -> Result<String, D::Error> {
+    let expected = "a short URL without spaces, such as https://pay.example.org/?for={address}";
+    stated_text(from, |it| &mut it.top_up, expected)
 }
 
 /// Further keys of `[api]`.

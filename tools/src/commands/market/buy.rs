@@ -79,7 +79,7 @@ pub(crate) struct Args {
     local: bool,
     /// Only state the price of the period, or of all stored readings; locks nothing
     #[arg(long, conflicts_with_all = ["from", "limit", "csv", "refund"])]
-    quote: bool,
+    pub(super) quote: bool,
     /// At the end, ask the seller to return the rest of the deposit at once
     #[arg(long)]
     refund: bool,
@@ -115,7 +115,7 @@ pub(crate) struct Args {
     #[arg(long)]
     trust_node: bool,
     #[command(flatten)]
-    context: ContextArgs,
+    pub(super) context: ContextArgs,
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {

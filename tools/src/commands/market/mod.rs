@@ -8,8 +8,11 @@
 mod bill;
 mod buy;
 mod channels;
+mod credits;
 mod offers;
+mod proofs;
 mod revenue;
+mod sale_events;
 mod sales;
 mod sell;
 mod subscribe;
@@ -19,7 +22,10 @@ use weft_core::{market::terms::WITHDRAW_DELAY, units::Amount};
 use weft_market::drive::ChannelSettings;
 
 use crate::{
-    args::once::{Once, tracked},
+    args::{
+        market::ContextArgs,
+        once::{Once, tracked},
+    },
     failure::Failure,
     output::Output,
 };
@@ -50,7 +56,11 @@ enum Command {
     Sales(sales::Args),
     /// Seller: end an offer; its bond returns, and its running seller stops
     End(offers::EndArgs),
-    /// Search the offers by words, unit and area
+    /// Seller: create, renew or end the token with which a payment provider credits customers
+    Hook(credits::HookArgs),
+    /// Seller: list the top-ups that wait for you, decide them, or replay a provider's list
+    Credits(credits::Args),
+    /// Search the offers by words, unit and area, also of several shops
     List(offers::ListArgs),
     /// Buyer: show free sample readings of an offer
     Sample(buy::SampleArgs),
@@ -62,6 +72,8 @@ enum Command {
     Channels(channels::ListArgs),
     /// List purchases and sales by month, partner and stream, with quantities and prices
     Bill(bill::Args),
+    /// Buyer: save and check the proofs of your top-ups and payments at a shop
+    Proofs(proofs::Args),
     /// Seller: show the revenue of an account from its channels, and unclaimed payments
     Revenue(revenue::Args),
     /// Seller: collect the payments of buyers; `sell` does this by itself while it runs
@@ -88,10 +100,18 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         Command::Sell(args) => sell::run(*args, output).await,
         Command::Sales(args) => sales::run(args, output).await,
         Command::End(args) => offers::end(args, output).await,
+        Command::Hook(args) => credits::hook(args, output).await,
+        Command::Credits(args) => credits::run(args, output).await,
+        Command::Proofs(args) => proofs::run(args, output).await,
         Command::List(args) => offers::list(args, output).await,
         Command::Sample(args) => buy::sample(args, output).await,
-        Command::Buy(args) => buy::run(args, output).await,
-        Command::Subscribe(args) => subscribe::run(args, output).await,
+        Command::Buy(args) if args.quote => buy::run(args, output).await,
+        Command::Buy(args) => {
+            keeping_proofs(args.context.clone(), buy::run(args, output), output).await
+        }
+        Command::Subscribe(args) => {
+            keeping_proofs(args.context.clone(), subscribe::run(args, output), output).await
+        }
         Command::Channels(args) => channels::list(args, output).await,
         Command::Bill(args) => bill::run(args, output).await,
         Command::Revenue(args) => revenue::run(args, output).await,
@@ -100,4 +120,12 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         Command::Withdraw(args) => tracked(channels::withdraw(args, output)).await,
         Command::TopUp(args) => args.run(async |args| channels::top_up(args, output).await).await,
     }
+}
+
+async fn keeping_proofs(
+    context: ContextArgs,
+    purchase: impl Future<Output = Result<(), Failure>>,
+    output: Output,
+) -> Result<(), Failure> {
+    context.client(output)?.internal().keeping_proofs(&context.dir, purchase).await
 }

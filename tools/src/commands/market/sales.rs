@@ -2,7 +2,7 @@
 
 use serde_json::json;
 use weft_sdk::Settings;
-use weft_text::ids::short;
+use weft_text::{format::price_unit, ids::short};
 
 use crate::{failure::Failure, output::Output, print::list::List, target::open_client};
 
@@ -43,7 +43,10 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
                 "price": price, "unit": sold.unit, "offer": sold.offer, "buyers": sold.buyers,
                 "problem": sold.problem });
             list.add(&value, || {
-                let price = sold.unit.iter().fold(amount.clone(), |it, unit| it + " per " + unit);
+                let price = match &sold.unit {
+                    Some(unit) => format!("{amount} per {}", price_unit(unit)),
+                    None => amount.clone(),
+                };
                 let offer = sold.offer.as_ref().map(short).unwrap_or_default();
                 [sold.stream.clone(), pattern.clone(), price, offer, format!("{state}{detail}")]
             })?;

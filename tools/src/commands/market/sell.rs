@@ -11,7 +11,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     future::pending,
-    net::SocketAddr,
+    net::{IpAddr, SocketAddr},
     path::{Path, PathBuf},
     pin::pin,
     sync::Arc,
@@ -58,6 +58,7 @@ use weft_text::{
     parse::{Item, parse_content_type, parse_start, wildcard_filter},
 };
 
+use super::sale_events::{show_event, show_summary};
 use crate::{
     args::market::ContextArgs,
     devices::RegistryArgs,
@@ -254,6 +255,14 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         return Err(Failure::usage(format!("--except needs a pattern, not {:?}", args.stream))
             .next("omit --except, or sell a pattern such as 'box-7/#'"));
     }
+    // A script or a service has a pipe as its input, also if it means the stream of the site.
+    if !is_named && has_input() && !client.internal().newest_live(&args.stream).await?.is_empty() {
+        let name = quote(&args.stream);
+        let cause = format!("{name} is a private stream of your site, and the command has input");
+        return Err(Failure::usage(cause).next(format!(
+            "sell the stream with --site or --from-stream {name}, or the input with a last `-`"
+        )));
+    }
     // An invalid file fails before an offer is listed.
     let file = args.csv.as_deref().filter(|path| path.is_file());
     let file = file.map(|path| TableFile::open(path, &args.format, output)).transpose()?.flatten();
@@ -313,7 +322,8 @@ async fn sell_at_site(terms: &SaleTerms, client: &Client, output: Output) -> Res
     let partners = client.internal().partners().await.unwrap_or_default();
     let has_partners = partners.iter().any(|partner| partner.card.is_some());
     let price = terms.price;
-    let amount = client.node().currency().await.amount(price);
+    let currency = client.node().currency().await;
+    let amount = currency.amount(price);
     let mut failures = Vec::new();
     for sold in &streams {
         let stream = &sold.stream;
@@ -352,10 +362,30 @@ async fn sell_at_site(terms: &SaleTerms, client: &Client, output: Output) -> Res
              network"
         ));
     }
+    if status.shop.is_some() && is_local(host) {
+        output.note(&format!(
+            "note: only your own network reaches {host}; for other buyers, start the site with its \
+             public name: `weft up --host NAME`"
+        ));
+    }
+    if currency.contact.is_none() && currency.top_up.is_none() && currency.how_to_get.is_none() {
+        output.note(
+            "note: strangers cannot see how to pay you; start the site with `weft up --set \
+             node.currency.contact=MAIL`, or with node.currency.top_up=URL",
+        );
+    }
     output.note(&format!("end it    weft market end {}", quote(&terms.stream)));
     let Some(first) = failures.first() else { return Ok(()) };
     let cause = format!("{} streams are not for sale yet, such as {first}", failures.len());
     Err(Failure::new(Exit::Refused, cause).next("the site retries; see `weft market sales`"))
+}
+
+fn is_local(host: &str) -> bool {
+    match host.parse() {
+        Ok(IpAddr::V4(ip)) => ip.is_private() || ip.is_loopback() || ip.is_link_local(),
+        Ok(IpAddr::V6(ip)) => ip.is_unique_local() || ip.is_loopback(),
+        Err(_) => host.strip_suffix(".local").is_some() || !host.contains('.'),
+    }
 }
 
 /// Recent chunks: the time of the first one, and their number.
@@ -711,47 +741,6 @@ async fn show_offer(
     let unit = price_unit(unit);
     output.show(&value, || {
         format!("selling {stream:?} for {price} per {unit}; command for buyers:\n  {buy}")
-    })
-}
-
-/// `stream` names the sale in a seller of many, whose text has no line per chunk or payment.
-fn show_event(event: SaleEvent, stream: Option<&str>, output: Output) -> Result<(), Failure> {
-    let (mut value, text) = match event {
-        SaleEvent::Published { chunk, readings, batch, .. } => (
-            json!({ "event": "published", "chunk": chunk, "readings": readings,
-                "batch": batch.to_string() }),
-            format!("chunk {chunk}: {readings} readings for sale"),
-        ),
-        SaleEvent::Paid { channel, ticks, .. } => (
-            json!({ "event": "paid", "channel": channel.to_string(), "ticks": ticks }),
-            format!("paid: {ticks} units in total by channel {channel}"),
-        ),
-        SaleEvent::Claimed { channel, ticks, amount, .. } => (
-            json!({ "event": "claimed", "channel": channel.to_string(), "ticks": ticks,
-                "paid_out": amount.to_string() }),
-            format!("collected: {ticks} paid units of channel {channel}, {amount} paid out"),
-        ),
-        _ => return Ok(()),
-    };
-    let Some((stream, fields)) = stream.zip(value.as_object_mut()) else {
-        return output.show(&value, || text);
-    };
-    if !output.is_json() && !matches!(event, SaleEvent::Claimed { .. }) {
-        return Ok(());
-    }
-    fields.insert("stream".to_owned(), stream.into());
-    output.show(&value, || format!("{stream:?}: {text}"))
-}
-
-fn show_summary(sales: &[SaleSummary], output: Output) -> Result<(), Failure> {
-    let channels: usize = sales.iter().map(|sale| sale.channels).sum();
-    let ticks: u64 = sales.iter().map(|sale| sale.ticks).sum();
-    let unclaimed: u64 = sales.iter().map(|sale| sale.unclaimed).sum();
-    let value = json!({ "event": "summary", "channels": channels, "ticks": ticks.to_string(),
-        "unclaimed": unclaimed.to_string() });
-    output.show(&value, || {
-        let ticks = ticks.saturating_sub(unclaimed);
-        format!("stopped: payments for {ticks} units from {channels} channels collected")
     })
 }
 

@@ -19,6 +19,7 @@ mod rights;
 mod sales;
 mod schedules;
 mod shared;
+mod shop;
 mod witness;
 
 use std::{

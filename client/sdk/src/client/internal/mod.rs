@@ -15,6 +15,7 @@ mod market;
 pub mod read;
 mod rights;
 pub mod sales;
+pub mod shop;
 pub mod site;
 mod stamps;
 pub mod tail;

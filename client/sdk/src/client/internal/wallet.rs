@@ -146,8 +146,10 @@ impl Internal<'_> {
         mut visit: impl FnMut(StatementEntry) -> Result<(), E>,
     ) -> Result<Statement, E> {
         let mut whole: Option<Statement> = None;
+        let customer = self.node_of_customer().await?;
+        let node = customer.as_ref().map_or(&self.client.node, |(node, _)| node);
         loop {
-            let mut page = self.client.node.statement(address, &query).await.map_err(|error| {
+            let mut page = node.statement(address, &query).await.map_err(|error| {
                 let is_old = error.has_code(codes::NOT_FOUND);
                 let error = Error::from(error);
                 if is_old { error.next("this node has no statements; upgrade it") } else { error }
@@ -223,7 +225,9 @@ impl Internal<'_> {
         patience: Duration,
     ) -> Result<Vec<u8>, Error> {
         let id = self.transaction_id(id).await?;
-        Ok(proof::fetch(&self.client.node, id, epoch, patience).await?.to_bytes())
+        let customer = self.node_of_customer().await?;
+        let node = customer.as_ref().map_or(&self.client.node, |(node, _)| node);
+        Ok(proof::fetch(node, id, epoch, patience).await?.to_bytes())
     }
 }
 

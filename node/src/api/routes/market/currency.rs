@@ -1,10 +1,10 @@
-//! Currency: the name of the base unit and the way to get some, from the settings of the node.
+//! Currency: the name and the value of the base unit, and who sells it, from the settings.
 
 use axum::{Json, extract::State};
 use weft_client::host::Currency;
 
 use crate::api::{
-    context::SharedApi,
+    context::{Api, SharedApi},
     routes::table::{Routes, routes},
 };
 
@@ -14,10 +14,20 @@ pub(super) fn routes() -> Routes {
     }
 }
 
-/// Tells the name of the base unit and how to get some, if the operator has stated them.
+/// Tells the name and the value of the base unit, who sells it, and how to get some, as far as the
+/// operator has stated them.
 #[cfg_attr(test, utoipa::path(
     get, path = "/v1/market/currency", tag = "market", responses((status = 200, body = Currency))
 ))]
 async fn currency(State(api): State<SharedApi>) -> Json<Currency> {
-    Json(api.currency.clone())
+    Json(api.stated_currency())
+}
+
+impl Api {
+    /// The settings, with the account of the site that this node belongs to.
+    pub(super) fn stated_currency(&self) -> Currency {
+        let mut currency = self.currency.clone();
+        currency.account = self.site_owner.get().map(|owner| owner.text(self.genesis.kind));
+        currency
+    }
 }

@@ -6,7 +6,7 @@ use axum::{Extension, Json, extract::State};
 use data_encoding::HEXLOWER;
 use serde::{Deserialize, Serialize};
 use weft_client::host::{
-    OfferActivity, OfferTerms,
+    OfferActivity, OfferTerms, ShopFacts,
     offer_search::{OfferSearch, words},
 };
 use weft_core::{
@@ -75,6 +75,9 @@ struct ListedOffer {
     /// The newest batches, if the request asks for them, and the node shows one to this reader.
     #[serde(skip_serializing_if = "Option::is_none")]
     activity: Option<OfferActivity>,
+    /// Seller, contact and real prices, if the operator of the node states any.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    shop: Option<ShopFacts>,
     /// Commit of this state.
     commit: u64,
 }
@@ -94,6 +97,7 @@ impl ListedOffer {
             profile,
             manufacturer: None,
             activity: None,
+            shop: None,
             commit: now.commit.0,
         }
     }
@@ -241,22 +245,28 @@ impl Wanted {
     }
 }
 
-/// With a `reader`, the offers of the streams that it may read get their activity.
+/// With a `reader`, an offer gets its activity if that reader or each buyer may see its batches.
 async fn show(
     api: &SharedApi,
     reader: Option<&Reader>,
     offers: Vec<(Listing, OfferDetails)>,
     now: Now,
 ) -> Vec<ListedOffer> {
-    let is_read =
-        |listing: &Listing| reader.is_some_and(|it| it.reads(listing.offer.stream.as_str()));
+    let is_read = |listing: &Listing| {
+        let is_open = api.opens_offers && listing.offer.source == listing.seller;
+        reader.is_some_and(|reader| is_open || reader.reads(listing.offer.stream.as_str()))
+    };
     let read = offers.iter().filter(|(listing, _)| is_read(listing));
     let mut activities = api
         .activities(read.map(|(listing, details)| (listing.clone(), details.is_net)).collect())
         .await;
-    let show = |(listing, details): &(Listing, OfferDetails)| ListedOffer {
-        activity: activities.remove(&listing.id),
-        ..ListedOffer::of(listing, details, api.genesis.kind, now)
+    let currency = api.stated_currency();
+    let show = |(listing, details): &(Listing, OfferDetails)| {
+        let listed = ListedOffer::of(listing, details, api.genesis.kind, now);
+        let activity = activities.remove(&listing.id);
+        let per_day = activity.and_then(|activity| activity.price_per_day);
+        let shop = currency.facts(&listed.seller, listing.offer.price.0, per_day);
+        ListedOffer { activity, shop, ..listed }
     };
     offers.iter().map(show).collect()
 }

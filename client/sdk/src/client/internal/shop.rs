@@ -1,0 +1,301 @@
+//! Internal operations of a shop: the owner's credits, and the proofs that a customer keeps.
+//!
+//! ```text
+//! DIRECTORY/proofs/NETWORK-ACCOUNT/genesis.toml      the network, as first seen
+//! DIRECTORY/proofs/NETWORK-ACCOUNT/TIME-BODY.proof   one payment, for `weft verify`
+//! ```
+//!
+//! Invariant: a proof is verified before it is stored, and is never replaced or deleted. It can be
+//! the only evidence of a payment that a restore of the shop has undone.
+
+use std::{
+    collections::BTreeSet,
+    fs,
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+use serde::Serialize;
+use tokio::time::{sleep, timeout};
+use weft_client::host::{NodeClient, statement::StatementQuery};
+use weft_core::{
+    address::NetworkKind,
+    codec::{Decode as _, Encode as _},
+    digest::{BodyId, TxId},
+    epoch::{InclusionProof, Trust},
+    keys::HostVerifier,
+    outcome::Outcome,
+    time::Time,
+    tx::Payload,
+};
+use weft_keys::genesis_file;
+
+use super::Internal;
+use crate::{
+    Error, ErrorKind, Notes,
+    account::{address_of, open_unlocked},
+    query::proof,
+    session::once,
+    site::{
+        account_token::AccountToken,
+        credentials::EndedCredential,
+        credits::{
+            CreditDecision, CreditStatus, GivenAmount, HOOK_NAME, HookChange, ListedCredit,
+            NewCredit,
+        },
+    },
+};
+
+const GENESIS_FILE: &str = "genesis.toml";
+
+/// Wait for the certificate of one payment.
+const PROOF_TIME: Duration = Duration::from_secs(10);
+
+/// Pause between two searches for new payments during a purchase, and the time for the last one.
+const KEEP_PAUSE: Duration = Duration::from_secs(600);
+const KEEP_TIME: Duration = Duration::from_secs(15);
+
+/// Wait for the first answer of a shop after a purchase.
+const SHOP_TIME: Duration = Duration::from_secs(3);
+
+/// A stored proof, verified against the stored genesis.
+#[derive(Clone, Debug, Serialize)]
+pub struct KeptProof {
+    pub file: PathBuf,
+    pub genesis: PathBuf,
+    pub body: String,
+    /// Ledger time of the payment, in ms since the Unix epoch.
+    pub time: u64,
+    pub summary: String,
+    /// Whether the shop's statement still has the payment. `None` if that statement begins later.
+    pub on_ledger: Option<bool>,
+}
+
+/// The payments of an account, each with its ledger time.
+struct OwnPayments {
+    bodies: BTreeSet<(u64, BodyId)>,
+    /// The time before which the node has deleted them.
+    pruned_before: Option<u64>,
+}
+
+impl Internal<'_> {
+    pub async fn credits(&self) -> Result<CreditStatus, Error> {
+        self.require_site()?.get(&["credits"]).await
+    }
+
+    pub async fn credit(&self, id: &str, to: &str, amount: u64) -> Result<ListedCredit, Error> {
+        let amount = GivenAmount::Number(amount);
+        let credit = NewCredit { id: id.to_owned(), to: to.to_owned(), amount };
+        self.require_site()?.post(&["credits"], &credit).await
+    }
+
+    /// Fails if the credit still waits, because the ledger refuses it.
+    pub async fn approve_credit(&self, id: String) -> Result<ListedCredit, Error> {
+        let decision = CreditDecision { id, approve: true };
+        let listed: ListedCredit =
+            self.require_site()?.post(&["credits", "decisions"], &decision).await?;
+        if listed.is_waiting() {
+            return Err(Error::new(ErrorKind::Refused, listed.summary())
+                .next("check `weft balance`; or decline the top-up, and refund the customer"));
+        }
+        Ok(listed)
+    }
+
+    pub async fn decline_credit(&self, id: String) -> Result<ListedCredit, Error> {
+        let decision = CreditDecision { id, approve: false };
+        self.require_site()?.post(&["credits", "decisions"], &decision).await
+    }
+
+    pub async fn change_hook(
+        &self,
+        limit: Option<u64>,
+        renew: bool,
+    ) -> Result<CreditStatus, Error> {
+        let change = HookChange { daily_limit: limit.map(GivenAmount::Number), renew };
+        self.require_site()?.post(&["hook"], &change).await
+    }
+
+    pub async fn end_hook(&self) -> Result<EndedCredential, Error> {
+        self.end_credential(&format!("hook/{HOOK_NAME}")).await
+    }
+
+    /// The node with a token for the key's own payments. `None` unless the client is a visitor of a
+    /// site, and has a key.
+    pub(super) async fn node_of_customer(&self) -> Result<Option<(NodeClient, String)>, Error> {
+        let client = self.client;
+        let node = &client.node;
+        if client.settings.reader_token().is_some()
+            || address_of(client.key()).is_err()
+            || node.currency().await.account.is_none()
+        {
+            return Ok(None);
+        }
+        let (account, key) = open_unlocked(client.key(), Notes::NONE)?;
+        let constants = node.constants().await?;
+        let now = Time::from_millis(node.commit(None).await?.time);
+        let token = AccountToken::issue(account, &*key, constants.network, now)?;
+        Ok(Some((node.clone().with_token(&token), account.text(constants.kind))))
+    }
+
+    /// Runs a purchase, and keeps the proofs of the customer's payments in `directory` meanwhile.
+    pub async fn keeping_proofs<T>(
+        &self,
+        directory: &Path,
+        purchase: impl Future<Output = T>,
+    ) -> T {
+        let keeping = async {
+            loop {
+                // The search at the end reports a lasting failure.
+                let _ = self.keep_new_proofs(directory).await;
+                sleep(KEEP_PAUSE).await;
+            }
+        };
+        let result = tokio::select! {
+            result = Box::pin(purchase) => result,
+            never = Box::pin(keeping) => never,
+        };
+        // A node that is gone, or is no shop, must not delay the result.
+        let currency = timeout(SHOP_TIME, self.client.node.currency()).await;
+        if currency.unwrap_or_default().account.is_none() {
+            return result;
+        }
+        let cause = match timeout(KEEP_TIME, Box::pin(self.keep_new_proofs(directory))).await {
+            Ok(Ok(())) => return result,
+            Ok(Err(error)) => error.cause().to_owned(),
+            Err(_) => "the shop is slow".to_owned(),
+        };
+        self.client.notes.note(&format!(
+            "warning: the proofs of your newest payments are not saved: {cause}; run `weft market \
+             proofs` later"
+        ));
+        result
+    }
+
+    /// Stores all missing proofs, and compares each stored one with the shop's ledger.
+    pub async fn payment_proofs(&self, directory: &Path) -> Result<Vec<KeptProof>, Error> {
+        let (node, address) = self.node_of_customer().await?.ok_or_else(|| {
+            Error::usage("only a customer of a site's shop keeps these proofs").next(
+                "pass the shop with --node, and your key; otherwise use `weft statement` and \
+                 `weft proof`",
+            )
+        })?;
+        let folder = folder_of(directory, &node, &address).await?;
+        let payments = self.own_payments(&node, &address, None).await?;
+        store_missing(&node, &folder, &payments).await?;
+        let genesis = folder.join(GENESIS_FILE);
+        let mut kept = Vec::new();
+        for (time, body) in stored_payments(&folder) {
+            let network = genesis_file::load(&genesis)?;
+            let file = proof_file(&folder, time, body);
+            let invalid = |error: Error| error.during(file.display());
+            let bytes = weft_durable::read_file(&file).map_err(Error::failed).map_err(invalid)?;
+            let proof = InclusionProof::from_bytes(&bytes).map_err(not_proven).map_err(invalid)?;
+            verify(&proof, body, &Trust::from(&network)).map_err(invalid)?;
+            let is_listed = payments.bodies.iter().any(|(_, listed)| *listed == body);
+            let is_known = is_listed || payments.pruned_before.is_none_or(|start| time >= start);
+            kept.push(KeptProof {
+                file,
+                genesis: genesis.clone(),
+                body: body.to_string(),
+                time,
+                summary: summary(&proof.linked.proof.body.payload, network.kind),
+                on_ledger: is_known.then_some(is_listed),
+            });
+        }
+        Ok(kept)
+    }
+
+    async fn keep_new_proofs(&self, directory: &Path) -> Result<(), Error> {
+        let Some((node, address)) = self.node_of_customer().await? else { return Ok(()) };
+        let folder = folder_of(directory, &node, &address).await?;
+        // Proofs are stored in the order of their times, so none is missing before the newest.
+        let since = stored_payments(&folder).last().map(|(time, _)| Time::from_millis(*time));
+        store_missing(&node, &folder, &self.own_payments(&node, &address, since).await?).await
+    }
+
+    async fn own_payments(
+        &self,
+        node: &NodeClient,
+        address: &str,
+        since: Option<Time>,
+    ) -> Result<OwnPayments, Error> {
+        let mut query = StatementQuery::default();
+        query.since = since;
+        let mut commits = BTreeSet::new();
+        let statement = self.scan_statement(address, query, |entry| {
+            commits.insert((entry.time, entry.commit));
+            Ok::<_, Error>(())
+        });
+        let pruned_before = statement.await?.pruned_before;
+        let mut bodies = BTreeSet::new();
+        for (time, commit) in commits {
+            bodies.extend(node.own_payments(commit).await?.into_iter().map(|body| (time, body)));
+        }
+        Ok(OwnPayments { bodies, pruned_before })
+    }
+}
+
+async fn folder_of(directory: &Path, node: &NodeClient, address: &str) -> Result<PathBuf, Error> {
+    let genesis = node.constants().await?.genesis.to_string();
+    let account = String::from_iter(address.chars().skip(address.len().saturating_sub(8)));
+    Ok(directory.join("proofs").join(format!("{genesis:.8}-{account}")))
+}
+
+fn proof_file(folder: &Path, time: u64, body: BodyId) -> PathBuf {
+    folder.join(format!("{time}-{body}.proof"))
+}
+
+fn stored_payments(folder: &Path) -> BTreeSet<(u64, BodyId)> {
+    let files = fs::read_dir(folder).into_iter().flatten().flatten();
+    let named = files.filter_map(|file| {
+        let name = file.file_name().into_string().ok()?;
+        let (time, body) = name.strip_suffix(".proof")?.split_once('-')?;
+        Some((time.parse().ok()?, body.parse().ok()?))
+    });
+    named.collect()
+}
+
+async fn store_missing(node: &NodeClient, folder: &Path, all: &OwnPayments) -> Result<(), Error> {
+    let stored = stored_payments(folder);
+    let missing = Vec::from_iter(all.bodies.difference(&stored).copied());
+    if missing.is_empty() {
+        return Ok(());
+    }
+    let unwritable = |error| Error::failed(error).during(folder.display());
+    let genesis = folder.join(GENESIS_FILE);
+    if !genesis.exists() {
+        let text = genesis_file::to_toml(&node.genesis().await?);
+        fs::create_dir_all(folder).map_err(unwritable)?;
+        weft_durable::replace_file(&genesis, text.as_bytes()).map_err(unwritable)?;
+    }
+    let trust = Trust::from(&genesis_file::load(&genesis)?);
+    for (time, body) in missing {
+        let proof = proof::fetch(node, TxId(body.0), 0, PROOF_TIME).await?;
+        verify(&proof, body, &trust)?;
+        let file = proof_file(folder, time, body);
+        weft_durable::replace_file(&file, &proof.to_bytes()).map_err(unwritable)?;
+    }
+    Ok(())
+}
+
+fn verify(proof: &InclusionProof, body: BodyId, trust: &Trust) -> Result<(), Error> {
+    let (proven, _) = proof.verify(trust, &HostVerifier).map_err(not_proven)?;
+    if proven.body != body || proven.outcome != Outcome::Applied {
+        return Err(not_proven(format!("it does not show that {body} took effect")));
+    }
+    Ok(())
+}
+
+fn not_proven(cause: impl std::fmt::Display) -> Error {
+    Error::new(ErrorKind::NotProven, format!("invalid proof of a payment: {cause}"))
+        .next("remove a damaged file, and repeat the command")
+}
+
+fn summary(payload: &Payload, kind: NetworkKind) -> String {
+    match payload {
+        Payload::ChannelOpen(open) => {
+            format!("deposit of {} for {}", open.deposit.0, open.payee.text(kind))
+        }
+        other => once::summary(other, kind).unwrap_or_else(|| "change of a channel".to_owned()),
+    }
+}

@@ -1,0 +1,216 @@
+//! Book of credits: the content of `credits.toml`, and the rule that holds a credit for the owner.
+//!
+//! Invariants: the hook's credits of any 24 hours add up to at most the limit. Only the owner
+//! releases a held credit. The signer, and not this book, knows which ids are paid.
+
+use serde::{Deserialize, Serialize};
+use weft_sdk::{Error, ErrorKind};
+
+use crate::state_file::State;
+
+const DAY_MS: u64 = 86_400_000;
+
+/// Credits of the hook per day. Further ones wait for the owner.
+const COUNTED_MAX: usize = 5_000;
+
+/// Waiting credits. A further one is refused, and its provider repeats it.
+const WAITING_MAX: usize = 1_000;
+
+/// Declined credits. Beyond, the oldest one is forgotten, and its id counts as new.
+const DECLINED_MAX: usize = 1_000;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub(crate) struct Book {
+    pub(super) daily_limit: u64,
+    /// The credits that have used the limit.
+    counted: Vec<Entry>,
+    /// The oldest first.
+    pub(super) held: Vec<Held>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Entry {
+    pub(super) id: String,
+    pub(super) to: String,
+    pub(super) amount: u64,
+    pub(super) time: u64,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Held {
+    pub(super) is_declined: bool,
+    pub(super) cause: String,
+    pub(super) entry: Entry,
+}
+
+/// The sender of a credit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Sender {
+    Hook,
+    /// An owner, who can pay any amount anyway.
+    Owner,
+    /// An owner who releases a held credit.
+    Approval,
+}
+
+impl State for Book {}
+
+impl Book {
+    /// Whether the site signs a credit whose id is unpaid. Otherwise the credit is held. `doubt` is
+    /// the reason for which that id may be paid all the same.
+    pub(super) fn admit(
+        &mut self,
+        entry: &Entry,
+        sender: Sender,
+        doubt: Option<String>,
+    ) -> Result<bool, Error> {
+        self.counted.retain(|counted| is_recent(counted, entry.time));
+        let mut known = self.counted.iter().chain(self.held.iter().map(|held| &held.entry));
+        if let Some(first) = known.find(|known| known.id == entry.id)
+            && (first.to != entry.to || first.amount != entry.amount)
+        {
+            return Err(id_used(&entry.id));
+        }
+        if self.find(&entry.id).is_some() {
+            return Ok(sender == Sender::Approval);
+        }
+        if let Some(doubt) = doubt {
+            return self.defer(entry, &format!("it may be paid already: {doubt}")).map(|()| false);
+        }
+        if sender != Sender::Hook || self.counted.iter().any(|counted| counted.id == entry.id) {
+            return Ok(true);
+        }
+        let left = self.daily_limit.saturating_sub(self.used(entry.time));
+        if entry.amount > left || self.counted.len() >= COUNTED_MAX {
+            return self.defer(entry, "it exceeds the daily limit of the hook").map(|()| false);
+        }
+        self.counted.push(entry.clone());
+        Ok(true)
+    }
+
+    /// Lets a credit wait, which then uses no part of the limit.
+    pub(super) fn defer(&mut self, entry: &Entry, cause: &str) -> Result<(), Error> {
+        self.release(&entry.id);
+        if self.waiting() >= WAITING_MAX {
+            let cause = format!("{WAITING_MAX} top-ups wait for the owner of the site");
+            return Err(Error::new(ErrorKind::Unreachable, cause).next("repeat the request later"));
+        }
+        self.counted.retain(|counted| counted.id != entry.id);
+        self.held.push(Held { is_declined: false, cause: cause.to_owned(), entry: entry.clone() });
+        Ok(())
+    }
+
+    pub(super) fn decline(&mut self, id: &str) {
+        for held in self.held.iter_mut().filter(|held| held.entry.id == id) {
+            held.is_declined = true;
+        }
+        if self.held.len() - self.waiting() > DECLINED_MAX
+            && let Some(oldest) =
+                self.held.iter().position(|it| it.is_declined && it.entry.id != id)
+        {
+            self.held.remove(oldest);
+        }
+    }
+
+    pub(super) fn release(&mut self, id: &str) {
+        self.held.retain(|held| held.entry.id != id);
+    }
+
+    /// Takes over the limit and the held credits of the folder that a restore replaces.
+    pub(super) fn continue_from(&mut self, later: &Self) {
+        self.daily_limit = later.daily_limit;
+        self.held.retain(|held| later.find(&held.entry.id).is_none());
+        self.held.extend(later.held.iter().cloned());
+    }
+
+    pub(super) fn find(&self, id: &str) -> Option<&Held> {
+        self.held.iter().find(|held| held.entry.id == id)
+    }
+
+    pub(super) fn waiting(&self) -> usize {
+        self.held.iter().filter(|held| !held.is_declined).count()
+    }
+
+    pub(super) fn used(&self, now: u64) -> u64 {
+        let recent = self.counted.iter().filter(|entry| is_recent(entry, now));
+        recent.fold(0, |sum, entry| sum.saturating_add(entry.amount))
+    }
+}
+
+const fn is_recent(entry: &Entry, now: u64) -> bool {
+    now.saturating_sub(entry.time) < DAY_MS
+}
+
+pub(super) fn id_used(id: &str) -> Error {
+    Error::usage(format!("the payment id {id:?} stands for another address or amount"))
+        .with_code("id_used")
+        .next("nothing was credited; give each payment an id of its own")
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::{BTreeMap, BTreeSet};
+
+    use proptest::{collection::vec, prelude::*};
+
+    use super::*;
+
+    const LIMIT: u64 = 10;
+
+    fn entry(number: u64, time: u64) -> Entry {
+        Entry { id: number.to_string(), to: "buyer".to_owned(), amount: number + 1, time }
+    }
+
+    proptest! {
+        /// An admitted credit can stay unsigned, as after a kill, and is then admitted again.
+        #[test]
+        fn the_hook_stays_within_its_limit_and_releases_nothing(
+            steps in vec((0..12_u64, 0..9_u64, any::<bool>()), 0..60),
+        ) {
+            let mut book = Book { daily_limit: LIMIT, ..Book::default() };
+            let mut admitted = BTreeMap::new();
+            let mut held = BTreeSet::new();
+            let mut now = 0;
+            for (number, hours, declines) in steps {
+                now += hours * 3_600_000;
+                admitted.retain(|_, time| now - *time < DAY_MS);
+                let others = admitted.keys().filter(|it| **it != number);
+                let others: u64 = others.map(|it| it + 1).sum();
+                let fits = others + number < LIMIT && !held.contains(&number);
+                let credit = entry(number, now);
+                prop_assert_eq!(book.admit(&credit, Sender::Hook, None).unwrap(), fits);
+                if fits {
+                    admitted.entry(number).or_insert(now);
+                } else {
+                    held.insert(number);
+                }
+                if declines {
+                    book.decline(&credit.id);
+                }
+                let other = Entry { amount: 99, ..credit };
+                prop_assert!(book.admit(&other, Sender::Approval, None).is_err());
+                book = toml::from_str(&toml::to_string(&book).unwrap()).unwrap();
+            }
+        }
+    }
+
+    #[test]
+    fn only_an_approval_passes_a_doubt() {
+        let mut book = Book::default();
+        let doubt = || Some("pruned".to_owned());
+        assert!(book.admit(&entry(1, 0), Sender::Owner, None).unwrap());
+        assert!(!book.admit(&entry(2, 0), Sender::Owner, doubt()).unwrap());
+        assert!(book.admit(&entry(2, 0), Sender::Approval, doubt()).unwrap());
+    }
+
+    #[test]
+    fn the_sample_is_read() {
+        let text = include_str!("../../../testing/compat/files/credits.toml");
+        let book: Book = toml::from_str(text).unwrap();
+        assert_eq!(book.used(book.counted[0].time), 50_000);
+        assert!(book.waiting() == 1 && book.find("pay-3").unwrap().is_declined);
+    }
+}

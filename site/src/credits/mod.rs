@@ -1,0 +1,250 @@
+//! Credits: the top-ups that a payment provider reports, and those that wait for the owner.
+//!
+//! ```text
+//! hook or owner -> signer: is the id paid? -> book: may it be paid now? -> transfer
+//!                                               '-> held -> the owner approves or declines
+//! ```
+//!
+//! Invariant: a payment that the site has accepted is credited or held, also if the ledger refuses
+//! its transfer.
+
+mod book;
+
+use serde_json::{Value, json};
+use weft_client::host::machine_time;
+use weft_registry::parse_address;
+use weft_sdk::{
+    Error, ErrorKind, addresses,
+    session::change::COLLISIONS_MAX,
+    site::credits::{CreditState, CreditStatus, ListedCredit, NewCredit},
+};
+
+pub(crate) use self::book::Sender;
+use self::book::{Book, Entry, Held, id_used};
+use crate::{
+    backup::BackupHealth,
+    folder::Folder,
+    owner::credit::{self, Credit},
+    site::Site,
+    state_file::StateFile,
+};
+
+/// Start of the hook's token.
+pub(crate) const HOOK_PREFIX: &str = "hook_";
+
+/// Maximum length of a payment id, in bytes.
+const ID_BYTES_MAX: usize = 255;
+
+/// The highest integer of TOML, and far above each supply.
+const AMOUNT_MAX: u64 = i64::MAX.unsigned_abs();
+
+pub(crate) struct Credits(StateFile<Book>);
+
+impl Credits {
+    pub(crate) fn open(folder: &Folder) -> Result<Self, Error> {
+        StateFile::open(folder.path().join("credits.toml")).map(Self)
+    }
+
+    /// Continues from `later`, which a restore replaces. Returns a note for the owner.
+    pub(crate) fn restore(&self, later: Option<&Self>) -> Result<Option<String>, Error> {
+        let later = later.map(|later| later.0.get()).filter(|book| **book != Book::default());
+        self.0.update(|book| {
+            later.iter().for_each(|later| book.continue_from(later));
+            Ok((*book != Book::default()).then(|| {
+                "note: the token of the payment hook has ended. After the start, run `weft market \
+                 hook` for a new one, and `weft market credits replay FILE` with the payments that \
+                 your provider lists; none is credited twice"
+                    .to_owned()
+            }))
+        })
+    }
+
+    pub(crate) fn daily_limit(&self) -> u64 {
+        self.0.get().daily_limit
+    }
+
+    pub(crate) fn set_daily_limit(&self, limit: u64) -> Result<(), Error> {
+        check_amount(limit)?;
+        self.0.update(|book| {
+            book.daily_limit = limit;
+            Ok(())
+        })
+    }
+
+    /// Viewers and the receivers of alarms get this text, so it has no amount and no address.
+    pub(crate) fn warning(&self) -> Option<String> {
+        let subject = match self.0.get().waiting() {
+            0 => return None,
+            1 => "a customer's top-up waits".to_owned(),
+            count => format!("{count} top-ups of customers wait"),
+        };
+        Some(format!("{subject} for the owner; decide with `weft market credits`, or under Money"))
+    }
+
+    /// The held credits by their ids, for the journal.
+    pub(crate) fn facts(&self) -> Vec<(String, Value)> {
+        let fact = |held: &Held| {
+            let ListedCredit { id, to, amount, state, .. } = held.listed();
+            (id, json!({ "to": to, "amount": amount, "state": state }))
+        };
+        self.0.get().held.iter().map(fact).collect()
+    }
+}
+
+impl Held {
+    fn listed(&self) -> ListedCredit {
+        let state = if self.is_declined { CreditState::Declined } else { CreditState::Waiting };
+        ListedCredit {
+            cause: Some(self.cause.clone()),
+            since: Some(self.entry.time),
+            ..self.entry.listed(state)
+        }
+    }
+}
+
+impl Entry {
+    fn listed(&self, state: CreditState) -> ListedCredit {
+        ListedCredit {
+            id: self.id.clone(),
+            to: self.to.clone(),
+            amount: self.amount.to_string(),
+            state,
+            body: None,
+            repeat: false,
+            cause: None,
+            since: None,
+        }
+    }
+}
+
+pub(crate) fn status(site: &Site) -> CreditStatus {
+    let book = site.credits.0.get();
+    CreditStatus {
+        has_hook: site.access.get().hook.is_some(),
+        token: None,
+        daily_limit: book.daily_limit.to_string(),
+        used: book.used(machine_time().as_millis()).to_string(),
+        held: book.held.iter().map(Held::listed).collect(),
+    }
+}
+
+/// Tells the receivers of alarms that credits wait, and when none does any more.
+pub(crate) fn report(site: &Site) {
+    let health = site.credits.warning().map_or(BackupHealth::Fine, BackupHealth::Problem);
+    site.alarms.report_problem("top-ups", health);
+}
+
+/// Credits a payment, unless it is credited already or must wait.
+pub(crate) async fn add(
+    site: &Site,
+    new: NewCredit,
+    sender: Sender,
+) -> Result<ListedCredit, Error> {
+    let NewCredit { id, to, amount } = new;
+    if !(1..=ID_BYTES_MAX).contains(&id.len()) || !id.bytes().all(|it| it.is_ascii_graphic()) {
+        return Err(Error::usage("invalid payment id")
+            .next(format!("pass 1 to {ID_BYTES_MAX} characters of ASCII, without spaces")));
+    }
+    let to = addresses::parse(to.trim(), site.plan.kind, |error| {
+        Error::usage(error).during("to").next("pass the address that the top-up link has carried")
+    })?;
+    let amount = amount.parse()?;
+    check_amount(amount)?;
+    if amount == 0 {
+        return Err(Error::usage("the amount is 0").next("pass the base units that were bought"));
+    }
+    pay(site, &Credit { id, to, amount }, sender).await
+}
+
+pub(crate) async fn approve(site: &Site, id: &str) -> Result<ListedCredit, Error> {
+    pay(site, &find_held(site, id)?, Sender::Approval).await
+}
+
+pub(crate) async fn decline(site: &Site, id: &str) -> Result<ListedCredit, Error> {
+    let book = &site.credits.0;
+    let credit = find_held(site, id)?;
+    let mark = |_| {
+        book.update(|book| {
+            book.decline(id);
+            Ok(false)
+        })
+    };
+    // An approval can be in flight, or be one that a backup lacks.
+    if credit::sign(site, &credit, mark).await?.is_some() {
+        return Err(Error::new(
+            ErrorKind::Refused,
+            format!("the top-up {id:?} is approved already"),
+        )
+        .next("approve it again, which takes it off the list and pays nothing twice"));
+    }
+    report(site);
+    book.get().find(id).map(Held::listed).ok_or_else(|| not_held(id))
+}
+
+async fn pay(site: &Site, credit: &Credit, sender: Sender) -> Result<ListedCredit, Error> {
+    let result = Box::pin(settle(site, credit, sender)).await;
+    report(site);
+    result.map_err(|error| match error.code() {
+        Some("id_used") => id_used(&credit.id),
+        // Providers repeat a request after the status of an outage.
+        Some(code @ ("late" | "stalled")) => Error::new(ErrorKind::Unreachable, error.cause())
+            .with_code(code)
+            .next("repeat the request with the same id"),
+        _ => error,
+    })
+}
+
+async fn settle(site: &Site, credit: &Credit, sender: Sender) -> Result<ListedCredit, Error> {
+    let book = &site.credits.0;
+    let entry = || Entry {
+        id: credit.id.clone(),
+        to: credit.to.text(site.plan.kind),
+        amount: credit.amount,
+        time: machine_time().as_millis(),
+    };
+    let mut collisions = 0;
+    loop {
+        let admit = |doubt| book.update(|book| book.admit(&entry(), sender, doubt));
+        let Some(signed) = credit::sign(site, credit, admit).await? else { break };
+        let repeat = signed.repeat;
+        let (body, settled) = credit::deliver(site, signed).await?;
+        let Some(refusal) = settled.refusal() else {
+            book.update(|book| {
+                book.release(&credit.id);
+                Ok(())
+            })?;
+            let body = Some(body.to_string());
+            return Ok(ListedCredit { body, repeat, ..entry().listed(CreditState::Credited) });
+        };
+        collisions += 1;
+        // A void body has expired, or has lost its sequence to another signer.
+        if !settled.void || collisions > COLLISIONS_MAX {
+            let cause = format!("the ledger has refused it: {}", refusal.detail);
+            book.update(|book| book.defer(&entry(), &cause))?;
+            break;
+        }
+    }
+    book.get().find(&credit.id).map(Held::listed).ok_or_else(|| {
+        Error::new(ErrorKind::Unreachable, "the owner has just decided about this top-up")
+            .next("repeat the request with the same id")
+    })
+}
+
+fn find_held(site: &Site, id: &str) -> Result<Credit, Error> {
+    let book = site.credits.0.get();
+    let Entry { id, to, amount, .. } = book.find(id).ok_or_else(|| not_held(id))?.entry.clone();
+    Ok(Credit { id, to: parse_address(&to).map_err(Error::failed)?, amount })
+}
+
+fn not_held(id: &str) -> Error {
+    Error::new(ErrorKind::NotFound, format!("no top-up with the id {id:?} waits"))
+        .next("`weft market credits` lists the waiting ones, and `weft journal` the credited ones")
+}
+
+fn check_amount(amount: u64) -> Result<(), Error> {
+    if amount > AMOUNT_MAX {
+        return Err(Error::usage(format!("the amount {amount} exceeds each supply"))
+            .next("pass whole base units"));
+    }
+    Ok(())
+}

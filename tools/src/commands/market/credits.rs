@@ -1,0 +1,173 @@
+//! `weft market hook` and `credits`: the token of a payment provider, and the top-ups that wait.
+
+use std::path::{Path, PathBuf};
+
+use clap::Subcommand;
+use serde::Deserialize;
+use weft_sdk::{Client, ErrorKind, Settings};
+use weft_text::{
+    format::{date, url_host},
+    parse::parse_amount,
+};
+
+use crate::{
+    failure::{Exit, Failure},
+    output::Output,
+    print::list::List,
+    target::open_client,
+};
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct HookArgs {
+    /// Base units that the hook may credit within 24 hours; further top-ups wait for you
+    #[arg(long, value_name = "AMOUNT")]
+    limit: Option<u64>,
+    /// Replace the token; the present one ends at once
+    #[arg(long)]
+    renew: bool,
+    /// End the token
+    #[arg(long, conflicts_with_all = ["limit", "renew"])]
+    end: bool,
+}
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct Args {
+    #[command(subcommand)]
+    action: Option<Action>,
+}
+
+#[derive(Debug, Subcommand)]
+enum Action {
+    /// Credit waiting or declined top-ups
+    Approve {
+        /// Payment ids of the provider
+        #[arg(required = true, value_name = "ID")]
+        ids: Vec<String>,
+    },
+    /// Credit nothing for these top-ups, also if the provider repeats them
+    Decline {
+        /// Payment ids of the provider
+        #[arg(required = true, value_name = "ID")]
+        ids: Vec<String>,
+    },
+    /// Credit each payment of a list that is not credited yet, such as after a restore
+    Replay {
+        /// CSV file with the columns id, to and amount (in base units)
+        file: PathBuf,
+    },
+}
+
+/// A row of a provider's list.
+#[derive(Deserialize)]
+struct Row {
+    id: String,
+    #[serde(alias = "address")]
+    to: String,
+    amount: String,
+}
+
+pub(crate) async fn hook(args: HookArgs, output: Output) -> Result<(), Failure> {
+    let client = open_client(Settings::default(), output)?;
+    if args.end {
+        let ended = client.internal().end_hook().await?;
+        return output.show(&ended, || ended.summary("the token of the payment hook"));
+    }
+    let site = client.internal().site_status().await?;
+    let status = client.internal().change_hook(args.limit, args.renew).await?;
+    let host = url_host(site.hosts.first().map_or("127.0.0.1", String::as_str));
+    let url = site.public_url.clone().unwrap_or(format!("https://{host}:{}", site.ports.https));
+    output.show(&status, || {
+        let token = status.token.as_deref().unwrap_or("unchanged; --renew replaces it");
+        let url = url.trim_end_matches('/');
+        let body = r#"{"id": "PAYMENT_ID", "to": "ADDRESS", "amount": BASE_UNITS}"#;
+        format!(
+            "token     {token}\nlimit     {}\nrequest   POST {url}/site/v1/credits\n\
+             header    Authorization: Bearer TOKEN\nbody      {body}",
+            status.usage()
+        )
+    })
+}
+
+pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
+    let client = open_client(Settings::default(), output)?;
+    match args.action {
+        None => list(&client, output).await,
+        Some(Action::Approve { ids }) => {
+            for id in ids {
+                let listed = client.internal().approve_credit(id).await?;
+                output.show(&listed, || listed.summary())?;
+            }
+            Ok(())
+        }
+        Some(Action::Decline { ids }) => {
+            for id in ids {
+                let listed = client.internal().decline_credit(id).await?;
+                output.show(&listed, || listed.summary())?;
+            }
+            Ok(())
+        }
+        Some(Action::Replay { file }) => replay(&client, &file, output).await,
+    }
+}
+
+async fn list(client: &Client, output: Output) -> Result<(), Failure> {
+    let status = client.internal().credits().await?;
+    output.note(&match status.has_hook {
+        true => format!("limit of the hook: {}", status.usage()),
+        false => "note: the site has no payment hook; `weft market hook` creates one".to_owned(),
+    });
+    if status.held.is_empty() {
+        output.note("no top-up waits; `weft journal --kind money` shows the credited ones");
+    }
+    let mut list = List::new(["ID", "SINCE", "AMOUNT", "TO", "STATE"], output);
+    for held in &status.held {
+        list.add(held, || {
+            let since = held.since.map(date).unwrap_or_default();
+            [held.id.clone(), since, held.amount.clone(), held.to.clone(), held.state_text()]
+        })?;
+    }
+    list.finish()
+}
+
+async fn replay(client: &Client, file: &Path, output: Output) -> Result<(), Failure> {
+    let mut open = 0;
+    for (row, amount) in read_list(file)? {
+        match client.internal().credit(&row.id, &row.to, amount).await {
+            Ok(listed) => {
+                open += usize::from(listed.is_waiting());
+                output.show(&listed, || listed.summary())?;
+            }
+            // One wrong row must not keep the other customers from their credit.
+            Err(error) if error.kind() == ErrorKind::Usage || error.code() == Some("pruned") => {
+                open += 1;
+                output.note(&format!("warning: {:?}: {}", row.id, error.cause()));
+            }
+            Err(error) => return Err(error.into()),
+        }
+    }
+    if open == 0 {
+        return Ok(());
+    }
+    Err(Failure::new(Exit::Refused, format!("payments that are not credited: {open}"))
+        .next("see `weft market credits`, and correct the rows with a warning; a repeat is safe"))
+}
+
+/// Reads all rows with their amounts first, so that a damaged one credits nothing.
+fn read_list(file: &Path) -> Result<Vec<(Row, u64)>, Failure> {
+    let invalid = |cause: &dyn std::fmt::Display| {
+        Failure::usage(format!("cannot read {}: {cause}", file.display()))
+            .next("pass a CSV file whose first row is id,to,amount")
+    };
+    let reader = csv::ReaderBuilder::new().trim(csv::Trim::All).from_path(file);
+    let mut credits = Vec::new();
+    for row in reader.map_err(|error| invalid(&error))?.deserialize() {
+        let row: Row = row.map_err(|error| invalid(&error))?;
+        let amount = parse_amount(&row.amount);
+        let amount = amount.map_err(|cause| invalid(&format!("{:?}: {cause}", row.id)))?;
+        credits.push((row, amount));
+    }
+    if credits.is_empty() {
+        return Err(invalid(&"it has no payments"));
+    }
+    Ok(credits)
+}

@@ -1,0 +1,53 @@
+//! A shop, as a stranger sees it: its facts, a top-up, and proofs that outlast a restore.
+
+use super::{
+    backup::{back_up, restore},
+    *,
+};
+
+const FACTS: &str = "--set node.currency.value=0.01EUR --set node.currency.contact=a@example.org \
+                     --set node.currency.top_up=https://pay.example.org/{address}";
+
+#[test]
+#[ignore = "long"]
+fn a_stranger_tops_up_buys_and_proves_what_a_restore_has_undone() {
+    let mut lost = TestSite::start(FACTS);
+    lost.publish(&lost.add_sensor("freezer"), "1");
+    lost.run("market sell freezer/temp --price 7 --site").ok();
+    let url = format!("http://127.0.0.1:{}", lost.value("status")["site"]["ports"]["buyers"]);
+    let stranger = TestSite::stopped();
+    let at_shop = |line: &str| stranger.run(&format!("{line} --node {url}"));
+
+    let search = format!("market list --shop http://127.0.0.1:{} --shop {url}/market", base_port());
+    let listed = stranger.await_output(&search, "newest batch");
+    assert!(listed.contains("7 (0.07 EUR) per reading") && listed.contains("a@example.org"));
+    let offer = json(&at_shop("market list --json").ok())["id"].take();
+    let buy = format!("market buy {} --since 1h --max 5000", offer.as_str().unwrap());
+    let own = json(&at_shop("address --json").ok());
+    let address = own["address"].as_str().unwrap();
+    let link = format!("https://pay.example.org/{address}");
+    assert_eq!(own["top_up"], link);
+    at_shop(&buy).fails(4, &[&link]);
+    at_shop("status").fails(4, &["weft market list"]);
+
+    let file = back_up(&lost);
+    let hook = lost.value("market hook --limit 9000")["token"].take();
+    let credit = format!(r#"{{"id": "pay-1", "to": "{address}", "amount": 5000}}"#);
+    let answer = lost.http("POST", "/site/v1/credits", hook.as_str().unwrap(), &credit);
+    assert_eq!(answer.unwrap().0, 200);
+    assert!(lost.await_output("journal --kind money", "pay-1").contains("payment hook"));
+    at_shop(&buy).ok();
+    assert!(at_shop("statement").ok().contains("closing balance 4,993"));
+    let owner = lost.run("address").ok();
+    at_shop(&format!("statement {}", owner.trim())).fails(4, &["only its own"]);
+    lost.kill();
+
+    let mut site = restore(&file, &lost, "the restore undoes all payments");
+    site.up("");
+    site.await_output("market sales --confirm", "selling");
+    let checked = at_shop("market proofs --json");
+    let proofs = Vec::from_iter(checked.out.lines().map(json));
+    checked.fails(4, &["the shop's ledger lacks: 3"]);
+    let top_up = stranger.home.path().join(proofs[0]["file"].as_str().unwrap());
+    assert!(site.run(&format!("verify {}", top_up.display())).ok().contains("pay-1"));
+}
