@@ -193,6 +193,11 @@ class Folder:
     units: dict[str, str] = field(default_factory=dict)
     time_zone: str | None = None
     is_stamped: bool = False
+    # The token of the payment hook, and the time at which each top-up has used its limit.
+    hook: str = ""
+    counted: dict[str, int] = field(default_factory=dict)
+    # The state of each top-up that waits for the owner, or is declined.
+    held: dict[str, str] = field(default_factory=dict)
     # The alarm rules, by their device.
     watches: dict[str, Watch] = field(default_factory=dict)
     # The number of entries by kind, action and subject, and the objects that they have added.
@@ -287,6 +292,8 @@ class Ledger:
     # With the amounts that are locked.
     balances: dict[str, int] = field(default_factory=lambda: {VISITOR: 0})
     paid: set[Invoice] = field(default_factory=set)
+    # The top-ups, whose ids are apart from those of invoices.
+    credited: set[Invoice] = field(default_factory=set)
     # The generation of each claimed device, by owner and name.
     devices: dict[tuple[str, str], int] = field(default_factory=dict)
     shares: list[Share] = field(default_factory=list)
@@ -309,6 +316,12 @@ class Ledger:
         if invoice not in self.paid:
             self.paid.add(invoice)
             self.transfer(invoice.payer, invoice.receiver, invoice.amount)
+
+    def credit(self, payment: Invoice) -> None:
+        """Credits a top-up, unless it is credited."""
+        if payment not in self.credited:
+            self.credited.add(payment)
+            self.transfer(payment.payer, payment.receiver, payment.amount)
 
 
 @dataclass
@@ -338,6 +351,8 @@ class Company:
     staff: list[str] = field(default_factory=list)
     # Offers and channels outlast their sale, and keep the shop open.
     has_sold: bool = False
+    # Each token that the payment hook has ever had.
+    hooks: list[str] = field(default_factory=list)
     backup: Copy | None = None
     snapshot: Copy | None = None
     is_running: bool = True
@@ -411,6 +426,8 @@ class World:
     sent: dict[float, Reading] = field(default_factory=dict)
     # Each invoice that a payer has tried.
     invoices: list[Invoice] = field(default_factory=list)
+    # Each payment that a provider has reported.
+    top_ups: list[Invoice] = field(default_factory=list)
     # Payments without a final result, with the machine that will repeat them.
     open_payments: dict[Invoice, str] = field(default_factory=dict)
     bought: dict[str, Counter[float]] = field(default_factory=dict)
@@ -529,6 +546,7 @@ class World:
             backup.folder, names=kept.names, first_claims=kept.first_claims, blocked=kept.blocked
         )
         folder.backup_key = kept.backup_key or folder.backup_key
+        folder.held = folder.held | kept.held
         return replace(backup, folder=folder, members=self.admitted())
 
     def can_catch_up(self, company: Company, copy: Copy) -> bool:

@@ -38,6 +38,7 @@ from program import PATIENCE, StepError
 from rules import Rule, Violation
 from steps_journal import check_journal
 from steps_receivers import check_receivers
+from steps_shop import check_credits
 from steps_values import check_descriptions
 from story import STEPS, NotApplicableError, Story, ViolationError
 
@@ -178,6 +179,7 @@ def _repeat_and_end(story: Story, taken: list[str]) -> None:
     for invoice in list(story.world.invoices):
         _take(story, f"pay_again site={invoice.payer} id={invoice.name} by={invoice.payer}", taken)
     for company in story.world.running():
+        _take(story, f"replay_top_ups site={company.name}", taken)
         for stream in company.folder.streams():
             _take(story, f"send_again site={company.name} stream={stream}", taken)
         for login in company.laptops + company.staff:
@@ -215,6 +217,7 @@ def _review(story: Story) -> None:
         check_lists(story, company)
         check_receivers(story, company)
         check_journal(story, company)
+        check_credits(story, company)
         check_descriptions(story, company)
         if company in world.live():
             check_balances(story, company)

@@ -24,6 +24,7 @@ class Rule(Enum):
     STATISTICS = "readings: statistics follow from the readings"
     BALANCE = "money: balances follow the reported results, and an id pays once"
     PAYS = "money: a covered payment succeeds, unless the site has lost the id of that paid invoice"
+    TOP_UPS = "money: a top-up is credited within the limit, and otherwise waits for the owner"
     ONE_HISTORY = "network: all members have one history, and no round is signed twice"
     WITNESS = "network: a site that sees a second history says so for good"
     PROGRESS = "network: the ledger goes on for each member that reaches a quorum"

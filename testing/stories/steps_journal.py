@@ -39,6 +39,7 @@ def _objects(company: Company) -> set[tuple[str, str]]:
         | {("login", it.name) for it in held if it.kind in ROLES.values()}
         | {("token", it.name) for it in held if it.kind == Kind.READER}
         | {("receiver", name) for name in folder.receivers}
+        | ({("token", "payment hook")} if folder.hook else set())
     )
 
 

@@ -224,6 +224,7 @@ def restore(story: Story) -> None:
     folder = company.folder
     folder.valid = {it for it in folder.valid if company.credentials[it].kind == Kind.DEVICE}
     folder.is_suspended = True
+    folder.hook = ""
     company.snapshot = None
 
 

@@ -23,6 +23,7 @@ from program import StepError, Weft, ask, poll
 from scheduled_reports import MonthlyReports
 from service import Service
 from stamps import HourlyStamps
+from top_ups import TopUps
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -275,6 +276,7 @@ def run(program: Path, folder: Path) -> None:
         stamps.check(year.day())
         reports.check()
         incidents.check(days)
+        top_ups.check(year.day())
         seconds = time.monotonic() - start
         print(f"day {year.day():3.0f}  {name:<18} ok  {seconds:4.0f} s", flush=True)
 
@@ -283,6 +285,7 @@ def run(program: Path, folder: Path) -> None:
         incidents = Incidents(year.farm.weft, STREAM)
         backups = DailyBackups(year.farm.weft, STREAM)
         stamps = HourlyStamps(year.farm.weft, year.clock, STREAM)
+        top_ups = TopUps(year.farm.weft, year.farm.url, year.latecomer)
         year.send(secrets)
         reports = MonthlyReports(year.farm.weft, STREAM, year.clock)
         for day in CHECK_DAYS:
