@@ -321,13 +321,36 @@ test("neither false quotes nor readings that are sealed again are paid on and on
   const terms = table("twice");
   const [head, ...rows] = readFileSync("twice.csv", "utf8").split("\n");
   writeFileSync("twice.csv", [head, ...rows, ...rows].join("\n"));
-  const seller = await sell(terms);
-  await seller.published(96);
-  const all = take(buyer.purchase(seller.offer, options), 96);
+  const honest = await sell(terms);
+  await honest.published(48);
+  assert.equal((await buyer.quote(honest.offer, options)).readings, 48);
+  await take(buyer.purchase(honest.offer, options), 48);
+  await honest.kill("SIGTERM");
+  // A seller in an empty folder cannot know that it has sold its input before.
+  const seller = await sell("twice --csv - --time time --dir again");
+  seller.input.write(`${[head, ...rows].join("\n")}\n`);
+  await seller.published(48);
+  const all = take(buyer.purchase(seller.offer, { ...options, onNote() {} }), 48);
   await assert.rejects(all, { code: "repeated_readings" });
   const { spent, readings } = await buyer.bought(seller.offer, options);
   assert.equal(readings.length, 48);
-  assert.ok(spent <= PRICE * 64n, String(spent));
+  assert.ok(spent <= PRICE * 16n, String(spent));
+  await seller.kill();
+});
+
+test("a folder buys a stream either with the command line or with this package", async () => {
+  const buyer = await funded("languages.key");
+  const seller = await sell(table("loft"));
+  await seller.published(48);
+  const command = `market buy ${seller.offer} --max 2000 --key languages.key --dir`;
+  /** @param {string} directory */
+  const purchase = (directory) =>
+    take(buyer.purchase(seller.offer, { maxSpend: 2000, directory }), Infinity);
+  await weft(`${command} command --csv loft-bought.csv --since 2025-01-01`);
+  await assert.rejects(purchase("command"), { code: "other_records" });
+  assert.equal((await purchase("package")).length, 48);
+  await assert.rejects(weft(`${command} package`), /a TypeScript program buys/);
+  assert.equal(await buyer.balance(), 10000n - 2n * 48n * PRICE);
   await seller.kill();
 });
 
@@ -359,12 +382,12 @@ test("a subscription shares its directory, and reports a chunk that it has lost"
   rewrite = null;
   const options = { ...place, maxSpend: 1000, firstChunk: 0 };
   assert.equal((await take(buyer.purchase(first.offer, options), 1))[0].value, 1);
-  assert.match(String(notes), /chunks 0 to 0 are missing: another purchase/);
+  assert.match(String(notes), /readings of .*Z are missing: another purchase/);
 
   // The new price is too high, so only the refund can report the chunk.
   await first.kill("SIGTERM");
   const second = await sell("silo -", 3n);
-  await subscribeUntil(() => String(notes).includes("chunks 0 to 0 are missing: no key"));
+  await subscribeUntil(() => String(notes).includes("are missing: no key"));
   second.input.write("2\n");
   for await (const { value } of buyer.subscribe("silo", { ...terms, maxPrice: 3 })) {
     assert.equal(value, 2);

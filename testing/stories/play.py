@@ -26,6 +26,7 @@ import steps_renewal  # noqa: F401
 import steps_schedules  # noqa: F401
 import steps_signed  # noqa: F401
 import steps_stamps  # noqa: F401
+import steps_subscriptions  # noqa: F401
 from check_access import check_credentials, check_routes, principals
 from check_incidents import check_incidents
 from check_lists import check_balances, check_lists, check_offers

@@ -139,7 +139,7 @@ def _pick_reading(story: Story, companies: list[Company]) -> tuple[Company, Devi
     return company, device, new_reading(story, device, stream, story.pick("degrees", DEGREES))
 
 
-def _command(device: Device, reading: Reading, form: str, time_s: int = 0) -> tuple[str, ...]:
+def sensor_command(device: Device, reading: Reading, form: str, time_s: int = 0) -> tuple[str, ...]:
     """Returns the command of a sensor. The forms `mqtt` and `http` state no time."""
     plain = json.dumps({FIELD: reading.value})
     curl = ("curl", "-sS", "--fail-with-body", "--oauth2-bearer", device.token)
@@ -175,7 +175,7 @@ def store(story: Story, company: Company, command: tuple[str, ...], sent: list[R
 
 def send_now(story: Story, company: Company, reading: Reading, form: str) -> None:
     """Sends a reading that the site dates."""
-    command = _command(company.folder.devices[reading.device], reading, form)
+    command = sensor_command(company.folder.devices[reading.device], reading, form)
     story.host(company).run(*command).ok()
     store(story, company, command, [replace(reading, latest=story.lab.now_ms())])
 
@@ -195,7 +195,7 @@ def send_late(story: Story) -> None:
     form = story.pick("form", ["senml", "influx", "list"])
     if form == "list":
         story.host(company).weft("device", "set", device.name, "--time-field", TIME_FIELD).ok()
-    command = _command(device, reading, form, time_s)
+    command = sensor_command(device, reading, form, time_s)
     story.host(company).run(*command).ok()
     dated = replace(reading, earliest=time_s * 1000, latest=time_s * 1000)
     store(story, company, command, [dated])
@@ -207,7 +207,7 @@ def send_future(story: Story) -> None:
     company, device, reading = _pick_reading(story, story.world.live())
     time_s = reading.earliest // 1000 + 3 * HOUR + story.number()
     form = story.pick("form", ["senml", "influx", "line"])
-    command = _command(device, reading, form, time_s)
+    command = sensor_command(device, reading, form, time_s)
     ended = story.host(company).run(*command)
     require_warning(story, company, f"a reading of {device.name} ")
     if form == "influx" and ended.code == CURL_REFUSED:
@@ -225,7 +225,7 @@ def exhaust_quota(story: Story) -> None:
     company, device, reading = _pick_reading(story, story.world.running())
     host = story.host(company)
     host.weft("device", "set", device.name, "--messages", "0").ok()
-    host.run(*_command(device, reading, "mqtt")).ok()
+    host.run(*sensor_command(device, reading, "mqtt")).ok()
     require_warning(story, company, f"`weft device set {device.name} --messages")
     host.weft("device", "set", device.name, "--messages", str(DEFAULT_MESSAGES)).ok()
     send_now(story, company, replace(reading, earliest=story.lab.now_ms()), "mqtt")

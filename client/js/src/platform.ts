@@ -18,6 +18,8 @@ export interface Platform {
   openStore(name: StoreName, writes: boolean, signal?: AbortSignal): Promise<PurchaseStore>;
   /** Reads the records of all stores of an account. */
   listStores(directory: string, address: string): Promise<StoredRecord[]>;
+  /** Whether the command line, Rust or Python has begun to buy a stream into `directory`. */
+  hasOtherRecords(directory: string, stream: string, source: string): Promise<boolean>;
   /** Returns a module of client/js/wasm. */
   readWasm(name: ModuleName): Promise<ArrayBuffer>;
 }
@@ -30,6 +32,7 @@ export const platform: Platform = {
   },
   openStore: openDatabase,
   listStores: listDatabase,
+  hasOtherRecords: async () => false,
   async readWasm(name) {
     const { default: base64 } =
       await (name === "market" ? import("./market-wasm.js") : import("./weft-wasm.js"));

@@ -6,8 +6,8 @@ import type { BodyStatus, Outcome, Row } from "./api.js";
 import { toBytes, toText } from "./bytes.js";
 import { UsageError, WeftError, describe } from "./errors.js";
 import type {
-  Answer, BillEntry, BuyerInput, BuyerOutput, Evidence, Funds, Goal, Listed, Lookup, PeriodCost,
-  PlannerAction, PlannerInput, SessionPlan, Step,
+  Answer, BillEntry, BuyerInput, BuyerOutput, Evidence, Funds, Goal, Listed, LocateGoal, Lookup,
+  PeriodCost, PlannerAction, PlannerInput, SessionPlan, Step,
 } from "./market/steps.js";
 import type {
   BudgetMonth, Channel, Counter, KeptChunk, ListedOffer, Marked, OfferTerms, Range, SignatureTerms,
@@ -63,7 +63,7 @@ interface Functions {
   chunkExportStart(nothing: null): number;
   chunkHold(request: { handle: number; offer?: number; chunk: KeptChunk }): null;
   chunkHoldEnd(handle: number): null;
-  chunkHoldStart(nothing: null): number;
+  chunkHoldStart(request: { since?: number }): number;
   chunkKeptProof(request: Trusted & {
     offer: ListedOffer; chunk: number; proof: string; handovers: string[]; lowest: number;
   }): { body: string; kept: string } | null;
@@ -97,7 +97,7 @@ interface Functions {
   };
   plannerStore(text: string): string;
   purchaseEnd(handle: number): null;
-  purchaseStart(goal: Goal & { guard?: string }): number;
+  purchaseStart(goal: Goal & { guard?: string } | LocateGoal): number;
   purchaseStep(request: { handle: number; answer?: Answer; first?: number }): Step;
   reading(request: {
     stream: string; contentType: string; content: string; time: number; now: number;

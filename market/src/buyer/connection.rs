@@ -78,6 +78,10 @@ impl Buyer {
         };
         let paid = self.counter.paid;
         out.events.push(Event::Began { paid, next: welcome.next });
+        // The counter stays, because a false welcome must not give up chunks that do not exist yet.
+        if !awaits_key {
+            self.report_gap_before(welcome.next.min(self.chunks_end), out);
+        }
     }
 
     /// Continues after payments that this buyer does not know: another copy of its folder made

@@ -83,6 +83,8 @@ pub struct Buyer {
     readings_received: u64,
     /// The purchase stops before this chunk.
     chunks_end: u64,
+    /// End of the last reported gap.
+    reported_end: u64,
     /// Whether the offer is priced per net reading.
     is_net: bool,
     /// Highest payment that was taken back for a restored seller, which can still claim it.
@@ -138,6 +140,7 @@ impl Buyer {
             last_refusal: None,
             readings_received: 0,
             chunks_end: u64::MAX,
+            reported_end: 0,
             is_net: false,
             released: 0,
             guard: None,

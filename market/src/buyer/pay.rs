@@ -63,6 +63,7 @@ impl Buyer {
             let next = offered.sequence.min(self.counter.next);
             out.events.push(Event::Gap { from: lacking, to: next });
             self.counter = Counter { paid: keyed, next, unkeyed: Vec::new() };
+            self.reported_end = next;
             self.writer.roll_back(keyed);
             self.end_if_complete(out);
         }
@@ -143,6 +144,14 @@ impl Buyer {
             guard.refused = Some(sequence);
             self.chunks_end = sequence;
         }
+        // A payment that was taken back is lost unless it buys a chunk, even an unwanted one.
+        if let (Some(guard), BatchLookup::Found(found)) = (&mut self.guard, &next.batch)
+            && sequence < self.chunks_end
+            && self.released <= paid
+            && guard.start.stops_before(sequence, found.last)
+        {
+            self.chunks_end = sequence;
+        }
         match self.check_payment(sequence, ticks, end) {
             PaymentDecision::Pay => {}
             PaymentDecision::Wait => return false,
@@ -151,15 +160,22 @@ impl Buyer {
                 return false;
             }
         }
-        if sequence > self.counter.next {
-            out.events.push(Event::Gap { from: self.counter.next, to: sequence });
-        }
+        self.report_gap_before(sequence, out);
         self.counter.paid = end;
         self.counter.next = sequence.saturating_add(1);
         self.counter.unkeyed.push(PaidChunk { index: end, sequence, batch, ticks });
         self.writer.require_write();
         out.events.push(Event::Paid { sequence, index: end, spent: self.amount_spent() });
         true
+    }
+
+    /// Reports the unpaid chunks below `end` as missing, unless the seller's welcome has done so.
+    pub(super) fn report_gap_before(&mut self, end: u64, out: &mut Out) {
+        let from = self.counter.next.max(self.reported_end);
+        if from < end {
+            out.events.push(Event::Gap { from, to: end });
+            self.reported_end = end;
+        }
     }
 
     /// Whether the received readings and those of paid chunks reach the wanted number. The size of
@@ -287,6 +303,9 @@ impl Buyer {
         if let Some(guard) = &mut self.guard {
             let price = worth(&self.settings.channel, ticks);
             self.is_stopping |= guard.note_chunk(sequence, batch, chunk.without_blinding(), price);
+            if self.released <= self.counter.paid {
+                self.is_stopping |= guard.start.stops_after(sequence, chunk.without_blinding());
+            }
         }
         out.events.push(Event::Readings { sequence, batch, index, chunk });
         self.end_if_complete(out);

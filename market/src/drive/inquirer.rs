@@ -108,6 +108,13 @@ impl Inquirer {
         Ok(at_node)
     }
 
+    /// Whether the seller keeps the proof of `chunk`, as it does after an erasure.
+    #[doc(hidden)]
+    pub async fn has_proof(&self, dial: &dyn Dial, chunk: u64) -> Result<bool, TermsRequestError> {
+        let answer = self.ask(dial, Inquiry::Proof { offer: self.listing.id, chunk }).await?;
+        Ok(matches!(answer, Some(InquiryAnswer::Proof(_))))
+    }
+
     pub(super) const fn listing(&self) -> &Listing {
         &self.listing
     }

@@ -4,6 +4,9 @@
 //!  plan -> Session -> Pause -> review -> plan -> ..
 //! ```
 //!
+//! Each `?` and each `perform` hands a step to the driver, and the phase runs again from its top
+//! after the answer. [`facts`](super::facts) explains that.
+//!
 //! Invariants:
 //! - Each deposit follows from the [`DepositRule`].
 //! - A session starts at the position of the one before, and ends before each bought chunk.
@@ -12,12 +15,18 @@
 
 use core::{ops::Range, time::Duration};
 
-use weft_core::{digest::BodyId, market::terms::GRACE_MAX, time::Backoff, units::Amount};
+use weft_core::{
+    digest::BodyId,
+    market::terms::GRACE_MAX,
+    time::{Backoff, Time},
+    units::Amount,
+};
 
 use super::{
-    Change, ChannelRecord, DepositPlan, DepositRule, End, LiveStart, Order, Records, Selection,
-    SessionPlan, StartRule, Step,
-    facts::{ALL_TIMES, Decision, Facts},
+    Change, ChannelRecord, ChunkSet, DepositPlan, DepositRule, End, LiveStart, Order, Records,
+    Selection, SessionPlan, StartRule, Step,
+    facts::{ALL_TIMES, Decision, Facts, perform},
+    wanted::{EarlyChunk, first_wanted},
 };
 use crate::{
     buyer::{EndReason, Event},
@@ -32,10 +41,13 @@ const PAUSE_MAX: Duration = Duration::from_secs(30);
 /// Pause from which the purchase reports that it waits.
 const PAUSE_REPORTED: Duration = Duration::from_secs(1);
 
+const WAITS_FOR_WANTED: &str =
+    "the newest readings of the seller were measured before the start of the subscription";
+
 /// State of a purchase that outlives its channels.
 pub(super) struct PurchaseRun {
     pub(super) order: Order,
-    pub(super) account: Account,
+    pub(super) spending: Spending,
     phase: Phase,
     /// Cause of the pause that comes before the phase.
     pause: Option<String>,
@@ -56,11 +68,11 @@ pub(super) struct PurchaseRun {
     /// Open channels whose rest buys no chunk.
     used_up: Vec<BodyId>,
     /// Chunk whose batch was missing, although it has a proof. It gets a second session.
-    doubted: Option<u64>,
+    unproved_chunk: Option<u64>,
 }
 
 /// The amounts of the channel in use.
-pub(super) struct Account {
+pub(super) struct Spending {
     pub(super) channel: BodyId,
     pub(super) has_paid: bool,
     price: Amount,
@@ -79,6 +91,8 @@ enum Phase {
     Replace(BodyId),
     /// Moves the usable channel to these chunks, if there are any.
     Move(Option<Range<u64>>),
+    /// Passes the next chunks of a subscription that have no measurement since this time.
+    Filter(Time),
     /// Starts a session that stops before this chunk at the latest.
     Start(Option<u64>),
     /// Judges the end of the last session.
@@ -95,8 +109,8 @@ struct ExposedPayment {
     amount: Amount,
 }
 
-/// The consequence of the end of a session.
-enum Sequel {
+/// The action after a session.
+enum NextAction {
     Continue,
     /// Gives up the chunks below this one, which no session would deliver, and continues.
     SkipTo(u64),
@@ -105,7 +119,7 @@ enum Sequel {
     End,
 }
 
-impl Account {
+impl Spending {
     const NONE: Self = Self {
         channel: BodyId::ZERO,
         has_paid: false,
@@ -126,7 +140,7 @@ impl PurchaseRun {
         order.guard.readings.is_frozen |= matches!(order.selection, Selection::Period { .. });
         Self {
             order,
-            account: Account::NONE,
+            spending: Spending::NONE,
             phase: Phase::Plan,
             pause: None,
             backoff: Backoff::new(PAUSE_MIN, PAUSE_MAX),
@@ -137,7 +151,7 @@ impl PurchaseRun {
             may_give_up: true,
             exposed: None,
             used_up: Vec::new(),
-            doubted: None,
+            unproved_chunk: None,
         }
     }
 
@@ -148,12 +162,16 @@ impl PurchaseRun {
             if let Some(cause) = self.pause.take() {
                 self.has_begun = true;
                 let time = self.backoff.next_pause();
-                return Err(Step::Pause { time, cause: (time >= PAUSE_REPORTED).then_some(cause) });
+                return perform(Step::Pause {
+                    time,
+                    cause: (time >= PAUSE_REPORTED).then_some(cause),
+                });
             }
             self.phase = match self.phase.clone() {
                 Phase::Plan => self.plan(facts)?,
                 Phase::Replace(channel) => replace(facts, channel)?,
                 Phase::Move(target) => self.move_channel(facts, target)?,
+                Phase::Filter(since) => self.pass_unwanted(facts, since)?,
                 Phase::Start(end) => self.start_session(facts, end)?,
                 Phase::Review => self.review(facts)?,
                 Phase::Finish(end) => report_gaps(facts).map(|()| Phase::Ended(end))?,
@@ -165,11 +183,12 @@ impl PurchaseRun {
     pub(super) fn handle_event(&mut self, event: &Event) {
         match event {
             Event::Began { paid, .. } => {
-                self.account.spent = Amount(self.account.price.0.saturating_mul((*paid).into()));
+                self.spending.spent = Amount(self.spending.price.0.saturating_mul((*paid).into()));
             }
             Event::Paid { spent, .. } => {
-                self.account.spent = *spent;
-                self.account.has_paid = true;
+                self.spending.spent = *spent;
+                self.spending.has_paid = true;
+                // From now on, a missing key can be that of a payment of this run.
                 self.may_give_up = false;
                 self.backoff.reset();
             }
@@ -186,6 +205,7 @@ impl PurchaseRun {
         if lasted > PAUSE_MAX {
             self.backoff.reset();
         }
+        // A seller that repeats one chunk could repeat all of them. A lost key is the graver news.
         if let Some(repeat) = self.order.guard.repeat
             && !matches!(self.reason, EndReason::Cheated { .. } | EndReason::Silent { .. })
         {
@@ -193,9 +213,10 @@ impl PurchaseRun {
             return;
         }
         let is_complete = self.is_stopping || self.order.readings == Some(0);
-        let spent = self.account.total();
+        let spent = self.spending.total();
         let limit = self.order.limit;
-        let is_at_limit = spent.0.saturating_add(self.account.price.0) > limit.0;
+        let is_at_limit = spent.0.saturating_add(self.spending.price.0) > limit.0;
+        // The deposit follows from the limit, so the user must raise the limit, whatever ran out.
         let reason = match self.reason.clone() {
             EndReason::ChainUsed | EndReason::DepositUsed | EndReason::SpendCap { .. }
                 if is_at_limit =>
@@ -221,7 +242,7 @@ impl PurchaseRun {
             self.phase = Phase::Ended(End::Bought(self.reason.clone()));
         } else if is_transient && self.has_begun {
             self.pause = Some(cause);
-            if matches!(self.phase, Phase::Move(_) | Phase::Start(_)) {
+            if matches!(self.phase, Phase::Move(_) | Phase::Filter(_) | Phase::Start(_)) {
                 self.phase = Phase::Plan;
             }
         } else {
@@ -243,11 +264,11 @@ impl PurchaseRun {
     }
 
     pub(super) fn reached_limit(&self) -> Option<EndReason> {
-        let Account { before, capacity, price, .. } = self.account;
+        let Spending { before, capacity, price, .. } = self.spending;
         let limit = self.order.limit;
         let beyond_channel = limit.0.saturating_sub(before.0).saturating_sub(capacity.0);
         (beyond_channel < price.0)
-            .then(|| EndReason::SpendCap { spent: self.account.total(), limit })
+            .then(|| EndReason::SpendCap { spent: self.spending.total(), limit })
     }
 }
 
@@ -256,14 +277,16 @@ impl PurchaseRun {
     fn plan(&mut self, facts: &Facts) -> Decision<Phase> {
         let records = facts.survey()?;
         self.used_up.retain(|id| records.channel(*id).is_some());
-        let resumed = self.usable(records);
+        let resumed = self.active_channel(records);
         if let Some(channel) = resumed {
-            facts.extend(channel.id)?;
+            // A seller refuses a channel that could expire before its claim.
+            facts.request_extension(channel.id)?;
         }
         if let Some(lost) = self.lost_payment(records) {
             return Ok(Phase::Ended(End::Bought(EndReason::Silent { lost })));
         }
         let target = self.target(facts, resumed)?;
+        // Even a complete period needs a session while a paid chunk lacks its key.
         let awaits_key = resumed.is_some_and(ChannelRecord::awaits_key);
         if !awaits_key && target.as_ref().is_some_and(Range::is_empty) {
             return Ok(Phase::Finish(End::Bought(EndReason::Stopped)));
@@ -272,7 +295,7 @@ impl PurchaseRun {
     }
 
     /// The channel that waits for a key, or else the newest one that can continue.
-    fn usable<'a>(&self, records: &'a Records) -> Option<&'a ChannelRecord> {
+    fn active_channel<'a>(&self, records: &'a Records) -> Option<&'a ChannelRecord> {
         let usable = records.channels.iter().filter(|it| it.can_continue());
         usable.filter(|it| !self.used_up.contains(&it.id)).max_by_key(|it| it.awaits_key())
     }
@@ -281,7 +304,7 @@ impl PurchaseRun {
     /// key. A seller could take such a payment from each further channel.
     fn lost_payment(&self, records: &Records) -> Option<Amount> {
         let ExposedPayment { channel, chunk, amount } = self.exposed?;
-        let is_resumed = self.usable(records).is_some_and(|usable| usable.id == channel);
+        let is_resumed = self.active_channel(records).is_some_and(|usable| usable.id == channel);
         (!is_resumed && records.gaps.iter().any(|gap| gap.contains(&chunk))).then_some(amount)
     }
 
@@ -295,7 +318,7 @@ impl PurchaseRun {
         let Records { bought, interrupted, .. } = facts.records()?;
         let from = match &self.order.selection {
             Selection::Period { .. } if interrupted.is_none() => {
-                return Err(Step::Write(Change::KeepPosition));
+                return perform(Step::Write(Change::KeepPosition));
             }
             Selection::Period { chunks, .. } => {
                 let mut parts = chunks.iter().flat_map(|run| bought.absent(run.clone()));
@@ -329,12 +352,14 @@ impl PurchaseRun {
         let replaced = if self.order.has_one_channel { funds.first() } else { None };
         let deposit = match (rule.plan(&funds), replaced) {
             (DepositPlan::Exhausted(spent), _) => return Ok(Phase::Finish(self.exhausted(spent))),
-            (DepositPlan::Open(deposit), _) if self.was_useless(deposit) => {
+            (DepositPlan::Open(deposit), _) if self.would_only_lock(deposit) => {
                 return Ok(Phase::Finish(End::Bought(self.reason.clone())));
             }
+            // Records with room for one channel would forget its deposit under a second one.
             (_, Some(channel)) => return Ok(Phase::Replace(channel.id)),
+            // A deposit counts against the limit until it returns, because the seller holds it.
             (DepositPlan::AwaitRefund(channel), None) => {
-                self.account.channel = channel;
+                self.spending.channel = channel;
                 self.reason = EndReason::Settled;
                 let cause = format!("the rest of the limit is locked until channel {channel} ends");
                 self.pause = Some(cause);
@@ -353,13 +378,13 @@ impl PurchaseRun {
             (None, _) => records.position.unwrap_or(next),
         };
         self.phase = Phase::Move(target);
-        Err(Step::Open { deposit, first: records.bought.first_absent(wanted) })
+        perform(Step::Open { deposit, first: records.bought.first_absent(wanted) })
     }
 
     /// Whether the last channel was used up without any payment, although it could pay as much as
     /// `deposit`. A further one would only lock more.
-    const fn was_useless(&self, deposit: Amount) -> bool {
-        let Account { spent, capacity, price, .. } = self.account;
+    const fn would_only_lock(&self, deposit: Amount) -> bool {
+        let Spending { spent, capacity, price, .. } = self.spending;
         is_used_up(&self.reason) && spent.0 == 0 && deposit.0 < capacity.0.saturating_add(price.0)
     }
 
@@ -376,7 +401,7 @@ impl PurchaseRun {
 
     fn move_channel(&mut self, facts: &Facts, target: Option<Range<u64>>) -> Decision<Phase> {
         let records = facts.records()?;
-        let Some(channel) = self.usable(records) else { return Ok(self.plan_again()) };
+        let Some(channel) = self.active_channel(records) else { return Ok(self.plan_again()) };
         let next = channel.counter.next;
         let change = match &target {
             // The channel stays, and its session only fetches the keys.
@@ -385,6 +410,7 @@ impl PurchaseRun {
                 let is_live = self.quoted().is_none();
                 Some(Change::Move { channel: channel.id, first: chunks.start, is_live })
             }
+            // A newer copy has paid for some of the present chunks, and nobody knows for which.
             None if records.is_outdated && records.position == Some(next) => {
                 Some(Change::Skip { channel: channel.id, to: facts.stock()?.end })
             }
@@ -395,20 +421,52 @@ impl PurchaseRun {
             align_others(records, channel.id, first)?;
             *from = None;
         }
-        let start = Phase::Start(target.map(|chunks| chunks.end).filter(|end| *end < u64::MAX));
+        let start = match (&self.order.selection, self.order.guard.start.since) {
+            (Selection::Live { .. }, Some(since)) => Phase::Filter(since),
+            _ => Phase::Start(target.map(|chunks| chunks.end).filter(|end| *end < u64::MAX)),
+        };
         let Some(change) = change else { return Ok(start) };
         self.phase = start;
-        Err(Step::Write(change))
+        perform(Step::Write(change))
+    }
+
+    fn pass_unwanted(&mut self, facts: &Facts, since: Time) -> Decision<Phase> {
+        let records = facts.records()?;
+        let Some(channel) = self.active_channel(records) else { return Ok(self.plan_again()) };
+        // A payment without its chunk is lost if the session ends before it has bought one.
+        if channel.awaits_key() || channel.released > channel.counter.paid {
+            return Ok(Phase::Start(None));
+        }
+        let first = records.bought.first_absent(channel.counter.next);
+        let wanted = first_wanted(facts, since, first)?;
+        if wanted.start > first {
+            // A skip is reported, so it must include no bought chunk.
+            let next_bought = records.bought.first_present(first).unwrap_or(u64::MAX);
+            return perform(Step::Write(if first > channel.counter.next {
+                Change::Move { channel: channel.id, first, is_live: true }
+            } else {
+                Change::Skip { channel: channel.id, to: wanted.start.min(next_bought) }
+            }));
+        }
+        let filter = &mut self.order.guard.start;
+        // The batches of this backlog look new, so a session would pay for one chunk after another.
+        if wanted.is_empty() && filter.stop == Some(EarlyChunk::Paid) {
+            self.pause = Some(WAITS_FOR_WANTED.to_owned());
+            return Ok(Phase::Plan);
+        }
+        filter.quoted_end = wanted.end;
+        let has_unwanted_successor = wanted.end < facts.stock()?.end;
+        Ok(Phase::Start(has_unwanted_successor.then_some(wanted.end)))
     }
 
     fn start_session(&mut self, facts: &Facts, end: Option<u64>) -> Decision<Phase> {
         let records = facts.records()?;
-        let Some(channel) = self.usable(records) else { return Ok(self.plan_again()) };
+        let Some(channel) = self.active_channel(records) else { return Ok(self.plan_again()) };
         let funds = channel.funds();
         let before = Amount(records.spent().0.saturating_sub(funds.spent.0));
-        self.account = Account {
+        self.spending = Spending {
             channel: channel.id,
-            has_paid: self.account.has_paid && self.account.channel == channel.id,
+            has_paid: self.spending.has_paid && self.spending.channel == channel.id,
             price: channel.price,
             before,
             spent: funds.spent,
@@ -429,10 +487,12 @@ impl PurchaseRun {
         self.has_begun = true;
         self.phase = Phase::Review;
         self.order.guard.refused = None;
-        Err(Step::Session(Box::new(SessionPlan {
+        self.order.guard.start.stop = None;
+        perform(Step::Session(Box::new(SessionPlan {
             channel: channel.id,
             counter,
             released: channel.released,
+            // The limit holds for all channels together, and a buyer knows only its own.
             spend_max: Amount(spend_max.0.saturating_sub(before.0)),
             readings_max: self.order.readings,
             stop_before: self.stop_before,
@@ -457,22 +517,23 @@ impl PurchaseRun {
 /// The review of the last session.
 impl PurchaseRun {
     fn review(&mut self, facts: &Facts) -> Decision<Phase> {
-        let Some(channel) = facts.records()?.channel(self.account.channel) else {
+        let Some(channel) = facts.records()?.channel(self.spending.channel) else {
             return Ok(Phase::Plan);
         };
         self.exposed = None;
-        match self.sequel(facts, channel)? {
-            Sequel::End => Ok(Phase::Ended(End::Bought(self.reason.clone()))),
-            Sequel::SkipTo(to) => {
+        match self.next_action(facts, channel)? {
+            NextAction::End => Ok(Phase::Ended(End::Bought(self.reason.clone()))),
+            NextAction::SkipTo(to) => {
                 self.phase = Phase::Plan;
-                Err(Step::Write(Change::Skip { channel: channel.id, to }))
+                perform(Step::Write(Change::Skip { channel: channel.id, to }))
             }
-            Sequel::Pass(chunk) => {
+            NextAction::Pass(chunk) => {
                 self.backoff.reset();
                 self.phase = Phase::Plan;
-                Err(Step::Write(Change::Pass { channel: channel.id, chunk }))
+                perform(Step::Write(Change::Pass { channel: channel.id, chunk }))
             }
-            Sequel::Continue => {
+            NextAction::Continue => {
+                // The next plan finds out whether the seller keeps this payment without a key.
                 if channel.awaits_key() && !self.may_give_up {
                     self.exposed = Some(ExposedPayment {
                         channel: channel.id,
@@ -485,59 +546,63 @@ impl PurchaseRun {
         }
     }
 
-    fn sequel(&mut self, facts: &Facts, channel: &ChannelRecord) -> Decision<Sequel> {
+    fn next_action(&mut self, facts: &Facts, channel: &ChannelRecord) -> Decision<NextAction> {
         let lacking = channel.counter.lacking();
         Ok(match &self.reason {
             // The seller may have deleted the paid chunk. A payment that was taken back then pays
             // for a later chunk of the same channel.
             EndReason::Silent { .. } if self.may_give_up && facts.is_listed()? => {
                 let first = first_for_sale(facts, lacking)?;
-                if first > lacking { self.skip_to(first) } else { Sequel::End }
+                if first > lacking { self.skip_to(first) } else { NextAction::End }
             }
-            _ if channel.released > channel.counter.paid => Sequel::End,
+            // The seller can still claim a payment that was taken back, and could take one in each
+            // further session.
+            _ if channel.released > channel.counter.paid => NextAction::End,
             EndReason::Stopped => match self.order.guard.refused {
-                Some(chunk) => Sequel::Pass(chunk),
-                None => self.stop_before.map_or(Sequel::End, Sequel::SkipTo),
+                Some(chunk) => NextAction::Pass(chunk),
+                None if self.order.guard.start.stop.is_some() => NextAction::Continue,
+                None => self.stop_before.map_or(NextAction::End, NextAction::SkipTo),
             },
             EndReason::ChainUsed | EndReason::DepositUsed => {
                 self.used_up.push(channel.id);
-                Sequel::Continue
+                NextAction::Continue
             }
-            EndReason::Settled => Sequel::Continue,
+            EndReason::Settled => NextAction::Continue,
             EndReason::Refused(refusal) => match refusal.code {
                 // A small value is a grace, which no extension changes.
                 Code::Expiring if (1..=GRACE_MAX.as_millis()).contains(&refusal.expected) => {
-                    Sequel::End
+                    NextAction::End
                 }
-                Code::Expiring | Code::Closed => Sequel::Continue,
+                Code::Expiring | Code::Closed => NextAction::Continue,
                 // The end of the offer explains a refusal best.
-                _ => facts.price().map(|_| Sequel::End)?,
+                _ => facts.price().map(|_| NextAction::End)?,
             },
             EndReason::NotAsSealed { reason: BatchMismatch::NoBatch, .. } => {
                 // The stock comes first, so the node must know each batch below its end.
                 let provable = facts.stock()?.end.min(facts.provable(lacking)?);
                 if provable <= lacking {
-                    let is_repeated = self.doubted.replace(lacking) == Some(lacking);
-                    if is_repeated { Sequel::End } else { Sequel::Continue }
+                    let is_repeated = self.unproved_chunk.replace(lacking) == Some(lacking);
+                    if is_repeated { NextAction::End } else { NextAction::Continue }
                 } else if channel.awaits_key() && !self.may_give_up {
-                    Sequel::End
+                    // A skip would give up a payment of this run.
+                    NextAction::End
                 } else {
                     self.skip_to(provable)
                 }
             }
-            _ => Sequel::End,
+            _ => NextAction::End,
         })
     }
 
     /// A gap ends with its session: the chunks after that are bought already, or not wanted.
-    fn skip_to(&self, chunk: u64) -> Sequel {
-        Sequel::SkipTo(self.stop_before.map_or(chunk, |end| end.min(chunk)))
+    fn skip_to(&self, chunk: u64) -> NextAction {
+        NextAction::SkipTo(self.stop_before.map_or(chunk, |end| end.min(chunk)))
     }
 }
 
 fn replace(facts: &Facts, channel: BodyId) -> Decision<Phase> {
     // Each further deposit could stay locked too.
-    let is_closed = facts.close(channel)? && facts.survey()?.channel(channel).is_none();
+    let is_closed = facts.request_close(channel)? && facts.survey()?.channel(channel).is_none();
     Ok(if is_closed { Phase::Plan } else { Phase::Finish(End::Locked(channel)) })
 }
 
@@ -548,7 +613,7 @@ fn align_others(records: &Records, used: BodyId, first: u64) -> Decision<()> {
     for other in records.channels.iter().filter(|it| it.id != used && !it.awaits_key()) {
         let next = other.counter.next;
         if next > first || records.bought.first_absent(next) != place {
-            return Err(Step::Write(Change::Move { channel: other.id, first, is_live: false }));
+            return perform(Step::Write(Change::Move { channel: other.id, first, is_live: false }));
         }
     }
     Ok(())
@@ -556,7 +621,11 @@ fn align_others(records: &Records, used: BodyId, first: u64) -> Decision<()> {
 
 fn report_gaps(facts: &Facts) -> Decision<()> {
     let gaps = &facts.records()?.gaps;
-    if gaps.is_empty() { Ok(()) } else { Err(Step::Report(gaps.clone())) }
+    if gaps.is_empty() {
+        return Ok(());
+    }
+    // Adjacent gaps are one for the user.
+    perform(Step::Report(ChunkSet::from_iter(gaps.iter().cloned()).ranges().to_vec()))
 }
 
 /// The first chunk from `from` on that the seller has not deleted.

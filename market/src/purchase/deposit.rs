@@ -70,6 +70,7 @@ impl DepositRule {
         let spent = self.settled.0.saturating_add(paid);
         let needed = self.deposit_min.0.max(price);
         let payable = Self::spend_max(self.limit, self.quoted).0.saturating_sub(spent);
+        // A channel cannot pay beyond its chain, so a higher deposit would only be locked.
         let useful = price.saturating_mul(CHAIN_MAX.into()).min(payable).max(needed);
         let is_quoted = self.quoted.is_some();
         // A rest buys no chunk, so it must not count against the price. A seller gets this
@@ -77,6 +78,7 @@ impl DepositRule {
         if is_quoted && payable >= price && sum(ChannelFunds::rest) <= paid {
             return DepositPlan::Open(Amount(useful));
         }
+        // The capacity counts, and not the payments: the seller says when a channel is used up.
         let assigned = self.settled.0.saturating_add(sum(|channel| channel.capacity.0));
         if assigned > 0 && limit.saturating_sub(assigned) < price {
             return DepositPlan::Exhausted(Amount(spent));

@@ -1,7 +1,9 @@
 //! Facts: the answers that the purchase machine has got since its last pause.
 //!
 //! Each lookup returns the fact, or else the step that finds it out. So a rule reads from top to
-//! bottom, and is evaluated again after each answer.
+//! bottom, and is evaluated again after each answer. Its `?` marks a wait for the driver, much like
+//! an `await`. The methods named `request_*` ask for an effect on the ledger, and the others only
+//! read.
 
 use std::{collections::BTreeMap, ops::Range};
 
@@ -10,8 +12,14 @@ use weft_core::{digest::BodyId, time::Time, units::Amount};
 use super::{Answer, ChunkMark, End, Records, Step};
 use crate::frame::PeriodQuote;
 
-/// A result, or the step that must come first.
+/// A result, or the step that must come first. `Err` is the regular output of a rule, and no
+/// failure: those come back from the driver as [`Answer::Failed`].
 pub(super) type Decision<T> = Result<T, Step>;
+
+/// Hands `step` to the driver. The machine evaluates its rule again after the answer.
+pub(super) const fn perform<T>(step: Step) -> Decision<T> {
+    Err(step)
+}
 
 /// The period that includes each reading.
 pub(super) const ALL_TIMES: Range<Time> = Time::ZERO..Time::from_millis(u64::MAX);
@@ -25,6 +33,7 @@ pub(super) struct Facts {
     runs: BTreeMap<[u64; 4], PeriodQuote>,
     provable: BTreeMap<u64, u64>,
     batches: BTreeMap<BodyId, bool>,
+    recorded: BTreeMap<u64, bool>,
     kept: BTreeMap<(usize, u64), ChunkMark>,
     closes: BTreeMap<BodyId, bool>,
     records: Option<Records>,
@@ -49,6 +58,9 @@ impl Facts {
             }
             (Step::HasBatch(batch), Answer::Whether(is_found)) => {
                 self.batches.insert(batch, is_found);
+            }
+            (Step::IsRecorded(chunk), Answer::Whether(is_recorded)) => {
+                self.recorded.insert(chunk, is_recorded);
             }
             (Step::Kept { offer, sequence }, Answer::Kept(mark)) => {
                 self.kept.insert((offer, sequence), mark);
@@ -113,6 +125,10 @@ impl Facts {
         self.batches.get(&batch).copied().ok_or(Step::HasBatch(batch))
     }
 
+    pub(super) fn is_recorded(&self, chunk: u64) -> Decision<bool> {
+        self.recorded.get(&chunk).copied().ok_or(Step::IsRecorded(chunk))
+    }
+
     pub(super) fn kept(&self, offer: usize, sequence: u64) -> Decision<&ChunkMark> {
         self.kept.get(&(offer, sequence)).ok_or(Step::Kept { offer, sequence })
     }
@@ -124,15 +140,17 @@ impl Facts {
     /// The records, with only those channels that the ledger has.
     pub(super) fn survey(&self) -> Decision<&Records> {
         self.price()?;
-        if self.is_surveyed { self.records() } else { Err(Step::Survey) }
+        if self.is_surveyed { self.records() } else { perform(Step::Survey) }
     }
 
-    pub(super) const fn extend(&self, channel: BodyId) -> Decision<()> {
-        if self.is_extended { Ok(()) } else { Err(Step::Extend(channel)) }
+    /// Has the driver move the expiry of `channel`, once between two pauses.
+    pub(super) const fn request_extension(&self, channel: BodyId) -> Decision<()> {
+        if self.is_extended { Ok(()) } else { perform(Step::Extend(channel)) }
     }
 
-    /// Whether the seller has closed `channel` in time.
-    pub(super) fn close(&self, channel: BodyId) -> Decision<bool> {
+    /// Has the driver ask for the close of `channel`, which returns the rest of its deposit and
+    /// gives up its missing keys. Returns whether the seller has closed it in time.
+    pub(super) fn request_close(&self, channel: BodyId) -> Decision<bool> {
         let step = if self.is_listed()? { Step::Close(channel) } else { Step::AwaitClose(channel) };
         self.closes.get(&channel).copied().ok_or(step)
     }

@@ -11,6 +11,7 @@
 
 use std::{
     collections::BTreeSet,
+    mem,
     ops::{Range, RangeInclusive},
     sync::Arc,
 };
@@ -21,6 +22,7 @@ use super::{
     ChunkSet, End, Held, Holdings, Omission, OmissionCause, Predecessor, Subscribed,
     facts::{ALL_TIMES, Decision, Facts},
     measured_times,
+    wanted::{SortedTimes, first_wanted},
 };
 use crate::{frame::PeriodQuote, window::WINDOW_MAX};
 
@@ -58,6 +60,7 @@ impl ChunkMark {
 
 pub(super) struct HeldSearch {
     holdings: Holdings,
+    times: SortedTimes,
     /// Whether the seller is of a release that quotes no chunks.
     pub(super) is_old_seller: bool,
 }
@@ -73,15 +76,19 @@ enum Numbering {
 }
 
 /// The first chunk of a subscription, and the chunks that this start passes.
+#[derive(Default)]
 struct Start {
     first: u64,
     passed: Vec<Omission>,
+    /// Chunks after the first one that the subscription passes too.
+    resold: ChunkSet,
     is_waiting: bool,
 }
 
 impl HeldSearch {
-    pub(super) const fn new(holdings: Holdings) -> Self {
-        Self { holdings, is_old_seller: false }
+    pub(super) fn new(mut holdings: Holdings) -> Self {
+        let times = mem::take(&mut holdings.times).into_sorted();
+        Self { holdings, times, is_old_seller: false }
     }
 
     pub(super) fn decide(&self, facts: &Facts) -> Decision<End> {
@@ -102,10 +109,12 @@ impl HeldSearch {
                 }
                 Numbering::Other => 0,
             };
+            // The numbers of these chunks prove nothing, so a session compares their batches.
             let unheld = kept.batches.iter().filter(|(sequence, _)| *sequence >= held_end);
             guarded.extend(unheld.map(|(_, batch)| *batch));
         }
-        let Start { first, mut passed, is_waiting } = self.find_start(facts)?;
+        let Start { first, mut passed, resold, is_waiting } = self.find_start(facts)?;
+        passed.extend(omit_all(&resold, OmissionCause::NotNewer));
         passed.extend(omit_all(awaited, OmissionCause::Awaited));
         let mut held = Held { start: first, is_waiting, guard: guard.clone(), ..Held::default() };
         held.omissions = omit_all(&self.left_missing(), OmissionCause::OfferChanged);
@@ -113,8 +122,9 @@ impl HeldSearch {
             held.omissions.extend(omit_all(&ChunkSet::from_iter(confirmed.absent(chunks)), cause));
         }
         held.unconfirmed = doubted.without(&confirmed);
-        held.chunks =
-            [&confirmed, &doubted, awaited].iter().flat_map(|it| it.ranges()).cloned().collect();
+        held.has_same_numbers = !confirmed.ranges().is_empty();
+        let unpaid = [&confirmed, &doubted, awaited, &resold];
+        held.chunks = unpaid.iter().flat_map(|it| it.ranges()).cloned().collect();
         held.guard.batches = Arc::new(guarded);
         Ok(End::Held(Box::new(held)))
     }
@@ -141,13 +151,13 @@ impl HeldSearch {
     }
 
     fn find_start(&self, facts: &Facts) -> Decision<Start> {
-        let Holdings { subscribed, end, ends_with_repeat, .. } = &self.holdings;
+        let Holdings { subscribed, ends_with_repeat, guard, .. } = &self.holdings;
         let first = match subscribed {
             None => 0,
-            Some(Subscribed::Since(since)) => first_since(facts, *since, 0)?,
+            Some(Subscribed::Since(since)) => first_wanted(facts, *since, 0)?.start,
             // The next chunks of a seller that sells its history again are repeats too.
             Some(Subscribed::At(next)) if *ends_with_repeat => {
-                return start_at_newer(facts, *end, *next);
+                return self.pass_resold(facts, guard.start.since.unwrap_or_default(), *next);
             }
             Some(Subscribed::At(next)) => *next,
             Some(Subscribed::After(predecessor)) => {
@@ -160,7 +170,27 @@ impl HeldSearch {
                 return Ok(start);
             }
         };
-        Ok(Start { first, passed: Vec::new(), is_waiting: false })
+        Ok(Start { first, ..Start::default() })
+    }
+
+    /// Passes the chunks from `from` on that have the times of kept readings. A buyer could tell a
+    /// repeat from a new reading only after its payment.
+    fn pass_resold(&self, facts: &Facts, since: Time, from: u64) -> Decision<Start> {
+        let end = facts.stock()?.end;
+        let resold = self.times.find_resold(facts, from..end)?;
+        let mut first = from;
+        loop {
+            first = first_wanted(facts, since, resold.first_absent(first))?.start;
+            if resold.first_absent(first) == first {
+                break;
+            }
+        }
+        Ok(Start {
+            first,
+            passed: vec![omit(from..first, OmissionCause::NotNewer)],
+            resold: resold.ranges().iter().filter(|it| it.start > first).cloned().collect(),
+            is_waiting: first >= end,
+        })
     }
 
     /// The chunks that the predecessor lacks, by its own numbers. A crash can leave a kept chunk
@@ -176,24 +206,24 @@ impl HeldSearch {
         }
     }
 
-    /// A position counts under the same numbering. Otherwise the stream continues by time.
+    /// A position counts under the same numbering. Otherwise each chunk is judged by its times.
     fn inherit(&self, facts: &Facts, predecessor: &Predecessor) -> Decision<Start> {
         let Predecessor { since, next, kept, .. } = predecessor;
         let stock = facts.stock()?;
-        let offers =
+        let mut offers =
             kept.iter().filter_map(|offer| Some((*offer, self.holdings.others.get(*offer)?)));
-        let Some((offer, latest)) = offers.clone().rfind(|(_, it)| !it.batches.is_empty()) else {
+        let Some((offer, latest)) = offers.rfind(|(_, it)| !it.batches.is_empty()) else {
             return inherit_without_chunks(facts, *since, *next);
         };
         let mut passed = Vec::new();
         let numbering = self.numbering(facts, offer, &latest.chunks)?;
         if numbering == Numbering::Other || stock.end < *next {
-            return start_at_newer(facts, offers.map(|(_, it)| it.end).fold(*since, Time::max), 0);
+            return self.pass_resold(facts, *since, 0);
         }
         if numbering == Numbering::Unconfirmed {
             passed.push(omit(0..*next, OmissionCause::Unconfirmed));
         }
-        Ok(Start { first: *next, passed, is_waiting: false })
+        Ok(Start { first: *next, passed, ..Start::default() })
     }
 }
 
@@ -201,7 +231,7 @@ impl HeldSearch {
 /// one window of payments counts, because the chunks before it can be paid and lost.
 fn inherit_without_chunks(facts: &Facts, since: Time, next: u64) -> Decision<Start> {
     let stock = facts.stock()?;
-    let by_time = first_since(facts, since, 0)?;
+    let by_time = first_wanted(facts, since, 0)?.start;
     let is_near = next <= stock.end.min(by_time.saturating_add(WINDOW_MAX as u64));
     let first = if is_near { by_time.max(next) } else { by_time };
     let passed = vec![
@@ -209,22 +239,7 @@ fn inherit_without_chunks(facts: &Facts, since: Time, next: u64) -> Decision<Sta
         omit(next..by_time, OmissionCause::NotNewer),
         omit(by_time..first, OmissionCause::GivenUp),
     ];
-    Ok(Start { first, passed, is_waiting: false })
-}
-
-/// The first chunk from `from` on with a measurement at `since` or later, or else the next one.
-fn first_since(facts: &Facts, since: Time, from: u64) -> Decision<u64> {
-    // First, so that no wanted chunk below `next` can appear after the search by time.
-    let next = facts.stock()?.end;
-    let run = &facts.run(since..ALL_TIMES.end, from..u64::MAX)?.chunks;
-    Ok(from.max(if run.is_empty() { next } else { run.start.min(next) }))
-}
-
-/// Passes the chunks from `from` on that end before `since`.
-fn start_at_newer(facts: &Facts, since: Time, from: u64) -> Decision<Start> {
-    let first = first_since(facts, since, from)?;
-    let is_waiting = first >= facts.stock()?.end;
-    Ok(Start { first, passed: vec![omit(from..first, OmissionCause::NotNewer)], is_waiting })
+    Ok(Start { first, passed, ..Start::default() })
 }
 
 const fn omit(chunks: Range<u64>, cause: OmissionCause) -> Omission {

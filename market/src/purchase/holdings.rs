@@ -1,17 +1,10 @@
 //! Holdings: a directory's chunks of one stream and source, and their effect on an offer.
 
-use core::{ops::Range, slice};
+use core::ops::Range;
 
-use weft_core::{
-    digest::BodyId,
-    market::batch::Reading,
-    time::{Span, Time},
-};
+use weft_core::{digest::BodyId, market::batch::Reading, time::Time};
 
-use super::{ChunkSet, RepeatGuard, measured_times, repeats::short_id};
-
-/// A measurement that lies further ahead of its message has a wrong clock, and marks no progress.
-const LEAD_MAX: Span = Span::from_secs(24 * 3_600);
+use super::{ChunkSet, RepeatGuard, repeats::short_id, wanted::KeptTimes};
 
 /// The input of [`Goal::Hold`](super::Goal::Hold).
 #[derive(Clone, Debug, Default)]
@@ -22,8 +15,8 @@ pub struct Holdings {
     pub subscribed: Option<Subscribed>,
     pub(super) others: Vec<KeptOffer>,
     pub(super) guard: RepeatGuard,
-    /// The highest [`time_after`] of all chunks.
-    pub(super) end: Time,
+    /// Empty for a purchase that is no subscription.
+    pub(super) times: KeptTimes,
     /// Whether the last added chunk only repeats readings.
     pub(super) ends_with_repeat: bool,
 }
@@ -33,8 +26,6 @@ pub(super) struct KeptOffer {
     pub(super) chunks: ChunkSet,
     /// The sequence of each chunk, with the [`short_id`] of its batch.
     pub(super) batches: Vec<(u64, u64)>,
-    /// The highest [`time_after`] of these chunks.
-    pub(super) end: Time,
 }
 
 /// The progress of a subscription in one stream.
@@ -77,6 +68,8 @@ pub struct Held {
     pub(super) omissions: Vec<Omission>,
     /// Held chunks that the seller can no longer compare.
     pub(super) unconfirmed: ChunkSet,
+    /// Whether the seller has confirmed the number of a kept chunk.
+    pub(super) has_same_numbers: bool,
 }
 
 /// Chunks that a purchase passes, although the directory may lack their readings.
@@ -93,7 +86,7 @@ pub enum OmissionCause {
     Awaited,
     #[error("their offer has changed before they arrived; a purchase of their period has them")]
     OfferChanged,
-    #[error("the seller has deleted them, or they are not newer than the bought readings")]
+    #[error("they have the times of bought readings, or earlier ones than the subscription wants")]
     NotNewer,
     #[error("the purchase of an earlier offer has given them up")]
     GivenUp,
@@ -108,28 +101,41 @@ pub enum OmissionCause {
 }
 
 impl Holdings {
+    /// For a subscription that wants the readings which were measured from `since` on.
+    pub fn of_subscription(since: Time) -> Self {
+        let mut holdings = Self::default();
+        holdings.guard.start.since = Some(since);
+        holdings
+    }
+
     /// Adds a chunk of the other purchase with the index `offer`.
     pub fn add_other(&mut self, offer: usize, sequence: u64, batch: BodyId, readings: &[Reading]) {
         self.others.resize_with(self.others.len().max(offer + 1), KeptOffer::default);
         if let Some(kept) = self.others.get_mut(offer) {
             kept.chunks.insert(sequence..sequence.saturating_add(1));
             kept.batches.push((sequence, short_id(batch)));
-            kept.end = kept.end.max(time_after(readings));
-            self.end = self.end.max(kept.end);
         }
-        self.guard.readings.add_chunk(batch, readings);
+        self.add_readings(batch, readings);
     }
 
     /// Adds a chunk of this purchase. These chunks come last, in the order of their arrival.
     pub fn add_own(&mut self, batch: BodyId, readings: &[Reading]) {
-        self.ends_with_repeat = self.guard.readings.add_chunk(batch, readings);
-        self.end = self.end.max(time_after(readings));
+        self.ends_with_repeat = self.add_readings(batch, readings);
+    }
+
+    /// Returns whether the chunk only repeats readings.
+    fn add_readings(&mut self, batch: BodyId, readings: &[Reading]) -> bool {
+        let is_repeat = self.guard.readings.add_chunk(batch, readings);
+        if !is_repeat && self.guard.start.since.is_some() {
+            self.times.add_chunk(readings);
+        }
+        is_repeat
     }
 }
 
 impl Held {
     /// A seller that is sealing its history again has a repeat as its next chunk.
-    pub const WAITING: &str = "the seller has no readings yet that are newer than the bought ones";
+    pub const WAITING: &str = "the seller has no readings yet beside the bought ones";
 
     /// The omissions that the user must know before a purchase from chunk `first` on.
     pub fn omissions(&self, first: u64) -> Vec<Omission> {
@@ -139,6 +145,12 @@ impl Held {
             cause: OmissionCause::Unconfirmed,
         });
         self.omissions.iter().cloned().chain(doubts).collect()
+    }
+
+    /// Whether the seller can state the times of `omission`. An earlier offer can have had other
+    /// readings under the same numbers.
+    pub fn can_locate(&self, omission: &Omission) -> bool {
+        omission.cause != OmissionCause::OfferChanged || self.has_same_numbers
     }
 }
 
@@ -155,15 +167,4 @@ impl core::fmt::Display for Omission {
         let state = if self.is_gap() { "missing" } else { "not compared" };
         write!(formatter, "chunks {start} to {} are {state}: {}", end.saturating_sub(1), self.cause)
     }
-}
-
-/// The time just after the measurements of a chunk's latest message. Each start of a purchase reads
-/// all chunks, so the other messages stay encoded.
-fn time_after(readings: &[Reading]) -> Time {
-    let Some(latest) = readings.iter().max_by_key(|reading| reading.time) else {
-        return Time::ZERO;
-    };
-    let measured = measured_times(slice::from_ref(latest)).map(|times| *times.end());
-    measured.filter(|time| *time <= latest.time + LEAD_MAX).unwrap_or(latest.time)
-        + Span::from_millis(1)
 }

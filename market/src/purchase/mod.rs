@@ -12,6 +12,7 @@
 //! Invariants:
 //! - All runs with the same records pay for a chunk at most once, and together at most the limit.
 //! - A chunk that the purchase passes without its readings is reported, also across a crash.
+//! - A stated time selects only its own chunk, and never a position in the stream.
 //! - A run ends at its first lost payment or repeated chunk, so a seller cannot repeat that loss.
 //!
 //! Left out on purpose: storage and timers. The [`Records`] are all the durable state, so a driver
@@ -21,6 +22,7 @@ mod buying;
 mod chunk_set;
 mod deposit;
 mod facts;
+mod gaps;
 mod held;
 mod holdings;
 mod kept_proof;
@@ -30,15 +32,19 @@ mod refund;
 mod repeats;
 mod start;
 mod steps;
+mod wanted;
 
 use core::ops::Range;
 
 use weft_core::{digest::BodyId, time::Time, units::Amount};
 
+#[cfg(not(target_family = "wasm"))]
+pub(crate) use self::repeats::digest_of;
 use self::{buying::PurchaseRun, facts::Facts, held::HeldSearch, refund::Refund};
 pub use self::{
     chunk_set::ChunkSet,
     deposit::{ChannelFunds, DepositPlan, DepositRule},
+    gaps::{Gap, GapCause},
     held::ChunkMark,
     holdings::{Held, Holdings, Omission, OmissionCause, Predecessor, Subscribed},
     kept_proof::is_valid_kept_proof,
@@ -47,7 +53,7 @@ pub use self::{
         measured_times,
     },
     records::{Change, ChannelRecord, Records, Settled, skip_chunks},
-    repeats::{Repeat, RepeatGuard, SeenReadings},
+    repeats::{Instants, Repeat, RepeatGuard, SeenReadings},
     start::{LiveStart, StartRule},
     steps::{Answer, End, Goal, Order, Selection, SessionPlan, Step},
 };
@@ -66,6 +72,7 @@ enum Task {
     Quote(Range<Time>),
     Buy(Box<PurchaseRun>),
     Refund(Refund),
+    Locate { chunks: Range<u64>, since: Option<Time> },
 }
 
 impl PurchaseMachine {
@@ -76,6 +83,7 @@ impl PurchaseMachine {
             Goal::Quote(times) => Task::Quote(times),
             Goal::Buy(order) => Task::Buy(Box::new(PurchaseRun::new(order))),
             Goal::Refund { only } => Task::Refund(Refund::new(only)),
+            Goal::Locate { chunks, since } => Task::Locate { chunks, since },
         };
         Self { task, facts: Facts::default(), pending: None }
     }
@@ -89,6 +97,7 @@ impl PurchaseMachine {
                 Task::Quote(times) => period::quote(facts, times),
                 Task::Buy(run) => run.decide(facts),
                 Task::Refund(refund) => refund.decide(facts),
+                Task::Locate { chunks, since } => gaps::locate(facts, chunks, *since),
             };
             end.map_or_else(|step| step, Step::End)
         };
@@ -143,17 +152,17 @@ impl PurchaseMachine {
 
     /// The channel that a purchase uses or waits for; [`BodyId::ZERO`] before the first one.
     pub const fn channel(&self) -> BodyId {
-        if let Task::Buy(run) = &self.task { run.account.channel } else { BodyId::ZERO }
+        if let Task::Buy(run) = &self.task { run.spending.channel } else { BodyId::ZERO }
     }
 
     /// Whether this run has paid through [`Self::channel`].
     pub const fn has_paid(&self) -> bool {
-        matches!(&self.task, Task::Buy(run) if run.account.has_paid)
+        matches!(&self.task, Task::Buy(run) if run.spending.has_paid)
     }
 
     /// Amount that all runs have spent on the offer, as of the last session.
     pub const fn spent(&self) -> Amount {
-        if let Task::Buy(run) = &self.task { run.account.total() } else { Amount::ZERO }
+        if let Task::Buy(run) = &self.task { run.spending.total() } else { Amount::ZERO }
     }
 
     /// [`EndReason::SpendCap`] if the limit allows no tick beyond those of [`Self::channel`].

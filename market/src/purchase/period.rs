@@ -9,7 +9,7 @@ use weft_core::{digest::BodyId, market::batch::Reading, time::Time, units::Amoun
 
 use super::{
     ChunkSet, End, RepeatGuard,
-    facts::{ALL_TIMES, Decision, Facts},
+    facts::{ALL_TIMES, Decision, Facts, perform},
 };
 use crate::frame::PeriodQuote;
 
@@ -143,6 +143,7 @@ pub(super) fn quote(facts: &Facts, times: &Range<Time>) -> Decision<End> {
     let runs = find_runs(facts, times)?;
     let ranges = Vec::from_iter(runs.iter().map(|run| run.chunks.clone()));
     let unbought = Vec::from_iter(ranges.iter().flat_map(|run| records.bought.absent(run.clone())));
+    // A buyer pays for no chunk without a proof, so such chunks are no part of the price.
     let provable = unbought.first().map_or(Ok(0), |first| facts.provable(first.start))?;
     let chunks = PeriodChunks::divide(&ranges, &unbought, provable);
     let new = sum_parts(facts, &runs, &chunks.new)?;
@@ -172,7 +173,7 @@ fn find_runs<'a>(facts: &'a Facts, times: &Range<Time>) -> Decision<Vec<&'a Peri
         from = run.chunks.end;
         runs.push(run);
     }
-    Err(End::Scattered.into())
+    perform(End::Scattered.into())
 }
 
 /// A seller knows no times of deleted chunks, so only their neighbours can place them.

@@ -32,7 +32,7 @@ impl Refund {
         }
         let mut results = Vec::new();
         for channel in open.iter().filter(|id| self.only.is_none_or(|only| only == **id)) {
-            results.push((*channel, facts.close(*channel)?));
+            results.push((*channel, facts.request_close(*channel)?));
         }
         if is_listed {
             // The node keeps the claim of a closed channel only for a time.

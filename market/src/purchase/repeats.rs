@@ -2,6 +2,9 @@
 //!
 //! A kept batch shows before its payment. Readings that are sealed again show only after it,
 //! because each batch has a new blinding, and different readings can have the same times.
+//!
+//! A reading is a repeat if an earlier one has the same [`digest_of`] and lies in another of the
+//! [`Instants`]. A seller applies this rule too, and leaves such readings out.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -18,13 +21,13 @@ use weft_core::{
     units::Amount,
 };
 
-use super::PERIOD_READINGS_MAX;
+use super::{PERIOD_READINGS_MAX, wanted::StartFilter};
 
 /// Number of readings that a purchase remembers. Of more readings it has an even sample, so it
 /// notices a second sale after about a thousandth of them.
 const SAMPLE_MAX: u64 = 1_024;
 
-/// The knowledge with which a buyer avoids second payments.
+/// The knowledge with which a buyer avoids second payments, and those for unwanted readings.
 #[derive(Clone, PartialEq, Eq)]
 pub struct RepeatGuard {
     /// The kept batches whose numbers do not count as bought, by [`short_id`].
@@ -33,6 +36,7 @@ pub struct RepeatGuard {
     /// The kept chunk before which the session has stopped.
     pub(crate) refused: Option<u64>,
     pub(super) repeat: Option<Repeat>,
+    pub(crate) start: StartFilter,
 }
 
 /// Paid chunks whose readings the buyer had before.
@@ -58,17 +62,34 @@ pub struct SeenReadings {
     /// Whether further readings are compared, but not added.
     pub(super) is_frozen: bool,
     refused: u64,
-    last_time: Time,
-    /// Number of changes of the time so far.
-    instant: u64,
+    instants: Instants,
 }
 
-/// The place of a reading. A sensor can send equal readings at once, so two readings with the same
-/// batch or instant are no repeats.
+/// Numbers the runs of consecutive readings with one time. A sensor can send equal readings at
+/// once, as for two bottles in one second, so the readings of one instant are no repeats.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub struct Instants {
+    last_time: Time,
+    number: u64,
+}
+
+/// The place of a reading. A batch that is delivered again is not paid again, so it has no repeats.
 #[derive(Clone, Copy, PartialEq, Eq)]
 struct Origin {
     batch: u64,
     instant: u64,
+}
+
+impl Instants {
+    /// The state before the first reading.
+    pub const START: Self = Self { last_time: Time::ZERO, number: 0 };
+
+    /// Returns the instant of the next reading, which has this `time`.
+    pub fn advance(&mut self, time: Time) -> u64 {
+        self.number += u64::from(time != self.last_time);
+        self.last_time = time;
+        self.number
+    }
 }
 
 impl RepeatGuard {
@@ -103,15 +124,18 @@ impl RepeatGuard {
 impl Default for RepeatGuard {
     fn default() -> Self {
         let readings = SeenReadings::with_limit(SAMPLE_MAX);
-        Self { batches: Arc::default(), readings, refused: None, repeat: None }
+        let start = StartFilter::default();
+        Self { batches: Arc::default(), readings, refused: None, repeat: None, start }
     }
 }
 
 /// For a driver that carries a guard between two machines of one process.
 impl Encode for RepeatGuard {
     fn encode(&self, out: &mut Vec<u8>) {
-        let SeenReadings { origins, last_time, instant, .. } = &self.readings;
-        let mut words = vec![last_time.as_millis(), *instant, origins.len() as u64];
+        let SeenReadings { origins, instants, .. } = &self.readings;
+        let mut words = Vec::from_iter(self.start.since.map(Time::as_millis));
+        words.insert(0, words.len() as u64);
+        words.extend([instants.last_time.as_millis(), instants.number, origins.len() as u64]);
         words.extend(origins.iter().flat_map(|(digest, it)| [*digest, it.batch, it.instant]));
         words.push(self.batches.len() as u64);
         out.extend(words.iter().chain(&*self.batches).flat_map(|word| word.to_le_bytes()));
@@ -121,8 +145,11 @@ impl Encode for RepeatGuard {
 impl Decode for RepeatGuard {
     fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let mut guard = Self::default();
-        guard.readings.last_time = Time::from_millis(reader.u64()?);
-        guard.readings.instant = reader.u64()?;
+        if reader.u64()? > 0 {
+            guard.start.since = Some(Time::from_millis(reader.u64()?));
+        }
+        guard.readings.instants.last_time = Time::from_millis(reader.u64()?);
+        guard.readings.instants.number = reader.u64()?;
         for _ in 0..reader.u64()? {
             let digest = reader.u64()?;
             let origin = Origin { batch: reader.u64()?, instant: reader.u64()? };
@@ -170,18 +197,15 @@ impl SeenReadings {
             limit,
             is_frozen: false,
             refused: 0,
-            last_time: Time::ZERO,
-            instant: 0,
+            instants: Instants::START,
         }
     }
 
     /// Whether `reading` is a repeat; `None` if it lies outside of the sample.
     fn add(&mut self, batch: BodyId, reading: &Reading) -> Option<bool> {
-        let Reading { time, content_type, bytes } = reading;
-        self.instant += u64::from(*time != self.last_time);
-        self.last_time = *time;
-        let origin = Origin { batch: short_id(batch), instant: self.instant };
-        let digest = short_digest((time.as_millis(), content_type.0, bytes));
+        let instant = self.instants.advance(reading.time);
+        let origin = Origin { batch: short_id(batch), instant };
+        let digest = digest_of(reading);
         if let Some(first) = self.origins.get(&digest) {
             return Some(first.batch != origin.batch && first.instant != origin.instant);
         }
@@ -197,6 +221,11 @@ impl SeenReadings {
         }
         Some(false)
     }
+}
+
+/// The identity of a reading: its time, its type and its content.
+pub(crate) fn digest_of(Reading { time, content_type, bytes }: &Reading) -> u64 {
+    short_digest((time.as_millis(), content_type.0, bytes))
 }
 
 pub(super) fn short_id(batch: BodyId) -> u64 {

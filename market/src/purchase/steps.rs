@@ -4,7 +4,7 @@ use core::{ops::Range, time::Duration};
 
 use weft_core::{digest::BodyId, time::Time, units::Amount};
 
-use super::{Change, ChunkMark, Held, Holdings, PeriodCost, Records, Repeat, RepeatGuard};
+use super::{Change, ChunkMark, Gap, Held, Holdings, PeriodCost, Records, Repeat, RepeatGuard};
 use crate::{
     buyer::{Counter, EndReason},
     frame::PeriodQuote,
@@ -21,6 +21,8 @@ pub enum Goal {
     Buy(Order),
     /// Ends the open channels, or `only` one. A paid chunk without its key is then lost.
     Refund { only: Option<BodyId> },
+    /// Finds the times and the cause of missing `chunks`. `since` is the start of a subscription.
+    Locate { chunks: Range<u64>, since: Option<Time> },
 }
 
 /// The chunks to buy, and the limits.
@@ -63,6 +65,8 @@ pub enum Step {
     Run { times: Range<Time>, chunks: Range<u64> },
     /// Find the first chunk from this one on that node or seller proves: [`Answer::Provable`].
     Provable(u64),
+    /// Ask the seller whether it keeps the proof of this chunk: [`Answer::Whether`].
+    IsRecorded(u64),
     /// Read a chunk of the offer with this index in [`Goal::Hold`]: [`Answer::Kept`].
     Kept { offer: usize, sequence: u64 },
     /// Compare the stored channels with the ledger, and settle ended ones: [`Answer::Records`].
@@ -136,6 +140,8 @@ pub enum Answer {
 pub enum End {
     Held(Box<Held>),
     Quoted(PeriodCost),
+    /// The parts of the missing chunks, ascending.
+    Located(Vec<Gap>),
     /// The run is over. [`EndReason::Stopped`] also stands for a complete order.
     Bought(EndReason),
     /// The run has stopped, because it has paid for readings that it had.

@@ -196,6 +196,9 @@ impl Seller {
         let last = counter.paid.last().filter(|paid| paid.index > hello.keyed);
         let after_last = last.map_or(0, |paid| paid.sequence.saturating_add(1));
         let next = hello.next.max(after_last);
+        // No later chunk shows the buyer a gap at the end of the stream, so the welcome does.
+        let is_at_end = last.is_none() && self.catalogue.at_or_after(next).is_none();
+        let next = if is_at_end { next.max(self.catalogue.next()) } else { next };
         let welcome = Welcome { paid: counter.index, word: counter.word, next };
         let missing = Some(hello.keyed).filter(|keyed| *keyed > counter.index);
         let Some(session) = self.sessions.get_mut(&connection) else { return };

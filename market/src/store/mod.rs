@@ -13,6 +13,7 @@ mod disk_error;
 mod listing_state;
 mod seller;
 mod seller_proofs;
+mod seller_repeats;
 mod seller_times;
 mod shared;
 mod subscription;
@@ -41,7 +42,10 @@ pub(crate) use self::{
 };
 
 #[doc(hidden)]
-pub use self::subscription::{SubscriptionRecords, SubscriptionState};
+pub use self::{
+    seller_repeats::RepeatFilter,
+    subscription::{SubscriptionRecords, SubscriptionState},
+};
 
 /// Number of records per read.
 const PAGE: usize = 256;

@@ -360,7 +360,7 @@ fn a_chunk_that_a_killed_purchase_has_paid_is_reported_and_not_paid_again() {
     let buy = format!("market buy {offer} --max 5000 --from 0");
     buy_and_tear(&buy, "0", "buy-");
     let notes = buy_and_tear(&subscribe, "1", "subscribe-");
-    assert!(notes.contains("chunks 0 to 0 are missing: another purchase"), "{notes}");
+    assert!(notes.contains("UTC are missing: another purchase"), "{notes}");
     seller.write("2");
     let texts =
         dev.rows(&format!("{buy} --limit 2"), BUYER).into_iter().map(|mut row| row["text"].take());
@@ -371,7 +371,7 @@ fn a_chunk_that_a_killed_purchase_has_paid_is_reported_and_not_paid_again() {
     let seller = sell(6);
     seller.json();
     let buyer = start(&subscribe, BUYER);
-    wait_until(|| buyer.errors().contains("chunks 1 to 1 are missing: their offer or channel"));
+    wait_until(|| buyer.errors().contains("are missing: their offer or channel"));
     assert_eq!(dev.stated(BUYER, "channel", "debit"), 15);
 }
 

@@ -5,13 +5,14 @@ import type { Bytes } from "../bytes.js";
 import { NotFoundError, RefusedError, UnreachableError, describe } from "../errors.js";
 import { call } from "../wasm.js";
 import { Channels, type Ledger, fetchDepositMin } from "./channels.js";
+import { describeGap, lastTimeBefore, locateGap } from "./gaps.js";
 import { fetchOffer, toTerms } from "./offers.js";
 import { Proofs } from "./proofs.js";
 import { type RecordKeeper, liveEnd, passTurnOfMonth } from "./record.js";
 import { Seller } from "./seller.js";
 import { Session } from "./session.js";
 import type { Answer, Ending, Goal, Held, Results, SessionPlan, Task } from "./steps.js";
-import type { KeptChunk, OfferSensor, OfferTerms, SignatureTerms } from "./types.js";
+import type { KeptChunk, OfferSensor, OfferTerms, Range, SignatureTerms } from "./types.js";
 
 export interface BuyerOptions {
   committee?: Bytes;
@@ -24,6 +25,8 @@ export interface BuyerOptions {
   limitsDeposit?: boolean;
   /** The terms that a subscription has admitted. */
   terms?: OfferTerms;
+  /** The start of a subscription. */
+  subscribedSince?: number;
   beforePayment?(): Promise<void>;
   onNote(note: string): void;
   onGap?(note: string): void;
@@ -48,6 +51,8 @@ const ANSWER_MS = 20_000;
 /** The steps that wait for a stopped seller. A request to a node has its own retries. */
 const SELLER_STEPS = ["stock", "run"];
 
+const UNDELIVERED = "no key or no proof arrived, or another copy of this directory has bought them";
+
 const COMPLETE: Ending = { code: "stopped", text: "no further key can arrive" };
 
 export class Buyer {
@@ -58,6 +63,8 @@ export class Buyer {
   private sensor?: OfferSensor;
   /** The error of the last step that has failed. */
   private failure: unknown;
+  /** The missing chunks of which the user has heard. */
+  private reported: Range[] = [];
 
   constructor(
     private readonly ledger: Ledger,
@@ -84,7 +91,7 @@ export class Buyer {
       for (let answer: Answer | undefined; ;) {
         const step = await call("purchaseStep", { handle, answer, first });
         if (step.kind === "done") return step.result as Results[Wanted["kind"]];
-        if (step.kind === "failed") throw this.failure;
+        if (step.kind === "failed" || step.kind === "isRecorded") throw this.failure;
         try {
           signal?.throwIfAborted();
           if (step.kind === "session") {
@@ -124,8 +131,7 @@ export class Buyer {
     if (!this.keeper.record.isOutdated || position === undefined) return;
     const { end } = await (await this.listing()).seller.period({}, this.options.signal);
     const cause = "a newer copy of this directory has bought some of them";
-    const note = `chunks ${position} to ${end - 1} are missing: ${cause}`;
-    if (position < end) this.reportGap(note);
+    if (position < end) await this.reportMissing([position, end], cause);
     await this.keeper.save({ isOutdated: undefined, position: Math.max(position, end) });
   }
 
@@ -151,12 +157,34 @@ export class Buyer {
     (this.options.onGap ?? this.options.onNote)(note);
   }
 
+  /** Reports each of these chunks once. `cause` applies unless the seller shows another one. */
+  async reportMissing(chunks: Range, cause: string): Promise<void> {
+    const { subscribedSince, onNote, signal } = this.options;
+    const listed = await this.listing().catch(() => undefined);
+    for (const part of await call("chunkSet", { ranges: [chunks], without: this.reported })) {
+      const located = listed && await locateGap(listed.seller, part, subscribedSince, signal);
+      for (const gap of located ?? [{ chunks: part }]) {
+        gap.since ??= await lastTimeBefore(this.keeper.store.chunks(), gap);
+        if (gap.isUnwanted) onNote(describeGap(gap, cause));
+        else this.reportGap(describeGap(gap, cause));
+      }
+    }
+    this.reported = await call("chunkSet", { ranges: [...this.reported, chunks] });
+  }
+
+  /** Reports the chunks that the purchase passes at its start. */
+  async reportOmissions({ gaps, notes }: Held): Promise<void> {
+    for (const { chunks, cause, canLocate } of gaps) {
+      if (canLocate) await this.reportMissing(chunks, cause);
+      else this.reportGap(describeGap({ chunks }, cause));
+    }
+    for (const note of notes) this.reportGap(note);
+  }
+
   /** Tells the user of the chunks that are given up, and forgets them. */
   async reportGaps(): Promise<void> {
     const { gaps = [] } = this.keeper.record;
-    for (const [first, end] of gaps) {
-      this.reportGap(`chunks ${first} to ${end - 1} are missing: no key or no proof arrived`);
-    }
+    for (const gap of gaps) await this.reportMissing(gap, UNDELIVERED);
     if (gaps.length > 0) await this.keeper.save({ gaps: undefined });
   }
 
@@ -305,7 +333,7 @@ export class Buyer {
       else if (event.kind === "resent") await keeper.saveResent(event.above);
       else if (event.kind === "chunk") yield await keeper.keep(event.chunk).then(() => event.chunk);
       else {
-        this.reportGap(`the seller lacks chunks ${event.chunks[0]} to ${event.chunks[1] - 1}`);
+        await this.reportMissing(event.chunks, UNDELIVERED);
         await keeper.exclude([event.chunks]);
       }
     }

@@ -2,6 +2,8 @@
 //
 // Invariant: a purchase takes the lock of its stream before it reads those stores.
 
+import { RefusedError } from "../errors.js";
+import { platform } from "../platform.js";
 import { call } from "../wasm.js";
 import type { Buyer } from "./buyer.js";
 import { toRange } from "./record.js";
@@ -15,7 +17,24 @@ export async function lockStream(
 ): Promise<PurchaseStore> {
   const { source, stream } = (await buyer.listing()).seller.offer;
   const name = await call("plannerStore", `stream ${stores.genesis} ${source} ${stream}`);
-  return stores.open(name, "write", signal);
+  await refuseOtherRecords(stores.directory, stream, source);
+  const lock = await stores.open(name, "write", signal);
+  // Both sides write their file and then look again, so no two of them begin at the same moment.
+  let secondLook: Promise<void> | undefined;
+  const confirm = async () => {
+    await (secondLook ??= refuseOtherRecords(stores.directory, stream, source));
+    await lock.confirm?.();
+  };
+  return { ...lock, confirm };
+}
+
+/** The command line, Rust and Python have records of their own, which this package cannot use. */
+async function refuseOtherRecords(directory: string, stream: string, source: string) {
+  if (!await platform.hasOtherRecords(directory, stream, source)) return;
+  const cause = `\`weft market\` or a Python or Rust program buys ${JSON.stringify(stream)} into ` +
+    `${directory}, and this purchase would pay for the same readings again`;
+  const next = "continue there, or pass another directory, which pays for its own readings";
+  throw new RefusedError("other_records", `${cause}; ${next}`);
 }
 
 /** The stores of one stream and source, as the purchase with the store `own` sees them. */
@@ -54,10 +73,10 @@ export class StreamStores {
     return this.stores.chunks([...this.others.map(({ name }) => name), this.own]);
   }
 
-  /** Makes the buyer pay for nothing that these stores have. */
-  async hold(start: Pick<HoldGoal, "subscribed" | "first">): Promise<Held> {
+  /** Makes the buyer pay for nothing that these stores have, or that is older than `since`. */
+  async hold(start: Pick<HoldGoal, "subscribed" | "first">, since?: number): Promise<Held> {
     const { buyer, stores, others, own } = this;
-    const handle = await call("chunkHoldStart", null);
+    const handle = await call("chunkHoldStart", { since });
     try {
       for (const [offer, { name }] of others.entries()) {
         for await (const chunk of stores.chunks([name])) {

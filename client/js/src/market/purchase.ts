@@ -103,7 +103,7 @@ export async function* purchase(
     const kept = await StreamStores.find(buyer, stores, id);
     const wanted = period ?? await findStart(buyer, kept, options);
     const held = await kept.hold({ first: typeof wanted === "number" ? wanted : ENDLESS });
-    for (const note of held.notes) buyer.reportGap(note);
+    await buyer.reportOmissions(held);
     if (kept.others.length > 0) await keeper.save({});
     if (typeof wanted === "number") {
       for await (const chunk of buyLive(buyer, wanted, limit)) {
@@ -116,8 +116,8 @@ export async function* purchase(
     const ending = await buyer.reach({ kind: "period", chunks: cost.chunks, limit: cost.limit });
     await handleEnding(buyer, ending);
     if (!await endChannel(buyer)) onNote("the rest of the deposit returns within 25 hours");
-    for (const [first, end] of await requireDelivered(keeper, cost, held.guard, kept.chunks())) {
-      buyer.reportGap(`chunks ${first} to ${end - 1} of the period are missing`);
+    for (const gap of await requireDelivered(keeper, cost, held.guard, kept.chunks())) {
+      await buyer.reportMissing(gap, "they lie in the period, and this directory lacks them");
     }
     if (cost.bordersGap) {
       buyer.reportGap(
@@ -228,7 +228,7 @@ async function findStart(
   const earlier = Math.max(...others.map(({ record }) => liveEnd(record) ?? -1));
   if (earlier >= 0 && earlier < stock.end) {
     const cause = `another purchase has stopped there; firstChunk: ${earlier} buys them`;
-    buyer.reportGap(`chunks ${earlier} to ${stock.end - 1} are missing: ${cause}`);
+    await buyer.reportMissing([earlier, stock.end], cause);
   }
   return stock.end;
 }

@@ -13,6 +13,18 @@ export type Goal =
   | { kind: "period"; limit: string; chunks: Range[] }
   | { kind: "refund" };
 
+/** `since` is the start of a subscription. */
+export interface LocateGoal { kind: "locate"; chunks: Range; since?: number }
+
+export interface Gap {
+  chunks: Range;
+  since?: number | null;
+  until?: number | null;
+  cause?: string | null;
+  /** Whether the readings are older than the subscription, and so no loss. */
+  isUnwanted?: boolean;
+}
+
 export interface HoldGoal {
   kind: "hold";
   /** Handle of the kept chunks. */
@@ -35,6 +47,7 @@ interface Predecessor {
 
 export interface Held {
   chunks: Range[]; guard: string; start: number; waiting: string | null; notes: string[];
+  gaps: { chunks: Range; cause: string; canLocate: boolean }[];
 }
 
 /** The result of each goal. A refund lists the channels that stay open. */
@@ -74,6 +87,7 @@ export type Task =
 
 export type Step =
   | Task
+  | { kind: "isRecorded"; chunk: number }
   | { kind: "session"; plan: SessionPlan }
   | { kind: "done"; result: unknown }
   | { kind: "failed" };

@@ -16,7 +16,7 @@ export const EMPTY_RECORD: PurchaseRecord = { version: 1, spent: "0", bought: []
 
 export class Stores {
   private constructor(
-    private readonly directory: string, readonly address: string, readonly genesis: string,
+    readonly directory: string, readonly address: string, readonly genesis: string,
   ) {}
 
   static async of({ nodes, poster }: Ledger, options: StoreOptions): Promise<Stores> {

@@ -33,6 +33,8 @@ export interface SubscriptionContext {
 export class SubscribedOffer {
   /** The lock of the stream, during a purchase. */
   private lock?: PurchaseStore;
+  /** The position at which a probe has looked for a gap at the end of the stream. */
+  private probed?: number;
 
   constructor(
     private readonly context: SubscriptionContext,
@@ -44,7 +46,7 @@ export class SubscribedOffer {
   /** Performs a task of the planner. A probe returns the backlog, if there is one. */
   perform(task: OfferTask, signal: AbortSignal): Promise<Backlog | undefined> {
     return this.withKeeper(task.kind === "probe" ? "read" : "write", async (keeper) => {
-      const { ledger, listed, options } = this.context;
+      const { ledger, listed, options, since: subscribedSince } = this.context;
       const onNote = (note: string) =>
         options.onNote(`${JSON.stringify(keeper.record.stream)}: ${note}`);
       const beforePayment = async () => {
@@ -52,7 +54,7 @@ export class SubscribedOffer {
         await this.lock?.confirm?.().catch(waitForStream);
       };
       const terms = listed.find(({ id }) => id === this.id);
-      const settings = { ...options, terms, beforePayment, onNote, signal };
+      const settings = { ...options, terms, subscribedSince, beforePayment, onNote, signal };
       const buyer = new Buyer(ledger, keeper, this.id, settings);
       if (task.kind === "probe") return this.probe(buyer, signal);
       await this.deliverKept(keeper);
@@ -86,7 +88,12 @@ export class SubscribedOffer {
     const isNew = record.position === undefined;
     const from = isNew ? (await this.hold(buyer)).start : positionOf(record);
     const { first, ticks } = await seller.period({ chunks: [from, ENDLESS] }, signal);
-    if (ticks === 0) return undefined;
+    if (ticks === 0) {
+      const isErased = this.probed !== from && (await seller.proof(from, signal)).proof;
+      this.probed = from;
+      // A purchase reports such a gap, although it has nothing to buy.
+      return isErased ? { firstTicks: 1, ticks: 1 } : undefined;
+    }
     const next = await seller.period({ chunks: [first, first + 1] }, signal);
     return { firstTicks: next.ticks, ticks };
   }
@@ -100,11 +107,10 @@ export class SubscribedOffer {
     this.lock = lock;
     try {
       await buyer.passOutdated();
-      const { start, waiting, notes } = await this.hold(buyer);
-      if (waiting) throw new RefusedError("refused", waiting);
-      const stream = JSON.stringify(buyer.keeper.record.stream);
-      for (const note of notes) this.context.options.onNote(`${stream}: ${note}`);
-      for await (const chunk of chunks(start)) {
+      const held = await this.hold(buyer);
+      if (held.waiting) throw new RefusedError("refused", held.waiting);
+      await buyer.reportOmissions(held);
+      for await (const chunk of chunks(held.start)) {
         if (!await this.deliver(buyer.keeper, chunk)) return;
       }
     } finally {
@@ -134,7 +140,7 @@ export class SubscribedOffer {
       subscribed = { kind: "after", since, ...place, missing, index, kept };
       buyer.keeper.stage({ rank: (latest.rank ?? 0) + 1 });
     }
-    return stream.hold({ subscribed });
+    return stream.hold({ subscribed }, since);
   }
 
   private async deliverKept(keeper: RecordKeeper): Promise<void> {

@@ -47,8 +47,10 @@ const PLAN_MS = 1_000;
 const BROWSER_STREAMS_MAX = 5;
 
 /** Errors that no retry repairs, or whose loss each retry could repeat. */
-const FATAL_CODES =
-  ["cheated", "sensor_signature", "invalid_proof", "usage", "directory_locked", "failed"];
+const FATAL_CODES = [
+  "cheated", "sensor_signature", "invalid_proof", "usage", "directory_locked", "other_records",
+  "failed",
+];
 
 export async function* subscribe(
   ledger: Ledger, pattern: string, options: SubscribeOptions,

@@ -2,7 +2,7 @@
 
 import { type Platform, platform } from "../platform.js";
 import { hasKey, openKey } from "./key-file.js";
-import { listStores, openStore } from "./purchase-files.js";
+import { hasOtherRecords, listStores, openStore } from "./purchase-files.js";
 
 Object.assign(platform, {
   variable: (name) => process.env[name] || undefined,
@@ -10,6 +10,7 @@ Object.assign(platform, {
   openKey,
   openStore,
   listStores,
+  hasOtherRecords,
 } satisfies Omit<Platform, "readWasm">);
 
 export * from "../index.js";

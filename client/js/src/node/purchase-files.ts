@@ -47,12 +47,8 @@ export async function openStore(
 }
 
 export async function listStores(directory: string, address: string): Promise<StoredRecord[]> {
-  const files = await readdir(directory).catch((error) => {
-    if (!hasCode(error, "ENOENT")) throw unusable(directory, error);
-    return [];
-  });
   const all = [];
-  for (const file of files.sort()) {
+  for (const file of await listFiles(directory)) {
     const [, name, account] = /^web-([0-9a-f]{32})-(\w+)\.json$/.exec(file) ?? [];
     if (!name || account !== address.slice(-16)) continue;
     const path = join(directory, file);
@@ -60,6 +56,34 @@ export async function listStores(directory: string, address: string): Promise<St
     if (record) all.push({ name, record });
   }
   return all;
+}
+
+/** client/sdk/src/market/bought_file.rs has the format of the files that this looks for. */
+export async function hasOtherRecords(
+  directory: string, stream: string, source: string,
+): Promise<boolean> {
+  const texts = [stream, source].map((text) => Buffer.from(text)).flatMap((bytes) => {
+    const length = Buffer.alloc(4);
+    length.writeUInt32LE(bytes.length);
+    return [length, bytes];
+  });
+  const head = Buffer.concat([Buffer.from("weft-bought 1\n"), ...texts]);
+  for (const name of await listFiles(directory)) {
+    if (!name.endsWith(".readings")) continue;
+    const path = join(directory, name);
+    const file = await open(path).catch((error) => Promise.reject(unusable(path, error)));
+    const { buffer } = await file.read(Buffer.alloc(head.length)).finally(() => file.close());
+    if (head.equals(buffer)) return true;
+  }
+  return false;
+}
+
+async function listFiles(directory: string): Promise<string[]> {
+  const files = await readdir(directory).catch((error) => {
+    if (!hasCode(error, "ENOENT")) throw unusable(directory, error);
+    return [];
+  });
+  return files.sort();
 }
 
 function unusable(path: string, cause: unknown): WeftError {

@@ -18,7 +18,7 @@ use weft_market::{
     store::{FjallStore, StoredBill},
 };
 
-use super::restores;
+use super::{restores, stream_lock::typescript_records};
 use crate::{Error, argument::DIRECTORY};
 
 /// Levels of folders below a market directory that can have stores.
@@ -46,6 +46,10 @@ pub(crate) async fn read_bill(
     let mut bill = Bill::default();
     bill.warnings.extend(describe_older_stores(&stores, month));
     bill.warnings.extend(restores::describe_for_bill(directory, month));
+    if typescript_records(directory).next().is_some() {
+        let warning = "the purchases of TypeScript programs are left out; their `bill()` has them";
+        bill.warnings.push(warning.to_owned());
+    }
 
     let mut lines = Vec::new();
     let mut lookups = Vec::new();

@@ -89,9 +89,14 @@ impl BoughtFile {
 
     /// The files of the other offers with the same stream and source.
     pub(super) fn of_other_offers(&self) -> Vec<Self> {
-        let mut all = Self::find(self.path.parent().unwrap_or(Path::new(".")), &self.stream);
+        let mut all = Self::find(self.directory(), &self.stream);
         all.retain(|it| it.source == self.source && !it.is_same(self));
         all
+    }
+
+    /// The market directory.
+    pub(super) fn directory(&self) -> &Path {
+        self.path.parent().unwrap_or(Path::new("."))
     }
 
     /// Whether the store `dir` of a purchase has a file.

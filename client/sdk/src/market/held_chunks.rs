@@ -1,15 +1,14 @@
 //! Held chunks: those that a directory has from other purchases of the same stream and source.
 
-use serde_json::{Value, json};
 use tokio::task::spawn_blocking;
 use weft_client::host::market::{HttpLedger, find_held};
-use weft_core::market::objects::Listing;
+use weft_core::{market::objects::Listing, time::Time};
 use weft_market::{
     drive::Dial,
-    purchase::{ChunkMark, ChunkSet, Held, Holdings, Omission, Subscribed},
+    purchase::{ChunkMark, ChunkSet, Held, Holdings, Subscribed},
 };
 
-use super::{bought_file::BoughtFile, describe_gap};
+use super::bought_file::BoughtFile;
 use crate::Error;
 
 /// The files of one stream and source, as one purchase sees them.
@@ -29,25 +28,27 @@ impl StreamFiles {
     }
 
     /// Finds the chunks that the purchase of `listing` need not buy. Asks the seller if another
-    /// purchase has chunks.
+    /// purchase has chunks. A subscription has its start and its progress.
     pub(super) async fn find_held(
         &self,
-        subscribed: Option<Subscribed>,
+        subscription: Option<(Time, Subscribed)>,
         awaited: ChunkSet,
         listing: &Listing,
         ledger: &HttpLedger,
         dial: &dyn Dial,
     ) -> Result<Held, Error> {
         let files = self.clone();
-        let mut holdings = spawn_blocking(move || files.read()).await.map_err(Error::failed)??;
+        let (since, subscribed) = subscription.unzip();
+        let empty = since.map_or_else(Holdings::default, Holdings::of_subscription);
+        let read = spawn_blocking(move || files.read_into(empty));
+        let mut holdings = read.await.map_err(Error::failed)??;
         holdings.subscribed = subscribed;
         holdings.awaited = awaited;
         let read_mark = |offer, sequence| self.read_mark(offer, sequence);
         find_held(holdings, read_mark, listing, ledger, dial).await
     }
 
-    fn read(&self) -> Result<Holdings, Error> {
-        let mut holdings = Holdings::default();
+    fn read_into(&self, mut holdings: Holdings) -> Result<Holdings, Error> {
         for (offer, file) in self.others.iter().enumerate() {
             file.read(|chunk| {
                 holdings.add_other(offer, chunk.sequence, chunk.batch, &chunk.readings);
@@ -73,15 +74,5 @@ impl StreamFiles {
             Error::failed(format!("bought chunk {sequence} has left its file meanwhile"))
                 .next("repeat the command")
         })
-    }
-}
-
-/// The text and the field of the note about `omission`.
-pub(super) fn describe_omission(omission: &Omission) -> (String, (&'static str, Value)) {
-    if omission.is_gap() {
-        let (text, gap) = describe_gap(&omission.chunks, &omission.cause.to_string());
-        (text, ("gap", gap))
-    } else {
-        (format!("note: {omission}"), ("code", json!("not_compared")))
     }
 }

@@ -8,6 +8,7 @@ pub mod context;
 mod directory_mark;
 mod ended_offer;
 pub(crate) mod errors;
+mod gap_notes;
 mod held_chunks;
 mod kept_marks;
 pub(crate) mod offers;
@@ -33,11 +34,11 @@ use std::{
     time::{Duration, Instant},
 };
 
-use serde_json::{Value, json};
 use tokio::time::sleep;
 pub use weft_market::drive::Lapse;
-use weft_market::purchase::SeenReadings;
+use weft_market::purchase::{Gap, SeenReadings};
 
+use self::gap_notes::GapNote;
 use crate::{Error, Notes};
 
 /// The directory with the records of sales and purchases, unless the user names another one.
@@ -73,8 +74,7 @@ where
 
 /// Reports missing `chunks`. The JSON form of the note has their first and last number.
 pub fn report_gap(notes: Notes, chunks: &Range<u64>, cause: &str) {
-    let (text, gap) = describe_gap(chunks, cause);
-    notes.note_with(&text, &[("gap", gap)]);
+    GapNote::of(&Gap::unplaced(chunks.clone()), cause).report(notes);
 }
 
 /// Reports the readings that an export has left out.
@@ -83,11 +83,4 @@ fn report_repeats(notes: Notes, seen: &SeenReadings) {
     if count > 0 {
         notes.note(&format!("note: {count} bought readings repeat others, and are left out"));
     }
-}
-
-fn describe_gap(chunks: &Range<u64>, cause: &str) -> (String, Value) {
-    let first = chunks.start;
-    let last = chunks.end.saturating_sub(1);
-    let text = format!("gap: chunks {first} to {last} are missing: {cause}");
-    (text, json!({ "first": first, "last": last }))
 }

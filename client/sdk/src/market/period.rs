@@ -31,7 +31,7 @@ use super::{
     kept_marks::KeptMarks,
     period_rows::first_time,
     purchase::OfferBuyer,
-    report_gap, report_repeats,
+    report_repeats,
     subscription::refund::SubscribedChannel,
 };
 use crate::{
@@ -149,7 +149,8 @@ impl OfferBuyer {
         }
         require_proofs(&price)?;
         require_limit(&price, &budget)?;
-        let file = self.file(&self.listing().await?);
+        let listing = self.listing().await?;
+        let file = self.file(&listing);
         let budget = Budget { from: None, readings: None, ..budget };
         let mut purchase = self.buy(budget, Some(price.clone())).await?;
         while purchase.next().await?.is_some() {}
@@ -161,13 +162,14 @@ impl OfferBuyer {
         let stream = file.stream.clone();
         let mut all = Vec::new();
         let mut seen = SeenReadings::for_export();
-        self.read_delivered(file.clone(), &price, |kept| {
+        let tally = self.read_delivered(file.clone(), &price, |kept| {
             if let Some(time_ms) = first_time(&stream, &kept.reading, &times)
                 && seen.admit(kept.batch, &kept.reading)
             {
                 all.push((time_ms, kept));
             }
         })?;
+        self.require_complete(&listing, &tally).await?;
         if price.borders_gap && all.is_empty() {
             let cause = "the seller has no readings in this period, and may have deleted them";
             return Err(Error::new(ErrorKind::NotFound, cause)
@@ -199,18 +201,41 @@ impl OfferBuyer {
     }
 
     /// Fails unless the directory has each reading of `price`.
-    pub fn require_delivery(&self, listing: &Listing, price: &PeriodPrice) -> Result<(), Error> {
-        self.read_delivered(self.file(listing), price, drop)
+    pub async fn require_delivery(
+        &self,
+        listing: &Listing,
+        price: &PeriodPrice,
+    ) -> Result<(), Error> {
+        let tally = self.read_delivered(self.file(listing), price, drop)?;
+        self.require_complete(listing, &tally).await
     }
 
-    /// Passes the readings in `own` and in the files of the stream's other offers to `visit`. Fails
-    /// unless they include each reading of `price`.
+    /// Reports the gaps of `tally`, and fails if it lacks a quoted reading.
+    async fn require_complete(&self, listing: &Listing, tally: &PeriodTally) -> Result<(), Error> {
+        let cause = "they lie in the period, and this directory lacks them";
+        for chunks in tally.gaps() {
+            for note in self.gaps.describe(Some(listing), None, chunks, cause).await {
+                note.report(self.notes);
+            }
+        }
+        let missing = tally.missing();
+        if missing > 0 {
+            let cause =
+                format!("{missing} readings of the period are neither kept nor for sale again");
+            return Err(Error::new(ErrorKind::NotFound, cause)
+                .next("`weft export` has the kept ones, without a further payment"));
+        }
+        Ok(())
+    }
+
+    /// Passes the readings in `own` and in the files of the stream's other offers to `visit`, and
+    /// counts those of `price`.
     fn read_delivered(
         &self,
         own: BoughtFile,
         price: &PeriodPrice,
         mut visit: impl FnMut(KeptReading),
-    ) -> Result<(), Error> {
+    ) -> Result<PeriodTally, Error> {
         let buyer = self.holding_buyer();
         for run in &price.chunks {
             let unbought = buyer.records().unbought(&self.offer, run.clone());
@@ -233,17 +258,7 @@ impl OfferBuyer {
                 Ok(())
             })?;
         }
-        for gap in tally.gaps() {
-            report_gap(self.notes, &gap, "they lie in the period, and this directory lacks them");
-        }
-        let missing = tally.missing();
-        if missing > 0 {
-            let cause =
-                format!("{missing} readings of the period are neither kept nor for sale again");
-            return Err(Error::new(ErrorKind::NotFound, cause)
-                .next("`weft export` has the kept ones, without a further payment"));
-        }
-        Ok(())
+        Ok(tally)
     }
 
     /// Asks the seller to close the channels of the directory, or `only` one. Returns those that
@@ -269,7 +284,7 @@ impl OfferBuyer {
             }
             results => results?,
         };
-        self.report_gaps()?;
+        self.report_gaps().await?;
         for (channel, result) in results {
             match result {
                 Ok(()) => closed.push(channel),
@@ -283,14 +298,15 @@ impl OfferBuyer {
     }
 
     /// No further purchase of the offer may follow a refund, so the refund reports the gaps.
-    fn report_gaps(&self) -> Result<(), MarketError> {
+    async fn report_gaps(&self) -> Result<(), MarketError> {
         let records = self.buyer.records();
-        for gap in records.gaps(&self.offer)? {
-            report_gap(
-                self.notes,
-                &gap,
-                "their channel has ended before they were recorded as received",
-            );
+        let cause = "their channel has ended before they were recorded as received";
+        for chunks in records.gaps(&self.offer)? {
+            let seller = self.listing().await.ok();
+            let file = BoughtFile::with_chunks(&self.dir);
+            for note in self.gaps.describe(seller.as_ref(), file.as_ref(), chunks, cause).await {
+                note.report(self.notes);
+            }
         }
         Ok(records.forget_gaps(&self.offer)?)
     }

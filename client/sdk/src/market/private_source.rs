@@ -2,14 +2,18 @@
 //!
 //! Invariant: each reading is sold once, also across crashes. The cursor may lag, because a start
 //! adds the readings of the chunks that the seller stored after the cursor. After a gap in the
-//! source, the times of the readings replace that count. A directory that lacks chunks of an
+//! source, the times of the sold chunks check that count. A directory that lacks chunks of an
 //! earlier sale finds their readings by the batches on the ledger.
+//!
+//! Invariant: no position counts a reading that is left out, such as a repeat. The cursor has such
+//! readings on disk before a later one is sold, so the count of a start stays right.
 //!
 //! Invariant: each erasure of the owner reaches the chunks of the seller.
 
 use std::{
-    collections::{BTreeMap, VecDeque},
-    fs,
+    collections::{BTreeMap, BTreeSet, VecDeque},
+    fs, mem,
+    ops::{Range, RangeInclusive},
     path::{Path, PathBuf},
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
@@ -17,14 +21,15 @@ use std::{
 use serde::{Deserialize, Serialize};
 use weft_client::host::{
     content::signed::{self, Message},
-    market::{LostChunks, MarketError, SaleStart, StreamSale},
+    market::{LostChunks, MarketError, StreamSale},
 };
 use weft_core::time::Time;
-use weft_market::store::{FjallStore, SellerRecords, StoreError};
+use weft_market::store::{FjallStore, RepeatFilter, SellerRecords, StoreError};
 use weft_text::files::{beside, replace_private_file};
 
+use super::sale_notes::is_repeat;
 use crate::{
-    Error, ErrorKind,
+    Error, ErrorKind, Notes,
     argument::{FROM_STREAM, KEY},
     private::{
         access::StreamAccess,
@@ -40,8 +45,8 @@ pub(super) struct PrivateSource {
     access: StreamAccess,
     file: PathBuf,
     progress: Mutex<Progress>,
-    /// Time of the latest reading in the seller's chunks, also in the lost ones.
-    latest: Time,
+    /// The times of the chunks with the sold readings that the position of the start counts.
+    sold_times: Vec<RangeInclusive<Time>>,
 }
 
 /// Position in the private stream: after `skip` readings from the start of `chunk`.
@@ -61,19 +66,56 @@ struct Cursor {
     /// Only from an earlier program: lost chunks contain the next readings up to this time, in ms.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     lost_until: Option<u64>,
+    /// The readings that are left out, from the chunk of `position` on.
+    #[serde(default, skip_serializing_if = "LeftOut::is_empty")]
+    left_out: LeftOut,
+}
+
+/// Indexes of readings, by the chunk of the source.
+#[derive(Clone, Default, Serialize, Deserialize)]
+struct LeftOut(BTreeMap<u64, Vec<Range<u16>>>);
+
+/// The state of one pass over the source.
+struct Pass<'a> {
+    sold: SoldReadings<'a>,
+    repeats: RepeatFilter,
+    /// Whether earlier chunks of the source are missing.
+    has_gap: bool,
+    /// Whether the stored cursor lacks readings that are left out.
+    is_unsaved: bool,
 }
 
 /// Recognises the sold readings at the start of the source.
-struct SoldReadings {
+struct SoldReadings<'a> {
     /// Number of sold readings that are still to come.
     count: u64,
-    latest: Time,
+    times: &'a [RangeInclusive<Time>],
 }
 
-impl SoldReadings {
+impl LeftOut {
+    fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    fn add(&mut self, chunk: u64, item: u16) {
+        let ranges = self.0.entry(chunk).or_default();
+        match ranges.last_mut() {
+            Some(last) if last.end == item => last.end = item.saturating_add(1),
+            _ => ranges.push(item..item.saturating_add(1)),
+        }
+    }
+
+    fn remove_from(&self, chunk: u64, readings: &mut Vec<OpenedReading>) {
+        if let Some(ranges) = self.0.get(&chunk) {
+            readings.retain(|opened| !ranges.iter().any(|range| range.contains(&opened.item)));
+        }
+    }
+}
+
+impl SoldReadings<'_> {
     /// `has_gap`: earlier chunks of the source are missing, and with them some of `count`.
     fn is_sold(&mut self, has_gap: bool, time: Time) -> bool {
-        if has_gap && time > self.latest {
+        if has_gap && self.count > 0 && !self.times.iter().any(|times| times.contains(&time)) {
             self.count = 0;
         }
         let is_sold = self.count > 0;
@@ -126,34 +168,37 @@ impl PrivateSource {
         let sold = stored.last().map_or(0, |last| last.chunk + 1);
         let sold = sold.max(earlier.as_ref().map_or(0, |cursor| cursor.sold));
         let lost_until = earlier.as_ref().and_then(|cursor| cursor.lost_until);
+        let left_out = earlier.as_ref().map(|cursor| cursor.left_out.clone()).unwrap_or_default();
         let position =
             earlier.map_or_else(Position::default, |Cursor { sold, position, .. }| {
                 let later = stored.iter().filter(|one| one.chunk >= sold).map(|one| one.count);
                 Position { skip: position.skip + later.sum::<u64>(), ..position }
             });
-        let cursor = Cursor { source, sold, position, lost_until };
+        let cursor = Cursor { source, sold, position, lost_until, left_out };
         let progress = Mutex::new(Progress { cursor, pending: Some(VecDeque::new()) });
-        let latest = stored.iter().map(|one| one.last).max().unwrap_or_default();
-        Ok(Self { access, file, progress, latest })
+        Ok(Self { access, file, progress, sold_times: newest_times(&stored, position.skip) })
     }
 
     /// Moves the cursor over the chunks that the seller has skipped at its start, and over their
     /// readings. Returns a reader at the new position in place of `reader`.
     pub(super) async fn continue_at(
         &mut self,
-        start: &SaleStart,
+        sale: &StreamSale,
         mut reader: ChunkReader,
     ) -> Result<ChunkReader, Error> {
+        let start = sale.start();
         let Cursor { sold, mut position, lost_until, .. } = self.progress().cursor;
         let lost = LostChunks::new(sold, start.lost.batches().to_vec());
         let lost = lost.ending_at(start.lost.stated_end());
         if let Some(until) = lost.until().or(lost_until.map(Time::from_millis)) {
             // A seller of many streams has only one session of the gateway for each.
             drop(reader);
-            position = self.find_end(position, &lost, until).await?;
+            position = self.find_end(self.begin_pass(sale)?, position, &lost, until).await?;
             reader = self.access.read(position.chunk, true).await?;
         }
-        self.latest = self.latest.max(start.lost.until().unwrap_or_default());
+        let lost_times =
+            start.lost.batches().iter().map(|batch| batch.last).chain(start.lost.until());
+        self.sold_times.extend(lost_times.max().map(|latest| Time::ZERO..=latest));
         let cursor = &mut self.progress().cursor;
         cursor.sold = start.next;
         cursor.position = position;
@@ -163,34 +208,57 @@ impl PrivateSource {
 
     /// The position after the readings of the `lost` chunks, which follow `from`. If the source
     /// lacks some of them, it is the position before the first reading that is later than `until`.
+    /// Further readings with the times of lost chunks are then left out, because that first one
+    /// can have a wrong time.
     async fn find_end(
         &self,
+        mut pass: Pass<'_>,
         from: Position,
         lost: &LostChunks,
         until: Time,
     ) -> Result<Position, Error> {
         let mut reader = self.access.read(from.chunk, false).await?;
-        let mut sold = SoldReadings { count: from.skip, latest: self.latest };
         let mut search = lost.search_end();
+        // A seller of 0.3.0 has also sold the repeats.
+        let mut earlier_search = lost.search_end();
         let mut by_time = from;
         let mut is_later = false;
-        while let Some((posted, readings)) = reader.next().await? {
-            for (skip, opened) in (1..).zip(readings) {
-                let time = opened.reading.time;
-                if sold.is_sold(reader.gap_end > 0, time) {
+        let mut left_out = self.progress().cursor.left_out.clone();
+        while let Some((posted, mut readings)) = reader.next().await? {
+            let chunk = posted.batch.chunk;
+            left_out.remove_from(chunk, &mut readings);
+            for (skip, OpenedReading { item, reading, .. }) in (1..).zip(readings) {
+                if pass.sold.is_sold(reader.gap_end > 0, reading.time) {
                     continue;
                 }
-                let position = Position { chunk: posted.batch.chunk, skip };
-                if search.is_end(time) {
+                let position = Position { chunk, skip };
+                let is_new = !pass.repeats.is_repeat(&reading).map_err(MarketError::from)?;
+                if (is_new && search.is_end(reading.time)) || earlier_search.is_end(reading.time) {
                     return Ok(position);
                 }
-                is_later |= time > until;
+                if is_new {
+                    pass.repeats.add(&reading).map_err(MarketError::from)?;
+                }
+                is_later |= reading.time > until;
                 if !is_later {
                     by_time = position;
+                } else if lost.may_contain(reading.time) {
+                    left_out.add(chunk, item);
                 }
             }
         }
+        self.progress().cursor.left_out = left_out;
         Ok(by_time)
+    }
+
+    fn begin_pass(&self, sale: &StreamSale) -> Result<Pass<'_>, MarketError> {
+        let count = self.progress().cursor.position.skip;
+        Ok(Pass {
+            sold: SoldReadings { count, times: &self.sold_times },
+            repeats: RepeatFilter::open(sale.records(), &sale.listing().offer.stream)?,
+            has_gap: false,
+            is_unsaved: false,
+        })
     }
 
     /// Fails unless the gateway releases the stream, so that no bond is locked for nothing.
@@ -208,9 +276,9 @@ impl PrivateSource {
         &self,
         mut reader: ChunkReader,
         sale: &StreamSale,
+        notes: Notes,
     ) -> Result<(), Error> {
-        let count = self.progress().cursor.position.skip;
-        let mut sold = SoldReadings { count, latest: self.latest };
+        let mut pass = self.begin_pass(sale)?;
         while let Some(event) = reader.next_event(u64::MAX).await? {
             let (posted, readings) = match event {
                 ReaderEvent::Chunk(posted, readings) => (posted, readings),
@@ -220,12 +288,9 @@ impl PrivateSource {
                 }
             };
             let messages = signed_messages(&posted, &readings);
-            let mut unsold = Vec::new();
-            for (skip, opened) in (1..).zip(readings) {
-                if !sold.is_sold(reader.gap_end > 0, opened.reading.time) {
-                    unsold.push((Position { chunk: posted.batch.chunk, skip }, opened));
-                }
-            }
+            pass.has_gap = reader.gap_end > 0;
+            let unsold =
+                self.select_unsold(&mut pass, posted.batch.chunk, readings, &messages, notes)?;
             self.publish_all(sale, messages, unsold).await?;
         }
         Ok(())
@@ -261,6 +326,50 @@ impl PrivateSource {
         Ok(())
     }
 
+    /// The readings of `chunk` that the caller must publish, each with the position after it.
+    fn select_unsold(
+        &self,
+        pass: &mut Pass<'_>,
+        chunk: u64,
+        mut readings: Vec<OpenedReading>,
+        messages: &BTreeMap<usize, Message>,
+        notes: Notes,
+    ) -> Result<Vec<(Position, OpenedReading)>, Error> {
+        let cursor = &mut self.progress().cursor;
+        cursor.left_out.remove_from(chunk, &mut readings);
+        let count = readings.len();
+        readings.retain(|opened| !pass.sold.is_sold(pass.has_gap, opened.reading.time));
+        let mut position = Position { chunk, skip: (count - readings.len()) as u64 };
+        let mut new = BTreeSet::new();
+        for OpenedReading { item, stream, reading, .. } in &readings {
+            if !is_repeat(&mut pass.repeats, reading, stream, notes)? {
+                pass.repeats.add(reading).map_err(MarketError::from)?;
+                new.insert(usize::from(*item));
+            }
+        }
+        let mut unsold = Vec::new();
+        for opened in readings {
+            let item = usize::from(opened.item);
+            if !new.contains(&item) {
+                // A signature holds only for a whole message, so its new readings keep the others.
+                let message = messages.range(..=item).next_back();
+                let items = message.map_or(0..0, |(first, it)| *first..first + it.readings().len());
+                if !items.contains(&item) || new.range(items).next().is_none() {
+                    cursor.left_out.add(chunk, opened.item);
+                    pass.is_unsaved = true;
+                    continue;
+                }
+                pass.repeats.add(&opened.reading).map_err(MarketError::from)?;
+            }
+            position.skip += 1;
+            unsold.push((position, opened));
+        }
+        if !unsold.is_empty() && mem::take(&mut pass.is_unsaved) {
+            self.save(cursor)?;
+        }
+        Ok(unsold)
+    }
+
     /// Moves the cursor over a chunk that is for sale. `records` have those of missed reports.
     pub(super) fn handle_published(
         &self,
@@ -284,6 +393,7 @@ impl PrivateSource {
         };
         cursor.position = pending.drain(..count).next_back().unwrap_or(cursor.position);
         cursor.sold = chunk + 1;
+        cursor.left_out.0 = cursor.left_out.0.split_off(&cursor.position.chunk);
         let is_due = has_missed || cursor.sold.is_multiple_of(CURSOR_PERIOD);
         if is_due { self.save(cursor) } else { Ok(()) }
     }
@@ -316,8 +426,9 @@ fn load(file: &Path) -> Result<Option<Cursor>, Error> {
     }
     let cursor = weft_durable::read_text(file).and_then(|text| Ok(serde_json::from_str(&text)?));
     cursor.map_err(|error| {
-        Error::usage(format!("cannot read {}: {error}", file.display()))
-            .next(format!("remove the file; {FROM_STREAM} then sells all readings again"))
+        Error::usage(format!("cannot read {}: {error}", file.display())).next(format!(
+            "remove the file; {FROM_STREAM} then sells each reading that the directory lacks"
+        ))
     })
 }
 
@@ -326,7 +437,25 @@ pub(super) struct StoredReadings {
     pub(super) chunk: u64,
     /// Number of readings apart from the blinding.
     pub(super) count: u64,
-    last: Time,
+    times: RangeInclusive<Time>,
+}
+
+/// The times of the newest chunks that have `count` readings.
+fn newest_times(stored: &[StoredReadings], mut count: u64) -> Vec<RangeInclusive<Time>> {
+    let mut times = Vec::new();
+    for chunk in stored.iter().rev() {
+        if count == 0 {
+            break;
+        }
+        times.push(chunk.times.clone());
+        count = count.saturating_sub(chunk.count);
+    }
+    // The seller has deleted the others, so only the time of the last reading remains.
+    if count > 0 {
+        let latest = stored.iter().map(|chunk| *chunk.times.end()).max();
+        times.extend(latest.map(|latest| Time::ZERO..=latest));
+    }
+    times
 }
 
 pub(super) fn stored_readings(records: &SellerRecords) -> Result<Vec<StoredReadings>, StoreError> {
@@ -335,7 +464,7 @@ pub(super) fn stored_readings(records: &SellerRecords) -> Result<Vec<StoredReadi
     Ok(batches
         .map(|one| {
             let count = one.count.saturating_sub((one.chunk >= blinded_from).into()).into();
-            StoredReadings { chunk: one.chunk, count, last: one.last }
+            StoredReadings { chunk: one.chunk, count, times: one.first..=one.last }
         })
         .collect())
 }
@@ -346,15 +475,17 @@ mod tests {
 
     #[test]
     fn only_sold_readings_are_skipped_after_a_gap() {
-        // Three readings are sold, the last one at time 3.
+        // Three readings are sold, and the clock was ahead for the second one.
+        let sold_times = [1, 99, 3].map(|ms| Time::from_millis(ms)..=Time::from_millis(ms));
         let unsold = |has_gap: bool, times: &[u64]| {
-            let mut sold = SoldReadings { count: 3, latest: Time::from_millis(3) };
+            let mut sold = SoldReadings { count: 3, times: &sold_times };
             let times = times.iter().copied();
             times.filter(|ms| !sold.is_sold(has_gap, Time::from_millis(*ms))).collect::<Vec<_>>()
         };
-        assert_eq!(unsold(false, &[1, 2, 3, 0, 4]), [0, 4]);
+        assert_eq!(unsold(false, &[1, 99, 3, 0, 4]), [0, 4]);
         assert_eq!(unsold(true, &[3, 4, 2]), [4, 2]);
         assert_eq!(unsold(true, &[8, 9]), [8, 9]);
+        assert_eq!(unsold(true, &[3, 0]), [0]);
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! Purchase of a stream with the user's key and directory. Gaps and waits become notes.
 
 use std::{
+    ops::Range,
     path::{Path, PathBuf},
     slice,
     sync::Arc,
@@ -20,7 +21,7 @@ use weft_core::{digest::BodyId, epoch::Trust, market::objects::Listing};
 use weft_market::{
     buyer::EndReason,
     drive::{GroupCommitWriter, Ledger as _, LedgerError, OpenError},
-    purchase::{ChunkSet, Held},
+    purchase::{ChunkSet, Gap, Held},
     store::{BuyerRecords, FjallStore, Store},
 };
 use weft_text::ids::ShortId;
@@ -32,20 +33,16 @@ use super::{
     context::{AccountContext, MarketContext},
     ended_offer::describe_ended_offer,
     errors::from_end,
-    held_chunks::{StreamFiles, describe_omission},
-    report_gap, restores,
-    stream_lock::StreamLock,
+    gap_notes::GapNotes,
+    held_chunks::StreamFiles,
+    restores,
+    stream_lock::{StreamLock, refuse_typescript},
     trust::BatchTrust,
 };
 use crate::{
     ChangeResult, Error, ErrorKind, Notes, argument::MAX_SPEND, ids::IdKind,
     network::params_in_force, session::once::resumable,
 };
-
-/// Possible causes of a gap.
-pub(super) const GAP_CAUSES: &str = "the seller lacks them or has skipped these numbers after a \
-    restore, neither the node nor the seller has their proofs, or another copy of this directory \
-    bought them";
 
 /// Pause between two requests to a stopped seller, before the first session.
 const SELLER_PAUSE: Duration = Duration::from_secs(5);
@@ -57,6 +54,10 @@ pub struct Purchase {
     /// command ends with the code `channel_used` instead.
     pub ends_at_limit: bool,
     files: ChunkFiles,
+    file: BoughtFile,
+    gaps: GapNotes,
+    /// A gap whose report a cancelled call has not finished.
+    unreported: Option<Range<u64>>,
     _lock: Option<Arc<StreamLock>>,
     /// The channel of the last note.
     channel: BodyId,
@@ -73,6 +74,7 @@ pub struct OfferBuyer {
     pub(super) dir: PathBuf,
     pub(super) demand: Option<Demand>,
     dial: Arc<BuyerEndpoint>,
+    pub(super) gaps: GapNotes,
     /// Found at its first use, because a refund must work without the seller.
     pub(super) held: OnceCell<Held>,
     lock: Option<Arc<StreamLock>>,
@@ -133,6 +135,7 @@ impl OfferBuyer {
             notes,
             dir,
             demand: None,
+            gaps: GapNotes::new(dial.clone(), None),
             dial,
             held: OnceCell::new(),
             lock,
@@ -167,9 +170,17 @@ impl OfferBuyer {
                 .live_position(offer)
                 .map_err(MarketError::from)?),
         };
-        for omission in held.omissions(first.unwrap_or(u64::MAX)) {
-            let (text, field) = describe_omission(&omission);
-            notes.note_with(&text, &[field]);
+        // A refund fetches its last keys through a period without chunks.
+        let can_pay = period.as_ref().is_none_or(|period| period.new_readings > 0);
+        if let Some(listing) = context.ledger.listing(*offer).await.map_err(MarketError::from)? {
+            let file = self.file(&listing);
+            if can_pay {
+                refuse_typescript(&file)?;
+            }
+            let first = first.unwrap_or(u64::MAX);
+            for note in self.gaps.describe_omissions(&listing, &file, held, first).await {
+                note.report(*notes);
+            }
         }
         let buyer = self.holding_buyer();
         let open = async {
@@ -190,9 +201,23 @@ impl OfferBuyer {
         if channel != BodyId::ZERO {
             notes.note(&format!("channel {channel}"));
         }
-        let files = ChunkFiles::open(self.file(stream.listing()), notes)?;
-        let _lock = self.lock.clone();
-        Ok(Purchase { stream, ends_at_limit: false, files, _lock, channel, node, notes })
+        let file = self.file(stream.listing());
+        let files = ChunkFiles::open(file.clone(), notes)?;
+        if can_pay {
+            refuse_typescript(&file)?;
+        }
+        Ok(Purchase {
+            stream,
+            ends_at_limit: false,
+            files,
+            file,
+            gaps: self.gaps.clone(),
+            unreported: None,
+            _lock: self.lock.clone(),
+            channel,
+            node,
+            notes,
+        })
     }
 
     /// The base unit, as the node describes it.
@@ -262,6 +287,7 @@ impl Purchase {
     }
 
     async fn next_reading(&mut self) -> Result<Option<PurchasedReading>, Error> {
+        self.report_gap().await;
         while let Some(event) = self.stream.next().await {
             if self.channel != self.stream.channel() {
                 self.channel = self.stream.channel();
@@ -273,7 +299,8 @@ impl Purchase {
                     return Ok(Some(*bought));
                 }
                 Ok(PurchaseEvent::Gap { from, to }) => {
-                    report_gap(self.notes, &(from..to), GAP_CAUSES)
+                    self.unreported = Some(from..to);
+                    self.report_gap().await;
                 }
                 Ok(PurchaseEvent::Waiting(cause)) => self.notes.note(&format!("waiting: {cause}")),
                 Ok(PurchaseEvent::Ended(end)) => return self.handle_end(end).await.map(|()| None),
@@ -286,6 +313,15 @@ impl Purchase {
             }
         }
         Ok(None)
+    }
+
+    async fn report_gap(&mut self) {
+        let Some(chunks) = self.unreported.clone() else { return };
+        let seller = Some(self.stream.listing());
+        for note in self.gaps.describe(seller, Some(&self.file), chunks, Gap::UNDELIVERED).await {
+            note.report(self.notes);
+        }
+        self.unreported = None;
     }
 
     async fn handle_end(&mut self, end: EndReason) -> Result<(), Error> {

@@ -15,7 +15,7 @@ use weft_core::{
     digest::{Domain, digest},
     time::Time,
 };
-use weft_market::store::SellerRecords;
+use weft_market::{purchase::Instants, store::SellerRecords};
 use weft_text::{
     files::{beside, replace_private_file},
     format::hex,
@@ -83,6 +83,19 @@ impl FileRows {
 
     const fn has_times(&self) -> bool {
         self.times.len() == self.digests.len()
+    }
+
+    /// Marks the rows that a buyer would call repeats as not new.
+    fn omit_repeats(&self, are_new: &mut [bool]) {
+        if !self.has_times() {
+            return;
+        }
+        let mut instants = Instants::START;
+        let mut first_instants = HashMap::new();
+        for ((is_new, row), time) in are_new.iter_mut().zip(&self.digests).zip(&self.times) {
+            let instant = instants.advance(*time);
+            *is_new &= *first_instants.entry((row, time)).or_insert(instant) == instant;
+        }
     }
 
     /// Marks the rows that the `lost` chunks can contain as not new.
@@ -168,6 +181,7 @@ impl Stored {
             left.map(|left| *left -= 1).is_some()
         };
         let mut are_new: Vec<bool> = file.digests.iter().map(|row| !take(row)).collect();
+        file.omit_repeats(&mut are_new);
         file.omit_lost(lost, &mut are_new)?;
         let select = |is_wanted: bool| {
             let rows = file.digests.iter().zip(&are_new);

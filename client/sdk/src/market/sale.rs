@@ -16,7 +16,7 @@ use tokio::sync::{
     broadcast::{Receiver, error::RecvError},
 };
 use weft_client::host::{
-    market::StreamSale,
+    market::{MarketError, StreamSale},
     time_text::{self, TimeZone},
 };
 use weft_core::{
@@ -24,13 +24,13 @@ use weft_core::{
     market::{batch::Reading, details::OfferDetails, objects::Listing},
     tx::StreamName,
 };
-use weft_market::drive::SellerServiceEvent;
+use weft_market::{drive::SellerServiceEvent, store::RepeatFilter};
 
 use super::{
     context::MarketContext,
     private_source::PrivateSource,
     row_cursor::{FileRows, RowCursor},
-    sale_notes::{describe_expiry, report_unclaimed, report_warnings},
+    sale_notes::{describe_expiry, is_repeat, report_unclaimed, report_warnings},
     sell_options::SellOptions,
     seller::{EndedOffer, Seller, SellerParts},
     source_choice::{SaleSource, select_source},
@@ -46,7 +46,10 @@ pub struct Sale {
     private: Option<PrivateSource>,
     /// Taken by the first call of [`Self::serve`].
     inputs: Mutex<Option<(Receiver<SellerServiceEvent>, Option<ChunkReader>)>>,
-    turn: Mutex<()>,
+    /// Opened by the first reading of the caller. The lock also orders concurrent calls.
+    repeats: Mutex<Option<RepeatFilter>>,
+    /// Whether the readings are selected rows, which have no repeats and must all be published.
+    has_rows: AtomicBool,
     has_ended: AtomicBool,
     rows: Option<RowCursor>,
     seller: Arc<SellerParts>,
@@ -134,7 +137,8 @@ impl Sale {
             stream,
             private,
             inputs,
-            turn: Mutex::default(),
+            repeats: Mutex::default(),
+            has_rows: false.into(),
             has_ended: false.into(),
             rows: None,
             seller,
@@ -146,6 +150,7 @@ impl Sale {
     #[doc(hidden)]
     pub fn select_rows(&self, file: &FileRows) -> Result<Vec<bool>, Error> {
         let rows = self.rows.as_ref().ok_or_else(|| Error::usage("this sale takes no file"))?;
+        self.has_rows.store(true, Ordering::Relaxed);
         rows.begin(file, self.stream.start())
     }
 
@@ -197,6 +202,8 @@ impl Sale {
     }
 
     /// Adds a reading to the next chunk. Waits while many chunks are on their way to the ledger.
+    /// Leaves out a reading that was sold before with the same time and content, unless no reading
+    /// of another time has come since.
     pub async fn publish(&self, reading: impl Into<Measurement>) -> Result<(), Error> {
         if self.is_private() {
             return Err(Error::usage("this sale takes its readings from a private stream")
@@ -204,7 +211,7 @@ impl Sale {
         }
         let Measurement { content: bytes, content_type, time } = reading.into();
         // Concurrent calls keep the order of their times.
-        let _turn = self.turn.lock().await;
+        let mut repeats = self.repeats.lock().await;
         let now = self.seller.now().await;
         if let Some(expiry) = self.stream.passed_expiry(now) {
             return Err(describe_expiry(self.offer(), expiry));
@@ -212,7 +219,23 @@ impl Sale {
         let parse = |text: &str| time_text::parse_past(text, now, &TimeZone::UTC);
         let time = parse_optional("time", time.as_deref(), parse)?.unwrap_or(now);
         let content_type = content_type.unwrap_or_else(|| guess(&bytes));
-        Ok(self.stream.publish(Reading { time, content_type, bytes }).await?)
+        let reading = Reading { time, content_type, bytes };
+        if self.has_rows.load(Ordering::Relaxed) {
+            return Ok(self.stream.publish(reading).await?);
+        }
+        let name = &self.listing().offer.stream;
+        let filter = match &mut *repeats {
+            Some(filter) => filter,
+            empty => empty.insert(
+                RepeatFilter::open(self.stream.records(), name).map_err(MarketError::from)?,
+            ),
+        };
+        if !is_repeat(filter, &reading, name, self.seller.notes)? {
+            // The reading counts as sold only afterwards, so that a cancelled call can be repeated.
+            self.stream.publish(reading.clone()).await?;
+            filter.add(&reading).map_err(MarketError::from)?;
+        }
+        Ok(())
     }
 
     /// Passes events to `report`, and sells the readings of a private stream, until the offer ends.
@@ -227,7 +250,7 @@ impl Sale {
         })?;
         let forwarding = async {
             if let Some((source, reader)) = self.private.as_ref().zip(reader) {
-                source.publish(reader, &self.stream).await?;
+                source.publish(reader, &self.stream, self.seller.notes).await?;
             }
             pending().await
         };

@@ -1,8 +1,13 @@
 //! Notes for the operator of a seller: gaps, the end of the offer, and unclaimed payments.
 
-use weft_client::host::market::{HttpLedger, SaleStart, StreamSale};
-use weft_core::{digest::BodyId, market::terms::Unit, time::Time, tx::StreamName};
-use weft_market::seller::Revenue;
+use weft_client::host::market::{HttpLedger, MarketError, SaleStart, StreamSale};
+use weft_core::{
+    digest::BodyId,
+    market::{batch::Reading, terms::Unit},
+    time::Time,
+    tx::StreamName,
+};
+use weft_market::{seller::Revenue, store::RepeatFilter};
 use weft_text::format::date;
 
 use super::{OFFER_EXPIRED, report_gap};
@@ -29,6 +34,23 @@ pub(super) fn report_start(start: &SaleStart, notes: Notes) {
 
 pub(super) fn report_warnings(warnings: &[String], notes: Notes) {
     warnings.iter().for_each(|warning| notes.note(&format!("warning: {warning}")));
+}
+
+/// Whether `reading` must stay unsold, because buyers have it. The first one gets a note.
+pub(super) fn is_repeat(
+    filter: &mut RepeatFilter,
+    reading: &Reading,
+    stream: &StreamName,
+    notes: Notes,
+) -> Result<bool, MarketError> {
+    let is_repeat = filter.is_repeat(reading)?;
+    if is_repeat && filter.repeats() == 1 {
+        notes.note(&format!(
+            "note: the reading of {stream} at {} has come again; such repeats are not sold",
+            date(reading.time.as_millis())
+        ));
+    }
+    Ok(is_repeat)
 }
 
 /// Names the stored readings that stay unsold, and the remedy.

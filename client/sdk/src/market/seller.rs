@@ -264,7 +264,7 @@ impl Seller {
             }
         }
         if let Some((reader, mut source)) = private {
-            private = Some((source.continue_at(stream.start(), reader).await?, source));
+            private = Some((source.continue_at(&stream, reader).await?, source));
         }
         if repeats_readings {
             mark.store(self.options.restored_from)?;

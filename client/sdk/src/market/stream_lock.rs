@@ -1,16 +1,23 @@
 //! Lock of a bought stream: keeps a subscription and other purchases from buying the same chunks.
 //!
-//! Invariant: a purchase takes the lock before it reads the chunks that its directory holds.
+//! Invariants:
+//! - A purchase takes the lock before it reads the chunks that its directory holds.
+//! - TypeScript has records of its own, so a directory buys each stream either there or here. Each
+//!   side creates its file, and looks for that of the other side before its first payment.
 
 use std::{
-    fs::{File, OpenOptions, TryLockError},
+    fs::{self, File, OpenOptions, TryLockError},
     path::Path,
 };
 
+use serde_json::Value;
 use weft_core::{codec::Encode as _, market::objects::Listing};
 
-use super::{DIRECTORY_LOCKED, context::file_id};
-use crate::Error;
+use super::{DIRECTORY_LOCKED, bought_file::BoughtFile, context::file_id};
+use crate::{Error, ErrorKind, argument::DIRECTORY};
+
+/// Code of the refusal of a stream that the directory buys with the other kind of records.
+pub(super) const OTHER_RECORDS: &str = "other_records";
 
 /// A held lock, which ends with its value or its process.
 pub(super) struct StreamLock {
@@ -47,4 +54,40 @@ impl StreamLock {
             Err(TryLockError::Error(error)) => Err(failed(error)),
         }
     }
+}
+
+/// Fails if a TypeScript program has bought the stream of `file` into the same directory.
+pub(super) fn refuse_typescript(file: &BoughtFile) -> Result<(), Error> {
+    let BoughtFile { stream, source, .. } = file;
+    let dir = file.directory();
+    let is_bought = typescript_records(dir).any(|record| {
+        let text = |pointer| record.pointer(pointer).and_then(Value::as_str);
+        // An early record names no source.
+        text("/stream") == Some(stream) && text("/terms/source").is_none_or(|it| it == source)
+    });
+    if !is_bought {
+        return Ok(());
+    }
+    let cause = format!(
+        "a TypeScript program buys {stream:?} into {}, and this purchase would pay for the same \
+         readings again",
+        dir.display()
+    );
+    Err(Error::new(ErrorKind::Refused, cause).with_code(OTHER_RECORDS).next(format!(
+        "continue with that program, or select another directory with {DIRECTORY}, which pays for \
+         its own readings"
+    )))
+}
+
+/// The records of TypeScript in the market directory `dir` that have a channel or a payment.
+pub(super) fn typescript_records(dir: &Path) -> impl Iterator<Item = Value> {
+    let entries = fs::read_dir(dir).into_iter().flatten().flatten();
+    let files = entries.filter(|entry| {
+        entry.file_name().to_str().is_some_and(|it| it.starts_with("web-") && it.ends_with(".json"))
+    });
+    let records =
+        files.filter_map(|file| serde_json::from_slice::<Value>(&fs::read(file.path()).ok()?).ok());
+    records.filter(|record| {
+        record.get("channel").is_some() || record.get("spent").is_some_and(|spent| spent != "0")
+    })
 }

@@ -82,7 +82,7 @@ pub use self::{
 #[doc(hidden)]
 pub use self::lost_chunks::{EndSearch, LostChunks};
 #[doc(hidden)]
-pub use self::purchase_driver::find_held;
+pub use self::purchase_driver::{find_held, locate_gap};
 
 // Earlier names, which programs may still use.
 #[doc(hidden)]

@@ -17,7 +17,7 @@ use weft_market::{
     },
     frame::{Code, PeriodRequest},
     purchase::{
-        Answer, ChunkMark, End, Goal, Held, Holdings, PurchaseMachine, RUNS_MAX, Repeat, Step,
+        Answer, ChunkMark, End, Gap, Goal, Held, Holdings, PurchaseMachine, RUNS_MAX, Repeat, Step,
     },
 };
 
@@ -63,6 +63,29 @@ pub async fn find_held<Error: From<MarketError>>(
             step => unreachable!("a search for held chunks has the step {step:?}"),
         };
         machine.handle(result.unwrap_or_else(|error| answer_of(failure.insert(error))));
+    }
+}
+
+/// Asks the seller for the times and the cause of missing `chunks`. `since` is the start of a
+/// subscription. `None` if the seller does not answer.
+pub async fn locate_gap(
+    chunks: Range<u64>,
+    since: Option<Time>,
+    listing: &Listing,
+    dial: &dyn Dial,
+) -> Option<Vec<Gap>> {
+    let seller = ListedSeller::new(listing.clone());
+    let mut machine = PurchaseMachine::new(Goal::Locate { chunks, since });
+    loop {
+        let answer = match machine.next_step() {
+            Step::Run { times, chunks } => seller.run(dial, times, chunks).await.ok()?,
+            Step::IsRecorded(chunk) => {
+                Answer::Whether(seller.inquirer.has_proof(dial, chunk).await.ok()?)
+            }
+            Step::End(End::Located(gaps)) => return Some(gaps),
+            step => unreachable!("a search for a gap has the step {step:?}"),
+        };
+        machine.handle(answer);
     }
 }
 
@@ -211,7 +234,11 @@ impl PurchaseDriver {
                 sleep(time).await;
                 Ok(Answer::Resumed)
             }
-            Step::HasBatch(_) | Step::Kept { .. } | Step::Session(_) | Step::End(_) => {
+            Step::HasBatch(_)
+            | Step::IsRecorded(_)
+            | Step::Kept { .. }
+            | Step::Session(_)
+            | Step::End(_) => {
                 unreachable!("the caller performs {step:?}")
             }
         }

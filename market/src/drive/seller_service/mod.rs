@@ -32,7 +32,7 @@ use std::{
 };
 
 use tokio::{
-    sync::{broadcast, mpsc, oneshot},
+    sync::{broadcast, mpsc, oneshot, watch},
     task::JoinHandle,
 };
 use weft_core::{
@@ -151,6 +151,8 @@ pub struct SellerService {
     sealer: mpsc::Sender<SealerInput>,
     events: broadcast::Sender<SellerServiceEvent>,
     writer: GroupCommitWriter,
+    /// All chunks below this one are final.
+    final_end: watch::Receiver<u64>,
     actor: JoinHandle<()>,
 }
 
@@ -269,7 +271,10 @@ impl SellerService {
     pub async fn stop_within(&self, patience: Duration) -> Result<(), SellerServiceError> {
         let (sender, stopped) = oneshot::channel();
         self.send(ServiceCommand::Stop(sender, patience)).await?;
-        stopped.await.map_err(|_| SellerServiceError::Closed)
+        stopped.await.map_err(|_| SellerServiceError::Closed)?;
+        let end = *self.final_end.borrow();
+        self.port.proofs.finish(&self.writer, end).await;
+        Ok(())
     }
 
     async fn send(&self, command: ServiceCommand) -> Result<(), SellerServiceError> {

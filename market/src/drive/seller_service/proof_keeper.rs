@@ -1,7 +1,8 @@
 //! Proof keeper: stores the proofs of a seller's batches, and hands them to buyers.
 //!
 //! The oldest chunks get their proofs first, because nodes prune them first. Beyond the limit of
-//! bytes, newer chunks wait for room, and the seller's node supplies their proofs on request.
+//! bytes, newer chunks wait for room, and the seller's node supplies their proofs on request. That
+//! limit rises once the node prunes a chunk for sale, because it will prune the newer ones too.
 //!
 //! Invariant: a buyer gets only proofs of the chunks that this seller stores.
 
@@ -12,9 +13,9 @@ use std::{
 };
 
 use tokio::{
-    sync::{Semaphore, watch},
+    sync::{Mutex as AsyncMutex, Semaphore, watch},
     task::spawn_blocking,
-    time::{Instant, sleep},
+    time::{Instant, sleep, timeout},
 };
 use weft_core::{digest::BodyId, tx::Offer};
 
@@ -37,6 +38,10 @@ const GATHER_PAUSE: Duration = Duration::from_secs(2);
 /// Pause after a request that the node could not answer.
 const RETRY_PAUSE: Duration = Duration::from_secs(10);
 
+/// Time in which a stopping seller stores its last proofs, and the pause between two attempts.
+const FINISH_TIME: Duration = Duration::from_secs(5);
+const FINISH_PAUSE: Duration = Duration::from_millis(200);
+
 /// Time for which a search for pruned batches stays valid. A node with a longer history can replace
 /// the present one.
 const SEARCH_LIFETIME: Duration = Duration::from_secs(30);
@@ -53,7 +58,11 @@ pub(super) struct ProofKeeper {
     pub(super) permits: Arc<Semaphore>,
     /// Length of all stored proofs from which no further one is stored, in bytes.
     pub(super) bytes_max: u64,
+    /// The same while the node prunes chunks that are for sale.
+    pub(super) pruned_bytes_max: u64,
     pub(super) pruned: Mutex<PrunedChunks>,
+    /// Held during a round, because each write includes the cursor.
+    pub(super) storing: AsyncMutex<()>,
 }
 
 /// Result of a round of requests.
@@ -78,6 +87,23 @@ impl ProofKeeper {
                 Round::Idle if published.changed().await.is_ok() => sleep(GATHER_PAUSE).await,
                 Round::Idle => return Ok(()),
             }
+        }
+    }
+
+    /// Stores the missing proofs below `end` before a stop. The node can prune them before the next
+    /// start, and nobody could buy their chunks then.
+    pub(super) async fn finish(&self, writer: &GroupCommitWriter, end: u64) {
+        let rounds = async {
+            loop {
+                match self.store_next(writer, end).await {
+                    Ok(Round::Advanced) => {}
+                    Ok(Round::Failed) => sleep(FINISH_PAUSE).await,
+                    Ok(Round::Idle) | Err(_) => return,
+                }
+            }
+        };
+        if timeout(FINISH_TIME, rounds).await.is_err() {
+            tracing::debug!("the node has not supplied the proofs of the newest chunks");
         }
     }
 
@@ -135,6 +161,7 @@ impl ProofKeeper {
         writer: &GroupCommitWriter,
         end: u64,
     ) -> Result<Round, SellerServiceError> {
+        let _storing = self.storing.lock().await;
         let read = self.read(|records| {
             let before = records.proof_cursor()?;
             let mut cursor = before;
@@ -143,10 +170,12 @@ impl ProofKeeper {
             Ok((before, cursor, writes, records.chunks_from(cursor.next, ROUND_MAX)?))
         });
         let (before, mut cursor, mut writes, chunks) = read.await?;
+        let is_full = cursor.bytes >= self.bytes_max && !chunks.is_empty();
+        let bytes_max = if is_full { self.room_for_more().await? } else { self.bytes_max };
         let mut has_failed = false;
         for chunk in chunks {
             let sequence = chunk.batch.chunk;
-            if sequence >= end || cursor.bytes >= self.bytes_max {
+            if sequence >= end || cursor.bytes >= bytes_max {
                 break;
             }
             match self.fetch(chunk.body).await {
@@ -166,6 +195,19 @@ impl ProofKeeper {
         cursor.put(&mut writes);
         writer.write(writes).await?;
         Ok(Round::Advanced)
+    }
+
+    /// The limit for the proofs, by whether the node still proves the oldest chunk for sale.
+    async fn room_for_more(&self) -> Result<u64, SellerServiceError> {
+        if self.pruned_bytes_max > self.bytes_max {
+            let oldest = self.read(|records| records.chunks_from(records.dropped_below()?, 1));
+            if let Some(oldest) = oldest.await?.pop()
+                && matches!(self.fetch(oldest.body).await, Ok(None))
+            {
+                return Ok(self.pruned_bytes_max);
+            }
+        }
+        Ok(self.bytes_max)
     }
 
     async fn fetch(&self, body: BodyId) -> Result<Option<Vec<u8>>, LedgerError> {

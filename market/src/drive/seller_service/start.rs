@@ -125,7 +125,9 @@ impl SellerService {
             offer: offer.clone(),
             permits: permits.proofs.clone(),
             bytes_max: proof_bytes_max(&settings, shared),
+            pruned_bytes_max: settings.retention_bytes,
             pruned: Mutex::default(),
+            storing: tokio::sync::Mutex::default(),
         });
         let published = start_keeper(&proofs, &writer, state.first_unfinished(), &task_sender);
         let supply = SupplyCounter::new(state.unfinished_readings(pricing));
@@ -142,6 +144,7 @@ impl SellerService {
         let settings = seller::Settings { network, listing, secret, limits };
         let (seller, unfinished, out) = state.restore(settings, verify, pricing);
         let (inputs, sealer_events, sealer) = start_sealer(sealer, unfinished, task_sender.clone());
+        let final_end = published.subscribe();
         let actor = SellerActor {
             seller,
             pricing,
@@ -161,7 +164,7 @@ impl SellerService {
             stopping: None,
         };
         let actor = tokio::spawn(actor.run(out, command_queue, task_events, sealer_events, sealer));
-        Ok(Self { port, commands, sealer: inputs, events, writer, actor })
+        Ok(Self { port, commands, sealer: inputs, events, writer, final_end, actor })
     }
 }
 

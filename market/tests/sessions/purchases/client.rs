@@ -52,6 +52,8 @@ pub(super) struct Client {
     pub(super) audit: Audit,
     /// Whether the next request to the node takes effect, but loses its answer.
     pub(super) loses_answer: bool,
+    /// The start of a subscription.
+    pub(super) since: Time,
     exposure: Exposure,
     process: Option<Process>,
 }
@@ -83,6 +85,7 @@ impl Client {
             files: BTreeMap::new(),
             audit: Audit::new(exposure),
             loses_answer: false,
+            since: Time::ZERO,
             exposure,
             process: None,
         }
@@ -103,7 +106,8 @@ impl Client {
 
     /// Starts the search for held chunks, with which each command begins.
     pub(super) fn start_hold(&mut self, listing: &Listing, subscribed: Option<Subscribed>) {
-        let mut holdings = Holdings::default();
+        let since = subscribed.as_ref().map(|_| self.since);
+        let mut holdings = since.map_or_else(Holdings::default, Holdings::of_subscription);
         holdings.subscribed = subscribed;
         for (offer, file) in self.other_files(listing.id).enumerate() {
             file.iter()
@@ -230,6 +234,7 @@ impl Client {
                 Answer::Deposits(ledger.channels_for(listing.id).map(|it| it.id).collect())
             }
             Step::Stock | Step::Run { .. } | Step::Provable(_) if !answers => no_answer(),
+            Step::IsRecorded(chunk) => Answer::Whether(sale.erased.contains(&chunk)),
             Step::Stock => Answer::Stock(sale.stated_stock()),
             Step::Run { times, chunks } => Answer::Run(sale.quote(times, chunks)),
             Step::Provable(from) => Answer::Provable(ledger.first_provable(from)),

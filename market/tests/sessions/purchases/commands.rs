@@ -2,13 +2,15 @@
 
 use std::collections::BTreeSet;
 
-use weft_core::{market::objects::Listing, time::Time, units::Amount};
+use weft_core::{market::objects::Listing, units::Amount};
 use weft_market::{
     buyer::EndReason,
-    purchase::{ChunkSet, End, Goal, Order, PeriodCost, PeriodTally, SeenReadings, Selection},
+    purchase::{
+        ChunkSet, End, GapCause, Goal, Order, PeriodCost, PeriodTally, SeenReadings, Selection,
+    },
 };
 
-use super::{TURNS, history::History, run_seeds};
+use super::{TURNS, history::History, run_seeds, sale::minute};
 
 /// Parts of the log that the default seeds must reach.
 const SITUATIONS: &[&str] = &[
@@ -67,7 +69,7 @@ fn a_quote_shows_each_erased_chunk_of_its_period() {
         // Each chunk has the time of its number.
         (0..5).for_each(|_| sale.publish(1));
         sale.delete(erased..erased + 1);
-        let times = Time::from_millis(since)..Time::from_millis(since + length);
+        let times = minute(since)..minute(since + length);
         client.start(sale.ledger.listed.as_ref().unwrap(), Goal::Quote(times));
         let Some(End::Quoted(cost)) = (0..TURNS).find_map(|_| client.take_turn(sale)) else {
             panic!("no quote");
@@ -76,6 +78,61 @@ fn a_quote_shows_each_erased_chunk_of_its_period() {
         assert!(is_shown || !(since..since + length).contains(&erased));
         assert!(!is_shown || (since..=since + length).contains(&erased));
     }
+}
+
+#[test]
+fn a_gap_has_the_times_of_its_neighbours_and_its_likely_cause() {
+    let mut history = History::new(0);
+    let History { sale, client, .. } = &mut history;
+    (0..9).for_each(|_| sale.publish(1));
+    [0..2, 4..5, 8..9].into_iter().for_each(|chunks| sale.delete(chunks));
+    sale.erased.push(8);
+    let mut locate = |chunks, since: Option<u64>| {
+        let goal = Goal::Locate { chunks, since: since.map(minute) };
+        client.start(sale.ledger.listed.as_ref().unwrap(), goal);
+        let Some(End::Located(gaps)) = (0..TURNS).find_map(|_| client.take_turn(sale)) else {
+            panic!("no gap");
+        };
+        Vec::from_iter(gaps.into_iter().map(|gap| (gap.chunks, [gap.since, gap.until], gap.cause)))
+    };
+    let at = |number| Some(minute(number));
+    assert_eq!(locate(4..5, None), [(4..5, [at(3), at(5)], Some(GapCause::Lost))]);
+    assert_eq!(
+        locate(6..9, Some(7)),
+        [(6..8, [at(6), at(7)], None), (8..9, [at(7), None], Some(GapCause::Erased))]
+    );
+    assert_eq!(
+        locate(0..4, Some(4)),
+        [
+            (0..2, [None, at(2)], Some(GapCause::Deleted)),
+            (2..4, [at(2), at(3)], Some(GapCause::BeforeStart))
+        ]
+    );
+}
+
+#[test]
+fn a_live_purchase_reports_an_erasure_at_the_end_of_the_stream_once() {
+    let mut history = History::new(0);
+    (0..4).for_each(|_| history.sale.publish(1));
+    history.sale.delete(2..4);
+    let mut user = User::new(history);
+    user.limit = Amount(1_000);
+    let selection = Selection::Live { from: Some(0) };
+    let guard = user.history.client.held.guard.clone();
+    let order =
+        Order { selection, limit: user.limit, readings: None, has_one_channel: false, guard };
+    user.history.client.start(&user.listing, Goal::Buy(order.clone()));
+    (0..TURNS).for_each(|_| user.take_turn());
+    // A later session begins at the gap.
+    user.history.client.crash(&mut user.history.sale);
+    user.history.client.start(&user.listing, Goal::Buy(order));
+    let mut gaps_after = |readings: &[u16]| {
+        readings.iter().for_each(|count| user.history.sale.publish(*count));
+        (0..TURNS).for_each(|_| user.take_turn());
+        let log = &user.history.client.audit.log;
+        log.iter().filter(|line| *line == "Gap { from: 2, to: 4 }").count()
+    };
+    assert_eq!([gaps_after(&[]), gaps_after(&[1])], [1, 1]);
 }
 
 impl User {
@@ -154,7 +211,7 @@ impl User {
             0 if !self.is_calm => client.start(&self.listing, Goal::Refund { only: None }),
             1..4 if self.buys_periods && !self.is_calm => {
                 let since = (sale.ledger.batches.len() as u64).saturating_sub(dice.below(12));
-                let times = Time::from_millis(since)..Time::from_millis(since + 1 + dice.below(8));
+                let times = minute(since)..minute(since + 1 + dice.below(8));
                 client.start(&self.listing, Goal::Quote(times));
             }
             _ => {

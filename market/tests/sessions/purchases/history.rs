@@ -10,7 +10,7 @@ use weft_market::{buyer::Exposure, frame::Code};
 use super::{
     READINGS_MAX,
     client::Client,
-    sale::{Directory, Fraud, Sale},
+    sale::{Directory, EPOCH, Fraud, Sale, minute},
 };
 use crate::world::Scenario;
 
@@ -93,6 +93,8 @@ pub(super) struct History {
     /// Mean number of turns between two changes.
     interval: u64,
     backup: Directory,
+    /// Dice of their own, so that the kept seeds keep their changes. `None` for a right clock.
+    clock: Option<Dice>,
     offers: u8,
 }
 
@@ -147,6 +149,7 @@ impl History {
             changes,
             interval: dice.pick(&[12, 25, 60]),
             backup: Directory::default(),
+            clock: (!seed.is_multiple_of(3)).then_some(Dice(seed << 32)),
             offers: 0,
             dice,
         };
@@ -180,7 +183,8 @@ impl History {
     /// Publishes and makes changes at random. Returns whether the buyer has crashed.
     pub(super) fn disturb(&mut self) -> bool {
         if self.dice.one_in(12) {
-            self.sale.publish(1 + self.dice.below(READINGS_MAX) as u16);
+            let time = self.stated_time();
+            self.sale.publish_at(time, 1 + self.dice.below(READINGS_MAX) as u16);
         }
         if self.dice.one_in(8) {
             self.resume_sale();
@@ -207,6 +211,20 @@ impl History {
     pub(super) fn renumber(&mut self) {
         self.apply(Change::Renumbering);
         self.resume_sale();
+    }
+
+    /// The time that the sensor states: right, ahead, late, used before, or before any purchase.
+    fn stated_time(&mut self) -> Time {
+        let Some(dice) = &mut self.clock else { return self.sale.now() };
+        let number = self.sale.ledger.batches.len() as u64;
+        match dice.below(10) {
+            0 => minute(number + dice.pick(&[3, 120, 600_000])),
+            1 => minute(number).before(Span::from_secs(1 + dice.below(60 * number + 1))),
+            2 => minute(dice.below(number + 1)),
+            // A backlog that comes newest first.
+            3 | 4 => EPOCH.before(Span::from_secs(3_600 * (1 + number))),
+            _ => minute(number),
+        }
     }
 
     fn resume_sale(&mut self) {

@@ -14,7 +14,7 @@ use weft_core::{
         batch::{Chunk, Reading, SealLevel},
         objects::Listing,
     },
-    time::Time,
+    time::{Span, Time},
     tx::ContentType,
 };
 use weft_market::{
@@ -32,6 +32,9 @@ use super::{KEY, ledger::Ledger};
 use crate::world::{NETWORK, batch_id};
 
 pub(super) const EXPORTER: Exporter = [0xee; 32];
+
+/// Time of the first reading of a right clock.
+pub(super) const EPOCH: Time = Time::from_millis(1_700_000_000_000);
 
 #[derive(Clone, Default)]
 pub(super) struct Directory {
@@ -72,7 +75,9 @@ pub(super) struct Sale {
     pub(super) directory: Directory,
     pub(super) fraud: Option<Fraud>,
     /// The readings of each batch.
-    sealed: Vec<Chunk>,
+    pub(super) sealed: Vec<Chunk>,
+    /// The deleted chunks whose records stay.
+    pub(super) erased: Vec<u64>,
     seller: Option<Seller>,
     writes: Option<Writes>,
     connections: u64,
@@ -123,8 +128,13 @@ impl Sale {
         }
     }
 
+    /// The time of a right clock: one minute per batch, from [`EPOCH`] on.
+    pub(super) fn now(&self) -> Time {
+        minute(self.ledger.batches.len() as u64)
+    }
+
     pub(super) fn publish(&mut self, readings: u16) {
-        self.publish_at(Time::from_millis(self.ledger.batches.len() as u64), readings);
+        self.publish_at(self.now(), readings);
     }
 
     pub(super) fn publish_at(&mut self, time: Time, readings: u16) {
@@ -292,6 +302,10 @@ impl Sale {
         }
         self.to_buyer.push_back(Some(frame));
     }
+}
+
+pub(super) fn minute(number: u64) -> Time {
+    EPOCH + Span::from_secs(60 * number)
 }
 
 fn secret() -> StreamSecret {

@@ -24,7 +24,7 @@ use super::{
     history::{History, PRICE_MAX},
     ledger::DEPOSIT_MIN,
     run_seeds,
-    sale::Fraud,
+    sale::{EPOCH, Fraud, minute},
 };
 
 struct Subscriber {
@@ -66,6 +66,7 @@ fn a_subscription_misses_no_reading_silently_and_stays_within_its_monthly_budget
         latest.into_iter().for_each(|offer| client.report_missing(offer));
         let repaid = client.audit.check_payments(&sale.ledger);
         assert!(repaid == 0 || !subscriber.history.is_ordinary(), "a lost chunk is paid again");
+        subscriber.check_selection();
         subscriber.history
     });
 }
@@ -120,7 +121,7 @@ fn a_history_that_is_sealed_again_from_chunk_0_costs_nothing_and_newer_readings_
     };
     assert_eq!(run_after(|it| (0..6).for_each(|_| it.sale.publish(3))), 6);
     // The last bought chunk is not the one with the latest time.
-    assert_eq!(run_after(|it| it.sale.publish_at(Time::ZERO, 3)), 7);
+    assert_eq!(run_after(|it| it.sale.publish_at(EPOCH + Span::from_secs(1), 3)), 7);
     assert_eq!(run_after(History::renumber), 7);
     for _ in 0..2 {
         assert_eq!(run_after(|it| it.sale.seal_again(7)), 7);
@@ -128,8 +129,30 @@ fn a_history_that_is_sealed_again_from_chunk_0_costs_nothing_and_newer_readings_
     assert_eq!(run_after(|it| (0..2).for_each(|_| it.sale.publish(3))), 9);
 }
 
+#[test]
+fn a_time_in_the_future_neither_buys_the_history_nor_stops_the_stream_after_a_repeat() {
+    let mut subscriber = Subscriber::with_ample_terms(History::new(0));
+    let mut run_after = |change: fn(&mut History)| {
+        change(&mut subscriber.history);
+        (0..TURNS).for_each(|_| subscriber.take_calm_turn());
+        subscriber.history.client.audit.delivered.len()
+    };
+    let history_after_a_wrong_time = |it: &mut History| {
+        it.sale.publish_at(minute(120), 1);
+        (1..30)
+            .for_each(|hours| it.sale.publish_at(EPOCH.before(Span::from_secs(3_600 * hours)), 1));
+    };
+    assert_eq!(run_after(history_after_a_wrong_time), 1);
+    assert_eq!(run_after(|it| (0..2).for_each(|_| it.sale.publish(1))), 3);
+    // The buyer pays for the first repeat, and passes the second one.
+    assert_eq!(run_after(|it| it.sale.seal_again(2)), 4);
+    assert_eq!(run_after(|it| it.sale.publish_at(minute(5), 1)), 5);
+    assert_eq!(run_after(|it| it.sale.publish(1)), 6);
+}
+
 impl Subscriber {
     fn new(mut history: History) -> Self {
+        history.client.since = EPOCH;
         let budget = Amount(DEPOSIT_MIN.0 + history.dice.below(120));
         let terms =
             SubscriptionTerms { budget, max_price: Amount(PRICE_MAX - 1), unit: Unit::Reading };
@@ -151,6 +174,22 @@ impl Subscriber {
         subscriber.terms.max_price = Amount(PRICE_MAX);
         subscriber.restart();
         subscriber
+    }
+
+    /// An ordinary history buys each chunk since the start up to its position, and no earlier one.
+    fn check_selection(&self) {
+        if !self.history.is_ordinary() {
+            return;
+        }
+        let History { sale, client, .. } = &self.history;
+        let paid = Vec::from_iter(sale.ledger.stream.iter().map(|it| client.audit.is_paid(*it)));
+        let end = paid.iter().rposition(|is_paid| *is_paid).unwrap_or(0);
+        for (sequence, (chunk, is_paid)) in sale.sealed.iter().zip(paid).enumerate() {
+            let time = chunk.readings()[0].time;
+            let is_early = time + Span::from_secs(60) < EPOCH;
+            assert!(!is_paid || !is_early, "chunk {sequence} is older than the subscription");
+            assert!(is_paid || time < EPOCH || sequence >= end, "chunk {sequence} is passed");
+        }
     }
 
     fn restart(&mut self) {
@@ -228,17 +267,22 @@ impl Subscriber {
     fn buy(&mut self, offer: BodyId, held: Held, limit: Amount) {
         let predecessor = self.latest_with_position();
         let is_ordinary = self.history.is_ordinary();
-        let client = &mut self.history.client;
+        let History { sale, client, .. } = &mut self.history;
+        let is_early = |chunk: u64| sale.sealed[chunk as usize].readings()[0].time < EPOCH;
         for omission in held.omissions(held.start) {
             let is_earlier = omission.cause == OmissionCause::OfferChanged;
             let is_lost = is_earlier || omission.cause == OmissionCause::GivenUp;
-            assert!(is_lost || !is_ordinary, "a report without need: {omission}");
+            let is_needed = is_lost || !is_ordinary || omission.chunks.clone().all(is_early);
+            assert!(is_needed, "a report without need: {omission}");
             let subject = if is_earlier { predecessor.unwrap() } else { offer };
             client.audit.record_gaps(subject, &[omission.chunks]);
         }
         if predecessor.is_none() {
             // The subscription begins with the chunks that are for sale.
-            assert!(held.start == 0 || !is_ordinary, "the subscription begins too late");
+            assert!(
+                !is_ordinary || (0..held.start).all(is_early),
+                "the subscription begins too late"
+            );
             client.audit.record_gaps(offer, slice::from_ref(&(0..held.start)));
         }
         client.store.put_offer(&self.bought[&offer]).unwrap();
@@ -256,7 +300,7 @@ impl Subscriber {
         let index_of = |listing: &Listing| others().position(|id| *id == listing.id);
         client
             .store
-            .progress(self.history.sale.ledger.listing(offer).unwrap(), Time::ZERO, index_of)
+            .progress(self.history.sale.ledger.listing(offer).unwrap(), EPOCH, index_of)
             .unwrap()
     }
 

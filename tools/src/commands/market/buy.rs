@@ -162,7 +162,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     }
     bought?;
     if let Some((listing, price)) = whole {
-        buyer.require_delivery(&listing, &price)?;
+        buyer.require_delivery(&listing, &price).await?;
     }
     Ok(())
 }

@@ -166,3 +166,28 @@ fn a_backup_has_no_erased_chunk_of_an_ended_sale_and_sells_the_others() {
     site.run("market sales --confirm").ok();
     assert_eq!(visitor.buy(&sell(&site, "kept/temp"), "second", "22"), "22");
 }
+
+#[test]
+#[ignore = "long"]
+fn a_retry_is_not_sold_and_costs_no_reading_across_a_kill() {
+    let mut site = TestSite::start("");
+    let meter = site.add_sensor("meter");
+    site.run("device set meter --time-field at").ok();
+    let visitor = Visitor::of(&site);
+    let start_s = weft_client::host::machine_time().as_millis() / 1_000 - 600;
+    let send = |site: &TestSite, values: &[u64]| {
+        for value in values {
+            site.publish(&meter, &format!(r#"{{"a":{value},"at":{}}}"#, start_s + value));
+        }
+        site.flush();
+    };
+    send(&site, &[1, 2, 1, 4]);
+    let offer = offer_of(&site.value("market sell meter/temp --price 2 --site"));
+    assert_eq!(visitor.buy(&offer, "own", "4"), "1 2 4");
+    site.kill();
+    site.up("");
+    send(&site, &[2, 3, 5]);
+    assert_eq!(visitor.buy(&offer, "own", "5"), "1 2 3 4 5");
+    let bill = visitor.user.value(&format!("market bill --dir own {}", visitor.node));
+    assert_eq!(bill["rows"][0]["amount"], "10");
+}

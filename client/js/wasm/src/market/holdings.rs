@@ -4,11 +4,11 @@ use std::{cell::RefCell, mem};
 
 use serde_json::Value;
 use weft_core::{market::batch::Reading, time::Time, tx::ContentType};
-use weft_market::purchase::{Held, Holdings, Predecessor, SeenReadings, Subscribed};
+use weft_market::purchase::{Held, Holdings, Omission, Predecessor, SeenReadings, Subscribed};
 
 use super::{
     handles::Handles,
-    record::{bound_view, ranges_view},
+    record::{bound_view, range_view, ranges_view},
 };
 use crate::{
     Answer,
@@ -20,8 +20,11 @@ thread_local! {
     static EXPORTS: RefCell<Handles<SeenReadings>> = const { RefCell::new(Handles::new()) };
 }
 
-pub(super) fn start() -> Value {
-    HOLDINGS.with_borrow_mut(|all| all.insert(Holdings::default()))
+/// Only a subscription has a time `since`.
+pub(super) fn start(request: Argument<'_>) -> Answer {
+    let since = request.field("since").optional().map(Argument::time).transpose()?;
+    let holdings = since.map_or_else(Holdings::default, Holdings::of_subscription);
+    Ok(HOLDINGS.with_borrow_mut(|all| all.insert(holdings)))
 }
 
 pub(super) fn end(handle: Argument<'_>) -> Answer {
@@ -56,12 +59,21 @@ pub(super) fn take(goal: Argument<'_>) -> Answer<Holdings> {
 /// The notes are those for a purchase from chunk `first` on, or else from the found start.
 pub(super) fn held_view(held: &Held, first: Option<u64>) -> Value {
     let omissions = held.omissions(first.unwrap_or(held.start));
+    let (gaps, doubts): (Vec<_>, Vec<_>) = omissions.iter().partition(|it| it.is_gap());
+    let gap_view = |gap: &Omission| {
+        object(vec![
+            ("chunks", range_view(&gap.chunks)),
+            ("cause", gap.cause.to_string().into()),
+            ("canLocate", held.can_locate(gap).into()),
+        ])
+    };
     object(vec![
         ("chunks", ranges_view(held.chunks.ranges())),
         ("guard", hex(&held.guard)),
         ("start", bound_view(held.start)),
         ("waiting", held.is_waiting.then_some(Held::WAITING).into()),
-        ("notes", omissions.iter().map(ToString::to_string).collect()),
+        ("gaps", gaps.into_iter().map(gap_view).collect()),
+        ("notes", doubts.into_iter().map(ToString::to_string).collect()),
     ])
 }
 

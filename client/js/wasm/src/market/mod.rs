@@ -55,7 +55,7 @@ pub(crate) fn handle_request(name: &str, argument: Argument<'_>) -> Answer {
         "chunkExportStart" => Ok(holdings::start_export()),
         "chunkHold" => holdings::add(argument),
         "chunkHoldEnd" => holdings::end(argument),
-        "chunkHoldStart" => Ok(holdings::start()),
+        "chunkHoldStart" => holdings::start(argument),
         "chunkKeptProof" => batch::verify_kept(argument),
         "chunkOf" => batch::sequence(argument),
         "chunkProven" => batch::is_proven(argument),

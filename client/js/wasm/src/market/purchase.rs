@@ -2,12 +2,14 @@
 
 use std::{cell::RefCell, time::Duration};
 
+use serde_json::Value;
 use weft_core::time::Time;
 use weft_market::{
     frame::PeriodQuote,
     purchase::{
-        Answer as StepAnswer, Change, ChunkMark, End, Goal, Order, PERIOD_READINGS_MAX,
-        PeriodTally, PurchaseMachine, RUNS_MAX, Repeat, Selection, Step, is_affordable,
+        Answer as StepAnswer, Change, ChunkMark, End, Gap, GapCause, Goal, Order,
+        PERIOD_READINGS_MAX, PeriodTally, PurchaseMachine, RUNS_MAX, Repeat, Selection, Step,
+        is_affordable,
     },
 };
 
@@ -51,6 +53,10 @@ pub(super) fn start(goal: Argument<'_>) -> Answer {
             buy(Selection::Period { chunks: goal.field("chunks").ranges()?, quoted })?
         }
         "refund" => Goal::Refund { only: None },
+        "locate" => Goal::Locate {
+            chunks: goal.field("chunks").range()?,
+            since: goal.field("since").optional().map(Argument::time).transpose()?,
+        },
         kind => return Err(format!("unknown goal {kind}").into()),
     };
     Ok(MACHINES.with_borrow_mut(|machines| machines.insert(PurchaseMachine::new(goal))))
@@ -157,6 +163,7 @@ fn step_view(step: Step, request: Argument<'_>) -> Answer {
             variant("run", vec![("times", times), ("chunks", range_view(&chunks))])
         }
         Step::Provable(from) => variant("provable", vec![("from", bound_view(from))]),
+        Step::IsRecorded(chunk) => variant("isRecorded", vec![("chunk", bound_view(chunk))]),
         Step::Kept { offer, sequence } => {
             variant("kept", vec![("offer", offer.into()), ("sequence", bound_view(sequence))])
         }
@@ -196,6 +203,17 @@ fn step_view(step: Step, request: Argument<'_>) -> Answer {
     })
 }
 
+fn gap_view(gap: &Gap) -> Value {
+    let time_view = |time: Option<Time>| time.map(|time| bound_view(time.as_millis())).into();
+    object(vec![
+        ("chunks", range_view(&gap.chunks)),
+        ("since", time_view(gap.since)),
+        ("until", time_view(gap.until)),
+        ("cause", gap.cause.map(|cause| cause.to_string()).into()),
+        ("isUnwanted", (gap.cause == Some(GapCause::BeforeStart)).into()),
+    ])
+}
+
 fn end_view(end: End, request: Argument<'_>) -> Answer {
     let done = |result| variant("done", vec![("result", result)]);
     let ended =
@@ -217,6 +235,7 @@ fn end_view(end: End, request: Argument<'_>) -> Answer {
             ("spent", amount_view(cost.spent)),
             ("limit", amount_view(cost.limit())),
         ])),
+        End::Located(gaps) => done(gaps.iter().map(gap_view).collect()),
         End::Bought(reason) => ended(end_code(&reason), reason.to_string()),
         End::Refunded(channels) => {
             done(channels.iter().filter(|(_, is_closed)| !is_closed).map(|it| hex(&it.0)).collect())

@@ -140,6 +140,7 @@ impl Coordinator {
             demand,
             requests: Semaphore::new(REQUESTS_MAX),
             locks: Mutex::default(),
+            probed: Mutex::default(),
             has_opened: Mutex::new(false),
             month_end: watch::Sender::new(state.month.end),
             funds: funds_sender,

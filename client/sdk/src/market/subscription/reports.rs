@@ -4,7 +4,6 @@
 
 use std::{
     collections::HashMap,
-    ops::Range,
     sync::{Mutex, PoisonError},
     time::{Duration, Instant},
 };
@@ -14,7 +13,7 @@ use tokio::sync::broadcast::{self, error::RecvError};
 use weft_client::host::Currency;
 use weft_core::{market::terms::Unit, units::Amount};
 use weft_market::{
-    purchase::{Omission, Repeat},
+    purchase::Repeat,
     subscription::{Funds, Notice, OfferTerms, STREAMS_MAX, SubscriptionTerms},
 };
 use weft_text::format::{date, grouped};
@@ -22,7 +21,7 @@ use weft_text::format::{date, grouped};
 use crate::{
     Notes,
     argument::{BUDGET, MAX_PRICE, PER},
-    market::{describe_gap, held_chunks::describe_omission},
+    market::gap_notes::GapNote,
 };
 
 /// Time in which a cause is reported once, although it concerns many streams.
@@ -132,19 +131,12 @@ impl Reports {
         }
     }
 
-    pub(super) fn report_gap(&self, stream: &str, chunks: &Range<u64>, cause: &str) {
-        let (text, gap) = describe_gap(chunks, cause);
-        let text = format!("{text} (stream {stream:?})");
-        self.note(&text, &[("gap", gap), ("stream", json!(stream))]);
-    }
-
-    pub(super) fn report_omission(&self, stream: &str, omission: &Omission) {
-        let (text, field) = describe_omission(omission);
+    pub(super) fn report_gap(&self, stream: &str, GapNote { text, field }: GapNote) {
         self.note(&format!("{text} (stream {stream:?})"), &[field, ("stream", json!(stream))]);
     }
 
     pub(super) fn report_repeat(&self, offer: &OfferTerms, cause: &str) {
-        let text = format!("warning: {:?}: {cause}; newer readings follow", offer.stream);
+        let text = format!("warning: {:?}: {cause}; other readings follow", offer.stream);
         self.report_offer(Repeat::CODE, offer, &text);
     }
 

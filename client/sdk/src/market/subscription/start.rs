@@ -5,7 +5,7 @@ use std::ops::Range;
 use weft_client::host::market::MarketError;
 use weft_core::{market::objects::Listing, time::Time};
 use weft_market::{
-    drive::Inquirer,
+    drive::{Inquirer, request_quote},
     frame::{PeriodQuote, PeriodRequest},
     purchase::{ChunkSet, Held, Subscribed},
     subscription::Backlog,
@@ -32,7 +32,9 @@ impl<'a> StartSearch<'a> {
         let files = StreamFiles::around(self.context.file(self.listing));
         let progress =
             records.progress(self.listing, *since, |it| files.index_of(&self.context.file(it)))?;
-        Ok(files.find_held(Some(progress), awaited, self.listing, ledger, &**dial).await?)
+        Ok(files
+            .find_held(Some((*since, progress)), awaited, self.listing, ledger, &**dial)
+            .await?)
     }
 
     pub(super) async fn backlog(&self) -> Result<Option<Backlog>, TaskError> {
@@ -45,10 +47,26 @@ impl<'a> StartSearch<'a> {
         };
         let run = self.first_run(from..u64::MAX).await?;
         if run.chunks.is_empty() {
-            return Ok(None);
+            // A purchase reports such a gap, although it has nothing to buy.
+            return Ok(self
+                .ends_with_gap(from)
+                .await?
+                .then_some(Backlog { first_ticks: 1, ticks: 1 }));
         }
         let first = self.first_run(run.chunks.start..run.chunks.start + 1).await?;
         Ok(Some(Backlog { first_ticks: first.ticks, ticks: run.ticks }))
+    }
+
+    /// Whether the seller has had chunks from `from` on. That takes a further connection, so only
+    /// the first probe at a position asks.
+    async fn ends_with_gap(&self, from: u64) -> Result<bool, MarketError> {
+        let TaskContext { probed, dial, .. } = self.context;
+        if probed.lock().await.get(&self.listing.id) == Some(&from) {
+            return Ok(false);
+        }
+        let next = request_quote(&**dial, self.listing).await?.next;
+        probed.lock().await.insert(self.listing.id, from);
+        Ok(from < next)
     }
 
     async fn first_run(&self, among: Range<u64>) -> Result<PeriodQuote, MarketError> {

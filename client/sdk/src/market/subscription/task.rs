@@ -33,7 +33,7 @@ use weft_keys::Key;
 use weft_market::{
     buyer::EndReason,
     drive::{ChannelSurvey, GroupCommitWriter, Ledger as _, OpenError, TermsRequestError},
-    purchase::{Held, Repeat},
+    purchase::{Gap, Held, Repeat},
     store::{BuyerRecords, StoreError, SubscriptionRecords},
     subscription::{Funds, OfferTerms, TaskEnd},
 };
@@ -47,8 +47,9 @@ use crate::{
         awaited_chunks::{AwaitedMark, awaited_elsewhere},
         bought_file::BoughtFile,
         context::subscribed_stem,
-        purchase::{ChunkFiles, GAP_CAUSES, file_of},
-        stream_lock::StreamLock,
+        gap_notes::{GapNote, GapNotes},
+        purchase::{ChunkFiles, file_of},
+        stream_lock::{OTHER_RECORDS, StreamLock, refuse_typescript},
     },
     signatures::sensor_text,
 };
@@ -84,6 +85,8 @@ pub(super) struct TaskContext {
     pub(super) has_opened: Mutex<bool>,
     /// The lock of each offer with a purchase or a missing key. Offers of one stream share it.
     pub(super) locks: Mutex<HashMap<BodyId, (OfferTerms, Arc<StreamLock>)>>,
+    /// The position of each offer at which a probe has looked for a gap at the end.
+    pub(super) probed: Mutex<HashMap<BodyId, u64>>,
     pub(super) month_end: watch::Sender<Time>,
     pub(super) funds: mpsc::Sender<(BodyId, Funds)>,
     pub(super) deliveries: mpsc::Sender<DeliveredChunk>,
@@ -123,6 +126,7 @@ pub(super) struct Task {
     /// The terms that the planner has admitted.
     terms: OfferTerms,
     records: BuyerRecords,
+    gaps: GapNotes,
     stop: watch::Receiver<bool>,
 }
 
@@ -139,7 +143,9 @@ impl Task {
         terms: OfferTerms,
         stop: watch::Receiver<bool>,
     ) -> Self {
-        Self { records: context.records.of_offer(terms.id), context, offer: terms.id, terms, stop }
+        let records = context.records.of_offer(terms.id);
+        let gaps = GapNotes::new(context.dial.clone(), Some(context.since));
+        Self { records, gaps, context, offer: terms.id, terms, stop }
     }
 
     /// Fails if the store cannot tell the funds.
@@ -191,7 +197,10 @@ impl Task {
 
     async fn buy(&self, limit: Amount) -> Result<(), TaskError> {
         let purchase = self.cancel_after(STOP_TIME, Box::pin(self.open(limit))).await?;
-        let delivered = self.deliver(purchase).await;
+        let file = self.context.file(purchase.listing());
+        let files = ChunkFiles::open(file.clone(), self.context.notes)?;
+        refuse_typescript(&file)?;
+        let delivered = self.deliver(purchase, files).await;
         // The planner asks for no refund of an empty channel, but its close completes the bill.
         if matches!(delivered, Err(TaskError::Regular))
             && self.context.records.funds(self.offer)?.locked == Amount::ZERO
@@ -208,6 +217,8 @@ impl Task {
             return Err(TaskError::Regular);
         }
         let listing = self.listing().await?;
+        let file = context.file(&listing);
+        refuse_typescript(&file)?;
         self.lock_stream(&listing).await?;
         let awaited = awaited_elsewhere(&context.store_dir, self.offer, &context.ledger).await?;
         let held =
@@ -216,10 +227,8 @@ impl Task {
             return Err(TaskError::Passing(Error::failed(Held::WAITING)));
         }
         // The program gets the notes before a stored position passes their chunks.
-        for omission in held.omissions(held.start) {
-            context.reports.report_omission(&self.terms.stream, &omission);
-            self.hand_over(Vec::new()).await?;
-        }
+        self.report_gaps(self.gaps.describe_omissions(&listing, &file, &held, held.start).await)
+            .await?;
         let records = context.records.clone();
         spawn_blocking(move || records.put_offer(&listing)).await.map_err(Error::failed)??;
         let mark = AwaitedMark::of(&context.store_dir, self.offer);
@@ -248,10 +257,13 @@ impl Task {
     }
 
     /// Stores each chunk of `purchase`, and waits until the program has processed that chunk.
-    async fn deliver(&self, mut purchase: StreamPurchase) -> Result<(), TaskError> {
-        let TaskContext { reports, notes, .. } = &*self.context;
+    async fn deliver(
+        &self,
+        mut purchase: StreamPurchase,
+        mut files: ChunkFiles,
+    ) -> Result<(), TaskError> {
+        let reports = &self.context.reports;
         let file = self.context.file(purchase.listing());
-        let mut files = ChunkFiles::open(file.clone(), *notes)?;
         let mut readings = Vec::new();
         let mut stop_time = pin!(self.await_stop(STOP_TIME));
         let mut is_stopping = false;
@@ -289,7 +301,8 @@ impl Task {
                     }
                 }
                 Some(PurchaseEvent::Gap { from, to }) => {
-                    self.report_missing(&file, from..to, GAP_CAUSES).await?;
+                    let seller = Some(purchase.listing());
+                    self.report_missing(seller, &file, from..to, Gap::UNDELIVERED).await?;
                 }
                 Some(PurchaseEvent::Waiting(cause)) => reports.report_wait(&file.stream, &cause),
                 Some(PurchaseEvent::Ended(end)) => return Err(MarketError::Ended(end).into()),
@@ -342,7 +355,9 @@ impl Task {
             let nothing = buyer.quote(self.offer, Time::ZERO..Time::ZERO).await?;
             let budget = Budget { level: self.context.level, ..Budget::of(u64::MAX) };
             let purchase = buyer.buy(self.offer, budget, Some(nothing)).await?;
-            match within(KEYS_TIME, self.deliver(purchase)).await {
+            let files =
+                ChunkFiles::open(self.context.file(purchase.listing()), self.context.notes)?;
+            match within(KEYS_TIME, self.deliver(purchase, files)).await {
                 Ok(()) | Err(TaskError::Regular) => {}
                 Err(error) => return Err(error),
             }
@@ -374,9 +389,10 @@ impl Task {
             return Ok(());
         }
         let Some(listing) = self.stored_listing()? else { return Ok(()) };
+        let seller = self.listing().await.ok();
         for gap in gaps {
             let cause = "their offer or channel has ended before they arrived";
-            self.report_missing(&self.context.file(&listing), gap, cause).await?;
+            self.report_missing(seller.as_ref(), &self.context.file(&listing), gap, cause).await?;
         }
         Ok(self.records.forget_gaps(&self.offer)?)
     }
@@ -384,6 +400,7 @@ impl Task {
     /// Leaves out the chunks that had arrived before a crash, but were not recorded as received.
     async fn report_missing(
         &self,
+        seller: Option<&Listing>,
         file: &BoughtFile,
         mut gap: Range<u64>,
         cause: &str,
@@ -392,8 +409,12 @@ impl Task {
             gap.start = gap.start.saturating_add((chunk.sequence == gap.start).into());
             Ok(())
         })?;
-        if !gap.is_empty() {
-            self.context.reports.report_gap(&file.stream, &gap, cause);
+        self.report_gaps(self.gaps.describe(seller, Some(file), gap, cause).await).await
+    }
+
+    async fn report_gaps(&self, notes: Vec<GapNote>) -> Result<(), TaskError> {
+        for note in notes {
+            self.context.reports.report_gap(&self.terms.stream, note);
             self.hand_over(Vec::new()).await?;
         }
         Ok(())
@@ -479,7 +500,9 @@ impl From<StoreError> for TaskError {
 
 impl From<Error> for TaskError {
     fn from(error: Error) -> Self {
-        if error.kind() == ErrorKind::NotProven { Self::Fatal(error) } else { Self::Passing(error) }
+        // No retry helps against the records of TypeScript, so the user must hear of them at once.
+        let is_fatal = error.kind() == ErrorKind::NotProven || error.code() == Some(OTHER_RECORDS);
+        if is_fatal { Self::Fatal(error) } else { Self::Passing(error) }
     }
 }
 
