@@ -15,6 +15,7 @@ use super::{
     mempool::Mempool,
     network::Network,
     open_bodies::OpenBodies,
+    rest::Rest,
     sync::{Join, StateSync},
     witness::Witness,
 };
@@ -35,4 +36,5 @@ pub(super) struct Components {
     pub(super) keys: KeySync,
     pub(super) join: Join,
     pub(super) open_bodies: OpenBodies,
+    pub(super) rest: Rest,
 }

@@ -32,6 +32,7 @@ impl Components {
                 id @ RequestId::Report(_) => self.epochs.reports.add_bytes(&from, id, &bytes),
                 id @ RequestId::Keys(_) => self.keys.listings.add_bytes(&from, id, &bytes),
                 id @ RequestId::Inventory(_) => self.join.peers.add_bytes(&from, id, &bytes),
+                RequestId::Wake(_) => self.note_capable_peer(from),
                 id => self.sync.add_bytes(id, &bytes),
             },
             Input::Request { from, ticket, message } => {
@@ -76,9 +77,16 @@ impl Components {
             }
             Timer::Sync => self.continue_sync(cx),
             Timer::Keys => return self.continue_key_sync(cx),
-            Timer::Epoch => return Some(self.watch_epoch(cx)),
+            Timer::Epoch => {
+                let next = self.watch_epoch(cx);
+                return Some(self.rest.postpone(next, cx.now));
+            }
             Timer::Turn => self.admit_queued(cx),
             Timer::Frontier if self.witness.is_stopped() => {}
+            // A node with a transaction that others lack is awake, and so sends its frontier.
+            Timer::Frontier if self.rest.is_resting() => {
+                return Some(self.rest.postpone(cx.now, cx.now));
+            }
             Timer::Frontier => {
                 self.ask_validators(cx);
                 if let Some(peer) = self.network.next_frontier_peer() {

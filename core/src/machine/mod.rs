@@ -18,6 +18,7 @@
 //! | `witness` | evidence of a second history |
 //! | `keys` | public keys that a snapshot did not bring |
 //! | `open_bodies` | acknowledged bodies without a settled outcome |
+//! | `rest` | the slow rounds of an idle network of sites |
 //!
 //! Components do not call each other. `dispatch` and `step` compose them: read `step` first.
 
@@ -33,6 +34,7 @@ mod keys;
 mod mempool;
 mod network;
 mod open_bodies;
+mod rest;
 mod restore;
 mod step;
 mod sync;
@@ -61,7 +63,7 @@ use crate::{
 pub(crate) use self::dag::{IdHasher, IdMap};
 
 #[doc(hidden)]
-pub use self::interface::{LinkWindow, MemberCheck, StartKind, WindowBudget};
+pub use self::interface::{LinkWindow, MemberCheck, RestStatus, StartKind, WindowBudget};
 pub use self::{
     execution::{Archive, NoProof, NoRange, Place, RangeRequest, Verdict, recount},
     interface::{
@@ -222,6 +224,22 @@ impl Machine {
         self.shared.successor = successor;
     }
 
+    /// Lets this node rest while the network is idle and all its peers can rest too; call it before
+    /// the first input. For the node of a site, whose host calls [`Self::wake`] for its clients.
+    #[doc(hidden)]
+    pub fn allow_rest(&mut self) {
+        self.shared.may_rest = true;
+        self.wake();
+    }
+
+    /// Keeps the network at its usual rate for some seconds. After a rest, the next rounds bring
+    /// the ledger time up to date at once: see [`RestStatus::is_time_old`].
+    #[doc(hidden)]
+    pub fn wake(&mut self) {
+        self.components.rest.is_wake_requested = true;
+        self.timers.set(Timer::Pace, self.now);
+    }
+
     /// Stops waiting for each member for which `is_admitted` fails. A restored site can learn that
     /// a link of its backup has ended since.
     #[doc(hidden)]
@@ -271,6 +289,7 @@ impl Machine {
             lacks_chain: self.components.lacks_chain(),
             missing_keys: self.components.keys.missing.count(),
             witness: self.components.witness_status(&self.shared),
+            rest: self.components.rest_status(self.now, &self.shared),
         }
     }
 

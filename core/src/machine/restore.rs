@@ -25,6 +25,7 @@ use super::{
     mempool::{Mempool, Scheduler, Solidifier},
     network::Network,
     open_bodies::OpenBodies,
+    rest::Rest,
     sync::{Join, Stage, StateSync},
     witness::Witness,
 };
@@ -94,6 +95,7 @@ impl Restored {
             wall_time: None,
             transit: Span::default(),
             full_links: Vec::new(),
+            may_rest: false,
         };
         let mut execution = read_execution(&shared, &mut tables);
         let engine = read_engine(&shared, &tables);
@@ -125,6 +127,7 @@ impl Restored {
             keys: KeySync { missing, listings: Listings::default() },
             join: Join::default(),
             open_bodies,
+            rest: Rest::default(),
         };
         let mut timers = Timers::default();
         let mut random = ChaCha8Rng::from_seed(seed);

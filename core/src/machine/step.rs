@@ -11,7 +11,7 @@
 //! Architecture invariant: only `dispatch`, `restore` and this module know more than one component.
 //! Calls go downwards alone: `dispatch`, this file, then `peers`, `reports`, `inventory`,
 //! `renewal`, `recovery`, `sync_requests`, `sync_start`, `sync_method`, `sync_apply`, `rounds`,
-//! `commit`, `compare`, `far_anchors`, `attach`, `keys`, `epoch_status`, `handover`.
+//! `rest`, `commit`, `compare`, `far_anchors`, `attach`, `keys`, `epoch_status`, `handover`.
 
 mod attach;
 mod commit;
@@ -27,6 +27,7 @@ mod peers;
 mod recovery;
 mod renewal;
 mod reports;
+mod rest;
 mod rounds;
 mod split;
 mod sync_apply;
@@ -203,7 +204,8 @@ impl Components {
             }
         }
         // Rounds depend on nothing else that can have changed.
-        if !accepted.is_empty() || (self.is_awake(cx), self.is_slowed(cx)) != pace {
+        let has_new_pace = (self.is_awake(cx), self.is_slowed(cx)) != pace;
+        if !accepted.is_empty() || has_new_pace || self.rest.is_resting() {
             self.accept_checkpoints(accepted, None, cx);
             self.advance_rounds(cx);
         }

@@ -22,6 +22,7 @@ mod market;
 mod meeting;
 mod memory;
 mod repros;
+mod rest;
 mod restores;
 mod seeds;
 mod shapes;

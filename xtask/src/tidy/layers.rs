@@ -12,7 +12,7 @@ const LAYERS: &[&[&str]] = &[
     &["dag"],
     &["mempool", "network", "consensus", "epochs"],
     &["execution"],
-    &["sync", "open_bodies", "keys", "witness"],
+    &["sync", "open_bodies", "keys", "witness", "rest"],
     &["components"],
     &["step"],
     &["restore"],

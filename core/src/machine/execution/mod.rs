@@ -52,7 +52,7 @@ use crate::{
         interface::{Context, Event, ShareLimits, StateKey, Table, Tables, Timer},
     },
     outcome::Outcome,
-    time::Time,
+    time::{Span, Time},
     tx::{Body, CommitRef},
     units::{CommitIndex, Position},
 };
@@ -63,6 +63,10 @@ pub(crate) use self::{ledger::tests as ledger_tests, snapshot::tests as snapshot
 /// Number of commits per stored certificate, with rounds of 50 ms. Proofs of the other commits lead
 /// to the next certificate.
 const CERTIFICATE_EVERY: u64 = 16;
+
+/// Time after which a node that can rest stores a certificate for new transactions. A proof bounds
+/// the time of a body by its certificate, and 160 commits take 27 minutes at rest.
+const CERTIFICATE_PERIOD: Span = Span::from_secs(150);
 
 /// Number of certified commits that a validator still votes for after the first epoch, so that
 /// certificates get all signers.
@@ -85,6 +89,7 @@ pub(crate) struct Execution {
     last_filled: CommitIndex,
     /// Last commit with a stored certificate.
     stored_certificate: CommitIndex,
+    certificate_stored_at: Time,
     cosigner: cosign::Cosigner,
     log_pruner: log_pruner::LogPruner,
     /// `None` before the first proposal.
@@ -133,6 +138,7 @@ impl Execution {
             unused_keys: UnusedKeys::default(),
             next_vote,
             stored_certificate: CommitIndex::ZERO,
+            certificate_stored_at: Time::ZERO,
             cosigner: cosign::Cosigner::default(),
             log_pruner: log_pruner::LogPruner::default(),
             governance: None,
@@ -172,6 +178,12 @@ impl Execution {
     /// Whether a commit with transactions waits for the vote of this validator.
     pub(crate) fn has_vote_due(&self) -> bool {
         self.next_vote <= self.last_filled
+    }
+
+    /// Whether the last transactions lack the second commit after their own, whose time confirms
+    /// the times of their readings.
+    pub(crate) const fn awaits_confirmation(&self) -> bool {
+        self.chain.last().index.0 < self.last_filled.0 + 2
     }
 
     /// The flow of a body in fair queueing. Anybody can send a foreign body, or repeat an executed
@@ -240,12 +252,16 @@ impl Execution {
         for certificate in counted.certificates {
             let index = certificate.vote.index;
             let every = cx.shared.horizon().round_time.scale(CERTIFICATE_EVERY);
-            let is_stored = index.0 / every > self.stored_certificate.0 / every;
+            let is_overdue = cx.shared.may_rest
+                && self.stored_certificate < self.last_filled
+                && cx.now.since(self.certificate_stored_at) >= CERTIFICATE_PERIOD;
+            let is_stored = is_overdue || index.0 / every > self.stored_certificate.0 / every;
             if *cx.shared.committee != cx.shared.genesis.committee {
                 self.cosigner.add(certificate.clone(), is_stored);
             }
             if is_stored {
                 self.stored_certificate = index;
+                self.certificate_stored_at = cx.now;
                 let bytes = certificate.to_bytes().into();
                 let records = &mut cx.out.writes.records;
                 records.set(Table::Certificate, &index.0.to_be_bytes(), Some(bytes));

@@ -51,6 +51,8 @@ pub(crate) struct Shared {
     pub(crate) transit: Span,
     /// Peers whose links have no room. They get no checkpoint that they may have already.
     pub(crate) full_links: Vec<NodeId>,
+    /// Whether this node is that of a site, and so rests while the network is idle.
+    pub(crate) may_rest: bool,
 }
 
 impl Shared {

@@ -43,5 +43,5 @@ pub use self::{
     records::{Records, Table},
     recovery::{Recovery, RecoveryRefusal},
     split::{RecoveryReport, SplitStatus},
-    status::{By, PeerStatus, Signing, Status, SubmissionStatus, SyncStatus, WaitsFor},
+    status::{By, PeerStatus, RestStatus, Signing, Status, SubmissionStatus, SyncStatus, WaitsFor},
 };

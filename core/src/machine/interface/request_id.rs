@@ -10,6 +10,7 @@ const SYNC: u64 = 1 << 61;
 const REPORT: u64 = NEWEST | SYNC;
 const KEYS: u64 = CHECKPOINTS | SYNC;
 const INVENTORY: u64 = CHECKPOINTS | NEWEST;
+const WAKE: u64 = CHECKPOINTS | NEWEST | SYNC;
 
 /// An own request to a peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -28,6 +29,8 @@ pub(crate) enum RequestId {
     Keys(u64),
     /// The inventory of a peer.
     Inventory(u64),
+    /// The answer to a wake notice.
+    Wake(u64),
 }
 
 impl From<RequestId> for Ticket {
@@ -40,6 +43,7 @@ impl From<RequestId> for Ticket {
             RequestId::Report(number) => number | REPORT,
             RequestId::Keys(number) => number | KEYS,
             RequestId::Inventory(number) => number | INVENTORY,
+            RequestId::Wake(number) => number | WAKE,
         })
     }
 }
@@ -54,6 +58,7 @@ impl From<Ticket> for RequestId {
             REPORT => Self::Report(number),
             KEYS => Self::Keys(number),
             INVENTORY => Self::Inventory(number),
+            WAKE => Self::Wake(number),
             _ => Self::Items(ticket),
         }
     }
@@ -73,6 +78,7 @@ mod tests {
                 RequestId::Sync(number),
                 RequestId::Keys(number),
                 RequestId::Inventory(number),
+                RequestId::Wake(number),
             ] {
                 assert_eq!(RequestId::from(Ticket::from(id)), id);
             }

@@ -7,7 +7,7 @@ use super::EpochStatus;
 use crate::{
     committee::Author,
     digest::{CommitId, NodeId, TxId},
-    time::Time,
+    time::{Span, Time},
     tx::CommitRef,
     units::{CommitIndex, Position, Round},
 };
@@ -189,4 +189,17 @@ pub struct SubmissionStatus {
     /// Whether the awaited peers are the members of a network of sites.
     #[doc(hidden)]
     pub has_members: bool,
+    /// The effect of a rest on the ledger time.
+    #[doc(hidden)]
+    pub rest: RestStatus,
+}
+
+/// The effect of a rest on the ledger time. The default is that of a node that never rests.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct RestStatus {
+    /// Whether the node rests, or still makes the rounds that bring the ledger time up to date.
+    pub is_time_old: bool,
+    /// Time since the round that has dated the last commit, by the steady clock of this node.
+    pub time_lag: Span,
 }

@@ -14,6 +14,7 @@ use super::super::{
     interface::{Context, Fault, Input, RequestId, Ticket, Timer},
     keys::KeyList,
     network::{Item, Mesh, Server},
+    rest::WakeNotice,
     sync::{InventoryRequest, Objects, Page, PartRequest},
 };
 use crate::{
@@ -165,6 +166,12 @@ impl Components {
         {
             return self.answer_inventory(from, ticket, request, cx);
         }
+        if let Message::GetObjects(request) = message
+            && let Some(notice) = WakeNotice::parse(from, request)
+            && cx.shared.may_rest
+        {
+            return self.handle_wake_notice(from, ticket, notice, cx);
+        }
         let mut report = self.report(cx.shared);
         let is_stopped = self.witness.is_stopped();
         if is_stopped {
@@ -269,6 +276,7 @@ impl Components {
             RequestId::Sync(_) if self.sync.is_open(id) => self.end_sync_request(id, end, cx),
             RequestId::Report(_) => self.end_report(from, id, end.is_some(), cx),
             RequestId::Inventory(_) => self.end_inventory(from, id, end.is_some(), cx),
+            RequestId::Wake(_) => self.rest.end_notice(&from),
             RequestId::Checkpoints(_) => {
                 let has_advanced = self.consensus.end_request(id, cx);
                 if !has_advanced {
@@ -314,6 +322,10 @@ impl Components {
         if !self.network.connect(peer, address, is_configured, cx) {
             return;
         }
+        self.rest.forget(&peer);
+        if cx.shared.may_rest {
+            cx.timers.set(Timer::Pace, cx.now);
+        }
         self.send_frontier(&[peer], cx);
         if !self.witness.is_stopped() {
             self.consensus.send_newest(peer, cx);
@@ -335,6 +347,7 @@ impl Components {
         self.network.remove_link(peer, cx);
         self.epochs.reports.handle_disconnect(peer);
         self.join.peers.handle_disconnect(peer);
+        self.rest.forget(peer);
         self.split.handle_disconnect(peer);
         self.replaced.end_visit(peer);
         self.keys.listings.handle_disconnect(peer);

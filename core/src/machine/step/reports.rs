@@ -70,7 +70,7 @@ impl Components {
     /// Whether no leader has committed for longer than an idle network needs.
     fn is_at_standstill(&self, cx: &Context<'_>) -> bool {
         let idle = cx.shared.limits.rounds.idle;
-        cx.now >= self.epochs.progress_at + idle + idle + POLL_EVERY
+        cx.now >= self.epochs.progress_at.max(self.rest.end()) + idle + idle + POLL_EVERY
     }
 
     /// Stops this node if the newest known epoch has a newer protocol. After a downgrade of the

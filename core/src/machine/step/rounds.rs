@@ -60,6 +60,7 @@ impl Components {
         if self.epochs.next.is_none() {
             self.consensus.resume_signing(cx);
         }
+        self.review_rest(cx);
         while let Some(key) = self.signing_key(cx) {
             let is_awake = self.is_awake(cx);
             self.consensus.engine.set_slow(self.is_slowed(cx));
@@ -67,7 +68,9 @@ impl Components {
             self.consensus.budget.note_round(cx.now);
             self.sign_checkpoint(create, &*key, cx);
             self.commit_leaders(cx);
+            self.review_rest(cx);
         }
+        self.schedule_rest_review(cx);
         if self.signing_key(cx).is_some() {
             self.consensus.schedule_round(self.is_awake(cx), cx);
         }
@@ -108,6 +111,7 @@ impl Components {
         self.dag.citations.has_citable_tips()
             || self.execution.has_vote_due()
             || self.is_changing_epoch(cx)
+            || self.is_refreshing_time(cx.now, cx.shared)
     }
 
     /// Whether the round budget slows the rounds. A single validator sends no checkpoints, and
@@ -120,7 +124,7 @@ impl Components {
     }
 
     /// The key of this validator, if it may sign. State sync pauses signing.
-    fn signing_key(&self, cx: &Context<'_>) -> Option<Arc<dyn Sign>> {
+    pub(super) fn signing_key(&self, cx: &Context<'_>) -> Option<Arc<dyn Sign>> {
         let is_paused = self.sync.is_active()
             || self.witness.awaited_round(self.consensus.engine.quorum_round()).is_some()
             || self.lacks_chain()
@@ -168,7 +172,7 @@ impl Components {
 
     /// Transactions that the checkpoint of `round` cites. The closing phase orders none.
     fn tips_to_cite(&self, round: Round, cx: &mut Context<'_>) -> Vec<TxId> {
-        if self.epochs.closing.is_some() {
+        if self.epochs.closing.is_some() || self.follows_rest(round, cx.now) {
             return Vec::new();
         }
         let is_leader = self.consensus.engine.leads(round);

@@ -29,10 +29,21 @@ const CHAOS: Span = Span::from_secs(25);
 /// Time after the load within which everything must be final.
 const PATIENCE: Span = Span::from_secs(120);
 
+/// Factor by which the clients of sites are slower, so that faults also meet a network at rest.
+const SITE_SLOWDOWN: u64 = 15;
+
 /// The plan of a seed. Some plans contain a sale between two honest nodes, and some of these end
-/// with an outage of the ledger. A quarter of the others upgrade to the newest protocol.
+/// with an outage of the ledger. A quarter of the others upgrade to the newest protocol. In a fifth
+/// of all plans, the nodes are those of sites.
 pub(super) fn draw(seed: u64) -> Plan {
     let mut plan = unsold(seed);
+    if seed % 5 == 3 {
+        plan.options.rests = true;
+        let of_sensors = plan.sensors.iter_mut().map(|sensor| &mut sensor.posting.every);
+        for every in of_sensors.chain(&mut plan.clients) {
+            *every = Span::from_millis(every.as_millis() * SITE_SLOWDOWN);
+        }
+    }
     let mut dice = Seed::new(seed).dice("sale", 0);
     let [sells, stalls] = [40, 50].map(|percent| dice.chance(percent));
     let honest: Vec<usize> = (0..plan.nodes).filter(|node| !plan.is_byzantine(*node)).collect();

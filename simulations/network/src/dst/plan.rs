@@ -5,7 +5,7 @@
 //! stream of its own, so the remaining parts do not change.
 
 use serde::{Deserialize, Serialize};
-use weft_core::time::Span;
+use weft_core::{machine::History, time::Span};
 
 use super::sale::Sale;
 use crate::world::{Links, Posting, Settings, World, faults::Fault, transport::Transport};
@@ -112,6 +112,9 @@ pub struct Options {
     pub waiting_bytes: [u64; 2],
     /// Number of entries of the duplicate filter.
     pub seen_max: usize,
+    /// Whether the nodes are those of sites. The load then begins after a rest.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub rests: bool,
 }
 
 impl Default for Options {
@@ -133,6 +136,7 @@ impl Default for Options {
             tips_max: limits.tips_max,
             waiting_bytes: [limits.waiting_bytes_per_peer, limits.waiting_bytes_max],
             seen_max: settings.seen_max,
+            rests: settings.rests,
         }
     }
 }
@@ -147,7 +151,11 @@ impl Options {
         settings.busy = self.busy;
         settings.queues.group_max = self.group_max;
         settings.seen_max = self.seen_max;
+        settings.rests = self.rests;
         let limits = &mut settings.limits;
+        if self.rests {
+            limits.history = History::UNLIMITED;
+        }
         limits.peers_target = self.peers_target;
         [limits.rounds.min, limits.rounds.idle, limits.rounds.leader_timeout] = self.round_times;
         limits.live_count_max = self.live_count_max;

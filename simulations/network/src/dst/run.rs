@@ -61,6 +61,9 @@ const PROBE_SPAN: Span = Span::from_secs(3);
 /// Maximum time until a reading known to a single honest validator is final, in an idle network.
 const PROBE_LATENCY_MAX: Span = Span::from_secs(20);
 
+/// Time without load in which sites come to rest, and their ledger time becomes old.
+const TIME_AT_REST: Span = Span::from_secs(55);
+
 /// A run with a violation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FailedRun {
@@ -106,11 +109,13 @@ impl Plan {
 
     /// Runs the plan.
     pub fn run(&self) -> Result<Report, Violation> {
-        let world = self.world();
+        let mut world = self.world();
+        if self.options.rests {
+            world.run(TIME_AT_REST)?;
+        }
         if let Some(sale) = &self.sale {
             return self.run_sale(sale.open(world)?);
         }
-        let mut world = world;
         if self.campaign == CampaignKind::Agreements {
             return self.run_agreements(&mut world);
         }
@@ -174,6 +179,9 @@ impl Plan {
     fn finality(&self, world: &mut World) -> Result<Time, Violation> {
         world.run_until_final(self.patience)?;
         let finished = world.now();
+        if self.options.rests {
+            world.run(TIME_AT_REST)?;
+        }
         far_anchors::send(world);
         probe(world)?;
         world.run_until_accounts_can_act(self.patience)?;

@@ -134,6 +134,9 @@ impl Node {
         let setup = Setup { genesis, limits, own, key: Some(key), verify, seed };
         let mut machine = Machine::restore(setup, self.clock.at(now), reads);
         machine.abandon_history(self.abandoned);
+        if self.rests {
+            machine.allow_rest();
+        }
         machine
     }
 

@@ -51,6 +51,8 @@ pub struct Node {
     pub(super) key: Key,
     scheme: Scheme,
     pub(super) limits: Limits,
+    /// Whether the node rests while the network is idle.
+    pub(super) rests: bool,
     pub(super) costs: Costs,
     pub(super) queues: QueueLimits,
     pub(super) seen_max: usize,
@@ -142,6 +144,7 @@ impl Node {
             key,
             scheme: settings.scheme,
             limits: settings.limits.clone(),
+            rests: settings.rests,
             costs,
             queues: settings.queues.clone(),
             seen_max: settings.seen_max,

@@ -27,6 +27,19 @@ impl World {
         self.add(Party::Node(Box::new(node)))
     }
 
+    /// Sets whether the nodes that are added from now on can rest.
+    pub const fn set_rests(&mut self, rests: bool) {
+        self.settings.rests = rests;
+    }
+
+    /// Wakes a running node, as a client of a site does that needs the present ledger time.
+    pub fn wake(&mut self, node: usize) {
+        if let Some(live) = self.node_mut(node).and_then(|node| node.live.as_mut()) {
+            live.machine.wake();
+        }
+        self.plan(node);
+    }
+
     /// Lets a running node prune the history below `commit`, as if its disk were short of space.
     pub fn prune_below(&mut self, node: usize, commit: CommitIndex) {
         if let Some(live) = self.node_mut(node).and_then(|node| node.live.as_mut()) {

@@ -340,6 +340,11 @@ impl Engine {
         self.pacemaker.is_slow = is_slow;
     }
 
+    /// Sets the time before which no round without transactions ends.
+    pub(crate) const fn set_rest_end(&mut self, end: Time) {
+        self.pacemaker.rest_end = end;
+    }
+
     /// Records the time in which a full link delivers its backlog. Rounds wait longer for a leader.
     pub(crate) fn observe_backlog(&mut self, time: Span) {
         self.pacemaker.observe_backlog(time);

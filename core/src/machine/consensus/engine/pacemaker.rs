@@ -93,6 +93,8 @@ pub(super) struct Pacemaker {
     requested: Round,
     /// Whether the round budget is empty.
     pub(super) is_slow: bool,
+    /// End of the present or the last rest, which extends the idle pause.
+    pub(super) rest_end: Time,
     /// Longest time for the backlog of a full link, in this round and in the one before.
     backlog_times: [Span; 2],
 }
@@ -107,6 +109,7 @@ impl Pacemaker {
             quiet_since: None,
             requested: Round::ZERO,
             is_slow: false,
+            rest_end: Time::ZERO,
             backlog_times: [Span::default(); 2],
         }
     }
@@ -164,11 +167,14 @@ impl Pacemaker {
             return Some((Time::ZERO, Reason::Behind));
         }
         let entered = self.entered?;
-        let pause = self.pause(input);
-        if self.has_leader(input) && self.has_vote_quorum(input) {
-            return Some((entered + pause, Reason::Ready));
+        let mut pause_end = entered + self.pause(input);
+        if !input.awake {
+            pause_end = pause_end.max(self.rest_end);
         }
-        Some((entered + pause.max(self.leader_timeout(input)), Reason::Timeout))
+        if self.has_leader(input) && self.has_vote_quorum(input) {
+            return Some((pause_end, Reason::Ready));
+        }
+        Some((pause_end.max(entered + self.leader_timeout(input)), Reason::Timeout))
     }
 
     fn left_out<'a>(&self, input: &'a PacemakerInput<'_>) -> &'a BTreeSet<Author> {
@@ -236,7 +242,7 @@ impl Pacemaker {
     fn stuck_at(&self, input: &PacemakerInput<'_>) -> Option<Time> {
         input.dag.own()?;
         let round = self.pause(input).max(self.leader_timeout(input));
-        self.quiet_since.map(|since| since + round + round)
+        self.quiet_since.map(|since| since.max(self.rest_end) + round + round)
     }
 
     /// When to call [`Self::poll`] and [`Self::is_stuck`] again if no checkpoint is accepted

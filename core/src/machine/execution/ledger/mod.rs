@@ -161,6 +161,11 @@ impl Ledger {
         }
     }
 
+    /// Ledger time up to which no object and no timer is due.
+    pub(crate) const fn quiet_until(&self) -> Time {
+        self.quiet_until
+    }
+
     /// Executes one body, in the record `at`.
     pub(crate) fn execute(
         &mut self,
