@@ -17,14 +17,14 @@ use weft_core::{
     count::CountedStream,
     device::Grant,
     digest::{BodyId, NodeId, StreamId},
-    machine::Archive,
+    machine::{Archive, Status},
     message::PeerAddress,
     time::{Span, Time},
 };
 use weft_net::Net;
 pub use weft_net::{AlpnConnection, AlpnListener, Connection};
 
-pub use crate::api::services::visitors::Visitor;
+pub use crate::api::{middleware::rest::ForeignRequest, services::visitors::Visitor};
 use crate::{
     api::{
         context::Api,
@@ -71,6 +71,48 @@ impl NodeHandle {
         let api = self.api.get()?.upgrade()?;
         let time = api.status.borrow().committed.1;
         Some((time, api.clock.now().since(api.activity.committed_at())))
+    }
+
+    /// Keeps the network at its usual rate for some seconds.
+    pub fn wake(&self) {
+        if let Some(api) = self.api.get().and_then(Weak::upgrade) {
+            api.wake();
+        }
+    }
+
+    /// Ends a rest, and waits briefly until the newest commit has the present time. At rest, the
+    /// ledger time lags by up to 40 s.
+    pub async fn await_current_time(&self) {
+        if let Some(api) = self.api.get().and_then(Weak::upgrade) {
+            api.await_current_time().await;
+        }
+    }
+
+    /// Completes at the first commit after this call.
+    pub fn next_commit(&self) -> impl Future<Output = ()> + use<> {
+        self.next_change(|status| status.anchor.index)
+    }
+
+    /// Completes once the node has other peers than at this call.
+    pub fn next_change_of_peers(&self) -> impl Future<Output = ()> + use<> {
+        self.next_change(|status| Vec::from_iter(status.peers.iter().map(|peer| peer.id)))
+    }
+
+    /// Never completes after the node has stopped.
+    fn next_change<T: PartialEq>(
+        &self,
+        part: fn(&Status) -> T,
+    ) -> impl Future<Output = ()> + use<T> {
+        let status = self.api.get().and_then(Weak::upgrade).map(|api| api.status.clone());
+        let before = status.as_ref().map(|status| part(&status.borrow()));
+        async move {
+            if let Some((mut status, before)) = status.zip(before)
+                && status.wait_for(|status| part(status) != before).await.is_ok()
+            {
+                return;
+            }
+            std::future::pending().await
+        }
     }
 
     /// Checks the reader token or the grant token of a request; `None` if the request has none.

@@ -38,7 +38,9 @@ pub mod assets {
 pub use api::services::market::FaucetRequest;
 pub use clock::Clock;
 #[doc(hidden)]
-pub use handle::{AlpnConnection, AlpnListener, Connection, NodeHandle, TokenReach, Visitor};
+pub use handle::{
+    AlpnConnection, AlpnListener, Connection, ForeignRequest, NodeHandle, TokenReach, Visitor,
+};
 pub use node::{Node, StartError};
 pub use ops::{
     chain_marker::ChainMarker,

@@ -80,6 +80,8 @@ impl NodeClient {
         &self,
         mut before: Finality,
     ) -> Result<Option<(Finality, bool)>, ClientError> {
+        // This request wakes a site at rest, also for its own gateway. Its answer does not matter.
+        let _ = self.commit(None).await;
         let start = Instant::now();
         while start.elapsed() < FRESH_WAIT {
             sleep(FRESH_WAIT / 32).await;

@@ -9,7 +9,7 @@ pub(super) mod wait;
 use std::{
     any::Any,
     sync::{Arc, OnceLock},
-    time::Instant,
+    time::{Duration, Instant},
 };
 
 use axum::http::StatusCode;
@@ -119,6 +119,9 @@ pub(crate) struct Api {
 /// Shared state of all handlers.
 pub(crate) type SharedApi = Arc<Api>;
 
+/// Longest wait for the rounds after a rest. Without a quorum, the answer shows the old commit.
+const WAKE_TIME_MAX: Duration = Duration::from_secs(2);
+
 type BoxedRead = Box<dyn FnOnce(&dyn Store) -> Box<dyn Any + Send> + Send>;
 
 impl Api {
@@ -138,6 +141,22 @@ impl Api {
         let Some(history) = second.filter(|history| history.is_stopped) else { return Ok(()) };
         let status = StatusCode::SERVICE_UNAVAILABLE;
         Err(Problem::new(status, "second_history", crate::ops::history::describe(&history)))
+    }
+
+    /// Keeps the node of a site at its usual rate for some seconds. Other nodes never rest.
+    pub(crate) fn wake(&self) {
+        if self.site_owner.get().is_some() {
+            self.activity.request_wake();
+            self.queue.wake_with(Input::Tick);
+        }
+    }
+
+    /// Wakes the node, and waits until the time of its newest commit lags no more than usual.
+    pub(crate) async fn await_current_time(&self) {
+        self.wake();
+        let mut submissions = self.submitter.status.clone();
+        let is_current = submissions.wait_for(|status| !status.rest.is_time_old);
+        let _ = tokio::time::timeout(WAKE_TIME_MAX, is_current).await;
     }
 
     /// The last commit of this node.

@@ -30,7 +30,7 @@ use axum::{
 use self::{
     context::SharedApi,
     http::{influx, problem::Problem},
-    middleware::{access, cors, guard::guard},
+    middleware::{access, cors, guard::guard, rest},
     routes::{explorer, readings},
 };
 
@@ -45,6 +45,7 @@ pub(crate) fn router(api: SharedApi) -> Router {
         .merge(explorer::routes())
         .fallback(unknown_path)
         .method_not_allowed_fallback(wrong_method)
+        .layer(from_fn_with_state(api.clone(), rest::wake))
         .layer(from_fn_with_state(api.clone(), access::authorize))
         .layer(from_fn_with_state(api.clone(), guard))
         .layer(from_fn_with_state(api.clone(), cors::allow_origins))

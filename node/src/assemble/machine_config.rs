@@ -20,6 +20,9 @@ pub(super) fn join(machine: &mut Machine, config: &NodeSettings) -> (Option<Path
     let may_start_chain = ChainMarker::read(&config.node.data_dir) != Some(ChainMarker::Started);
     let has_members = config.added.p2p.site.as_ref().is_some_and(|site| !site.members.is_empty());
     machine.join(has_members || !config.p2p.peers.is_empty(), may_start_chain);
+    if config.added.p2p.site.is_some() {
+        machine.allow_rest();
+    }
     let is_new_chain = may_start_chain && machine.status().round == Round::ZERO;
     let peer_check = PeerCheck::begin(machine, config, is_new_chain);
     let status = machine.submission_status();

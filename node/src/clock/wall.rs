@@ -123,7 +123,7 @@ impl WallClock {
         Some(self.publish(&mut state, sample))
     }
 
-    /// Notes a commit with the time `ledger`, which the node executed at its time `own`.
+    /// Notes a commit with the time `ledger`, which a right clock of the node shows as `own`.
     pub(crate) fn note_commit(&self, ledger: Time, own: Time) {
         let mut state = lock(&self.state);
         state.ledger = ledger;

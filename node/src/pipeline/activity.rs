@@ -1,6 +1,6 @@
 //! Activity of the machine and the writer, for health checks and acknowledgements.
 
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use weft_core::{time::Time, units::Position};
 
@@ -12,6 +12,7 @@ pub(crate) struct MachineActivity {
     synced_below: AtomicU64,
     committed_at_ms: AtomicU64,
     switched_at_ms: AtomicU64,
+    is_wake_requested: AtomicBool,
 }
 
 impl MachineActivity {
@@ -23,6 +24,7 @@ impl MachineActivity {
             synced_below: AtomicU64::new(synced.0),
             committed_at_ms: AtomicU64::new(now.as_millis()),
             switched_at_ms: AtomicU64::new(0),
+            is_wake_requested: AtomicBool::new(false),
         }
     }
 
@@ -42,6 +44,15 @@ impl MachineActivity {
 
     pub(super) fn switched(&self, now: Time) {
         self.switched_at_ms.store(now.as_millis(), Ordering::Relaxed);
+    }
+
+    /// Asks the next step to end a rest.
+    pub(crate) fn request_wake(&self) {
+        self.is_wake_requested.store(true, Ordering::Release);
+    }
+
+    pub(super) fn take_wake_request(&self) -> bool {
+        self.is_wake_requested.swap(false, Ordering::Acquire)
     }
 
     /// Start of the oldest unfinished step or write. Reveals a thread that hangs.

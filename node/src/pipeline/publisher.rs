@@ -196,7 +196,9 @@ impl Publisher {
 
     fn note_commit(&self, ledger_time: Time, at: Time) {
         self.activity.committed(self.clock.now());
-        self.wall.note_commit(ledger_time, at);
+        // The lag after a rest says nothing about the clocks.
+        let lag = self.link.status.borrow().rest.time_lag;
+        self.wall.note_commit(ledger_time, at.before(lag));
     }
 
     fn handle_epoch_start(&self, epoch: &Epoch) {

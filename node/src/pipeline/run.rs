@@ -198,6 +198,9 @@ impl Driver<'_, '_> {
         self.link.split.apply_dismissals(&mut self.machine);
         self.machine.await_only(|peer| self.net.admits(peer));
         self.machine.set_successor(self.successor.get().copied());
+        if self.activity.take_wake_request() {
+            self.machine.wake();
+        }
         let began = Instant::now();
         let inputs = group.len();
         if group.is_empty() {

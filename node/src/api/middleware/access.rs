@@ -61,7 +61,8 @@ pub(crate) async fn authorize(
         let challenge = HeaderValue::from_static("Bearer realm=\"weft\"");
         response.headers_mut().insert(header::WWW_AUTHENTICATE, challenge);
     }
-    if !is_event_stream(&response) {
+    // The token of the node itself never ends.
+    if !is_event_stream(&response) || reader == Reader::Unrestricted {
         return response;
     }
     let revoked = watch_token(&api, token, reader);

@@ -21,8 +21,11 @@ use std::{
 };
 
 use serde::Serialize;
-use tokio::{task::spawn_blocking, time::timeout};
-use weft_core::units::CommitIndex;
+use tokio::{
+    task::spawn_blocking,
+    time::{sleep, timeout},
+};
+use weft_core::{machine::Status, units::CommitIndex};
 use weft_storage::{CompactionSchedule, Space, Store, read_for_client};
 
 use self::{
@@ -103,6 +106,7 @@ impl DiskMonitor {
 /// Runs until the node stops. A running compaction completes first.
 pub(crate) async fn run(api: SharedApi) {
     let mut stop = api.stopping.clone();
+    let mut status = api.status.clone();
     let controller = Controller::new(api.disk.usage().policy);
     let (schedule, forecast, share) = Default::default();
     let mut task = RetentionTask { api, controller, schedule, forecast, share };
@@ -112,8 +116,17 @@ pub(crate) async fn run(api: SharedApi) {
             Ok(done) => done,
             Err(error) => return tracing::error!(%error, "disk limit no longer enforced; restart"),
         };
-        if timeout(pause, stop.wait()).await.is_ok() {
-            return;
+        // A store without new transactions and commits keeps its size.
+        let extent = |status: &Status| (status.next, status.anchor.index);
+        let measured = extent(&status.borrow());
+        let next_turn = async {
+            sleep(pause).await;
+            let grown = status.wait_for(|status| extent(status) != measured);
+            let _ = timeout(PAUSE_MAX.saturating_sub(pause), grown).await;
+        };
+        tokio::select! {
+            () = stop.wait() => return,
+            () = next_turn => {}
         }
     }
 }

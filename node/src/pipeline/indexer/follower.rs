@@ -9,7 +9,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use tokio::sync::watch;
+use tokio::{runtime::Handle, sync::watch};
 use weft_core::{
     machine::{Archive, Status},
     time::{Span, Time},
@@ -96,7 +96,8 @@ impl Follower {
         let (wake, woken) = sync_channel(1);
         let (reported, state) = watch::channel(Ok(Coverage::default()));
         let sweeps = SweepSchedule { open: None, lowest: CommitIndex(1), due: Instant::now() };
-        let mut thread = Thread { indexer, store, status, reported, sweeps };
+        let mut thread =
+            Thread { indexer, store, status, reported, sweeps, runtime: Handle::current() };
         let ended = supervise::spawn(I::NAME, thread.store.clone(), move || {
             if let Err(error) = thread.run(&woken) {
                 let index = I::NAME;
@@ -137,6 +138,7 @@ struct Thread<I: Indexer> {
     status: watch::Receiver<Arc<Status>>,
     reported: watch::Sender<IndexState>,
     sweeps: SweepSchedule<I::Sweep>,
+    runtime: Handle,
 }
 
 struct SweepSchedule<S> {
@@ -176,12 +178,22 @@ impl<I: Indexer> Thread<I> {
                     tracing::info!(index = I::NAME, %indexed, %last, "building an index");
                 }
             }
-            let is_idle = !is_behind && self.sweeps.open.is_none();
-            if is_idle && woken.recv_timeout(I::PAUSE) == Err(RecvTimeoutError::Disconnected) {
+            if is_behind || self.sweeps.open.is_some() {
+                continue;
+            }
+            if woken.recv_timeout(I::PAUSE) == Err(RecvTimeoutError::Disconnected) {
                 break;
             }
+            self.await_news(&status);
         }
         Ok(())
+    }
+
+    /// Blocks until the ledger differs from that of `seen`, or the machine has ended.
+    fn await_news(&mut self, seen: &Status) {
+        let extent = |status: &Status| (status.lowest, status.anchor.index, status.sync.is_some());
+        let news = self.status.wait_for(|status| extent(status) != extent(seen));
+        let _ = self.runtime.block_on(news);
     }
 
     /// Does one step of a sweep, if the store has pruned further commits.

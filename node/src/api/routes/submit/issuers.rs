@@ -164,6 +164,7 @@ impl Api {
             if commit > first && time >= decided_at {
                 return Err(self.count_refusal(self.not_member(body)));
             }
+            self.wake();
             let next = updates.wait_for(|status| status.anchor.index > commit);
             if !timeout_at(deadline, next).await.is_ok_and(|next| next.is_ok()) {
                 return Err(self.count_refusal(self.not_yet_member(body)));
