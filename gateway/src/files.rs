@@ -15,17 +15,17 @@ use std::{
     sync::Arc,
 };
 
-use tokio::{sync::watch, task::spawn_blocking, time::sleep};
+use tokio::{sync::watch, task::spawn_blocking};
 use weft_keys::Location;
 
 use crate::{
     Config,
     device::{
-        COMPANIONS, OperatorToken, REGISTRY_POLL_PERIOD, Registrar, RegistryError, TraceSettings,
-        lock_registry,
+        COMPANIONS, OperatorToken, Registrar, RegistryError, TraceSettings, lock_registry,
         used::{self, change_list, read_list, remedy},
     },
     metrics::Metrics,
+    tick::CheckSchedule,
 };
 
 const REGISTRY: &str = "registry";
@@ -155,12 +155,17 @@ impl GatewayFiles {
 
     /// Lists new files, and reports vanished ones, until the future is dropped. The gateway keeps
     /// the content of a vanished file. A vanished store sets `stuck`: its writes would be lost.
-    pub(crate) async fn watch(self, metrics: Arc<Metrics>, stuck: watch::Sender<Option<String>>) {
+    pub(crate) async fn watch(
+        self,
+        mut schedule: CheckSchedule,
+        metrics: Arc<Metrics>,
+        stuck: watch::Sender<Option<String>>,
+    ) {
         let mut known = self.present();
         let mut reported = Vec::new();
         let mut is_listed = false;
         loop {
-            sleep(REGISTRY_POLL_PERIOD).await;
+            schedule.next(!is_listed || !reported.is_empty()).await;
             let files = self.clone();
             let Ok(present) = spawn_blocking(move || files.present()).await else { continue };
             if !is_listed || present.keys().any(|role| !known.contains_key(role)) {

@@ -36,6 +36,7 @@ pub use crate::ingest::history::{
     HISTORY_CHUNK_BYTES, HISTORY_CHUNK_READINGS, HISTORY_READING_BYTES, HistoryError,
     HistoryHandle, HistoryStream, HistoryWriter,
 };
+pub use crate::tick::next_tick;
 use crate::{
     device::{Claims, DeviceName, DeviceProblem, DeviceProblems, Registry, RetainMode},
     lock::lock,

@@ -60,6 +60,7 @@ pub mod shared;
 mod signed;
 mod start_error;
 mod supervise;
+mod tick;
 mod upload;
 
 pub use clock::Clock;

@@ -29,6 +29,7 @@ use crate::{
     queue::{CurrentStore, Limits, StoreError},
     start_error::StartError,
     supervise::{QueueSupervisor, monitor_disk_and_clock},
+    tick::CheckSchedule,
 };
 
 /// Timeout for closing the queue.
@@ -183,18 +184,18 @@ impl Gateway {
         let queue =
             QueueHandle::new(&current, &backlog, &engine.wakeup, &engine.chunks, &ingest.problems);
         let handles = SiteHandles::new(&engine, &ingest, &queue, &live);
-        let files = files.watch(metrics.clone(), stuck.clone());
+        let checks = CheckSchedule::new(backlog.clone(), host.opens_private);
+        let files = files.watch(checks.clone(), metrics.clone(), stuck.clone());
         let ledger = NodeHost::new(node.clone(), engine.chunks.clone(), clock.clone(), &host);
-        let keep = config.queue.fleet_keep.span();
         let problems = ingest.problems.clone();
+        let keep = config.queue.fleet_keep.span();
         let private = PrivateService::new(account, ledger, ingest, metrics, keep);
         listeners.spawn(private.run(epcis.clone(), current.clone(), stopping.clone()));
         if host.opens_private {
             listeners.spawn(maintain_index(engine.chunks.clone(), stopping.clone()));
         }
         listeners.spawn(epcis.run(stopping));
-        let runtime = Handle::current();
-        let engine = spawn_queue_thread(move || engine.run(incoming, &runtime))?;
+        let engine = spawn_queue_thread(move |runtime| engine.run(incoming, runtime))?;
         let watcher = tokio::spawn(async move {
             tokio::join!(
                 agreements::follow(&node, &reported, &devices, &*downlink),
@@ -204,7 +205,7 @@ impl Gateway {
                 logins.expire(),
                 crate::signed::watch_disclosures(&node, current.clone(), &problems),
                 crate::resources::maintain(current.clone(), devices.clone(), clock.clone()),
-                monitor_disk_and_clock(current, backlog, clock, stuck),
+                monitor_disk_and_clock(checks, current, backlog, clock, stuck),
             );
         });
         Ok(Self {
@@ -332,7 +333,9 @@ const fn limits(config: &Config, added: &AddedConfig) -> Limits {
 }
 
 fn spawn_queue_thread<T: Send + 'static>(
-    run: impl FnOnce() -> T + Send + 'static,
+    run: impl FnOnce(&Handle) -> T + Send + 'static,
 ) -> Result<thread::JoinHandle<T>, StartError> {
-    thread::Builder::new().name("gateway-queue".to_owned()).spawn(run).map_err(StartError::Thread)
+    let runtime = Handle::current();
+    let thread = thread::Builder::new().name("gateway-queue".to_owned());
+    thread.spawn(move || run(&runtime)).map_err(StartError::Thread)
 }

@@ -37,11 +37,9 @@ use crate::{
     },
     receipt::Downlink,
     send::Sender,
+    tick::CheckSchedule,
     upload::Refusal,
 };
-
-/// Interval of disk checks.
-const WATCH_PERIOD: Duration = Duration::from_secs(1);
 
 /// Polling interval while the queue is closed.
 const LOOK_PERIOD: Duration = Duration::from_millis(250);
@@ -245,6 +243,7 @@ fn released(store: &Arc<Store>) -> bool {
 /// Monitors disk and clock. Refuses messages while the disk lacks space, detects failed background
 /// writes and clock steps, and sets `stuck` if a failed queue stays in use.
 pub(crate) async fn monitor_disk_and_clock(
+    mut schedule: CheckSchedule,
     current: Arc<CurrentStore>,
     backlog: Arc<Mutex<Backlog>>,
     clock: Clock,
@@ -253,7 +252,7 @@ pub(crate) async fn monitor_disk_and_clock(
     let mut was_short = false;
     let mut failed_at = None;
     loop {
-        tokio::time::sleep(WATCH_PERIOD).await;
+        schedule.next(was_short || failed_at.is_some()).await;
         let seen = current.clone();
         let queued = lock(&backlog).stats().bytes;
         let look = move || {

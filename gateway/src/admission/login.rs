@@ -18,7 +18,7 @@ use aws_lc_rs::rand;
 use tokio::{
     sync::{Mutex as AsyncMutex, OnceCell},
     task::spawn_blocking,
-    time::{Instant, sleep},
+    time::Instant,
 };
 use weft_client::{
     host::NodeClient,
@@ -44,6 +44,7 @@ use crate::{
     lock::lock,
     metrics::Metrics,
     queue::{CurrentStore, StoreError},
+    tick::next_tick,
     upload,
 };
 
@@ -224,7 +225,7 @@ impl LoginService {
     /// Removes expired tokens until the future is dropped.
     pub(crate) async fn expire(&self) {
         loop {
-            sleep(EXPIRY_PERIOD).await;
+            next_tick(EXPIRY_PERIOD).await;
             let now = self.clock.now();
             // Under a right clock, a far expiry stems from a clock that was ahead.
             let is_right = self.clock.is_measured() && self.clock.offset_ms() == 0;

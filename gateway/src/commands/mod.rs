@@ -32,7 +32,7 @@ use std::{
 
 use tokio::{
     sync::{Mutex as AsyncMutex, OnceCell, watch},
-    time::{sleep, timeout},
+    time::timeout,
 };
 use weft_client::host::NodeClient;
 use weft_core::address::Address;
@@ -57,6 +57,7 @@ use crate::{
     metrics::Metrics,
     private::ChunkStore,
     queue::{CurrentStore, StoreError},
+    tick::next_tick,
 };
 
 /// Interval at which the numbers of refused commands are stored.
@@ -137,7 +138,7 @@ impl Commands {
 
     async fn keep_up(&self) -> Infallible {
         loop {
-            sleep(UPKEEP_PERIOD).await;
+            next_tick(UPKEEP_PERIOD).await;
             self.limits.remove_idle();
             self.store_refused().await;
         }

@@ -13,7 +13,7 @@ use std::{
     time::Duration,
 };
 
-use tokio::{sync::watch, time::sleep};
+use tokio::sync::watch;
 use weft_core::{
     address::Address,
     device::{AccountRef, Device as LedgerDevice},
@@ -25,7 +25,7 @@ use super::{
     Logins, PrivateDevices, Registry, RegistryError, TOKEN_PREFIX, TokenHash, TraceSettings,
     parse_address,
 };
-use crate::{clock::Clock, hosted::DeviceRights, lock::lock};
+use crate::{clock::Clock, hosted::DeviceRights, lock::lock, tick::next_tick};
 
 /// Interval of checks for changed device files.
 pub(crate) const REGISTRY_POLL_PERIOD: Duration = Duration::from_secs(1);
@@ -120,7 +120,7 @@ impl DeviceDirectory {
     /// Reloads each changed file, until the future is dropped.
     pub(crate) async fn watch(&self) {
         loop {
-            sleep(REGISTRY_POLL_PERIOD).await;
+            next_tick(REGISTRY_POLL_PERIOD).await;
             self.reload_changed();
         }
     }

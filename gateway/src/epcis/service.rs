@@ -13,10 +13,7 @@ use std::{
 };
 
 use futures_util::future::BoxFuture;
-use tokio::{
-    sync::{OnceCell, watch},
-    time::sleep,
-};
+use tokio::sync::{OnceCell, watch};
 use weft_core::{
     address::{Address, NetworkKind},
     device::AccountRef,
@@ -29,6 +26,7 @@ use crate::{
     device::{Claim, CompanySettings, DeviceName, EventStream, REGISTRY_POLL_PERIOD, TokenHash},
     lock::lock,
     private::ChunkConsumer,
+    tick::next_tick,
 };
 
 /// The companies of a gateway.
@@ -125,7 +123,7 @@ impl Epcis {
                     tracing::error!(%error, folder = slot.folder(), "cannot open a company");
                 }
             }
-            sleep(REGISTRY_POLL_PERIOD).await;
+            next_tick(REGISTRY_POLL_PERIOD).await;
         }
     }
 

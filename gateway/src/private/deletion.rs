@@ -15,7 +15,7 @@ use weft_core::{
 use weft_market::{access::Deletion, store::StoreError};
 
 use super::{ChunkConsumer, upkeep::Upkeep};
-use crate::{device::REGISTRY_POLL_PERIOD, lock::lock, queue::CurrentStore};
+use crate::{device::REGISTRY_POLL_PERIOD, lock::lock, queue::CurrentStore, tick::next_tick};
 
 /// Pause between two sweeps, which find the late readings of erased spans.
 const SWEEP_PERIOD: Duration = Duration::from_secs(60);
@@ -43,7 +43,7 @@ impl Upkeep<'_> {
     /// Applies each change of the rules that a command has made without the management routes.
     pub(super) async fn follow_rules(&self) -> Infallible {
         loop {
-            sleep(REGISTRY_POLL_PERIOD).await;
+            next_tick(REGISTRY_POLL_PERIOD).await;
             if self.chunks.rules.has_changed()
                 && let Err(cause) = self.chunks.apply_rules().await
             {

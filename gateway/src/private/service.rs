@@ -32,6 +32,7 @@ use crate::{
     ingest::Ingest,
     metrics::Metrics,
     queue::CurrentStore,
+    tick::next_tick,
 };
 
 /// Pause after a failure to open the store or the endpoint.
@@ -89,7 +90,7 @@ impl PrivateService {
     /// Commands have receipts also at a gateway without readers.
     async fn post_roots(&self) -> Infallible {
         while !self.chunks.exists() {
-            sleep(REGISTRY_POLL_PERIOD).await;
+            next_tick(REGISTRY_POLL_PERIOD).await;
         }
         self.upkeep().await.post_roots().await
     }
@@ -108,7 +109,7 @@ impl PrivateService {
     async fn serve(&self, consumer: &dyn ChunkConsumer, queue: &Arc<CurrentStore>) -> Infallible {
         self.endpoint_other_than(None).await;
         while !self.ingest.seals_readings() && !self.chunks.exists() {
-            sleep(REGISTRY_POLL_PERIOD).await;
+            next_tick(REGISTRY_POLL_PERIOD).await;
         }
         let upkeep = self.upkeep().await;
         let host = self.host.clone();
@@ -151,7 +152,7 @@ impl PrivateService {
         loop {
             match self.ingest.devices.endpoint() {
                 Some(endpoint) if Some(endpoint) != known => return endpoint,
-                _ => sleep(REGISTRY_POLL_PERIOD).await,
+                _ => next_tick(REGISTRY_POLL_PERIOD).await,
             }
         }
     }

@@ -152,6 +152,8 @@ pub(crate) struct Backlog {
     queues: BTreeMap<DeviceName, DeviceQueue>,
     count: usize,
     bytes: u64,
+    /// Number of all messages that were added, also those that have left.
+    pub(crate) added: u64,
     /// Device served last, for each class.
     last: [Option<DeviceName>; 2],
     /// Tokens of lagging devices, in thousandths of a message. Negative after a large batch.
@@ -184,6 +186,7 @@ impl Backlog {
             queues: BTreeMap::new(),
             count: 0,
             bytes: 0,
+            added: 0,
             last: [None, None],
             lagging_tokens: 0,
             was_lagging: false,
@@ -211,6 +214,7 @@ impl Backlog {
     pub(crate) fn add(&mut self, entry: &Entry, packing: Packing) {
         let bytes = entry.bytes();
         self.count += 1;
+        self.added += 1;
         self.bytes += bytes;
         self.disk_allowance = self.disk_allowance.saturating_sub(bytes);
         if let Some(stream) = self.gathered_stream(entry) {

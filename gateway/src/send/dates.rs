@@ -7,7 +7,7 @@
 
 use std::time::Duration;
 
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 use weft_client::host::ClockComparison;
 use weft_core::time::Time;
 use weft_market::access::FleetReading;
@@ -19,6 +19,7 @@ use crate::{
     device::DeviceName,
     lock::lock,
     queue::{Content, Entry},
+    tick::next_tick,
     upload::MessageId,
 };
 
@@ -32,7 +33,7 @@ impl Sender {
     pub(super) async fn watch_clocks(&self) {
         let mut reported = Instant::now();
         loop {
-            sleep(CLOSE_COMPARE_PERIOD).await;
+            next_tick(CLOSE_COMPARE_PERIOD).await;
             let is_due = reported.elapsed() >= COMPARE_PERIOD;
             if is_due {
                 reported = Instant::now();

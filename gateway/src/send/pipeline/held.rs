@@ -137,6 +137,10 @@ impl DeliveryPipeline {
     pub(in crate::send) async fn release_held(self: Arc<Self>) {
         loop {
             let issuers = Vec::from_iter(lock(&self.held.counts).keys().copied());
+            if issuers.is_empty() {
+                self.held.added.notified().await;
+                continue;
+            }
             let mut has_progress = false;
             for issuer in issuers {
                 match self.release_page(issuer).await {

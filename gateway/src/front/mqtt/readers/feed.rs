@@ -12,11 +12,7 @@ use std::{
 };
 
 use futures_util::{StreamExt as _, future::try_join_all};
-use tokio::{
-    sync::watch,
-    task::AbortHandle,
-    time::{sleep, timeout},
-};
+use tokio::{sync::watch, task::AbortHandle, time::timeout};
 use weft_client::host::{
     Access, ClientError, EventFilter, EventKinds, NodeClient, NodeEvent, Reading, SignerCache,
     machine_time,
@@ -33,7 +29,7 @@ use super::{
 };
 use crate::{
     front::mqtt::packets::DisconnectReason, live::journal_stream, local::LocalFollower, lock::lock,
-    metrics::Metrics, shared::SharedCopies,
+    metrics::Metrics, shared::SharedCopies, tick::next_tick,
 };
 
 /// Time for which the node's answer about a credential is used, and timeout of the next request.
@@ -147,7 +143,7 @@ impl Feed {
     /// Returns once the credential has expired, was removed, or opens other streams.
     async fn wait_for_revocation(&self) {
         while self.access.until.is_none_or(|until| machine_time().as_millis() < until) {
-            sleep(ACCESS_PERIOD).await;
+            next_tick(ACCESS_PERIOD).await;
             match timeout(ACCESS_PERIOD, self.node.access()).await {
                 Ok(Ok(access)) if access != self.access => return,
                 Ok(Err(error)) if is_unauthorized(&error) => return,
