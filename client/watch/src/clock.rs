@@ -9,7 +9,10 @@ use serde::{Deserialize, Serialize};
 use crate::sample::Sample;
 
 /// Ledger time per commit above which the network stood still. An idle one commits each second.
-const COMMIT_INTERVAL_MAX_MS: u64 = 2_000;
+pub(crate) const COMMIT_INTERVAL_MAX_MS: u64 = 2_000;
+
+/// The same for a site, which commits once in 10 s at rest.
+pub(crate) const RESTING_INTERVAL_MAX_MS: u64 = 12_000;
 
 /// Time without progress from which on a wait is an outage.
 pub(crate) const OUTAGE_MIN_MS: u64 = 5_000;
@@ -44,18 +47,18 @@ impl Clock {
     /// step of the time are omitted. Returns the observed time that has passed, in ms.
     pub fn tick(&mut self, time: u64) -> u64 {
         let before = self.observed;
-        self.advance(LedgerTime { commit: self.ledger.commit + 1, time });
+        self.advance(LedgerTime { commit: self.ledger.commit + 1, time }, COMMIT_INTERVAL_MAX_MS);
         self.observed - before
     }
 
     /// Advances to `to`. A standstill and an outage of the same time are omitted once.
-    pub(crate) fn advance(&mut self, to: LedgerTime) {
+    pub(crate) fn advance(&mut self, to: LedgerTime, interval_max_ms: u64) {
         if self.waited_ms >= OUTAGE_MIN_MS {
             self.excused_ms += self.waited_ms;
         }
         let passed = to.time.saturating_sub(self.ledger.time);
         let commits = to.commit.saturating_sub(self.ledger.commit);
-        let standstill = passed.saturating_sub(commits.saturating_mul(COMMIT_INTERVAL_MAX_MS));
+        let standstill = passed.saturating_sub(commits.saturating_mul(interval_max_ms));
         let omitted = standstill.max(passed.min(self.excused_ms));
         self.excused_ms = self.excused_ms.saturating_sub(omitted);
         self.observed = self.observed.saturating_add(passed - omitted);

@@ -169,6 +169,16 @@ fn outages_and_standstills_do_not_count_as_silence() {
 }
 
 #[test]
+fn the_rests_of_a_site_before_a_restart_count_as_silence() {
+    let mut alarms = Alarms::default();
+    alarms.follow_site();
+    alarms.handle(&start(), &RULES);
+    let rested =
+        |second| Input::Progress(LedgerTime { commit: at(second / 10).commit, ..at(second) });
+    assert_eq!([590, 610].map(|second| alarms.handle(&rested(second), &RULES).len()), [0, 1]);
+}
+
+#[test]
 fn a_gap_keeps_the_alarms_and_makes_no_working_sensor_silent() {
     let inputs = [
         Input::Start(at(0), vec![sample("a", 0, 0.0), sample("b", 0, -20.0)]),

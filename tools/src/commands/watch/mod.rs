@@ -76,7 +76,10 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let mut settings = args.target.settings();
     settings.key = args.key;
     let client = Client::new(settings)?.with_notes(output.notes());
-    let (store, state) = Store::open(args.state, definition)?;
+    let (store, mut state) = Store::open(args.state, definition)?;
+    if client.internal().site().is_some() {
+        state.alarms.follow_site();
+    }
     let (feed, inputs) = Feed::new(client, args.share, &state, output);
     Box::pin(Watcher::new(state, store, output).run(feed, inputs, webhook.as_ref())).await
 }

@@ -57,7 +57,7 @@ pub(super) struct State {
     /// The place in the private readings of a site after which the watch continues.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) site_position: Option<String>,
-    alarms: Alarms,
+    pub(super) alarms: Alarms,
     /// The reports that are not printed yet, or not accepted by the webhook, with their numbers.
     pub(super) outbox: VecDeque<(u64, Report)>,
     /// Number of reports so far.
