@@ -30,7 +30,7 @@ use hyper::service::Service as _;
 use hyper_util::service::TowerToHyperService;
 use weft_client::host::{ReadRights, market::BuyerRoutes};
 use weft_gateway::hosted::has_gateway_token;
-use weft_node::Visitor;
+use weft_node::{ForeignRequest, Visitor};
 use weft_registry::OperatorToken;
 use weft_sdk::{Error, ErrorKind};
 use weft_tls::Accepted;
@@ -190,6 +190,10 @@ async fn dispatch(
     match part_of(request.uri().path()) {
         Part::Api => {
             if let Some(login) = login {
+                // A change can wait for later commits, and the site's tasks follow it sooner.
+                if !is_get {
+                    site.node.wake();
+                }
                 let body = std::mem::take(request.body_mut());
                 *request.body_mut() = read_while_logged_in(site, login, body).await?.into();
                 request.extensions_mut().insert(login.clone());
@@ -234,6 +238,7 @@ async fn call_node(site: &Site, mut request: Request) -> Result<Response, Error>
     if let Some(client) = request.extensions().get::<Accepted>().map(|it| it.client) {
         request.extensions_mut().insert(client);
     }
+    request.extensions_mut().insert(ForeignRequest);
     Ok(call(site.node.router().ok_or_else(node_stopped)?, request).await)
 }
 

@@ -6,12 +6,17 @@ use std::{
     time::Duration,
 };
 
-use tokio::{task::JoinSet, time::sleep};
+use tokio::{
+    task::JoinSet,
+    time::{sleep, timeout},
+};
 use weft_client::host::{NodeClient, market::BuyerRoutes};
 use weft_core::{address::NetworkKind, digest::NodeId, epoch::PROTOCOL_BUNDLES};
 use weft_gateway::{
     Gateway,
-    hosted::{AccessHandle, CommandHandle, HistoryHandle, Host, HostedRows, QueueHandle},
+    hosted::{
+        AccessHandle, CommandHandle, HistoryHandle, Host, HostedRows, QueueHandle, next_tick,
+    },
     live::{JournalHandle, LiveReadings},
     local::LocalReadings,
 };
@@ -64,8 +69,11 @@ use crate::{
 };
 
 /// Age of the newest commit from which the ledger stands still, in ms. At rest, a network commits
-/// three times in 8 s.
+/// once in 10 s.
 pub(crate) const STALLED_MS: u64 = 15_000;
+
+/// Longest pause of a periodic task while no commit comes. Longer than a round at rest.
+pub(crate) const LOOK_PAUSE_MAX: Duration = Duration::from_secs(12);
 
 /// Hosts in a code and in the status.
 const HOSTS_MAX: usize = 4;
@@ -489,6 +497,14 @@ pub(crate) fn stalled_since(node: &NodeHandle) -> Option<u64> {
     // The ledger time follows the clocks of the validators, and the age that of this machine.
     let (time, age) = node.last_commit()?;
     (age.as_millis() > STALLED_MS).then_some(time.as_millis())
+}
+
+/// Pauses a periodic task: for at most `period` while commits come, and at rest until the next
+/// commit. So the tasks of an idle site run together, and at once after a change of the ledger.
+pub(crate) async fn next_look(node: &NodeHandle, period: Duration) {
+    let commit = node.next_commit();
+    next_tick(period).await;
+    let _ = timeout(LOOK_PAUSE_MAX.saturating_sub(period), commit).await;
 }
 
 pub(crate) fn demo_lacks_partners() -> Error {

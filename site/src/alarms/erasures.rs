@@ -3,7 +3,8 @@
 
 use std::{convert::Infallible, time::Duration};
 
-use tokio::{task::spawn_blocking, time::sleep};
+use tokio::task::spawn_blocking;
+use weft_gateway::hosted::next_tick;
 use weft_registry::{DeviceName, Retention, Retentions};
 use weft_sdk::Error;
 use weft_watch::Erasures;
@@ -52,7 +53,7 @@ pub(super) async fn follow(site: &Site) -> Infallible {
         if let Err(error) = apply(site, EXPIRY_INTERVAL_MS).await {
             tracing::debug!(%error, "the alarms can still have erased readings");
         }
-        sleep(POLL).await;
+        next_tick(POLL).await;
     }
 }
 

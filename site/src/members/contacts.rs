@@ -14,7 +14,7 @@ use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use tokio::{
     sync::Semaphore,
     task::{JoinSet, spawn_blocking},
-    time::{Instant, sleep, timeout},
+    time::{Instant, sleep, sleep_until, timeout},
 };
 use weft_client::host::market::BuyerEndpoint;
 use weft_core::{digest::NodeId, message::PeerAddress, time::Backoff};
@@ -27,8 +27,9 @@ use super::{
     rate::{Allowance, Rate},
     roster::Member,
 };
+use crate::site::LOOK_PAUSE_MAX;
 
-/// Pause between two looks at the connections of the node.
+/// Pause between two looks at the contacts while a call runs or is due.
 const TICK: Duration = Duration::from_millis(500);
 
 /// Pauses after failed calls. Two nodes that should be connected try most often, unless one
@@ -65,6 +66,8 @@ struct Contact {
     /// Whether the member has said that it does not admit this site.
     is_refusing: bool,
     is_calling: bool,
+    /// Whether the last look found a reason to call.
+    is_needed: bool,
     due: Instant,
     backoff: Backoff,
     allowance: Allowance,
@@ -104,6 +107,13 @@ impl Contacts {
         self.all().get(node).is_some_and(|contact| contact.own_card == Some(own.digest()))
     }
 
+    /// The time of the next look, unless the members or the connections change before.
+    fn next_look(&self, now: Instant) -> Instant {
+        let due = self.all().values().filter(|it| it.is_needed).map(|it| it.due).min();
+        let latest = now + LOOK_PAUSE_MAX;
+        due.map_or(latest, |due| due.clamp(now + TICK, latest))
+    }
+
     fn all(&self) -> MutexGuard<'_, HashMap<NodeId, Contact>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -118,6 +128,7 @@ impl Contact {
             own_card: None,
             is_refusing: false,
             is_calling: false,
+            is_needed: false,
             due: now,
             backoff: Backoff::new(FIRST_PAUSE, PAUSE_MAX),
             allowance: Allowance::new(OUTBOUND_RATE),
@@ -140,12 +151,12 @@ impl Contact {
                 self.agreed = None;
             }
         }
-        let is_needed = match situation.is_connected {
+        self.is_needed = match situation.is_connected {
             true => self.agreed != situation.version || !self.has_answered,
             false => situation.is_dialled || !self.has_answered,
         };
         self.seen = Some(situation);
-        self.is_calling = is_needed && now >= self.due && self.allowance.spend(now);
+        self.is_calling = self.is_needed && now >= self.due && self.allowance.spend(now);
         self.is_calling
     }
 
@@ -164,9 +175,12 @@ impl Contact {
 /// Makes the calls that are due, until the future is dropped.
 pub(super) async fn run(network: Arc<Network>) {
     let mut changes = network.members.changes();
+    let mut access_changes = network.members.access.changes();
     let mut calls = JoinSet::new();
     loop {
         changes.mark_unchanged();
+        access_changes.mark_unchanged();
+        let other_peers = network.node.next_change_of_peers();
         while calls.try_join_next().is_some() {}
         network.admit();
         for node in begin_calls(&network) {
@@ -179,8 +193,12 @@ pub(super) async fn run(network: Arc<Network>) {
                 }
             });
         }
-        // A timeout begins the next look, too.
-        let _ = timeout(TICK, changes.changed()).await;
+        tokio::select! {
+            _ = changes.changed() => {}
+            _ = access_changes.changed() => {}
+            () = other_peers => {}
+            () = sleep_until(network.contacts.next_look(Instant::now())) => {}
+        }
     }
 }
 

@@ -16,6 +16,7 @@ use weft_core::{
     digest::{KeyId, NodeId},
     machine::SubmissionStatus,
 };
+use weft_gateway::hosted::next_tick;
 use weft_node::{AlpnListener, NodeHandle};
 use weft_registry::parse_address;
 use weft_sdk::Error;
@@ -29,7 +30,7 @@ use super::{
     pairs::AnswerCache,
     roster::{Member, Roster},
 };
-use crate::site::{STALLED_MS, Site};
+use crate::site::{STALLED_MS, Site, next_look};
 
 /// Pause between two looks at the committee and at the addresses of this machine.
 const REFRESH_PAUSE: Duration = Duration::from_secs(2);
@@ -120,7 +121,7 @@ impl Network {
     pub(crate) async fn await_outdated_check(&self) {
         let is_waiting = || self.submissions.borrow().awaited_peer.is_some();
         while !is_waiting() || self.outdated_nodes(&self.members.roster()).is_empty() {
-            sleep(REFRESH_PAUSE).await;
+            next_tick(REFRESH_PAUSE).await;
         }
     }
 
@@ -202,7 +203,7 @@ impl Network {
             if let Err(error) = self.members.renew_card().and(self.follow_committee().await) {
                 tracing::debug!(%error, "the members are not up to date");
             }
-            sleep(REFRESH_PAUSE).await;
+            next_look(&self.node, REFRESH_PAUSE).await;
         }
     }
 

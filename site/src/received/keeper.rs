@@ -10,7 +10,7 @@ use std::{
 
 use tokio::{
     task::{AbortHandle, JoinSet},
-    time::{Instant, sleep, timeout},
+    time::Instant,
 };
 use weft_client::host::{NameScope, StreamPattern, content::signed::Demand, machine_time};
 use weft_core::{digest::BodyId, tx::StreamName};
@@ -24,7 +24,11 @@ use super::{
     lock,
     offers::{self, Admission, NameCache, Offer},
 };
-use crate::{alarms, folder::cannot_use, site::Site};
+use crate::{
+    alarms,
+    folder::cannot_use,
+    site::{Site, next_look},
+};
 
 /// Pause between two looks at the ledger.
 const PERIOD: Duration = Duration::from_secs(2);
@@ -114,8 +118,10 @@ async fn follow_ledger(site: &Site) -> Infallible {
             tracing::warn!(%error, "cannot follow the shares of partners; retrying");
             error.cause().clone_into(&mut logged);
         }
-        // A timeout begins the next round, too.
-        let _ = timeout(PERIOD, site.received.changed.notified()).await;
+        tokio::select! {
+            () = site.received.changed.notified() => {}
+            () = next_look(&site.node, PERIOD) => {}
+        }
     }
 }
 
@@ -126,7 +132,7 @@ async fn tend_store(site: &Site) -> Infallible {
     let mut next_expiry_purge = Instant::now() + ERASURE_PURGE_PAUSE;
     let mut next_index = Instant::now() + INDEX_PAUSE;
     loop {
-        sleep(PURGE_POLL).await;
+        next_look(&site.node, PURGE_POLL).await;
         let purges = [
             (Deletion::Erasure, &mut next_erasure_purge, ERASURE_PURGE_PAUSE),
             (Deletion::Expiry, &mut next_expiry_purge, EXPIRY_PURGE_PAUSE),

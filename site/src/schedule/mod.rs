@@ -14,10 +14,8 @@ use std::{
     time::Duration,
 };
 
-use tokio::{
-    sync::Notify,
-    time::{Instant, timeout},
-};
+use tokio::{sync::Notify, time::Instant};
+use weft_gateway::hosted::next_tick;
 
 pub(crate) use self::calendar::CalendarPeriod;
 pub use self::{calendar::Interval, folder::FOLDER_NOT_ALLOWED};
@@ -71,7 +69,10 @@ impl<K: Ord> Attempts<K> {
 
     /// Returns when it is time for the next look at the schedule.
     pub(crate) async fn await_turn(&self) {
-        let _ = timeout(POLL, self.wakeup.notified()).await;
+        tokio::select! {
+            () = self.wakeup.notified() => {}
+            () = next_tick(POLL) => {}
+        }
     }
 
     fn failures(&self) -> MutexGuard<'_, BTreeMap<K, Failure>> {

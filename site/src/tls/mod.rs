@@ -10,7 +10,6 @@ mod tests;
 
 use std::{convert::Infallible, net::IpAddr, time::Duration};
 
-use tokio::time::sleep;
 use weft_client::host::{Authorities, machine_time};
 use weft_sdk::Error;
 use weft_text::format::date;
@@ -22,7 +21,7 @@ use crate::{
     folder::{Folder, cannot_use},
     hosts::{lan_addresses, machine_addresses, machine_name},
     settings::SiteSettings,
-    site::Site,
+    site::{Site, next_look},
 };
 
 pub(crate) const AUTHORITY: &str = "authority.pem";
@@ -61,7 +60,7 @@ pub(crate) async fn follow(site: &Site) -> Infallible {
             }
             has_failed = result.is_err();
         }
-        sleep(ADDRESS_PAUSE).await;
+        next_look(&site.node, ADDRESS_PAUSE).await;
     }
 }
 

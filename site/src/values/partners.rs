@@ -13,7 +13,7 @@ use std::{
 
 use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 use weft_core::device::{Actions, Grant};
 use weft_gateway::{hosted::DeviceRights as _, shared::SharedDevice};
 use weft_market::access::ReadScope;
@@ -24,7 +24,7 @@ use super::{Descriptions, api::Description, stored::DESCRIPTIONS_MAX};
 use crate::{
     api,
     members::{self, Member},
-    site::Site,
+    site::{Site, next_look},
     state_file::State,
 };
 
@@ -133,7 +133,7 @@ pub(crate) async fn run(site: &Site) -> Infallible {
             asked = streams;
             due = Instant::now() + REQUEST_PAUSE;
         }
-        sleep(LOOK_PAUSE).await;
+        next_look(&site.node, LOOK_PAUSE).await;
     }
 }
 

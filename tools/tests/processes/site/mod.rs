@@ -15,6 +15,7 @@ mod readings;
 mod receivers;
 mod renewal;
 mod reports;
+mod rest;
 mod rights;
 mod sales;
 mod schedules;
