@@ -21,6 +21,7 @@ class Rule(Enum):
     ONCE = "readings: no reading appears twice"
     TIME = "readings: a reading has its own time, but none over an hour after its arrival"
     COPY = "readings: the copy of a partner loses what is erased, or no longer shared"
+    SIGNED = "readings: a demand for signatures gives what the sensor has signed, and nothing else"
     STATISTICS = "readings: statistics follow from the readings"
     BALANCE = "money: balances follow the reported results, and an id pays once"
     PAYS = "money: a covered payment succeeds, unless the site has lost the id of that paid invoice"

@@ -21,7 +21,8 @@ FIRMWARE = FOLDER / "bin/journal"
 TOPIC = "signed"
 
 
-def _build_firmware() -> None:
+def build_firmware() -> None:
+    """Builds the C example `journal`, once for all stories."""
     if FIRMWARE.exists():
         return
     if not LIBRARY.exists():
@@ -31,7 +32,7 @@ def _build_firmware() -> None:
     subprocess.run(["cc", *sources, *options, "-o", FIRMWARE], check=True)
 
 
-def _sync(story: Story, company: Company, device: Device, board: str) -> tuple[str, ...]:
+def sync_arguments(story: Story, company: Company, device: Device, board: str) -> tuple[str, ...]:
     """Returns the arguments with which a board sends its journal."""
     network = story.get(company, "/v1/tips")["network"]
     return ("send", LOOPBACK, str(HTTP_PORT), device.name, device.token, network, f"{board}.seed")
@@ -45,11 +46,11 @@ def send_signed(story: Story) -> None:
     count = story.pick("readings", [1, 3])
     flash = story.pick("flash", ["kept", "kept", "erased"])
     has_intruder = story.pick("intruder", ["no", "no", "yes"]) == "yes"
-    _build_firmware()
+    build_firmware()
     host = story.host(company)
     # A board is no part of the site, so it outlasts a restore.
     board = f"../{company.name}-{device.name}"
-    sync = _sync(story, company, device, board)
+    sync = sync_arguments(story, company, device, board)
     if flash == "erased":
         host.run("rm", "-f", f"{board}.flash").ok()
     host.run("journal", f"{board}.flash", *sync).ok()
@@ -76,7 +77,8 @@ def _send_with_other_key(story: Story, company: Company, device: Device) -> None
     reading = new_reading(story, device, TOPIC, DEGREES[0])
     line = f"{TOPIC} {FIELD}={reading.value}"
     host.run("journal", f"{board}.flash", "record", reading.stream, line).ok()
-    if host.run("journal", f"{board}.flash", *_sync(story, company, device, board)).code == 0:
+    sync = sync_arguments(story, company, device, board)
+    if host.run("journal", f"{board}.flash", *sync).code == 0:
         story.report(Violation(Rule.WARNED, f"{device.name} has accepted a second signer"))
     require_warning(story, company, f"`weft device token {device.name}`")
     check_stream(story, company, reading.stream, is_proved=False)

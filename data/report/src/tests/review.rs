@@ -221,7 +221,7 @@ fn format_1_fails_only_if_its_proof_overturns_its_verdict() {
         (Record { counted_since: 140, ..Record::new(&[]) }, false),
         (Record { proof_since: 60, ..Record::new(&[]) }, false),
     ] {
-        let result = file::review_format_1(record.shown(), crate::Signatures::default());
+        let result = file::review_format_1(record.shown(), Signatures::default());
         assert_eq!(matches!(result, Err(ReportError::Overturned(_))), is_overturned, "{record:?}");
     }
 }

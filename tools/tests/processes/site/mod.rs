@@ -21,6 +21,7 @@ mod sales;
 mod schedules;
 mod shared;
 mod shop;
+mod signed_sale;
 mod witness;
 
 use std::{
