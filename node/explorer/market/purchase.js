@@ -5,7 +5,7 @@
 
 import { requestPersistence } from "./backup.js";
 import { library, sentence } from "./buyer.js";
-import { currencyName, money } from "./currency.js";
+import { currencyName, money, shop } from "./currency.js";
 import { el, panel, replace, table } from "../shared/dom.js";
 import { saveFile } from "../shared/download.js";
 import { json } from "../shared/node.js";
@@ -120,7 +120,8 @@ class Purchase {
       const balance = await this.client.balance();
       if (quote?.price !== 0n && this.locked === 0n && balance < this.minDeposit) {
         return `This account has ${money(balance)}, and the minimum deposit is ` +
-          `${money(this.minDeposit)}. Add ${money(this.minDeposit - balance)} or more.`;
+          `${money(this.minDeposit)}. Add ${money(this.minDeposit - balance)} or more` +
+          `${shop.seller ? " to your prepaid credit" : ""}.`;
       }
       await this.load();
       const readings = this.client.purchase(this.offer, {

@@ -110,6 +110,8 @@ pub(crate) async fn sign(
     if let Some(restored) = site.signer.later.last_restore() {
         let left = (restored + LIFETIME).since(machine_time()).min(LIFETIME);
         sleep(Duration::from_millis(left.as_millis())).await;
+        // A body expires by the time of the ledger, which lags at rest.
+        site.node.await_current_time().await;
     }
     let mut lock = SigningLock::acquire(site).await?;
     lock.await_foreign().await?;

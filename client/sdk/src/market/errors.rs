@@ -102,7 +102,7 @@ fn from_ledger(error: &LedgerError) -> Error {
         failure = failure.with_result(body, ChangeResult::Refused);
     }
     match code.as_str() {
-        "insufficient" => failure.next("check `weft balance`, and fund the account"),
+        "insufficient" => failure.next("fund the account; `weft balance` lists its locks"),
         "small_deposit" => failure
             .next(format!("raise {MAX_SPEND}: the deposit must reach the minimum account balance")),
         "no_offer" | "offer_differs" => failure.next("list the offers again: `weft market list`"),

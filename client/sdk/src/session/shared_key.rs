@@ -214,7 +214,12 @@ impl From<Error> for LedgerError {
         let cause = failure.cause().to_owned();
         match failure.kind() {
             ErrorKind::Unreachable => Self::Passing { cause, retry_after: None },
-            ErrorKind::Refused => Self::Refused { code: "insufficient".to_owned(), cause },
+            // Only the check of the funds knows where this account can get money.
+            ErrorKind::Refused => {
+                let advice = failure.next_step().map(|next| format!("; {next}"));
+                let cause = cause + &advice.unwrap_or_default();
+                Self::Refused { code: "insufficient".to_owned(), cause }
+            }
             _ => Self::Refused { code: "client".to_owned(), cause },
         }
     }

@@ -49,5 +49,7 @@ fn a_stranger_tops_up_buys_and_proves_what_a_restore_has_undone() {
     let proofs = Vec::from_iter(checked.out.lines().map(json));
     checked.fails(4, &["the shop's ledger lacks: 3"]);
     let top_up = stranger.home.path().join(proofs[0]["file"].as_str().unwrap());
-    assert!(site.run(&format!("verify {}", top_up.display())).ok().contains("pay-1"));
+    assert!(proofs[0]["summary"].as_str().unwrap().contains("pay-1"));
+    let verified = site.run(&format!("verify {}", top_up.display())).ok();
+    assert!(verified.contains(&format!("5000 to {address}")), "{verified}");
 }

@@ -296,6 +296,10 @@ fn summary(payload: &Payload, kind: NetworkKind) -> String {
         Payload::ChannelOpen(open) => {
             format!("deposit of {} for {}", open.deposit.0, open.payee.text(kind))
         }
+        Payload::Transfer(transfer) if !transfer.reference().is_empty() => {
+            let reference = String::from_utf8_lossy(transfer.reference());
+            format!("{} ({reference:?})", once::summary(payload, kind).unwrap_or_default())
+        }
         other => once::summary(other, kind).unwrap_or_else(|| "change of a channel".to_owned()),
     }
 }
