@@ -13,7 +13,10 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 use tokio::sync::Notify;
-use weft_core::time::{Span, Time};
+use weft_core::{
+    address::{Address, NetworkKind},
+    time::{Span, Time},
+};
 use weft_text::format::date;
 
 use super::{DeviceDirectory, DeviceName, InputSettings, Quota};
@@ -56,8 +59,8 @@ pub(crate) enum Mishap {
     OtherSigner,
     /// Stored without its signature, because the gateway has changed it.
     Unsigned,
-    /// Stored in private, and then attached to the ledger by somebody else.
-    Disclosed,
+    /// Stored in private, and then attached to the ledger by somebody else. Has its issuer.
+    Disclosed(Address, NetworkKind),
 }
 
 /// Why a stated time is unusable.
@@ -261,11 +264,12 @@ impl DeviceProblems {
                      field or shorten the name at the device"
                 );
             }
-            Mishap::Disclosed => {
+            Mishap::Disclosed(issuer, kind) => {
+                let issuer = issuer.text(kind);
                 return format!(
                     "private readings of {device} are public for good, because somebody attached \
                      a signed message to the ledger, as found at {last}; let the sensor use TLS, \
-                     and see them with `weft read '{device}/#' --all-issuers`"
+                     and see them with `weft read '{device}/#' --issuer {issuer}`"
                 );
             }
             Mishap::TimeRefused(fault) => ("was refused", fault),
@@ -290,7 +294,7 @@ impl Mishap {
             Self::Dropped => Subject::Format,
             Self::OtherSigner => Subject::Signer,
             Self::Unsigned => Subject::Signature,
-            Self::Disclosed => Subject::Privacy,
+            Self::Disclosed(..) => Subject::Privacy,
             Self::TimeRefused(_) | Self::TimeReplaced(_) | Self::TimeGuessed => Subject::Time,
         }
     }

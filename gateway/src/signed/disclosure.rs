@@ -54,7 +54,8 @@ async fn check(
     problems: &DeviceProblems,
     signer: Signer,
 ) -> Result<(), Box<dyn Error + Send + Sync>> {
-    let account = node.account(&signer.issuer.text(node.kind().await?)).await?;
+    let kind = node.kind().await?;
+    let account = node.account(&signer.issuer.text(kind)).await?;
     let Some(ledger) = sequences(&account.ledger) else { return Ok(()) };
     let store = queue.store()?;
     let Some(used) = store.used_sequences(signer)? else { return Ok(()) };
@@ -67,7 +68,7 @@ async fn check(
     if count > known {
         let device = &used.name;
         tracing::warn!(%device, count, "the ledger has messages of a private device");
-        problems.note(device, Mishap::Disclosed);
+        problems.note(device, Mishap::Disclosed(signer.issuer, kind));
     }
     Ok(spawn_blocking(move || store.set_disclosures(signer, count)).await??)
 }
