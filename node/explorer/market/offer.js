@@ -53,7 +53,8 @@ export async function offerView(main, id) {
 }
 
 /** @param {Offer} offer */
-const termsPanel = (offer) => panel("Terms and sample", "from the ledger",
+const termsPanel = (offer) => panel("Terms and sample",
+  offer.shop ? "from the ledger; names and real prices from the shop" : "from the ledger",
   el("div", { class: "inside" }, sampleOf(offer), facts([
     ["Price", price(offer), perDay(offer)],
     ["Freshness", freshness(offer)],
