@@ -165,9 +165,9 @@ pub(crate) async fn run(args: &Args, output: Output) -> Result<(), Failure> {
         };
         Failure::new(Exit::NotProven, format!("invalid proof {name}: {error}")).next(next)
     })?;
-    witness.require()?;
     let linked = &whole.linked;
     let proof = &linked.proof;
+    witness.require().map_err(|failure| explain_undone(failure, proof, &proven, trust.kind))?;
     let proven = &proven;
     let trust = &trust;
     if Authentic::executed(&proof.body, proven.outcome).is_none() {
@@ -349,6 +349,21 @@ impl VerifiedProof<'_> {
             sizes.seal,
         )
     }
+}
+
+/// A customer presents such a proof after a restore, and the seller must see the payment in it.
+fn explain_undone(failure: Failure, proof: &Proof, proven: &Proven, kind: NetworkKind) -> Failure {
+    let payload = &proof.body.payload;
+    if proven.outcome != Outcome::Applied || payload.reading().is_some() {
+        return failure;
+    }
+    let issuer = labelled(&proof.body.issuer.text(kind));
+    let next = format!(
+        "{}. In that history, which a restore can have undone, {issuer} has made {}",
+        failure.next_step().unwrap_or_default(),
+        describe_payload(payload, kind)
+    );
+    failure.next(next)
 }
 
 fn describe_payload(payload: &Payload, kind: NetworkKind) -> String {

@@ -40,11 +40,18 @@ fn a_stranger_tops_up_buys_and_proves_what_a_restore_has_undone() {
     assert!(at_shop("statement").ok().contains("closing balance 4,993"));
     let owner = lost.run("address").ok();
     at_shop(&format!("statement {}", owner.trim())).fails(4, &["only its own"]);
+    let committed =
+        |site: &TestSite| site.value("status")["status"]["finality"]["committed"].as_u64();
+    let last_commit = committed(&lost);
     lost.kill();
 
     let mut site = restore(&file, &lost, "the restore undoes all payments");
     site.up("");
     site.await_output("market sales --confirm", "selling");
+    // The site can contradict a proof only once it has commits with the same indexes.
+    while committed(&site) <= last_commit {
+        site.run(&format!("send {} 1", owner.trim())).ok();
+    }
     let checked = at_shop("market proofs --json");
     let proofs = Vec::from_iter(checked.out.lines().map(json));
     checked.fails(4, &[&format!("the shop's ledger lacks: {}", proofs.len())]);
@@ -52,6 +59,9 @@ fn a_stranger_tops_up_buys_and_proves_what_a_restore_has_undone() {
     assert!(matches!(proofs.len(), 3 | 4), "top-up, deposit, claim and closing: {proofs:?}");
     let top_up = stranger.home.path().join(proofs[0]["file"].as_str().unwrap());
     assert!(proofs[0]["summary"].as_str().unwrap().contains("pay-1"));
-    let verified = site.run(&format!("verify {}", top_up.display())).ok();
-    assert!(verified.contains(&format!("5000 to {address}")), "{verified}");
+    let verify = format!("verify {}", top_up.display());
+    let paid = format!("5000 to {address}");
+    let genesis = proofs[0]["genesis"].as_str().unwrap();
+    assert!(stranger.run(&format!("{verify} --committee {genesis}")).ok().contains(&paid));
+    site.run(&verify).fails(6, &["second history", &paid]);
 }
