@@ -55,8 +55,13 @@ impl Buyer {
 
     /// Compares the counters of both sides, and opens the session.
     pub(super) fn handle_welcome(&mut self, welcome: Welcome, out: &mut Out) {
-        if !matches!(self.connection, Connection::AwaitingWelcome { .. }) {
-            return;
+        match self.connection {
+            Connection::AwaitingWelcome { .. } => {}
+            Connection::Open { .. } => {
+                self.stated_next = welcome.next;
+                return self.report_gap_at_end(out);
+            }
+            Connection::Down => return,
         }
         if welcome.paid > self.counter.paid {
             if self.chain.word(welcome.paid) != Some(welcome.word) {
@@ -78,9 +83,15 @@ impl Buyer {
         };
         let paid = self.counter.paid;
         out.events.push(Event::Began { paid, next: welcome.next });
-        // The counter stays, because a false welcome must not give up chunks that do not exist yet.
-        if !awaits_key {
-            self.report_gap_before(welcome.next.min(self.chunks_end), out);
+        self.stated_next = welcome.next;
+        self.report_gap_at_end(out);
+    }
+
+    /// Reports the chunks before the one that the last welcome has named, once all others are here.
+    /// The counter stays, because a false welcome must not give up chunks that do not exist yet.
+    pub(super) fn report_gap_at_end(&mut self, out: &mut Out) {
+        if self.counter.unkeyed.is_empty() && self.pending.is_empty() {
+            self.report_gap_before(self.stated_next.min(self.chunks_end), out);
         }
     }
 

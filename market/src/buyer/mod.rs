@@ -85,6 +85,8 @@ pub struct Buyer {
     chunks_end: u64,
     /// End of the last reported gap.
     reported_end: u64,
+    /// The next chunk, as the last welcome has named it.
+    stated_next: u64,
     /// Whether the offer is priced per net reading.
     is_net: bool,
     /// Highest payment that was taken back for a restored seller, which can still claim it.
@@ -141,6 +143,7 @@ impl Buyer {
             readings_received: 0,
             chunks_end: u64::MAX,
             reported_end: 0,
+            stated_next: 0,
             is_net: false,
             released: 0,
             guard: None,

@@ -308,6 +308,7 @@ impl Buyer {
             }
         }
         out.events.push(Event::Readings { sequence, batch, index, chunk });
+        self.report_gap_at_end(out);
         self.end_if_complete(out);
         self.end_if_exhausted(out);
         self.pay(out);

@@ -6,7 +6,11 @@ use super::{
     Code, Connection, ListedChunk, Out, OutboundFrame, RETRY, Refusal, Seller, Stage, Timer,
     ToBuyer, session::Serving,
 };
-use crate::{frame::Key, ledger::covers, paid_chunk::PaidChunk};
+use crate::{
+    frame::{Key, Welcome},
+    ledger::covers,
+    paid_chunk::PaidChunk,
+};
 
 impl Seller {
     /// Sends the next chunks to all buyers.
@@ -26,7 +30,9 @@ impl Seller {
             if serving.missing_payment.is_some() || is_window_full {
                 return;
             }
-            let Some(chunk) = self.catalogue.at_or_after(serving.next) else { return };
+            let Some(chunk) = self.catalogue.at_or_after(serving.next) else {
+                return self.announce_gap_at_end(connection, out);
+            };
             let refusal = match self.end_of_next_chunk(serving, chunk.ticks) {
                 Ok(end) => {
                     let ListedChunk { sequence, batch, ticks, .. } = chunk;
@@ -51,6 +57,22 @@ impl Seller {
             }
             return;
         }
+    }
+
+    /// No later chunk shows a buyer that the last ones are missing, so a further welcome does.
+    /// Earlier buyers ignore it.
+    fn announce_gap_at_end(&mut self, connection: Connection, out: &mut Out) {
+        let next = self.catalogue.next();
+        let Some(serving) = self.serving_mut(connection) else { return };
+        // A welcome confirms payments, so all of them must be on disk.
+        if serving.next >= next || !serving.unpaid.is_empty() || !serving.unsynced.is_empty() {
+            return;
+        }
+        serving.next = next;
+        let channel = serving.channel;
+        let Some(served) = self.channels.get(&channel) else { return };
+        let welcome = Welcome { paid: served.counter.index, word: served.counter.word, next };
+        out.send(connection, ToBuyer::Welcome(welcome));
     }
 
     /// The payment index for the next chunk, or the reason not to send it.

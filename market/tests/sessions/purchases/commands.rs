@@ -121,10 +121,6 @@ fn a_live_purchase_reports_an_erasure_at_the_end_of_the_stream_once() {
     let guard = user.history.client.held.guard.clone();
     let order =
         Order { selection, limit: user.limit, readings: None, has_one_channel: false, guard };
-    user.history.client.start(&user.listing, Goal::Buy(order.clone()));
-    (0..TURNS).for_each(|_| user.take_turn());
-    // A later session begins at the gap.
-    user.history.client.crash(&mut user.history.sale);
     user.history.client.start(&user.listing, Goal::Buy(order));
     let mut gaps_after = |readings: &[u16]| {
         readings.iter().for_each(|count| user.history.sale.publish(*count));
@@ -182,6 +178,11 @@ impl User {
                 self.period = Some(cost);
             }
             Some(End::Bought(EndReason::Stopped)) if !self.is_stopped => self.export_period(),
+            // A rest that buys no chunk cannot make up for a payment that was taken back. The
+            // user then withdraws, as the reference advises.
+            Some(End::Bought(EndReason::Silent { .. })) if self.is_calm && self.is_owed() => {
+                self.history.client.start(&self.listing, Goal::Refund { only: None });
+            }
             Some(
                 End::Exhausted { .. }
                 | End::SmallDeposit { .. }
@@ -189,6 +190,14 @@ impl User {
             ) => self.limit.0 += self.history.dice.below(2) * self.history.dice.below(80),
             _ => {}
         }
+    }
+
+    /// Whether an open channel has paid less than a payment that it has taken back.
+    fn is_owed(&self) -> bool {
+        let records = self.history.client.store.of_offer(self.listing.id);
+        self.history.sale.ledger.channels_for(self.listing.id).any(|channel| {
+            records.released(&channel.id).unwrap() > records.counter(&channel.id).unwrap().paid
+        })
     }
 
     fn start_command(&mut self) {

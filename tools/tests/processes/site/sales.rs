@@ -188,6 +188,7 @@ fn a_retry_is_not_sold_and_costs_no_reading_across_a_kill() {
     site.up("");
     send(&site, &[2, 3, 5]);
     assert_eq!(visitor.buy(&offer, "own", "5"), "1 2 3 4 5");
-    let bill = visitor.user.value(&format!("market bill --dir own {}", visitor.node));
+    let bill =
+        visitor.user.value(&format!("market bill --dir own --node http://127.0.0.1:{}", site.port));
     assert_eq!(bill["rows"][0]["amount"], "10");
 }
