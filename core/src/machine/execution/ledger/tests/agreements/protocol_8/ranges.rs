@@ -267,3 +267,17 @@ fn the_summary_names_the_longest_gap_the_largest_delay_and_the_halts() {
     assert_eq!((summary.readings, summary.largest_delay.as_millis()), (2, HOUR + 10 - 1_000));
     assert_eq!(Vec::from_iter(proven.halts.iter().map(|halt| halt.span().as_millis())), [HOUR]);
 }
+
+#[test]
+fn the_sample_of_format_14_opens() {
+    let sample =
+        include_bytes!("../../../../../../../../testing/compat/files/counted-leaves.record");
+    let mut store = TestStore::default();
+    store.pending.set_state(StateKey::CountBlock(BodyId::ZERO, 0), Some(sample.to_vec().into()));
+    let leaf = |index| leaves::record(&BodyId::ZERO, index, &store.tables());
+    let found = Vec::from_iter((0..16).map_while(leaf));
+    let last = &found[10];
+    assert_eq!((found.len(), last.leaf.time.as_millis()), (11, 1_799_106_010_255));
+    assert_eq!([last.member, found[1].member], [None, Some(0)]);
+    assert!(matches!(last.origin, leaves::Origin::Place(place) if place.index.0 == 476));
+}
