@@ -432,6 +432,7 @@ pub(crate) const TABLE: &[Row] = &[
             "POST /site/v1/links",
             "GET /site/v1/devices/{name}/accesses",
             "POST /site/v1/devices/{name}/rights",
+            "POST /site/v1/device-lists/rights",
             "GET /site/v1/sales",
             "POST /site/v1/sales",
             "DELETE /site/v1/sales",

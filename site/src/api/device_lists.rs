@@ -3,14 +3,18 @@
 //! Invariant: a device gets its entry only when the ledger has its claim and its name. A repeat
 //! continues each device at the step that it has reached.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
 use axum::{Extension, Json, extract::State};
 use tokio::{task::spawn_blocking, time::Instant};
 use weft_client::host::{machine_time, names::PublishedName};
 use weft_core::{device::AccountRef, market::terms::offer_bond, units::Amount};
 use weft_registry::{
-    Claim, DeviceFiles, NamedEntry, NewEntry, PrivateDevices, Registry, add_entries,
+    Claim, DeviceFiles, DeviceName, NamedEntry, NewEntry, PrivateDevices, Registry, add_entries,
     check_shown_name, parse_address,
 };
 use weft_sdk::{
@@ -20,6 +24,7 @@ use weft_sdk::{
     site::{
         credentials::{CredentialKind, LoginRole},
         device_lists::{DEVICES_MAX, DeviceList, ItemProblem, ListCheck, ListItem, ListProgress},
+        rights::DeviceRights,
     },
 };
 use weft_text::format::grouped;
@@ -94,16 +99,34 @@ pub(super) async fn add(
     let added = entries.len();
     store(&site, &login, entries).await?;
     drop(lock);
-    let names = Vec::from_iter(items.iter().map(|item| &item.name));
+    let names = Vec::from_iter(items.iter().map(|item| item.name.clone()));
+    let withheld = describe(rights::withheld_from(&site, &names).await?);
+    Ok(Json(ListProgress { done, added, withheld }))
+}
+
+/// A request of its own, so that the journal has the rights both before and after it.
+pub(super) async fn inherit(
+    State(site): State<Arc<Site>>,
+    JsonBody(names): JsonBody<Vec<DeviceName>>,
+) -> Answer<Vec<String>> {
+    check_length(names.len())?;
     let withheld = rights::withheld_from(&site, &names).await?;
-    if list.inherit {
-        site.rights.inherit(&withheld)?;
+    site.rights.inherit(&withheld)?;
+    Ok(Json(describe(withheld)))
+}
+
+/// The text of each right, once.
+fn describe(all: Vec<(String, DeviceRights)>) -> Vec<String> {
+    let texts = all.into_iter().flat_map(|(_, device)| device.rights).map(|right| right.text);
+    Vec::from_iter(BTreeSet::from_iter(texts))
+}
+
+fn check_length(devices: usize) -> Result<(), Error> {
+    if devices > DEVICES_MAX {
+        let cause = format!("the request has more than {DEVICES_MAX} devices");
+        return Err(Error::usage(cause).next("send the list in several requests"));
     }
-    let mut texts =
-        Vec::from_iter(withheld.into_iter().flat_map(|(_, all)| all.rights).map(|it| it.text));
-    texts.sort();
-    texts.dedup();
-    Ok(Json(ListProgress { done, added, withheld: texts }))
+    Ok(())
 }
 
 /// Checks all that concerns the whole list, and waits for the lock.
@@ -112,15 +135,9 @@ async fn begin<'a>(
     login: &LoggedIn,
     list: &DeviceList,
 ) -> Result<ClaimLock<'a>, Error> {
-    if list.devices.len() > DEVICES_MAX {
-        let cause = format!("the request has more than {DEVICES_MAX} devices");
-        return Err(Error::usage(cause).next("send the list in several requests"));
-    }
+    check_length(list.devices.len())?;
     if list.public {
         login.require(LoginRole::Owner, "a public device")?;
-    }
-    if list.inherit {
-        login.require(LoginRole::Owner, "extending earlier rights to a device")?;
     }
     let mut names = BTreeMap::new();
     let mut tokens = BTreeMap::new();

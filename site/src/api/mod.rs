@@ -104,6 +104,7 @@ fn routes() -> Vec<Route> {
         Route::new(Method::POST, "/devices", devices::add),
         Route::new(Method::POST, "/device-lists", device_lists::add),
         Route::new(Method::POST, "/device-lists/checks", device_lists::check),
+        Route::new(Method::POST, "/device-lists/rights", device_lists::inherit),
         Route::new(Method::GET, "/overview", overview::list),
         Route::new(Method::GET, "/devices/{name}", overview::show),
         Route::new(Method::PATCH, "/devices/{name}", devices::change),

@@ -92,7 +92,7 @@ pub(crate) async fn check_name(site: &Site, name: &str) -> Result<(), Error> {
 /// The rights that leave out each of the devices, for those that have some.
 pub(super) async fn withheld_from(
     site: &Site,
-    names: &[&DeviceName],
+    names: &[DeviceName],
 ) -> Result<Vec<(String, DeviceRights)>, Error> {
     let files = load_files(site).await?;
     let given = Given::read(site).await?;

@@ -51,7 +51,8 @@ const EFFECTS: &[(Effect, &[&str])] = &[
             "PATCH /admin/devices/{name}",
         ],
     ),
-    (Effect::Changes(&[Devices, Rights]), &["POST /site/v1/device-lists"]),
+    (Effect::Changes(&[Devices]), &["POST /site/v1/device-lists"]),
+    (Effect::Changes(&[Rights]), &["POST /site/v1/device-lists/rights"]),
     (Effect::ChangesDevice(&[Rights]), &["POST /site/v1/devices/{name}/rights"]),
     (
         Effect::Changes(&[Rules]),

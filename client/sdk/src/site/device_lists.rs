@@ -9,7 +9,7 @@ use weft_registry::{DeviceName, InputSettings, Quota, Token};
 /// Maximum devices of one request.
 pub const DEVICES_MAX: usize = 500;
 
-/// Request of both routes: new devices, and the settings that all of them get.
+/// Request of an addition and of a check: new devices, and the settings that all of them get.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct DeviceList {
@@ -18,8 +18,6 @@ pub struct DeviceList {
     pub batch: bool,
     pub quota: Quota,
     pub input: InputSettings,
-    /// Whether the earlier sales, tokens and shares that match a device are extended to it.
-    pub inherit: bool,
     /// The unclaimed devices of other requests, for which limits and balance must suffice too.
     pub further: usize,
 }
@@ -61,6 +59,6 @@ pub struct ListProgress {
     pub done: usize,
     /// The devices that this request has added.
     pub added: usize,
-    /// The rights that leave one of them out, for people; with `inherit`, those that did.
+    /// The rights that leave one of them out, for people.
     pub withheld: Vec<String>,
 }

@@ -98,7 +98,7 @@ pub(super) async fn run(client: &Client, args: Args, output: Output) -> Result<(
     settings.input = args.input.into_settings();
     let mut list = client.internal().device_import(settings)?;
     if args.inherit {
-        list.inherit();
+        list.require_owner().await?;
     }
     let rows = read_list(&args.list, &args.layout.to_options(), output)
         .map_err(|failure| failure.during(args.list.display()))?;
@@ -137,7 +137,11 @@ pub(super) async fn run(client: &Client, args: Args, output: Output) -> Result<(
     }
     tokens.store()?;
     let file = tokens.path.display().to_string();
-    let withheld = list.add().await.map_err(|failure| {
+    let add = async {
+        let withheld = list.add().await?;
+        if args.inherit { list.inherit().await } else { Ok(withheld) }
+    };
+    let withheld = add.await.map_err(|failure| {
         let step = failure.next_step().map(|step| format!("{step}; then ")).unwrap_or_default();
         failure.next(format!("{step}repeat the command, which continues with the tokens in {file}"))
     })?;

@@ -40,6 +40,7 @@ fn a_list_is_checked_as_a_whole_and_can_be_repeated() {
     operator.run("device import a.csv").fails(4, &["half of the site's money"]);
     write_list(&operator, "a.csv", "\u{feff}Name;Shown name\r\ncold-1;Küche\r\ncold-2;\r\n");
     operator.run("device import a.csv --public").fails(4, &["owner is needed"]);
+    operator.run("device import a.csv --inherit").fails(4, &["only an owner"]);
     operator.run("device import a.csv --tokens a.csv").fails(2, &["no token file"]);
     assert_eq!(operator.value("device import a.csv --dry-run")["new"], 2);
     assert!(listed(&site).len() == 1 && !operator.home.path().join("a-tokens.csv").exists());
@@ -58,6 +59,7 @@ fn a_list_is_checked_as_a_whole_and_can_be_repeated() {
     write_list(&site, "b.csv", "name\ncold-1\ncold-3\n");
     let again = site.value(&format!("device import b.csv --inherit --tokens {}", file.display()));
     assert_eq!([&again["added"], &again["present"]], [1, 1]);
+    assert!(site.run("journal cold-3").ok().contains("rights extended"));
     let all = tokens(&operator, "a-tokens.csv");
     assert!(all.len() == 3 && all["cold-2"].token == first["cold-2"].token);
     site.flush();

@@ -36,9 +36,24 @@ impl Internal<'_> {
 }
 
 impl DeviceImport {
-    /// Extends the earlier rights that match a device to it.
-    pub const fn inherit(&mut self) {
-        self.settings.inherit = true;
+    /// Fails unless the login may call [`Self::inherit`].
+    pub async fn require_owner(&self) -> Result<(), Error> {
+        if self.site.role().await?.is_owner() {
+            return Ok(());
+        }
+        Err(Error::new(ErrorKind::Refused, "only an owner can extend earlier rights to a device")
+            .next("add the list without them, and ask an owner to repeat the command"))
+    }
+
+    /// Extends the earlier rights that match a device to it. Returns those rights.
+    pub async fn inherit(&self) -> Result<BTreeSet<String>, Error> {
+        let mut rights = BTreeSet::new();
+        for items in self.items.chunks(DEVICES_MAX) {
+            let names = Vec::from_iter(items.iter().map(|item| &item.name));
+            rights
+                .extend(self.site.post::<Vec<String>>(&["device-lists", "rights"], &names).await?);
+        }
+        Ok(rights)
     }
 
     /// The caller stores `token` before [`Self::add`], because the site keeps only its hash.
@@ -68,7 +83,7 @@ impl DeviceImport {
         Ok(all)
     }
 
-    /// Adds all devices. Returns the rights that leave one out, or have done so until now.
+    /// Adds all devices. Returns the rights that leave one out.
     pub async fn add(&self) -> Result<BTreeSet<String>, Error> {
         let total = self.items.len();
         let mut withheld = BTreeSet::new();
