@@ -22,6 +22,9 @@ const MARKER: &str = "<meta name=\"weft-report\" content=\"";
 const POLICY: &str = "default-src 'none'; style-src 'unsafe-inline'; \
     script-src 'unsafe-inline' 'wasm-unsafe-eval'; base-uri 'none'; form-action 'none'";
 
+/// Rules that follow [`STYLE`], whose bytes belong to format 1.
+const STYLE_OF_FORMAT_2: &str = include_str!("format-2.css");
+
 const SCRIPT: &str = include_str!("self-check.js");
 
 /// Characters that an error quotes on each side of a change.
@@ -275,13 +278,17 @@ fn page(report: &Report, format: Format) -> String {
         Format::V2 => report.stream_name(),
     };
     let title = format!("Measurement report: {stream}, {}", clock.period(*period));
+    let added_style = match format {
+        Format::V1 => "",
+        Format::V2 => STYLE_OF_FORMAT_2,
+    };
     let format = format as u8;
     format!(
         "<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n\
          {MARKER}{format}\">\n\
          <meta http-equiv=\"Content-Security-Policy\" content=\"{POLICY}\">\n\
          <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n\
-         {}\n<style id=\"style\">\n{STYLE}</style>\n</head>\n<body>\n\
+         {}\n<style id=\"style\">\n{STYLE}{added_style}</style>\n</head>\n<body>\n\
          <p id=\"self-check\" role=\"status\">The self-check of this file has not run.</p>\n\
          <main>{}</main>\n",
         element("title").text(&title),
