@@ -38,10 +38,11 @@ const VECTORS: &str = "node client/verifier/tests/vectors.mjs";
 const BYTES_MAX: usize = 512 * 1024;
 /// Each feature of the verifier with its file and its limit in bytes. The module for traces also
 /// parses and traverses events, and loads only when a person opens a trace file. The module for
-/// reports also decodes readings and draws them; in Base64, it adds up to 1 MiB to each report.
+/// reports also decodes readings, checks their signatures and draws them; in Base64, it adds up to
+/// 1.2 MB to each report.
 const MODULES: [(&str, &str, usize); 3] = [
     ("ledger", SERVED, BYTES_MAX),
-    ("report", "node/explorer/report.wasm", 768 * 1024),
+    ("report", "node/explorer/report.wasm", 864 * 1024),
     ("trace", "node/explorer/trace.wasm", 1024 * 1024),
 ];
 
