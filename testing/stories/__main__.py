@@ -14,15 +14,12 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from pathlib import Path
 
-from known import KNOWN
 from play import Outcome, Plan, parse_steps, play, shell_command
 from shrink import shrink
 
 HERE = Path(__file__).parent
 # Stories with different themes, and without a long import. Choose again when the steps change.
 FIXED_SEEDS = (2, 5, 6)
-# A fault that is a race need not occur in each run of its story.
-ATTEMPTS = 4
 
 
 def parse_arguments() -> argparse.Namespace:
@@ -35,15 +32,6 @@ def parse_arguments() -> argparse.Namespace:
     mode.add_argument("--replay", type=Path, metavar="FILE", help="play the steps in a file")
     mode.add_argument("--shell", action="store_true", help="open a shell for a printed story")
     parser.add_argument("--jobs", type=int, default=4, help="stories at a time; default 4")
-    parser.add_argument(
-        "--avoid-nothing", action="store_true", help="also run into known faults that end a story"
-    )
-    parser.add_argument(
-        "--forget",
-        metavar="FAULT",
-        choices=[fault.name for fault in KNOWN],
-        help="take a known fault off the list",
-    )
     parser.add_argument(
         "--shrink", type=float, default=10, metavar="MINUTES", help="time to shorten a failure"
     )
@@ -66,38 +54,27 @@ def with_seed(base: Plan, seed: int) -> Plan:
 
 
 def fixed_plans(base: Plan) -> list[Plan]:
-    """Returns the fixed seeds, the stored stories, and those of the known faults."""
+    """Returns the fixed seeds and the stored stories."""
     plans = [with_seed(base, seed) for seed in FIXED_SEEDS]
     for file in sorted(HERE.glob("stored/*.story")):
         plans.append(replace(base, name=file.stem, steps=parse_steps(file.read_text())))
-    for fault in KNOWN:
-        goal = fault.name if fault in base.known else ""
-        steps = parse_steps(fault.story)
-        plans.append(replace(base, name=fault.name, steps=steps, goal=goal, avoids_known=False))
     return plans
 
 
-def complaint(plan: Plan, outcome: Outcome) -> str:
+def complaint(outcome: Outcome) -> str:
     """Returns the reason for which a story has not passed."""
     if outcome.failure:
         return f"{outcome.failure.rule.value}\n{textwrap.indent(outcome.failure.text, '    ')}"
     if outcome.skipped:
         return f"the step `{outcome.skipped[0]}` does not apply; check its choices and its place"
-    if plan.goal and plan.goal not in outcome.met:
-        return "this known fault no longer occurs; move its story from known.py to stored/"
     return ""
 
 
 def run(plan: Plan) -> tuple[Plan, Outcome]:
     """Plays a story, and prints its line."""
-    for _ in range(ATTEMPTS):
-        outcome = play(plan)
-        if outcome.failure or not plan.goal or plan.goal in outcome.met:
-            break
-    reason = complaint(plan, outcome)
+    outcome = play(plan)
+    reason = complaint(outcome)
     result = f"FAILED: {reason}" if reason else "ok"
-    if outcome.ended_by:
-        result += f", until the known fault {outcome.ended_by} ended it"
     figures = f"{len(outcome.steps):2} steps {outcome.seconds:4.0f} s"
     print(f"{plan.name:<24} {figures}  {result}\n", end="", flush=True)
     return plan, outcome
@@ -118,22 +95,12 @@ def search(base: Plan, minutes: float, jobs: int) -> list[tuple[Plan, Outcome]]:
     return results
 
 
-def print_known(results: list[tuple[Plan, Outcome]]) -> None:
-    """Prints each known fault that the stories have met, with one observation."""
-    for fault in KNOWN:
-        met = [(plan, outcome) for plan, outcome in results if fault.name in outcome.met]
-        if met:
-            plan, outcome = met[0]
-            seen = textwrap.shorten(outcome.met[fault.name], 160)
-            print(f"known: {fault.name}, {len(met)} times; {plan.name}: {seen}")
-
-
 def print_failure(plan: Plan, outcome: Outcome) -> None:
     """Prints a failed story, for this program and for a person."""
     shell = shlex.join(["sh", str(HERE / "run.sh"), str(plan.program), "--shell"])
     print(f"\nThe steps of {plan.name}, for --replay:\n", *outcome.steps, sep="\n")
     print(f"\nThe same as commands, for `{shell}`:\n", *outcome.commands, sep="\n")
-    print(textwrap.indent(f"broken: {complaint(plan, outcome)}", "# "), end="\n\n")
+    print(textwrap.indent(f"broken: {complaint(outcome)}", "# "), end="\n\n")
 
 
 def main() -> int:
@@ -141,8 +108,6 @@ def main() -> int:
     arguments = parse_arguments()
     base = Plan(
         program=arguments.program.resolve(),
-        known=tuple(fault for fault in KNOWN if fault.name != arguments.forget),
-        avoids_known=not arguments.avoid_nothing,
         logs=arguments.logs and arguments.logs.resolve(),
     )
     if arguments.shell:
@@ -151,19 +116,18 @@ def main() -> int:
         results = search(base, arguments.minutes, arguments.jobs)
     elif arguments.replay:
         name = arguments.replay.stem
-        results = [run(replace(base, name=name, steps=arguments.steps, avoids_known=False))]
+        results = [run(replace(base, name=name, steps=arguments.steps))]
     else:
         plans = [with_seed(base, seed) for seed in arguments.seed or ()] or fixed_plans(base)
         with ThreadPoolExecutor(arguments.jobs) as pool:
             results = list(pool.map(run, plans))
 
-    print_known(results)
     broken = [(plan, outcome) for plan, outcome in results if outcome.failure]
     if broken:
         plan, outcome = min(broken, key=lambda result: len(result[1].steps))
         print(f"shortening {plan.name}, for up to {arguments.shrink:g} minutes", flush=True)
         print_failure(plan, shrink(plan, outcome, arguments.jobs, 60 * arguments.shrink))
-    failed = sum(bool(complaint(*result)) for result in results)
+    failed = sum(bool(complaint(outcome)) for _, outcome in results)
     steps = sum(len(outcome.steps) for _, outcome in results)
     minutes = sum(outcome.seconds for _, outcome in results) / 60
     print(f"steps: {steps}; minutes of all stories: {minutes:.0f}")

@@ -64,11 +64,10 @@ class Principal:
         """Equal for principals that a site should treat alike, apart from their devices."""
         return (self.kind, self.routes, bool(self.secret))
 
-    def expect(self, story: Story, stream: str, readings: list[Reading]) -> Expectation:
+    def expect(self, stream: str, readings: list[Reading]) -> Expectation:
         """Returns the expectation of one request."""
-        is_entitled = stream.startswith(self.prefixes)
         subject = f"{stream} for {self.name}"
-        return Expectation(subject, readings, story.world.sent, is_entitled)
+        return Expectation(subject, readings)
 
 
 def principals(story: Story, company: Company) -> list[Principal]:
@@ -145,11 +144,11 @@ def check_holders(story: Story, company: Company, stream: str) -> None:
         if credential.kind != Kind.READER:
             # Links and query tokens are promised for private readings only.
             readings = [it.optional() if it.is_public else it for it in readings]
-        expected = principal.expect(story, stream, readings)
+        expected = principal.expect(stream, readings)
         visit = partial(_visit, story, company, credential.secret)
         if credential.kind == Kind.LINK:
             page = output(visit(f"/site/v1/guest/series?stream={stream}"))
-            yield from expected.compare_statistics(stream, series_intervals(page))
+            yield from expected.compare_statistics(series_intervals(page))
         elif not company.right_of(credential):
             if values := values_in(visit(query_path(stream)).body):
                 yield Violation(Rule.SECRECY, f"{expected.subject} has {values[0]}")
@@ -194,7 +193,7 @@ def check_routes(story: Story, company: Company, principal: Principal, stream: s
         answer = caller.ask(host, principal.secret, method, target, body)
         values = sorted(set(values_in(answer.body)) & story.world.sent.keys())
         if values:
-            expected = principal.expect(story, stream, readable)
+            expected = principal.expect(stream, readable)
             yield from expected.compare_rows([Row(value, None) for value in values])
         if not is_open and answer.status not in REFUSALS:
             text = f"{route} answers {principal.name} with {answer.status} {answer.body[:80]!r}"

@@ -75,12 +75,12 @@ def check_copy(story: Story, owner: Company, reader: Company, stream: str) -> No
     ask = partial(story.host(reader).ask_own_site, "GET")
 
     def probe(way: str) -> Iterator[Violation]:
-        expected = Expectation(f"{way} of {name} at {reader.name}", readings, world.sent)
+        expected = Expectation(f"{way} of {name} at {reader.name}", readings)
         if way == "/query":
             found = expected.compare_rows(query_rows(output(ask(query_path(name)))))
         elif way == "/v1/series":
             page = output(ask(f"{way}?stream={name}"))
-            found = expected.compare_statistics(stream, series_intervals(page))
+            found = expected.compare_statistics(series_intervals(page))
         else:
             found = expected.compare_rows(csv_rows(output(ask(f"{way}?stream={name}"))))
         yield from _allow_delay(found)
@@ -92,7 +92,7 @@ def check_copy(story: Story, owner: Company, reader: Company, stream: str) -> No
 def _allow_delay(violations: Iterable[Violation]) -> Iterator[Violation]:
     """An erasure or the end of a share takes a moment to reach the copy."""
     for it in violations:
-        yield Violation(Rule.COPY, it.text, it.cases) if it.rule == Rule.SECRECY else it
+        yield Violation(Rule.COPY, it.text) if it.rule == Rule.SECRECY else it
 
 
 def check_nobody_else(story: Story, reader: Company, name: str, secrets: list[str]) -> None:

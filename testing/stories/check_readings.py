@@ -14,10 +14,10 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from urllib.parse import quote
 
 from program import Answer, Ended, StepError
-from rules import Case, Rule, Violation
+from rules import Rule, Violation
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Iterator, Mapping
+    from collections.abc import Callable, Iterable, Iterator
 
     from lab import Machine
     from model import Company, Reading
@@ -46,9 +46,6 @@ class Expectation:
 
     subject: str
     readings: list[Reading]
-    sent: Mapping[float, Reading]
-    # Whether the reader has any right to the device.
-    is_entitled: bool = True
 
     def compare_rows(self, rows: list[Row]) -> Iterator[Violation]:
         """Finds rows that are missing, doubled, misdated or not meant for this reader."""
@@ -57,17 +54,17 @@ class Expectation:
         for value, time in rows:
             reading = expected.get(value)
             if not reading:
-                yield self._violation(Rule.SECRECY, value, f"has {value}")
+                yield self._violation(Rule.SECRECY, f"has {value}")
             elif counts[value] > 1:
-                yield self._violation(Rule.ONCE, value, f"has {value} {counts[value]} times")
+                yield self._violation(Rule.ONCE, f"has {value} {counts[value]} times")
             elif time is not None and not reading.touches(time, time + 1):
                 offset = time - reading.earliest
-                yield self._violation(Rule.TIME, value, f"dates {value} {offset:+} ms off")
+                yield self._violation(Rule.TIME, f"dates {value} {offset:+} ms off")
         for reading in self.readings:
             if reading.is_certain and reading.value not in counts:
-                yield self._violation(Rule.COMPLETE, reading.value, f"lacks {reading.value}")
+                yield self._violation(Rule.COMPLETE, f"lacks {reading.value}")
 
-    def compare_statistics(self, stream: str, intervals: list[Any]) -> Iterator[Violation]:
+    def compare_statistics(self, intervals: list[Any]) -> Iterator[Violation]:
         """Compares the count, and the sum if the count tells which readings it covers."""
         count = sum(interval["count"] for interval in intervals)
         total = sum(interval["sum"] for interval in intervals)
@@ -77,16 +74,11 @@ class Expectation:
             count == len(values) and math.isclose(total, sum(values)) for values in (fewest, most)
         ):
             return
-        of_stream = [it.value for it in self.sent.values() if it.stream == stream]
         text = f"has {count} readings with the sum {total}, not {len(fewest)} with {sum(fewest)}"
-        cases = frozenset[Case]().union(*map(self._cases_of, of_stream))
-        yield Violation(Rule.STATISTICS, f"{self.subject} {text}", cases)
+        yield self._violation(Rule.STATISTICS, text)
 
-    def _cases_of(self, value: float) -> frozenset[Case]:
-        return self.sent[value].cases if self.is_entitled and value in self.sent else frozenset()
-
-    def _violation(self, rule: Rule, value: float, text: str) -> Violation:
-        return Violation(rule, f"{self.subject} {text}", self._cases_of(value))
+    def _violation(self, rule: Rule, text: str) -> Violation:
+        return Violation(rule, f"{self.subject} {text}")
 
 
 def output(result: Ended | Answer) -> str:
@@ -277,9 +269,9 @@ def check_stream(story: Story, company: Company, stream: str, *, is_proved: bool
                 return []
             return [Violation(Rule.WORKS, str(error))]
         subject = f"{reader.name} of {stream} at {company.name}"
-        expected = Expectation(subject, readings, story.world.sent)
+        expected = Expectation(subject, readings)
         if reader.gives_statistics:
-            return expected.compare_statistics(stream, result)
+            return expected.compare_statistics(result)
         return expected.compare_rows(result)
 
     for reader in READERS:
@@ -305,8 +297,7 @@ def check_partner(story: Story, owner: Company, reader: Company, stream: str) ->
         readings += right.select([it for it in stored if not it.is_public])
     if not {owner, reader} <= set(world.live()):
         readings = [it.optional() for it in readings]
-    expected = Expectation(f"{owner.name}/{stream} at {reader.name}", readings, world.sent)
-    expected.is_entitled = bool(rights)
+    expected = Expectation(f"{owner.name}/{stream} at {reader.name}", readings)
     # The address also works where a member's name is not known yet, or not unique.
     known = world.name_at(reader, owner.name) if reader in world.live() else None
     name = f"{known or story.accounts[owner.name]}/{stream}"

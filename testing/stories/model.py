@@ -13,8 +13,6 @@ from enum import Enum
 from itertools import product
 from typing import TYPE_CHECKING
 
-from rules import Case
-
 if TYPE_CHECKING:
     from collections.abc import Collection
 
@@ -39,7 +37,6 @@ class Reading:
     is_public: bool
     # False if the promises allow the reading to be absent.
     is_certain: bool = True
-    cases: frozenset[Case] = frozenset()
 
     def __deepcopy__(self, _memo: object) -> Reading:
         return self

@@ -33,7 +33,6 @@ from check_incidents import check_incidents
 from check_lists import check_balances, check_lists, check_offers
 from check_network import check_doctor, check_members, settle
 from check_readings import prove
-from known import KNOWN, Fault
 from lab import FOLDER, FUNCTIONS, UNSHARE, Lab
 from model import Kind
 from program import PATIENCE, StepError
@@ -61,10 +60,6 @@ class Plan:
     seed: int = 0
     # Lines such as `stop site=acme signal=KILL`, which replace the seed's steps.
     steps: tuple[str, ...] | None = None
-    known: tuple[Fault, ...] = KNOWN
-    avoids_known: bool = True
-    # The story ends as soon as it has met the known fault with this name.
-    goal: str = ""
     # No step begins after this Unix time.
     deadline: float = float("inf")
     # The longest wait for a rule to hold, in seconds.
@@ -81,10 +76,6 @@ class Outcome:
     # The given steps that did not apply.
     skipped: list[str] = field(default_factory=list)
     commands: list[str] = field(default_factory=list)
-    met: dict[str, str] = field(default_factory=dict)
-    # The known fault past which the story could not continue.
-    ended_by: str = ""
-    # The violation that no known fault explains.
     failure: Violation | None = None
     seconds: float = 0
 
@@ -122,16 +113,12 @@ def serve() -> None:
     # The first process of a namespace ignores each signal that it does not handle.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     start = time.monotonic()
-    avoided = [it.case for it in plan.known if it.is_avoided and plan.avoids_known]
-    story = Story(Lab(plan.program), Random(plan.seed), plan.known, avoided, plan.patience)
-    outcome = Outcome(commands=story.lab.transcript.lines, met=story.met)
+    story = Story(Lab(plan.program), Random(plan.seed), plan.patience)
+    outcome = Outcome(commands=story.lab.transcript.lines)
     try:
         _tell(story, plan, outcome)
     except ViolationError as error:
-        if fault := story.fault_of(error.violation):
-            outcome.ended_by = fault.name
-        else:
-            outcome.failure = error.violation
+        outcome.failure = error.violation
     except Exception:
         # An answer of another form, or a mistake of this test. Both need the steps.
         outcome.failure = Violation(Rule.WORKS, traceback.format_exc(-3))
@@ -150,10 +137,9 @@ def _tell(story: Story, plan: Plan, outcome: Outcome) -> None:
         if plan.steps is None:
             _draw(story, plan, outcome.steps)
         for line in plan.steps or ():
-            if plan.goal not in story.met and not _take(story, line, outcome.steps):
+            if not _take(story, line, outcome.steps):
                 outcome.skipped.append(line)
-        if plan.goal not in story.met:
-            _conclude(story)
+        _conclude(story)
     except StepError as error:
         story.report(Violation(Rule.WORKS, str(error)))
 

@@ -1,4 +1,4 @@
-"""Rules: the promises of a site, and the cases by which the list of known faults selects."""
+"""Rules: the promises of a site."""
 
 from __future__ import annotations
 
@@ -50,14 +50,9 @@ IMMEDIATE = {Rule.SECRECY, Rule.CLOSED, Rule.ENDED, Rule.NO_STRANGERS, Rule.ONCE
 IMMEDIATE |= {Rule.ONE_HISTORY, Rule.REFUSAL, Rule.RENEWED, Rule.HIDDEN}
 
 
-class Case(Enum):
-    """A circumstance that the model knows. It never changes what the model expects."""
-
-
 @dataclass(frozen=True)
 class Violation:
     """An observation that breaks a rule."""
 
     rule: Rule
     text: str
-    cases: frozenset[Case] = frozenset()

@@ -180,7 +180,7 @@ def buy(story: Story) -> None:
     is_damaged = stream in folder.damaged
     offered = [it.optional() if is_damaged or it.value in folder.unsealed else it for it in sold]
     kept = [world.sent[value].optional() for value in bought]
-    expected = Expectation(f"{stream} as {buyer.name} buys it", kept + offered, world.sent)
+    expected = Expectation(f"{stream} as {buyer.name} buys it", kept + offered)
     file = buyer.folder / f"bought{story.number()}.csv"
     command += ["--csv", file.name]
 

@@ -88,7 +88,7 @@ def subscribe(story: Story) -> None:
     if principal.kind != Kind.READER:
         readings = [reading.optional() for reading in readings]
     rows = _collect(story, subscriber, readings)
-    for violation in principal.expect(story, "weft/#", readings).compare_rows(rows):
+    for violation in principal.expect("weft/#", readings).compare_rows(rows):
         story.report(violation)
 
 
@@ -114,7 +114,7 @@ def follow(story: Story) -> None:
     prove(story, owner)
     stored = owner.folder.of_stream(reading.stream)
     readings = share.right.select(stored) + [it.optional() for it in stored if it.is_public]
-    expected = Expectation(f"weft tail at {share.reader}", readings, world.sent)
+    expected = Expectation(f"weft tail at {share.reader}", readings)
     for violation in expected.compare_rows(_collect(story, follower, [reading])):
         story.report(violation)
 
@@ -183,7 +183,7 @@ def watch_share(story: Story) -> None:
     for (name, topic), subscriber in zip(ways, subscribers):
         readings = news if (name, topic) == ways[0] else []
         subject = f"{topic} with the {name} token at {reader.name}"
-        expected = Expectation(subject, readings, world.sent)
+        expected = Expectation(subject, readings)
         for violation in expected.compare_rows(_collect(story, subscriber, readings)):
             story.report(violation)
     check_copy(story, owner, reader, reading.stream)

@@ -54,7 +54,7 @@ def subscribe(story: Story) -> None:
     visitor.weft("market", "subscribe", stream, *terms, *limits, *start, *node).ok()
     world.ledger.transfer(VISITOR, seller.name, PRICE * len(wanted))
     exported = visitor.weft("export", stream, "--market-dir", name, *node).ok()
-    expected = Expectation(f"{stream} as the visitor subscribes", wanted, world.sent)
+    expected = Expectation(f"{stream} as the visitor subscribes", wanted)
     story.check(lambda: expected.compare_rows(csv_rows(exported.out.decode())))
 
 

@@ -10,20 +10,17 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from model import Company, World
 from program import StepError
-from rules import IMMEDIATE, Case, Rule, Violation
+from rules import IMMEDIATE, Rule, Violation
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Collection, Iterable
+    from collections.abc import Callable, Iterable
 
-    from known import Fault
     from lab import Lab, Machine
 
 T = TypeVar("T")
 
 # A check skips time only during its first seconds, so that a slow host can still meet the timeouts.
 FAST_UNTIL_S = 15
-# A known fault counts as met if it lasts that long, in seconds.
-KNOWN_PATIENCE_S = 4
 # A printed story waits at most that long for an answer that has stayed wrong.
 PRINTED_WAIT_S = 10
 
@@ -67,8 +64,6 @@ class Story:
 
     lab: Lab
     random: Random
-    known: Collection[Fault]
-    avoided: Collection[Case]
     patience: float
     world: World = field(default_factory=World)
     # The addresses of the accounts, by the name of their owner.
@@ -78,10 +73,6 @@ class Story:
     # The choices that a replay has set for the present step, and those that the step has made.
     given: dict[str, str] = field(default_factory=dict)
     choices: dict[str, str] = field(default_factory=dict)
-    # Cases whose effects can appear at any later step.
-    entered: frozenset[Case] = frozenset()
-    # The first observation of each known fault.
-    met: dict[str, str] = field(default_factory=dict)
     count: int = 0
 
     def pick(self, label: str, options: Iterable[T]) -> T:
@@ -114,12 +105,6 @@ class Story:
         self.count += 1
         return self.count
 
-    def enter(self, cases: frozenset[Case]) -> None:
-        """Announces cases before a step acts, so that the story can avoid a known fault."""
-        if not cases.isdisjoint(self.avoided):
-            raise NotApplicableError
-        self.entered |= cases
-
     def get(self, company: Company, path: str) -> Any:
         """Returns the JSON that the owner gets from its site."""
         answer = self.host(company).ask_own_site("GET", path)
@@ -145,40 +130,28 @@ class Story:
         return str(name)
 
     def check(self, probe: Callable[[], Iterable[Violation]]) -> None:
-        """Repeats a probe until it finds nothing, and reports the violations that last."""
+        """Repeats a probe until it finds nothing, and reports the first violation that lasts."""
         start = time.monotonic()
         start_ms = self.lab.now_ms()
         while True:
             delay_s = round((self.lab.now_ms() - start_ms) / 1000)
             found = self._observe(probe)
             waited = time.monotonic() - start
-            lasting = [it for it in found if waited >= self._patience(it)]
-            if len(lasting) == len(found) or any(map(self._ends_story, lasting)):
+            lasting = [it for it in found if it.rule in IMMEDIATE or waited >= self.patience]
+            if lasting or not found:
                 break
             self.lab.pause(is_fast=waited < FAST_UNTIL_S)
         if lasting:
             delay_s = min(delay_s, PRINTED_WAIT_S)
         if delay_s:
             self.lab.transcript.add("sleep", str(delay_s))
-        for violation in lasting:
-            if self._ends_story(violation):
-                self.lab.transcript.lines += found[violation]
-            self.report(violation)
+        if lasting:
+            self.lab.transcript.lines += found[lasting[0]]
+            self.report(lasting[0])
 
     def report(self, violation: Violation) -> None:
-        """Ends the story, unless it can continue past a known fault."""
-        if fault := self.fault_of(violation):
-            self.met.setdefault(fault.name, f"{violation.rule.name}: {violation.text}")
-        if self._ends_story(violation):
-            raise ViolationError(violation)
-
-    def fault_of(self, violation: Violation) -> Fault | None:
-        """Returns the known fault that explains a violation."""
-        for cases in (violation.cases, self.entered):
-            for fault in self.known:
-                if fault.case in cases and violation.rule in fault.rules:
-                    return fault
-        return None
+        """Ends the story."""
+        raise ViolationError(violation)
 
     def _observe(self, probe: Callable[[], Iterable[Violation]]) -> dict[Violation, list[str]]:
         """Returns each violation with the command that has shown it."""
@@ -190,15 +163,3 @@ class Story:
             except StepError as error:
                 found[Violation(Rule.WORKS, str(error))] = lines[-1:]
         return found
-
-    def _patience(self, violation: Violation) -> float:
-        fault = self.fault_of(violation)
-        if violation.rule in IMMEDIATE or (fault and fault.name in self.met):
-            return 0
-        if not fault:
-            return self.patience
-        return FAST_UNTIL_S if fault.is_avoided else KNOWN_PATIENCE_S
-
-    def _ends_story(self, violation: Violation) -> bool:
-        fault = self.fault_of(violation)
-        return not fault or fault.is_avoided
