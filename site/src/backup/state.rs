@@ -29,6 +29,8 @@ const MISSED_MS: u64 = 30 * HOUR_MS;
 #[serde(deny_unknown_fields, default)]
 pub(crate) struct BackupState {
     pub(crate) key: Option<PublicBackupKey>,
+    /// The time of the first key. Earlier downloads were not encrypted.
+    encrypted_since: Option<u64>,
     /// The times of the newest downloads, in ms since the Unix epoch. The oldest is first.
     pub(crate) downloads: Vec<u64>,
     /// The file that the schedule has begun last. A kill can have left its draft.
@@ -61,8 +63,15 @@ impl BackupState {
         self.downloads.drain(..self.downloads.len().saturating_sub(DOWNLOADS_MAX));
     }
 
+    pub(crate) fn was_encrypted_at(&self, time: u64) -> bool {
+        self.key.is_some() && self.encrypted_since.is_none_or(|since| since <= time)
+    }
+
     /// Returns the earlier key. It can be lost, so a new key makes a backup due at once.
     pub(crate) fn set_key(&mut self, key: &PublicBackupKey, now: u64) -> Option<PublicBackupKey> {
+        if self.key.is_none() {
+            self.encrypted_since = Some(now);
+        }
         if self.key.as_ref() != Some(key) {
             self.make_due(now);
         }
@@ -82,6 +91,10 @@ impl BackupState {
         // The owner can have replaced a stolen key since, or have begun to encrypt.
         if let Some(later) = replaced.filter(|later| later.key.is_some()) {
             self.clone_from(later);
+        }
+        // The backup lacks its own download, and the journal needs each one.
+        if let Some(later) = replaced.filter(|it| it.downloads.last() > self.downloads.last()) {
+            self.downloads.clone_from(&later.downloads);
         }
         // The owner may yet need another one of the present backups.
         self.written.clear();
@@ -170,6 +183,22 @@ mod tests {
         let state: BackupState = toml::from_str(text).unwrap();
         assert!(state.key.is_some() && state.written.len() == 1);
         assert_eq!(state.schedule.unwrap().keep, 7);
+    }
+
+    #[test]
+    fn a_restore_keeps_the_downloads_and_knows_which_were_plain() {
+        let mut later = BackupState::default();
+        later.add_download(START);
+        let mut state = BackupState::default();
+        state.restore(Some(&later), START + 9);
+        assert_eq!(state.downloads, [START]);
+        state.restore(Some(&BackupState::default()), START + 9);
+        assert_eq!(state.downloads, [START]);
+
+        later.set_key(&BackupKey::generate().public(), START + 1);
+        later.set_key(&BackupKey::generate().public(), START + 3);
+        state.restore(Some(&later), START + 9);
+        assert!(!state.was_encrypted_at(START) && state.was_encrypted_at(START + 2));
     }
 
     #[test]

@@ -164,8 +164,9 @@ impl Source {
             Self::Backups => backups(site),
             Self::Downloads => {
                 let state = site.backups.state.get();
-                let fact = Fact::new("site", json!({ "encrypted": state.key.is_some() }));
-                state.downloads.iter().map(|time| (time.to_string(), fact.clone())).collect()
+                let fact =
+                    |time| Fact::new("site", json!({ "encrypted": state.was_encrypted_at(time) }));
+                state.downloads.iter().map(|time| (time.to_string(), fact(*time))).collect()
             }
             Self::Renewals => {
                 let confirmed = site.renewal.confirmed_id();
