@@ -110,7 +110,7 @@ pub fn restore(
             );
         }
         roster = restore_members(&draft, later_members.as_deref(), &mut notes)?;
-        notes.extend(restore_backups(&draft, later_backups.as_deref())?);
+        notes.extend(restore_backups(&draft, time, later_backups.as_deref())?);
         notes.extend(ScheduledReports::open(&draft)?.restore(later_reports.as_ref())?);
         notes.extend(Credits::open(&draft)?.restore(later_credits.as_ref())?);
         if AlarmStore::open(&draft).is_ok_and(|alarms| alarms.has_rules()) {
@@ -221,17 +221,26 @@ fn restore_members(
 }
 
 /// Takes over the `later` key and schedule of the replaced folder. Returns a note for the owner.
-fn restore_backups(folder: &Folder, later: Option<&BackupState>) -> Result<Option<String>, Error> {
-    BackupState::open(folder)?.update(|state| {
-        state.restore(later, machine_time().as_millis());
-        Ok(state.schedule.as_ref().map(|schedule| {
-            format!(
-                "note: the daily backups continue, and delete none of the present files. On \
-                 another machine, run `weft backup schedule {}` again",
-                quote(schedule.folder.display())
-            )
-        }))
-    })
+fn restore_backups(
+    folder: &Folder,
+    time: u64,
+    later: Option<&BackupState>,
+) -> Result<Option<String>, Error> {
+    let schedule = BackupState::open(folder)?.update(|state| {
+        state.restore(time, later, machine_time().as_millis());
+        Ok(state.schedule.clone())
+    })?;
+    let Some((schedule, settings)) = schedule.zip(SiteSettings::load(folder)?) else {
+        return Ok(None);
+    };
+    if let Err(error) = backup::schedule::require_newest(&schedule.folder, &settings.name, time) {
+        return Ok(Some(format!("warning: the daily backups wait: {error}")));
+    }
+    Ok(Some(format!(
+        "note: the daily backups continue, and delete none of the present files. On another \
+         machine, run `weft backup schedule {}` again",
+        quote(schedule.folder.display())
+    )))
 }
 
 /// Waits a moment for the end of [`await_ledger`], and fails if the site is still behind.

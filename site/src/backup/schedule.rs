@@ -16,7 +16,7 @@ use weft_client::host::machine_time;
 use weft_durable::DiskSpace;
 use weft_node::config::ByteSize;
 use weft_sdk::Error;
-use weft_text::format::date;
+use weft_text::format::{date, quote};
 
 use super::{
     Erased,
@@ -122,6 +122,7 @@ impl Backups {
         super::record(site, time)?;
         let keep = self.state.update(|state| {
             rotation::remember(&mut state.written, written);
+            state.restored = None;
             // The owner can have changed key or folder meanwhile.
             let is_current = state.key.as_ref() == Some(key);
             let schedule = state.schedule.as_mut().filter(|it| is_current && it.folder == *folder);
@@ -220,6 +221,12 @@ pub(crate) fn missed_warning(schedule: &Schedule) -> Option<String> {
 }
 
 async fn attempt(site: &Site, schedule: &Schedule, key: &PublicBackupKey) -> Result<(), Error> {
+    if let Some(restored) = site.backups.state.get().restored {
+        let folder = schedule.folder.clone();
+        let name = site.name().to_owned();
+        let check = spawn_blocking(move || require_newest(&folder, &name, restored));
+        check.await.map_err(Error::failed)??;
+    }
     let backup = super::take_running(site, Erased::Purge).await?;
     let file = schedule.folder.join(file_name(site.name(), backup.manifest.time));
     let target = Target { file, folder: schedule.folder.clone(), key: key.clone() };
@@ -236,6 +243,24 @@ async fn attempt(site: &Site, schedule: &Schedule, key: &PublicBackupKey) -> Res
 fn file_name(site: &str, time: u64) -> String {
     let second = String::from_iter(date(time).chars().take("2027-01-04 02:00:00".len()));
     format!("{site}-{}.backup", second.replace(' ', "-").replace(':', ""))
+}
+
+/// Fails if `folder` has a later backup of `site` than the `restored` one. The next file would have
+/// the newest name, and lack the readings and keys of that backup. Blocks.
+pub(crate) fn require_newest(folder: &Path, site: &str, restored: u64) -> Result<(), Error> {
+    let own = file_name(site, restored);
+    let shape = |name: &str| name.strip_prefix(site).map(|it| it.replace(char::is_numeric, "0"));
+    // The attempt itself reports a folder that is gone.
+    let entries = folder.read_dir().into_iter().flatten().flatten();
+    let names = entries.filter_map(|entry| entry.file_name().into_string().ok());
+    let Some(newer) = names.filter(|name| shape(name) == shape(&own) && *name > own).max() else {
+        return Ok(());
+    };
+    let cause = format!("{} is newer than the restored backup", folder.join(newer).display());
+    Err(Error::failed(cause).next(format!(
+        "restore that file, or continue from the older state with `weft backup schedule {}`",
+        quote(folder.display())
+    )))
 }
 
 /// Refuses a folder that is gone, and a backup for which the node would delete its proofs.
@@ -277,4 +302,26 @@ fn is_same_disk(one: &Path, other: &Path) -> bool {
 
 fn now() -> u64 {
     machine_time().as_millis()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_later_backup_of_the_same_site_holds_the_schedule() {
+        let folder = tempfile::tempdir().unwrap();
+        let time = 1_800_000_000_500;
+        let add = |name: &str| fs::write(folder.path().join(name), "").unwrap();
+        add(&file_name("farm", time - 1_000));
+        add(&file_name("farm", time));
+        add(&file_name("farm-3", time + 1_000));
+        add("farm-notes.backup");
+        require_newest(folder.path(), "farm", time).unwrap();
+
+        let newer = file_name("farm", time + 1_000);
+        add(&newer);
+        let error = require_newest(folder.path(), "farm", time).unwrap_err();
+        assert!(error.cause().contains(&newer), "{error}");
+    }
 }

@@ -35,6 +35,8 @@ pub(crate) struct BackupState {
     pub(crate) downloads: Vec<u64>,
     /// The file that the schedule has begun last. A kill can have left its draft.
     pub(super) begun: Option<PathBuf>,
+    /// The time of the restored backup, until the schedule has continued.
+    pub(super) restored: Option<u64>,
     pub(crate) schedule: Option<Schedule>,
     /// The files that the schedule may delete. The oldest is first.
     pub(super) written: Vec<WrittenFile>,
@@ -80,14 +82,16 @@ impl BackupState {
 
     /// The same folder again makes no backup due, which would push the oldest one out.
     pub(super) fn set_schedule(&mut self, folder: PathBuf, keep: u16, now: u64) {
+        self.restored = None;
         match &mut self.schedule {
             Some(schedule) if schedule.folder == folder => schedule.keep = keep,
             _ => self.schedule = Some(Schedule { folder, keep, since: now, last: None }),
         }
     }
 
-    /// Adapts the state of a backup to its restore. `replaced` is that of the replaced folder.
-    pub(crate) fn restore(&mut self, replaced: Option<&Self>, now: u64) {
+    /// Adapts the state of the backup from `time` to its restore. `replaced` is that of the
+    /// replaced folder.
+    pub(crate) fn restore(&mut self, time: u64, replaced: Option<&Self>, now: u64) {
         // The owner can have replaced a stolen key since, or have begun to encrypt.
         if let Some(later) = replaced.filter(|later| later.key.is_some()) {
             self.clone_from(later);
@@ -99,6 +103,7 @@ impl BackupState {
         // The owner may yet need another one of the present backups.
         self.written.clear();
         self.begun = None;
+        self.restored = Some(time);
         self.make_due(now);
     }
 
@@ -190,14 +195,14 @@ mod tests {
         let mut later = BackupState::default();
         later.add_download(START);
         let mut state = BackupState::default();
-        state.restore(Some(&later), START + 9);
+        state.restore(START, Some(&later), START + 9);
         assert_eq!(state.downloads, [START]);
-        state.restore(Some(&BackupState::default()), START + 9);
+        state.restore(START, Some(&BackupState::default()), START + 9);
         assert_eq!(state.downloads, [START]);
 
         later.set_key(&BackupKey::generate().public(), START + 1);
         later.set_key(&BackupKey::generate().public(), START + 3);
-        state.restore(Some(&later), START + 9);
+        state.restore(START, Some(&later), START + 9);
         assert!(!state.was_encrypted_at(START) && state.was_encrypted_at(START + 2));
     }
 
@@ -206,9 +211,9 @@ mod tests {
         let later = scheduled();
         for mut state in [BackupState::default(), scheduled()] {
             let own = state.key.clone();
-            state.restore(Some(&BackupState::default()), START);
+            state.restore(START, Some(&BackupState::default()), START);
             assert_eq!(state.key, own);
-            state.restore(Some(&later), START);
+            state.restore(START, Some(&later), START);
             assert_eq!(state.key, later.key);
             assert!(state.schedule.unwrap().is_due(START));
         }
