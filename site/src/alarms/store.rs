@@ -71,6 +71,17 @@ impl AlarmStore {
         *self.has_rules.borrow()
     }
 
+    /// The cause and the next step, if no receiver would get an alarm about `failure`.
+    pub(crate) fn unheard(&self, failure: &str) -> Option<String> {
+        let is_heard = self.state().rules().iter().any(|it| it.all_receivers().next().is_some());
+        (!is_heard).then(|| {
+            format!(
+                "only the receivers of alarm rules hear of {failure}, and the site has none; name \
+                 one with `weft alarm add --to RECEIVER`"
+            )
+        })
+    }
+
     /// Keeps the steps of incidents in their place. A snapshot copies the file and the journal at
     /// different moments, and could otherwise find a step in neither.
     pub(crate) async fn hold_history(&self) -> OwnedMutexGuard<()> {

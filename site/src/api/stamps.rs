@@ -37,7 +37,9 @@ pub(super) async fn set_authority(
     let refusal = |_| Error::usage("`weft dev` has no time stamps").next("use `weft up`");
     site.settings().map_err(refusal)?;
     stamps::set_authority(&site, new).await?;
-    Ok(Json(site.stamps.status()))
+    let mut status = site.stamps.status();
+    status.warning = status.warning.or_else(|| site.alarms.unheard("a missing stamp"));
+    Ok(Json(status))
 }
 
 pub(super) async fn remove_authority(State(site): State<Arc<Site>>) -> Answer<StampStatus> {

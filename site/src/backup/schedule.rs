@@ -199,11 +199,7 @@ pub(crate) async fn set(site: &Site, new: NewSchedule) -> Result<Vec<String>, Er
             folder.display()
         ));
     }
-    if !site.alarms.has_rules() {
-        let note = "note: the receivers of alarm rules hear of a failed backup, and the site has \
-                    none; add a rule with `weft alarm add`";
-        notes.push(note.to_owned());
-    }
+    notes.extend(site.alarms.unheard("a failed backup").map(|text| format!("note: {text}")));
     site.backups.state.update(|state| {
         state.set_schedule(folder, keep, now());
         Ok(())

@@ -99,7 +99,10 @@ fn describe(receiver: &NamedReceiver) -> String {
     let mut lines = vec![format!("{name}: {description}")];
     let (shown, further) = rules.split_at(rules.len().min(RULES_SHOWN));
     lines.push(match (shown.len(), further.len()) {
-        (0, _) => format!("  rules    none; `weft alarm add --to {name}` sends alarms here"),
+        (0, _) => format!(
+            "  rules    none, so it gets no alarm, not even of the site; add one with \
+             `weft alarm add --to {name}`"
+        ),
         (_, 0) => format!("  rules    {}", shown.join(", ")),
         (_, more) => format!("  rules    {}, and {more} more", shown.join(", ")),
     });
