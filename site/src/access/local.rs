@@ -77,7 +77,8 @@ impl LocalNetwork {
             Ok(address) => is_private(address) || self.has_address(address),
             Err(_) => is_private_name(&host) || self.names.contains(&host),
         };
-        is_private_host || is_own_host(&host)
+        // A tunnel such as `ssh -R` brings the visitors of the site's public host from loopback.
+        is_private_host || (is_own_host(&host) && !arrival.from.to_canonical().is_loopback())
     }
 
     fn has_address(&self, address: IpAddr) -> bool {
@@ -202,6 +203,8 @@ mod tests {
             ("127.0.0.1 127.0.0.1:4880 nginx", false),
             ("192.168.1.9 192.168.1.7:4880 nginx", true),
             ("127.0.0.1 203.0.113.7:4880", false),
+            ("127.0.0.1 acme.example:4880", false),
+            ("::1 acme.example", false),
             ("192.168.1.9 rebound.example:4880", false),
             ("192.168.1.9 pi.local.example:4880", false),
             ("192.168.1.9 evil.xlan:4880", false),
