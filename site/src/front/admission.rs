@@ -18,7 +18,7 @@ use weft_sdk::{
     site::{
         LOGIN_PREFIX,
         api::SiteProblem,
-        credentials::{CredentialKind, LoginRole},
+        credentials::{CredentialKind, LoginRole, ROLE_CODE},
     },
 };
 use weft_tls::Accepted;
@@ -92,6 +92,16 @@ pub(super) async fn admit(
     caller.is_local = row.has(Principal::Local) && is_local(site, request);
     if let Some(admission) = caller.admission(row) {
         return Ok(admission);
+    }
+
+    // The body decides whether a change of a device needs more than the role of its row.
+    if let Some(login) = login
+        && row.routes == ["PATCH /admin/devices/{name}"]
+        && let Ok(body) = api::read_body(std::mem::take(request.body_mut())).await
+        && let Err(error) = login.may_send_change(&body)
+        && error.code() == Some(ROLE_CODE)
+    {
+        return Err(for_part(part, error));
     }
 
     // The remaining facts cost a read of the store.
