@@ -190,12 +190,18 @@ impl Args {
             .map_err(|error| Failure::failed(format!("cannot write {file}: {error}")))?;
         let known = if trust == 0 { "GENESIS" } else { "COMMITTEE_FILE" };
         let is_at_site = trust == 0 && SiteClient::of(&self.target.settings()).is_some();
+        let stamps = match content {
+            Some(Content::Report(report)) if report.stamps.count > 0 => {
+                " --stamp-authority ROOT.pem"
+            }
+            _ => "",
+        };
         let verify = match is_at_site {
             true => format!(
-                "`weft verify {file}`; outside of your network, add --committee with a file of \
-                 `weft committee save`"
+                "`weft verify {file}{stamps}`; outside of your network, add --committee with a \
+                 file of `weft committee save`"
             ),
-            false => format!("`weft verify {file} --committee {known}`"),
+            false => format!("`weft verify {file} --committee {known}{stamps}`"),
         };
         let written = Written { file: &file, bytes: bytes.len(), content };
         output.show(&written, || {
