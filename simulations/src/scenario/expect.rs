@@ -133,6 +133,7 @@ mod tests {
             error("finalty_p99_ms", "<1"),
             "no value `finalty_p99_ms` of nodes; did you mean `finality_p99_ms`?"
         );
+        assert_eq!(error("outcome", "PASS!"), "unknown outcome `PASS!`; did you mean `pass`?");
         assert_eq!(error("outcome", "pas"), "unknown outcome `pas`; did you mean `pass`?");
         assert!(error("jain", "0.9").contains("write \"<2500\""));
         assert!(parse("jain@load.tps=5", ">0.9", Engine::Node).is_ok());

@@ -140,7 +140,8 @@ pub(crate) fn meant(message: &str) -> String {
 
 /// The most similar of `names`.
 pub(crate) fn nearest<'a>(name: &str, names: impl Iterator<Item = &'a str>) -> Option<&'a str> {
-    let scored = names.map(|near| (strsim::jaro_winkler(name, near), near));
+    let name = name.to_lowercase();
+    let scored = names.map(|near| (strsim::jaro_winkler(&name, &near.to_lowercase()), near));
     let best = scored.max_by(|(a, _), (b, _)| a.total_cmp(b));
     best.map(|(_, near)| near)
 }
