@@ -27,7 +27,7 @@ use weft_sdk::{
 use crate::{
     access::AccessStore,
     folder::{Folder, cannot_use},
-    hosts::{machine_name, parse_host},
+    hosts::{machine_name, parse_host, unresolved_warning},
     join,
     members::Members,
     renewal,
@@ -81,9 +81,13 @@ pub async fn prepare(folder: &Folder, options: StartOptions) -> Result<Prepared,
     let mut notes = if is_new { settings.moved_ports() } else { Vec::new() };
     settings.name = options.name.clone().unwrap_or(settings.name);
     settings.ports.http = options.port.unwrap_or(settings.ports.http);
+    let mut warning_of_host = None;
     // A unit passes the same flag at each start, and an earlier version has accepted more hosts.
     if let Some(host) = options.host.filter(|host| settings.host.as_ref() != Some(host)) {
         settings.host = if host.is_empty() { None } else { Some(parse_host(&host)?) };
+        if let Some(host) = &settings.host {
+            warning_of_host = unresolved_warning(host).await;
+        }
     }
     let mut partner_hosts = Vec::new();
     for Setting { key, value, .. } in &options.set {
@@ -101,6 +105,7 @@ pub async fn prepare(folder: &Folder, options: StartOptions) -> Result<Prepared,
     // A refused flag changes nothing, and creates no site.
     notes.extend(trial::try_changes(folder, &settings, stored.as_ref())?);
     notes.extend(settings.public_url_note());
+    notes.extend(warning_of_host);
     let access = Arc::new(AccessStore::open(folder)?);
     let moves = check_moves(folder, stored.as_ref(), &access, &partner_hosts)?;
     if stored.as_ref() != Some(&settings) {

@@ -1,7 +1,11 @@
 //! Hosts: the names and addresses at which other machines reach this one.
 
-use std::net::{IpAddr, Ipv6Addr};
+use std::{
+    net::{IpAddr, Ipv6Addr},
+    time::Duration,
+};
 
+use tokio::{net::lookup_host, time::timeout};
 use weft_sdk::{Error, site::code::is_host};
 
 use crate::sockets::has_ipv6;
@@ -17,6 +21,9 @@ const PASSING_FLAGS: u8 = 0x01 | 0x08 | 0x20;
 
 /// Maximum length of a label in the DNS.
 const LABEL_BYTES_MAX: usize = 63;
+
+/// Longest delay of a start by the look-up of a new host.
+const LOOKUP_TIME: Duration = Duration::from_secs(3);
 
 /// An address of this machine.
 pub(crate) struct MachineAddress {
@@ -114,6 +121,18 @@ pub(crate) fn parse_host(text: &str) -> Result<String, Error> {
     Ok(host)
 }
 
+/// Finds a mistyped name. It is no refusal, because a name can get its record later, or have one
+/// only outside of this network.
+pub(crate) async fn unresolved_warning(host: &str) -> Option<String> {
+    let is_resolved = matches!(timeout(LOOKUP_TIME, lookup_host((host, 0))).await, Ok(Ok(_)));
+    (!is_resolved).then(|| {
+        format!(
+            "warning: this machine finds no address for {host}, which tickets and links name; \
+             check its DNS record, or correct it with `weft up --host NAME`"
+        )
+    })
+}
+
 /// As [`parse_host`], for a host that can be another machine.
 pub(crate) fn parse_remote_host(text: &str) -> Result<String, Error> {
     let invalid = |next: &str| Error::usage(format!("invalid host {text:?}")).next(next);
@@ -172,6 +191,13 @@ mod tests {
         for host in names.into_iter().chain(addresses) {
             assert!(parse_host(host).is_err(), "{host}");
         }
+    }
+
+    #[tokio::test]
+    async fn only_a_host_without_an_address_gets_a_warning() {
+        assert_eq!(unresolved_warning("192.0.2.1").await, None);
+        // No name server is asked for a name with an empty label.
+        assert!(unresolved_warning("farm..invalid").await.unwrap().contains("farm..invalid"));
     }
 
     #[test]
