@@ -5,7 +5,7 @@ from __future__ import annotations
 import sys
 from pathlib import Path
 
-from check_readings import prove
+from check_readings import EVER, prove
 from lab import finish
 from model import VISITOR, Company
 from rules import Rule, Violation
@@ -16,7 +16,6 @@ PROGRAM = Path(__file__).resolve().parent.parent / "year/authority.py"
 # All machines run the same authority on their loopback.
 FOLDER = "../authority"
 PORT = "3161"
-NOT_PROVEN = 6
 
 
 @step("history", 1)
@@ -37,7 +36,11 @@ def stamp(story: Story) -> None:
     finally:
         server.terminate()
         finish(server)
-    until = ended.ok().lines()[0]["newest"]["as_of"]
+    [status] = ended.ok().lines()
+    # No alarm rule of a story has a receiver.
+    if "the site has none" not in (status["warning"] or ""):
+        story.report(Violation(Rule.LISTS, f"nobody hears of a missing stamp, unsaid in {status}"))
+    until = status["newest"]["as_of"]
     company.folder.is_stamped = True
     user.weft("stamp", "stop").ok()
     if story.get(company, "/site/v1/stamps")["authority"]:
@@ -47,7 +50,8 @@ def stamp(story: Story) -> None:
     ended = user.weft("proof", stream, "--until", str(until), "--out", f"{file}.html")
     # Such as a stream whose readings are all in the future.
     if ended.code not in REFUSALS:
-        ended.ok()
+        if b"--stamp-authority" not in ended.ok().out:
+            story.report(Violation(Rule.STAMPED, f"{ended.command} advises no check of the stamps"))
         _audit(story, company, file)
 
 
@@ -55,11 +59,9 @@ def _audit(story: Story, company: Company, file: str) -> None:
     story.host(company).weft("committee", "save", f"{file}.toml").ok()
     auditor = story.lab.machines[VISITOR]
     verify = ("verify", f"{file}.html", "--committee", f"{file}.toml")
-    required = auditor.weft(*verify, "--stamp-authority", f"{FOLDER}/root.pem")
-    # One stamp is too late for most stories, but its token must be valid.
-    if required.code != NOT_PROVEN or "is refused" in required.err:
-        required.ok()
-    [shown] = auditor.weft(*verify, "--json").ok().lines()
+    # A story has few stamps, so the auditor accepts any delay.
+    required = ("--stamp-authority", f"{FOLDER}/root.pem", "--stamped-within", EVER)
+    [shown] = auditor.weft(*verify, *required, "--json").ok().lines()
     stamps = shown["stamps"]
     if stamps["unstamped_readings"] or (stamps["until"] or 0) < shown["settings"]["period"]["to"]:
         story.report(Violation(Rule.STAMPED, f"the report of a stamped period has {stamps}"))
