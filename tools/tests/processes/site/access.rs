@@ -60,6 +60,7 @@ fn staff_does_its_work_and_cannot_reach_the_money() {
     for line in ["device new door", "alarm remove warm", "command send freezer defrost"] {
         assert_needs(&viewer, line, "operator");
     }
+    assert_needs(&viewer, "device erase freezer --since 1d --yes", "owner");
     let owner = site.value("address")["address"].as_str().unwrap().to_owned();
     for line in [
         &format!("send {owner} 5000"),
