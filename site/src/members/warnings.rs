@@ -43,11 +43,17 @@ fn missing(site: &Site, roster: &Roster, own_port: u16) -> Vec<String> {
             && !site.network.is_connected(member)
             && !site.network.is_refused_by(member)
     };
+    // A member with a new node key can tell its card only over a connection that it opens itself.
+    let after_restore = if site.access.get().is_behind {
+        ", or its new node key after a renewal with `--set node.p2p.peers=ID@HOST:PORT`"
+    } else {
+        ""
+    };
     let warning = |Member { name, card, .. }: &Member| {
         format!(
             "{name} is not connected; check that its site runs at {}, UDP port {}, or reaches UDP \
              port {own_port} of this one; name a new address with `weft up --set \
-             partners.{name}=HOST`",
+             partners.{name}=HOST`{after_restore}",
             card.node.host, card.node.port
         )
     };
