@@ -2,6 +2,9 @@
 //!
 //! Only the gateway and the API of node 0 open. Both still answer on loopback, so the addresses
 //! that programs of this machine use do not depend on the reach.
+//!
+//! Only IPv4 opens. The demo has no encryption, and a global IPv6 address, which no NAT hides,
+//! could open it to the internet.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
