@@ -63,7 +63,7 @@ pub(crate) async fn warn_of_public(
     };
     let remedy = match sensor.gateway {
         Some(_) => format!("For later readings, run `weft device set {name} --private`"),
-        None => "A device that signs for itself is always public".to_owned(),
+        None => "A device that is the issuer of its own readings is always public".to_owned(),
     };
     ledger
         .notes

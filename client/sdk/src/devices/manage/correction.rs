@@ -160,7 +160,7 @@ impl Manager {
             let cause = format!("{name} signs for itself, so each node can read its readings");
             return Err(Error::new(ErrorKind::Refused, cause).next(
                 "add a private device with `weft device new NAME --claim --private`, and let the \
-                 sensor send bare readings with its token",
+                 sensor send to the gateway with its token",
             ));
         }
         let Some(agreement) = agreement_with_source(&device, &ledger).await? else {
