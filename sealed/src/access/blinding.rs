@@ -15,15 +15,23 @@ use weft_formats::signed::Signatures;
 use super::{ReleasedChunk, random};
 use crate::seal::{self, OpenError, Sealed};
 
-/// Seals `readings` under a new random key. Returns the sealed chunk and its key.
+/// Seals `readings` under a new random key, with their `signatures` in the blinding. Returns the
+/// sealed chunk and its key.
+///
+/// The key derives from nothing, so that no secret which outlives an erasure opens the chunk.
 pub(super) fn seal_blinded(
     sequence: u64,
     mut readings: Vec<Reading>,
+    signatures: &Signatures,
 ) -> Result<(Sealed, [u8; 32]), DecodeError> {
     let key = random();
-    let blinding = readings.last().map(|last| blinding_of(&key, last.time));
-    readings.extend(blinding);
-    Ok((seal::seal_with_key(&key, sequence, SealLevel::Gateway, &Chunk::new(readings)?), key))
+    let chunk = if signatures.is_empty() {
+        readings.extend(readings.last().map(|last| blinding_of(&key, last.time)));
+        Chunk::new(readings)?
+    } else {
+        seal::blind_with_signatures(readings, signatures)?
+    };
+    Ok((seal::seal_with_key(&key, sequence, SealLevel::Gateway, &chunk), key))
 }
 
 /// The blinding of the chunk with this key, after a last reading at `time`.
@@ -32,26 +40,17 @@ pub(super) fn blinding_of(key: &[u8; 32], time: Time) -> Reading {
     Reading { time, content_type: ContentType::RAW, bytes: bytes.into() }
 }
 
-/// As [`seal_blinded`], with the `signatures` of the readings in the blinding.
-pub(super) fn seal_with_signatures(
-    sequence: u64,
-    readings: Vec<Reading>,
-    signatures: &Signatures,
-) -> Result<(Sealed, [u8; 32]), DecodeError> {
-    if signatures.is_empty() {
-        return seal_blinded(sequence, readings);
-    }
-    let chunk = seal::blind_with_signatures(readings, signatures)?;
-    let key = random();
-    Ok((seal::seal_with_key(&key, sequence, SealLevel::Gateway, &chunk), key))
-}
-
 impl ReleasedChunk {
     /// Decrypts the readings, and verifies them against [`Self::batch`]. The caller compares that
     /// batch with the ledger.
     pub fn open(&self) -> Result<Vec<Reading>, OpenError> {
+        self.open_signed().map(|(readings, _)| readings)
+    }
+
+    /// As [`Self::open`], and also returns the signatures in the blinding.
+    pub(super) fn open_signed(&self) -> Result<(Vec<Reading>, Signatures), OpenError> {
         let mut readings = seal::open(&self.batch, &self.key, &self.ciphertext)?.into_readings();
-        readings.pop();
-        Ok(readings)
+        let signatures = readings.pop().as_ref().map(Signatures::of);
+        Ok((readings, signatures.unwrap_or_default()))
     }
 }

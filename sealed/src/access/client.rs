@@ -121,7 +121,10 @@ impl AccessClient {
         let exported = quic.export_keying_material(&mut exporter, EXPORTER_LABEL, &[]);
         exported.map_err(|_| AccessClientError::Protocol)?;
         let next = match &request.query {
-            Query::Chunks(query) | Query::Readings(query) | Query::Copy(query) => query.next,
+            Query::Chunks(query)
+            | Query::Readings(query)
+            | Query::Copy(query)
+            | Query::Signed(query) => query.next,
             Query::Receipts | Query::Token(_) => 0,
         };
         let frame = sign(request, &exporter)?.to_bytes();

@@ -1,13 +1,16 @@
 //! Cut chunks: the readings of a private chunk that remain beside erased or too early ones.
 //!
 //! Invariant: a cut chunk has no key, no blinding and no Merkle path. Private readings have no
-//! salts, so each of the three would confirm a guess of the missing readings.
+//! salts, so each of the three would confirm a guess of the missing readings. So would the
+//! signature of a message that lacks a reading, and only whole messages keep theirs.
 
 use weft_core::{
     codec::{Decode, DecodeError, Encode, Reader, encode_list},
     digest::BodyId,
+    keys::Verify,
     market::batch::{CHUNK_READINGS_MAX, Reading, SealedBatch},
 };
+use weft_formats::signed::{Mark, SignatureFault, Signatures};
 
 use super::ReleasedChunk;
 use crate::seal::OpenError;
@@ -22,18 +25,38 @@ pub struct CutChunk {
     pub batch: SealedBatch,
     /// The readings with their indexes in the chunk, ascending.
     pub readings: Vec<(u16, Reading)>,
+    /// Their indexes are places in [`Self::readings`]. Only a frame encodes them.
+    #[doc(hidden)]
+    pub signatures: Signatures,
 }
 
 impl CutChunk {
     /// Opens all readings of `chunk`.
     pub(super) fn of(chunk: &ReleasedChunk) -> Result<Self, OpenError> {
-        let readings = (0..).zip(chunk.open()?).collect();
-        Ok(Self { body: chunk.body, batch: chunk.batch.clone(), readings })
+        let (readings, signatures) = chunk.open_signed()?;
+        let readings = (0..).zip(readings).collect();
+        Ok(Self { body: chunk.body, batch: chunk.batch.clone(), readings, signatures })
     }
 
-    /// Approximate size of the readings, in bytes.
+    /// Keeps the readings for which `is_kept` is true, and the signatures of whole messages.
+    #[doc(hidden)]
+    pub fn retain(&mut self, is_kept: &[bool]) {
+        self.signatures = self.signatures.of_kept(is_kept);
+        let mut is_kept = is_kept.iter();
+        self.readings.retain(|_| is_kept.next() == Some(&true));
+    }
+
+    /// Verifies the signatures, and returns the mark of each reading.
+    #[doc(hidden)]
+    pub fn marks(&self, stream: &str, verify: &dyn Verify) -> Result<Vec<Mark>, SignatureFault> {
+        let readings = Vec::from_iter(self.readings.iter().map(|(_, reading)| reading.clone()));
+        self.signatures.check_cut(stream, &readings, verify)
+    }
+
+    /// Approximate size of the readings and their signatures, in bytes.
     pub(super) fn bytes(&self) -> usize {
-        self.readings.iter().map(|(_, one)| one.bytes.len() + 16).sum()
+        let readings: usize = self.readings.iter().map(|(_, one)| one.bytes.len() + 16).sum();
+        readings + self.signatures.as_bytes().len()
     }
 }
 
@@ -59,6 +82,6 @@ impl Decode for CutChunk {
             let rule = "ascending indexes below the count of the batch";
             return Err(DecodeError::NotCanonical { field: "readings", rule });
         }
-        Ok(Self { body, batch, readings })
+        Ok(Self { body, batch, readings, signatures: Signatures::default() })
     }
 }

@@ -1,4 +1,4 @@
-//! Requests to a gateway: frames 5, 7, 8 and 13 of a reader, and frame 6 `GetReceipts` of an owner.
+//! Requests to a gateway: frames 5, 7, 8, 13 and 14 of a reader, and frame 6 of an owner.
 //!
 //! Invariant: the signature covers all fields and the keying material of the connection, so a
 //! request is valid on one connection only.
@@ -40,7 +40,11 @@ pub enum Query {
     /// A token for queries over HTTP. A gateway of an earlier version answers with
     /// [`Denial::Malformed`](super::Denial::Malformed).
     Token(TokenQuery),
-    /// As [`Self::Readings`], for a reader that keeps a copy: the session ends no proof interval,
+    /// As [`Self::Readings`], and a cut chunk has the signatures of its whole messages. A gateway
+    /// of an earlier version answers with [`Denial::Malformed`](super::Denial::Malformed).
+    #[doc(hidden)]
+    Signed(ChunkQuery),
+    /// As [`Self::Signed`], for a reader that keeps a copy: the session ends no proof interval,
     /// and one receipt covers a period. A gateway of an earlier version answers with
     /// [`Denial::Malformed`](super::Denial::Malformed).
     #[doc(hidden)]
@@ -88,7 +92,10 @@ impl Request {
     /// The Grant that the request names.
     pub const fn grant(&self) -> Option<BodyId> {
         match &self.query {
-            Query::Chunks(query) | Query::Readings(query) | Query::Copy(query) => query.grant,
+            Query::Chunks(query)
+            | Query::Readings(query)
+            | Query::Copy(query)
+            | Query::Signed(query) => query.grant,
             Query::Token(query) => query.grant,
             Query::Receipts => None,
         }
@@ -101,6 +108,7 @@ impl Request {
             Query::Readings(_) => tag::GET_READINGS,
             Query::Token(_) => tag::GET_TOKEN,
             Query::Copy(_) => tag::GET_COPY,
+            Query::Signed(_) => tag::GET_SIGNED,
         }
     }
 
@@ -108,7 +116,10 @@ impl Request {
         self.account.encode(out);
         self.device.encode(out);
         match &self.query {
-            Query::Chunks(query) | Query::Readings(query) | Query::Copy(query) => {
+            Query::Chunks(query)
+            | Query::Readings(query)
+            | Query::Copy(query)
+            | Query::Signed(query) => {
                 query.grant.unwrap_or(BodyId::ZERO).encode(out);
                 query.next.to_le_bytes().encode(out);
                 out.push(query.follow.into());
@@ -142,7 +153,12 @@ impl Decode for SignedRequest {
         let tag = reader.u8()?;
         if !matches!(
             tag,
-            tag::ACCESS | tag::GET_RECEIPTS | tag::GET_READINGS | tag::GET_TOKEN | tag::GET_COPY
+            tag::ACCESS
+                | tag::GET_RECEIPTS
+                | tag::GET_READINGS
+                | tag::GET_TOKEN
+                | tag::GET_COPY
+                | tag::GET_SIGNED
         ) {
             return Err(DecodeError::UnknownTag { field: "frame of a reader", actual: tag.into() });
         }
@@ -153,6 +169,7 @@ impl Decode for SignedRequest {
             tag::ACCESS => Query::Chunks(decode_chunk_query(&mut body)?),
             tag::GET_READINGS => Query::Readings(decode_chunk_query(&mut body)?),
             tag::GET_COPY => Query::Copy(decode_chunk_query(&mut body)?),
+            tag::GET_SIGNED => Query::Signed(decode_chunk_query(&mut body)?),
             tag::GET_TOKEN => Query::Token(TokenQuery::decode(&mut body)?),
             _ => Query::Receipts,
         };

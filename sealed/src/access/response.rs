@@ -11,6 +11,7 @@ use weft_core::{
     market::batch::{CHUNK_READINGS_MAX, SealedBatch},
     time::Time,
 };
+use weft_formats::signed::Signatures;
 
 use super::{CutChunk, Excerpt, QueryToken, Receipt, ReceiptRoot, receipt::ROOT_RECEIPTS_MAX};
 use crate::frame::{REQUEST_BYTES_MAX, SEALED_BYTES_MAX, encode_sized, sized, tag};
@@ -191,7 +192,10 @@ impl Encode for Response {
                 encode_list(&Vec::from_iter(spans.iter().map(|span| span.start)), out);
                 spans.iter().for_each(|span| span.end.encode(out));
             }),
-            Self::Cut(chunk) => encode_sized(tag::CUT, out, |out| chunk.encode(out)),
+            Self::Cut(chunk) => encode_sized(tag::CUT, out, |out| {
+                chunk.encode(out);
+                out.extend_from_slice(chunk.signatures.as_bytes());
+            }),
             Self::Token(token) => encode_sized(tag::TOKEN, out, |out| token.encode(out)),
             Self::Skipped { next } => {
                 out.push(tag::SKIPPED);
@@ -256,7 +260,10 @@ impl Decode for Response {
                 Self::Erased(spans)
             }
             tag::CUT => {
-                Self::Cut(Box::new(CutChunk::from_bytes(sized(reader, SEALED_BYTES_MAX)?.rest())?))
+                let mut body = sized(reader, SEALED_BYTES_MAX)?;
+                let mut chunk = CutChunk::decode(&mut body)?;
+                chunk.signatures = Signatures::parse(body.rest())?;
+                Self::Cut(Box::new(chunk))
             }
             tag::SKIPPED => Self::Skipped { next: reader.u64()? },
             tag::IMPORTED => Self::Imported { chunk: reader.u64()? },

@@ -68,6 +68,7 @@ impl<'a> Session<'a> {
             Query::Chunks(query) => self.send_chunks(query, ReaderKind::Whole).await,
             Query::Readings(query) => self.send_chunks(query, ReaderKind::Remaining).await,
             Query::Copy(query) => self.send_chunks(query, ReaderKind::Copy).await,
+            Query::Signed(query) => self.send_chunks(query, ReaderKind::Signed).await,
             Query::Receipts => self.send_receipts().await,
             Query::Token(query) => self.send_token(query).await,
         }
@@ -88,7 +89,7 @@ impl<'a> Session<'a> {
             return Err(Denial::NoChunk);
         }
         let mut finished = match kind {
-            ReaderKind::Whole | ReaderKind::Remaining => store.follow(&source),
+            ReaderKind::Whole | ReaderKind::Remaining | ReaderKind::Signed => store.follow(&source),
             ReaderKind::Copy => store.follow_for_copy(&source),
         };
         let mut selection = Selection { query, kind, stream, source, erased: Vec::new() };

@@ -20,7 +20,7 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 use weft_client::host::{
-    content::signed::{self, Message},
+    content::signed::Message,
     market::{LostChunks, MarketError, StreamSale},
 };
 use weft_core::time::Time;
@@ -412,12 +412,14 @@ impl PrivateSource {
 
 /// The messages that the sensor has signed in a chunk, by the index of their first reading.
 fn signed_messages(posted: &PostedBatch, readings: &[OpenedReading]) -> BTreeMap<usize, Message> {
-    let blinding = posted.blinding.as_ref();
-    if blinding.and_then(signed::sensor).is_none() {
+    if posted.signatures.is_empty() {
         return BTreeMap::new();
     }
-    let readings = Vec::from_iter(readings.iter().map(|opened| opened.reading.clone()));
-    signed::messages(&readings, blinding).into_iter().collect()
+    let contents = Vec::from_iter(readings.iter().map(|opened| opened.reading.clone()));
+    let messages = posted.signatures.messages(&contents).into_iter();
+    // In a cut chunk, the index of a reading is not its place.
+    let index = |place: usize| readings.get(place).map(|opened| usize::from(opened.item));
+    messages.filter_map(|(place, message)| Some((index(place)?, message))).collect()
 }
 
 fn load(file: &Path) -> Result<Option<Cursor>, Error> {

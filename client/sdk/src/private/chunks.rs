@@ -3,14 +3,14 @@
 //! Invariant: each chunk is returned once and in order, also across reconnections. A reader that
 //! follows waits for a lost gateway, and for the lost node that proves its chunks.
 
-use std::{mem, ops::Range, sync::Arc, time::Duration};
+use std::{iter, mem, ops::Range, sync::Arc, time::Duration};
 
 use tokio::time::sleep;
 use weft_client::host::{
     TimeQuery,
     content::{
         self, Decoded,
-        signed::{self, Mark},
+        signed::{self, Mark, Signatures},
     },
 };
 use weft_core::{
@@ -73,6 +73,8 @@ pub struct PostedBatch {
     pub batch: SealedBatch,
     /// The random last reading, which evidence needs; `None` for an excerpt or a cut chunk.
     pub blinding: Option<Reading>,
+    /// Their indexes are places among the returned readings.
+    pub(crate) signatures: Signatures,
     is_fleet: bool,
     /// Whether readings of the chunk are missing, so that nothing proves the others.
     pub(super) is_cut: bool,
@@ -173,6 +175,7 @@ impl ChunkReader {
         let mut readings = Vec::new();
         let mut is_cut = false;
         let mut marks = Vec::new();
+        let mut signatures = Signatures::default();
         while self.query.next < end {
             let event = match self.peeked.take() {
                 Some(event) => Ok(event),
@@ -185,6 +188,7 @@ impl ChunkReader {
                     let stream = self.query.stream.as_str();
                     marks = signed::check(stream, &all, blinding.as_ref(), &HostVerifier)
                         .map_err(|fault| refusal(stream, fault))?;
+                    signatures = blinding.as_ref().map(Signatures::of).unwrap_or_default();
                     readings = (0..).zip(all).collect();
                     (chunk.body, chunk.batch, blinding)
                 }
@@ -203,6 +207,9 @@ impl ChunkReader {
                     continue;
                 }
                 Ok(ChunkEvent::Cut(chunk)) => {
+                    let stream = self.query.stream.as_str();
+                    marks = chunk.marks(stream, &HostVerifier).map_err(|it| refusal(stream, it))?;
+                    signatures = chunk.signatures;
                     is_cut = !chunk.readings.is_empty();
                     readings = chunk.readings;
                     self.gap_end = chunk.batch.chunk + 1;
@@ -230,12 +237,11 @@ impl ChunkReader {
             self.query.next += 1;
             let Some((_, first)) = readings.first() else { continue };
             let is_fleet = first.content_type == FleetReading::CONTENT_TYPE;
-            let unmarked = if is_cut { Mark::Cut } else { Mark::Unsigned };
-            let opened = readings.into_iter().map(|(item, reading)| {
-                let mark = marks.get(usize::from(item)).copied().unwrap_or(unmarked);
+            let marks = marks.into_iter().chain(iter::repeat(Mark::Unsigned));
+            let opened = readings.into_iter().zip(marks).map(|((item, reading), mark)| {
                 OpenedReading::new(item, reading, mark, &self.query.stream)
             });
-            let posted = PostedBatch { body, batch, blinding, is_fleet, is_cut };
+            let posted = PostedBatch { body, batch, blinding, signatures, is_fleet, is_cut };
             return Ok(Some(ReaderEvent::Chunk(posted.into(), opened.collect())));
         }
         Ok(None)

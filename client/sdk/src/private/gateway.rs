@@ -105,18 +105,19 @@ impl RemoteGateway {
         AccessClient::connect_with(&*self.socket, self.endpoint, request, sign).await
     }
 
-    /// Opens a session with erased spans and cut chunks, or without them at an earlier gateway.
+    /// Opens a session with the newest kind of request that the gateway knows.
     pub async fn read(
         &self,
         device: Address,
         query: &ChunkQuery,
     ) -> Result<AccessClient, AccessClientError> {
-        match self.connect(device, Query::Readings(query.clone())).await {
-            Err(AccessClientError::Denied(Denial::Malformed)) => {
-                self.connect(device, Query::Chunks(query.clone())).await
+        for kind in [Query::Signed, Query::Readings] {
+            match self.connect(device, kind(query.clone())).await {
+                Err(AccessClientError::Denied(Denial::Malformed)) => {}
+                result => return result,
             }
-            result => result,
         }
+        self.connect(device, Query::Chunks(query.clone())).await
     }
 }
 

@@ -33,12 +33,18 @@ pub struct ReaderOrder {
     follow: bool,
     /// Whether the reader also asks for erased spans and cut chunks.
     erasures: bool,
+    /// Whether it asks for those, and for the signatures in cut chunks.
+    #[serde(default)]
+    signatures: bool,
 }
 
 impl ReaderOrder {
     /// `None` unless the request asks for readings.
     fn of(request: &Request, exporter: &Exporter) -> Option<Self> {
-        let (Query::Chunks(query) | Query::Readings(query)) = &request.query else { return None };
+        let (Query::Chunks(query) | Query::Readings(query) | Query::Signed(query)) = &request.query
+        else {
+            return None;
+        };
         Some(Self {
             exporter: HEXLOWER.encode(exporter),
             device: request.device.first_key().to_string(),
@@ -46,7 +52,8 @@ impl ReaderOrder {
             stream: query.stream.to_string(),
             next: query.next,
             follow: query.follow,
-            erasures: matches!(request.query, Query::Readings(_)),
+            erasures: !matches!(request.query, Query::Chunks(_)),
+            signatures: matches!(request.query, Query::Signed(_)),
         })
     }
 
@@ -63,7 +70,11 @@ impl ReaderOrder {
         let request = Request {
             account: key.signs_for(),
             device: Address::of(self.device.parse::<KeyId>().map_err(Error::usage)?),
-            query: if self.erasures { Query::Readings(query) } else { Query::Chunks(query) },
+            query: match (self.signatures, self.erasures) {
+                (true, _) => Query::Signed(query),
+                (false, true) => Query::Readings(query),
+                (false, false) => Query::Chunks(query),
+            },
         };
         let signed = request.sign(key, &exporter).map_err(Error::failed)?;
         let bytes = HEXLOWER.encode(&signed.to_bytes());

@@ -10,8 +10,9 @@
 //! received, so the signature fails for a changed, invented or moved one.
 //!
 //! Invariant: a chunk has whole messages. A signature confirms guesses of its readings, and as a
-//! part of the blinding it reaches only those who open all of them. Readers of each release drop
-//! the blinding, and prices per net reading do not count it.
+//! part of the blinding it reaches only those who open all of them. A cut chunk keeps only the
+//! signatures of whole messages. Readers of each release drop the blinding, and prices per net
+//! reading do not count it.
 
 mod demand;
 mod message;
@@ -42,7 +43,7 @@ const RANDOM_BYTES: usize = 32;
 const MARKER: &[u8] = b"sig1";
 
 /// The signatures of one chunk, for its record.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Signatures {
     key: Option<PublicKey>,
     /// The record after its random bytes.
@@ -58,8 +59,8 @@ pub enum Mark {
     Undated(Address),
     /// The chunk has no signature for the reading.
     Unsigned,
-    /// Other readings of the chunk are erased or outside the share. A signature would confirm
-    /// guesses of them, so the reader gets none.
+    /// The chunk has lost readings to an erasure or a share, and has no signature for this one.
+    /// That of its message would confirm guesses of the lost readings.
     Cut,
 }
 
@@ -77,8 +78,18 @@ pub fn check(
     blinding: Option<&Reading>,
     verify: &dyn Verify,
 ) -> Result<Vec<Mark>, SignatureFault> {
+    mark_readings(stream, readings, blinding.and_then(after_marker), verify)
+}
+
+/// As [`check`], for a record after its marker.
+fn mark_readings(
+    stream: &str,
+    readings: &[Reading],
+    record: Option<Reader<'_>>,
+    verify: &dyn Verify,
+) -> Result<Vec<Mark>, SignatureFault> {
     let mut marks = vec![Mark::Unsigned; readings.len()];
-    let Some(mut reader) = blinding.and_then(after_marker) else { return Ok(marks) };
+    let Some(mut reader) = record else { return Ok(marks) };
     let record = Record::decode(&mut reader).map_err(|_| SignatureFault::Malformed)?;
     let sensor = Address::of(record.key.id());
     for (first, envelope) in &record.entries {
@@ -125,17 +136,6 @@ pub fn check_entry(
     Ok(marks)
 }
 
-/// The messages of a whole chunk, each with the index of its first reading. They are not verified.
-pub fn messages(readings: &[Reading], blinding: Option<&Reading>) -> Vec<(usize, Message)> {
-    let record = blinding.and_then(after_marker).map(|mut reader| Record::decode(&mut reader));
-    let Some(Ok(Record { key, entries })) = record else { return Vec::new() };
-    let messages = entries.into_iter().filter_map(|(first, envelope)| {
-        let readings = readings.get(first..first + envelope.count())?.to_vec();
-        Some((first, Message { key: key.clone(), envelope, readings }))
-    });
-    messages.collect()
-}
-
 /// The sensor whose signatures `blinding` has. They are not verified.
 pub fn sensor(blinding: &Reading) -> Option<Address> {
     let key = PublicKey::decode(&mut after_marker(blinding)?).ok()?;
@@ -151,6 +151,33 @@ fn after_marker(blinding: &Reading) -> Option<Reader<'_>> {
 }
 
 impl Signatures {
+    /// The signatures in the `blinding` of a chunk, without its random bytes. They are not verified.
+    pub fn of(blinding: &Reading) -> Self {
+        let key = after_marker(blinding).and_then(|mut reader| PublicKey::decode(&mut reader).ok());
+        match (key, blinding.bytes.get(RANDOM_BYTES..)) {
+            (Some(key), Some(bytes)) => Self { key: Some(key), bytes: bytes.to_vec() },
+            _ => Self::default(),
+        }
+    }
+
+    /// Reads the result of [`Self::as_bytes`].
+    pub fn parse(bytes: &[u8]) -> Result<Self, DecodeError> {
+        if bytes.is_empty() {
+            return Ok(Self::default());
+        }
+        let fits = RANDOM_BYTES + bytes.len() <= RECORD_BYTES_MAX;
+        let Some(record) = bytes.strip_prefix(MARKER).filter(|_| fits) else {
+            return Err(DecodeError::NotCanonical { field: "signatures", rule: "a record" });
+        };
+        let Record { key, .. } = Record::decode(&mut Reader::new(record))?;
+        Ok(Self { key: Some(key), bytes: bytes.to_vec() })
+    }
+
+    /// The record after its random bytes; empty without a message.
+    pub fn as_bytes(&self) -> &[u8] {
+        &self.bytes
+    }
+
     /// Whether the chunk has no message yet.
     pub const fn is_empty(&self) -> bool {
         self.key.is_none()
@@ -166,19 +193,68 @@ impl Signatures {
     /// Adds a message for which there is room. Its readings begin at `first_item` of the chunk,
     /// after those of all earlier messages.
     pub fn add(&mut self, first_item: usize, message: &Message) {
-        if self.key.is_none() {
-            self.bytes.extend_from_slice(MARKER);
-            message.key.encode(&mut self.bytes);
-            self.key = Some(message.key.clone());
+        self.add_entry(first_item, &message.key, &message.envelope);
+    }
+
+    /// The signatures for a chunk that keeps only the readings for which `is_kept` is true. A
+    /// message that loses a reading loses its signature, which would confirm a guess of that one.
+    #[must_use]
+    pub fn of_kept(&self, is_kept: &[bool]) -> Self {
+        let mut kept = Self::default();
+        let Some(Record { key, entries }) = self.decode() else { return kept };
+        for (first, envelope) in &entries {
+            let own = is_kept.get(*first..first + envelope.count());
+            if own.is_some_and(|own| !own.contains(&false)) {
+                let earlier = is_kept.iter().take(*first).filter(|is_kept| **is_kept);
+                kept.add_entry(earlier.count(), &key, envelope);
+            }
         }
-        u16::try_from(first_item).unwrap_or(u16::MAX).to_le_bytes().encode(&mut self.bytes);
-        message.envelope.encode(&mut self.bytes);
+        kept
+    }
+
+    /// Marks the `readings` of a cut chunk of `stream`, as [`check`] does for a whole one.
+    pub fn check_cut(
+        &self,
+        stream: &str,
+        readings: &[Reading],
+        verify: &dyn Verify,
+    ) -> Result<Vec<Mark>, SignatureFault> {
+        let marks = mark_readings(stream, readings, self.reader(), verify)?.into_iter();
+        Ok(marks.map(|mark| if mark == Mark::Unsigned { Mark::Cut } else { mark }).collect())
+    }
+
+    /// The messages among `readings`, each with the index of its first one. They are not verified.
+    pub fn messages(&self, readings: &[Reading]) -> Vec<(usize, Message)> {
+        let Some(Record { key, entries }) = self.decode() else { return Vec::new() };
+        let messages = entries.into_iter().filter_map(|(first, envelope)| {
+            let readings = readings.get(first..first + envelope.count())?.to_vec();
+            Some((first, Message { key: key.clone(), envelope, readings }))
+        });
+        messages.collect()
     }
 
     /// The blinding of the chunk. `time` is that of its last reading.
     pub fn record(&self, random: [u8; RANDOM_BYTES], time: Time) -> Reading {
         let bytes = [random.as_slice(), &self.bytes].concat();
         Reading { time, content_type: ContentType::BLINDING, bytes }
+    }
+
+    fn add_entry(&mut self, first_item: usize, key: &PublicKey, envelope: &Envelope) {
+        if self.key.is_none() {
+            self.bytes.extend_from_slice(MARKER);
+            key.encode(&mut self.bytes);
+            self.key = Some(key.clone());
+        }
+        u16::try_from(first_item).unwrap_or(u16::MAX).to_le_bytes().encode(&mut self.bytes);
+        envelope.encode(&mut self.bytes);
+    }
+
+    fn reader(&self) -> Option<Reader<'_>> {
+        self.bytes.strip_prefix(MARKER).map(Reader::new)
+    }
+
+    fn decode(&self) -> Option<Record> {
+        Record::decode(&mut self.reader()?).ok()
     }
 }
 

@@ -158,6 +158,31 @@ proptest! {
     }
 
     #[test]
+    fn a_cut_keeps_exactly_the_signatures_of_whole_messages(
+        uploads in uploads(),
+        mut is_kept in prop::collection::vec(prop::bool::weighted(0.7), 12),
+    ) {
+        let sealed = seal(&key(1), &uploads);
+        is_kept.truncate(sealed.readings.len());
+        let mut readings = Vec::new();
+        let mut expected = Vec::new();
+        let mut end = 0;
+        for upload in &uploads {
+            let start = end;
+            end += if let Upload::Batch(members) = upload { members.len() } else { 1 };
+            let is_whole = !is_kept[start..end].contains(&false);
+            for item in (start..end).filter(|item| is_kept[*item]) {
+                let is_signed = is_whole && sealed.marks[item] != Mark::Unsigned;
+                readings.push(sealed.readings[item].clone());
+                expected.push(if is_signed { sealed.marks[item] } else { Mark::Cut });
+            }
+        }
+        let kept = Signatures::of(&sealed.record).of_kept(&is_kept);
+        prop_assert_eq!(Signatures::parse(kept.as_bytes()), Ok(kept.clone()));
+        prop_assert_eq!(kept.check_cut(STREAM, &readings, &DeviceVerifier), Ok(expected));
+    }
+
+    #[test]
     fn a_changed_value_of_a_message_is_refused(uploads in uploads(), at in any::<Index>()) {
         let mut sealed = seal(&key(1), &uploads);
         let at = at.index(sealed.readings.len());

@@ -1,10 +1,19 @@
 //! Erasures, retention and Grants with a start: all readers and the disk agree with a model.
 
-use std::ops::Range;
+use std::{fs, io::Read as _, ops::Range, path::Path};
 
 use proptest::prelude::*;
-use weft_core::{codec::Reader, market::batch::key_commitment};
-use weft_market::access::{Deletion, Erasure, ReadScope};
+use weft_core::{
+    codec::Reader,
+    market::batch::{Chunk, key_commitment},
+    tx::{Body, CommitRef, Data, NetworkId, Payload},
+    units::Sequence,
+};
+use weft_formats::signed::{self, Signatures};
+use weft_market::{
+    access::{Deletion, Erasure, ReadScope},
+    store::FjallStore,
+};
 
 use super::*;
 
@@ -324,4 +333,103 @@ async fn the_sample_of_a_store_with_erasures_is_read() {
     let expired = Time::ZERO..Time::from_millis(time(1).as_millis() + 1);
     assert_eq!(received.erased, [expired, time(2)..time(3), time(5)..time(6)]);
     assert!(gateway.store.needs_purge(Deletion::Erasure).await.unwrap());
+}
+
+/// The message of a sensor with the readings of these seconds.
+fn signed_message(seconds: Range<u64>) -> signed::Message {
+    let readings = Vec::from_iter(seconds.map(|second| message((second, None))));
+    let bytes = Chunk::new(readings).unwrap().to_bytes().into();
+    let body = Body {
+        network: NetworkId([1; 4]),
+        issuer: address(STRANGER),
+        signer: None,
+        sequence: Sequence(1),
+        time: NOW,
+        expires: Time::ZERO,
+        beacon: CommitRef::NONE,
+        payload: Payload::Data(Data {
+            stream: stream().name,
+            content_type: ContentType::BATCH,
+            bytes,
+        }),
+    };
+    let sensor = key(STRANGER);
+    signed::Message::new(&body, sensor.public_key().clone(), sensor.sign_body(&body).unwrap())
+        .unwrap()
+}
+
+#[tokio::test]
+async fn a_cut_chunk_keeps_the_signatures_of_its_whole_messages() {
+    let gateway = Gateway::with_chunks(0).await;
+    let mut signatures = Signatures::default();
+    let mut readings = Vec::new();
+    for first in [0, 2, 4, 6] {
+        let message = signed_message(first..first + 2);
+        signatures.add(readings.len(), &message);
+        readings.extend_from_slice(message.readings());
+    }
+    gateway.store.seal_signed(&stream(), (0..).zip(readings).collect(), &signatures).await.unwrap();
+    gateway.store.finish(&stream(), 0, BodyId([0xb0; 32])).await.unwrap();
+    let marks = async |kind: fn(ChunkQuery) -> Query| {
+        let request = signed(READER, kind(whole_stream())).to_bytes();
+        let frames = gateway.responses(&SignedRequest::from_bytes(&request).unwrap()).await;
+        let cut = frames.iter().find(|frame| matches!(frame, Response::Cut(_))).unwrap();
+        let Ok(Response::Cut(chunk)) = Response::from_bytes(&cut.to_bytes()) else { panic!() };
+        let marks = chunk.marks("hall/temp", &DeviceVerifier).unwrap();
+        Vec::from_iter(marks.into_iter().map(signed::Mark::name)).join(" ")
+    };
+
+    for (second, expected) in [
+        (2, "signed signed cut signed signed signed signed"),
+        (5, "signed signed cut cut signed signed"),
+    ] {
+        let erasure = [Erasure::new(None, time(second)..time(second + 1))];
+        gateway.store.add_erasures(stream().device, &erasure).await.unwrap();
+        assert_eq!(marks(Query::Signed).await, expected, "before the sweep");
+        assert_eq!(gateway.store.sweep(&stream()).await.unwrap(), 1);
+        assert_eq!(marks(Query::Signed).await, expected);
+    }
+    let late = ReadScope::new(Scope::parse("hall/*").unwrap(), Some(time(1)));
+    gateway.change(|view| view.chain[0].grant.rights.scope = late.to_scope().unwrap());
+    assert_eq!(marks(Query::Signed).await, "cut cut cut signed signed");
+    assert_eq!(marks(Query::Copy).await, "cut cut cut signed signed");
+    assert_eq!(marks(Query::Readings).await, "cut cut cut cut cut", "a released reader");
+}
+
+/// Whether a file in `dir` has `key`. The filler of a purge follows the records of a journal.
+fn is_in_files(dir: &Path, key: &[u8; 32]) -> bool {
+    fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path()).any(|path| {
+        if path.is_dir() {
+            return is_in_files(&path, key);
+        }
+        let mut start = Vec::new();
+        fs::File::open(path).unwrap().take(1 << 20).read_to_end(&mut start).unwrap();
+        start.windows(key.len()).any(|window| window == key)
+    })
+}
+
+/// The readings are compressed, so only the keys can be found. They share records with them.
+#[tokio::test]
+async fn a_purge_leaves_no_key_of_an_erased_chunk_in_the_files() {
+    let dir = tempfile::tempdir().unwrap();
+    let store = PrivateStore::open(Arc::new(FjallStore::open_without_bill(dir.path()).unwrap()));
+    // Chunks in one block, which is rewritten for each of them, and two large ones.
+    for (sequence, count) in (0..).zip([1, 20, 1, 1_000, 20, 1_000]) {
+        let first = 1_000 * sequence;
+        let numbers = first..first + count;
+        let readings = numbers.map(|number| (number, message((sequence, None)))).collect();
+        store.seal(&stream(), readings).await.unwrap();
+        store.finish(&stream(), first, BodyId([0xb0; 32])).await.unwrap();
+    }
+    let frames = store.owner_frames(&stream(), 0).await.unwrap().into_iter();
+    let keys = Vec::from_iter(frames.map(|frame| match frame {
+        Response::Chunk(chunk) => chunk.key,
+        other => panic!("{other:?}"),
+    }));
+    let found = || Vec::from_iter(keys.iter().map(|key| is_in_files(dir.path(), key)));
+    store.add_erasures(stream().device, &[Erasure::new(None, time(1)..time(4))]).await.unwrap();
+    assert_eq!(store.sweep(&stream()).await.unwrap(), 3);
+    assert_eq!(found(), [true; 6]);
+    assert!(store.purge().await.unwrap());
+    assert_eq!(found(), [true, false, false, false, true, true]);
 }

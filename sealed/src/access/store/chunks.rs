@@ -26,7 +26,7 @@ use super::{
     numbered, single, split, split_array,
 };
 use crate::{
-    access::blinding::seal_with_signatures,
+    access::blinding::seal_blinded,
     store::{StoreError, Table, WriteBatch},
 };
 
@@ -131,7 +131,7 @@ impl PrivateStore {
         messages.dedup();
         let last = *messages.last().expect("a chunk has a reading");
         let (sealed, chunk_key) =
-            seal_with_signatures(sequence, readings, signatures).expect("the readings fit");
+            seal_blinded(sequence, readings, signatures).expect("the readings fit");
         let numbers = encode_pending(sequence, &messages);
         let head = ChunkHead { batch: sealed.batch, key: chunk_key, body: BodyId::ZERO };
         let mut writes = more(sequence);

@@ -199,8 +199,8 @@ impl Records {
         let sealed =
             ReleasedChunk { body, batch: own, key, ciphertext: items.split_off(items_end) };
         let items = items.as_chunks().0.iter().copied().map(u16::from_le_bytes);
-        let readings = items.zip(sealed.open().map_err(damaged)?).collect();
-        Ok(Some(CutChunk { body, batch, readings }))
+        let (readings, signatures) = sealed.open_signed().map_err(damaged)?;
+        Ok(Some(CutChunk { body, batch, readings: items.zip(readings).collect(), signatures }))
     }
 }
 
@@ -218,10 +218,10 @@ pub(super) fn put_remnant(
     chunk: CutChunk,
     writes: &mut WriteBatch,
 ) -> Result<(), StoreError> {
-    let CutChunk { body, batch, readings } = chunk;
+    let CutChunk { body, batch, readings, signatures } = chunk;
     let (items, readings): (Vec<u16>, _) = readings.into_iter().unzip();
     // Fewer readings than in a chunk fit, but a copy gets those that another gateway states.
-    let sealed = seal_blinded(batch.chunk, readings);
+    let sealed = seal_blinded(batch.chunk, readings, &signatures);
     let (sealed, key) = sealed.map_err(|_| StoreError::Damaged { what: "a cut chunk" })?;
     let head = [body.to_bytes(), batch.to_bytes(), key.to_vec(), sealed.batch.to_bytes()];
     writes.put(Table::Single, &numbered(&single(REMNANT, stream), batch.chunk), head.concat());

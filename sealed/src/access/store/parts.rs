@@ -95,12 +95,15 @@ impl Filter {
             Part::Cut(chunk) => chunk.clone(),
             Part::Hidden { .. } | Part::Lost { .. } => return Ok(None),
         };
-        let count = chunk.readings.len();
-        chunk.readings.retain(|(_, reading)| self.allows(reading));
-        Ok(match chunk.readings.len() {
-            0 => Some(Part::Hidden { end }),
-            left => (left < count).then_some(Part::Cut(chunk)),
-        })
+        let is_kept = Vec::from_iter(chunk.readings.iter().map(|(_, one)| self.allows(one)));
+        if !is_kept.contains(&true) {
+            return Ok(Some(Part::Hidden { end }));
+        }
+        if !is_kept.contains(&false) {
+            return Ok(None);
+        }
+        chunk.retain(&is_kept);
+        Ok(Some(Part::Cut(chunk)))
     }
 
     /// Returns the reading of `stream` in a reading of a fleet chunk, if the filter allows it.

@@ -6,6 +6,7 @@
 use std::ops::Range;
 
 use weft_core::{market::batch::Reading, time::Time};
+use weft_formats::signed::Signatures;
 
 use super::{
     PrivateStore, PrivateStream, Records,
@@ -13,7 +14,7 @@ use super::{
     parts::{Filter, Part, damaged},
 };
 use crate::{
-    access::{Excerpt, Response, permit::Permit},
+    access::{CutChunk, Excerpt, Response, permit::Permit},
     store::{StoreError, Table},
 };
 
@@ -35,12 +36,19 @@ pub(in crate::access) enum ReaderKind {
     Remaining,
     /// Frame 13.
     Copy,
+    /// Frame 14.
+    Signed,
 }
 
 impl ReaderKind {
     /// Whether the reader knows frames 29 to 31. Other readers get a gap in their place.
     pub(in crate::access) const fn knows_cuts(self) -> bool {
         !matches!(self, Self::Whole)
+    }
+
+    /// Whether the reader accepts signatures at the end of frame 30. Released readers refuse them.
+    const fn knows_cut_signatures(self) -> bool {
+        matches!(self, Self::Copy | Self::Signed)
     }
 }
 
@@ -70,7 +78,7 @@ impl PrivateStore {
         if let Some((first, last)) = released.clone().min().zip(released.max()) {
             match kind {
                 ReaderKind::Copy => self.cover_copy(permit, first, last).await?,
-                ReaderKind::Whole | ReaderKind::Remaining => {
+                ReaderKind::Whole | ReaderKind::Remaining | ReaderKind::Signed => {
                     self.append_receipt(permit, first, last).await?;
                 }
             }
@@ -174,7 +182,10 @@ impl Audience {
         }
         Ok(vec![match cut.unwrap_or(part) {
             Part::Whole(chunk) => Response::Chunk(Box::new(chunk)),
-            Part::Cut(chunk) if knows_cuts => Response::Cut(Box::new(chunk)),
+            Part::Cut(chunk) if kind.knows_cut_signatures() => Response::Cut(Box::new(chunk)),
+            Part::Cut(chunk) if knows_cuts => {
+                Response::Cut(Box::new(CutChunk { signatures: Signatures::default(), ..chunk }))
+            }
             Part::Hidden { .. } if knows_cuts => Response::Skipped { next: end },
             Part::Cut(_) | Part::Hidden { .. } | Part::Lost { .. } => {
                 Response::Pruned { first: end }

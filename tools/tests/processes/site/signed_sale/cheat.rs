@@ -115,7 +115,7 @@ fn true_messages(site: &TestSite) -> [Message; 3] {
         let readings = Vec::from_iter(values(chunk).into_iter().map(reading));
         let bytes = HEXLOWER.decode(chunk[0]["blinding"].as_str().unwrap().as_bytes()).unwrap();
         let blinding = Reading { time: Time::ZERO, content_type: ContentType::BLINDING, bytes };
-        signed::messages(&readings, Some(&blinding))
+        signed::Signatures::of(&blinding).messages(&readings)
     });
     Vec::from_iter(messages.map(|(_, message)| message).take(3)).try_into().unwrap()
 }

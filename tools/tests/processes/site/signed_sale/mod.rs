@@ -116,6 +116,12 @@ fn a_stranger_buys_one_day_with_the_signatures_of_a_private_sensor() {
     stranger.await_output(&today, r#""signature":"unsigned""#);
     stranger.run(&format!("{today} --sensor-signature any")).fails(6, &["lacks the signature"]);
     partner.await_output("share", "failed");
+
+    // An erasure cuts the chunk of the day, and takes only the signature of its own message.
+    let first_s = board.recorded[0].0 / 1_000;
+    site.run(&format!("device erase attic {} --yes", period(&(first_s..first_s + 1)))).ok();
+    let read = format!("read acme/{STREAM} {} --sensor-signature {sensor} --json", period(&day));
+    assert_eq!(values(&rows(&partner.run(&read).ok())), stored);
 }
 
 fn buy_day(stranger: &Stranger, buy: &str, sensor: &str, expected: &[(u64, String)]) {
