@@ -6,6 +6,7 @@
 //! Single      "stream"     name of the stream
 //! Single      "offer"      sealed body of the offer
 //! Single      "blinded"    first blinded chunk 8
+//! Single      "sensor"     is partial 1 | address of the newest sensor that has signed readings
 //! Single      "next"       lowest sequence of a new chunk 8, after skipped ones
 //! Single      "known"      account sequence 8: no chunk that this store lacks has a lower one
 //! Single      "dropped"    sequence 8: lower chunks are deleted, except those of the free sample
@@ -43,6 +44,7 @@ use weft_core::{
     tx::{ChannelClaim, Claim, SealedBody, StreamName},
     units::Amount,
 };
+use weft_formats::offer::Sensor;
 
 use super::{Store, StoreError, Table, WriteBatch};
 use crate::{
@@ -59,6 +61,9 @@ pub(super) const KNOWN: &[u8] = b"known";
 /// Keys of the lost batches, and of the progress of an erasure.
 const LOST: &[u8] = b"lost";
 const EXAMINED: &[u8] = b"examined";
+
+/// Key of the statement about signatures.
+const SENSOR: &[u8] = b"sensor";
 
 /// Prefix of the keys of renewed secrets.
 const RENEWED: &[u8] = b"renewed";
@@ -218,6 +223,25 @@ impl SellerRecords {
     /// Reads the sequence of the first blinded chunk; `None` if the seller does not blind.
     pub fn blinded_from(&self) -> Result<Option<u64>, StoreError> {
         self.number(b"blinded", "the first blinded chunk")
+    }
+
+    /// Reads the sensor that has signed readings of the stream; `None` before the first signature.
+    #[doc(hidden)]
+    pub fn sensor(&self) -> Result<Option<Sensor>, StoreError> {
+        let Some(value) = self.store.read(Table::Single, SENSOR)? else { return Ok(None) };
+        let damaged = || StoreError::Damaged { what: "the sensor of the stream" };
+        let (partial, address) = value.split_first().ok_or_else(damaged)?;
+        let address = str::from_utf8(address).map_err(|_| damaged())?;
+        Ok(Some(Sensor::new(address.to_owned(), *partial != 0)))
+    }
+
+    /// Writes the sensor, before the first reading that changes it.
+    #[doc(hidden)]
+    pub fn put_sensor(&self, sensor: &Sensor) -> Result<(), StoreError> {
+        let value = [&[u8::from(sensor.partial)], sensor.address.as_bytes()].concat();
+        let mut batch = WriteBatch::default();
+        batch.put(Table::Single, SENSOR, value);
+        self.store.write(&batch)
     }
 
     /// Reads the sequence below which no chunk is for sale.

@@ -24,9 +24,10 @@ use weft_market::{
 
 use super::{
     HttpLedger, MarketError, NetPrice, SaleDetails, blocking, ledger::found_or_none, post,
+    signers::join_statements,
 };
 use crate::host::{
-    content::offer::{self, Profile},
+    content::offer::{self, Profile, Sensor},
     machine_time,
 };
 
@@ -113,7 +114,7 @@ impl WantedOffer {
                 return self.correct(ledger, listing).await.map(Some);
             }
             if has_updates && self.details.describes_readings {
-                self.describe(&ledger.node().detailed_offer(listing.id).await?.described().1);
+                self.adopt_profile(ledger.node().detailed_offer(listing.id).await?.described().1);
             }
             end_own_offer(ledger, records, listing.id).await?;
         }
@@ -156,6 +157,19 @@ impl WantedOffer {
         *profile = profile.with_observed(observed, description);
     }
 
+    /// Names the sensor that the store has, so that also a new offer has it from its start.
+    pub(super) fn name_sensor(&mut self, stored: Option<Sensor>) {
+        let mut profile = self.details.profile.clone();
+        profile.sensor = stored;
+        self.describe(&profile);
+    }
+
+    /// Continues the profile of an earlier run, whose promise can be older than the store.
+    fn adopt_profile(&mut self, mut listed: Profile) {
+        listed.sensor = join_statements(self.details.profile.sensor.clone(), listed.sensor);
+        self.describe(&listed);
+    }
+
     pub(super) fn description(&self) -> String {
         offer::join(&self.details.description, &self.details.profile)
     }
@@ -180,7 +194,7 @@ impl WantedOffer {
         loop {
             let shown = ledger.node().detailed_offer(listing.id).await?;
             if self.details.describes_readings {
-                self.describe(&shown.described().1);
+                self.adopt_profile(shown.described().1);
             }
             let update = self.update(listing.id, shown.revision);
             let is_net = shown.listed.offer.is_net();

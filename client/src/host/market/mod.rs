@@ -43,6 +43,7 @@ mod resume;
 mod sale_settings;
 mod sample;
 mod sell;
+mod signers;
 mod site;
 mod web;
 

@@ -5,7 +5,6 @@
 
 use std::{
     future::pending,
-    mem,
     sync::{Arc, Mutex},
     time::Duration,
 };
@@ -67,19 +66,11 @@ pub(super) struct OfferState {
 /// The observations of a sale's readings.
 pub(super) struct Observations {
     observer: Mutex<ProfileObserver>,
-    signers: Mutex<Signers>,
+    sensor: Mutex<Option<Sensor>>,
     changed: Notify,
     /// Notified when the offer names another sensor, or promises less. Buyers check that statement,
     /// so it does not wait like the others.
-    signers_changed: Notify,
-}
-
-/// The signers of the readings of a sale.
-#[derive(Debug, Default)]
-struct Signers {
-    /// The sensor of the newest signed message.
-    sensor: Option<Sensor>,
-    has_readings: bool,
+    sensor_changed: Notify,
 }
 
 pub(super) struct OfferKeeper {
@@ -100,14 +91,13 @@ impl Observations {
         wanted: &WantedOffer,
         records: &SellerRecords,
         secret: StreamSecret,
-        has_readings: bool,
     ) -> Result<Self, MarketError> {
         let listed = wanted.details.profile.clone();
         let observations = Self {
-            signers: Mutex::new(Signers { sensor: listed.sensor.clone(), has_readings }),
+            sensor: Mutex::new(listed.sensor.clone()),
             observer: Mutex::new(ProfileObserver::new(listed)),
             changed: Notify::new(),
-            signers_changed: Notify::new(),
+            sensor_changed: Notify::new(),
         };
         for reading in newest_readings(records, secret).await? {
             observations.add(wanted.offer.stream.as_str(), &reading);
@@ -121,32 +111,16 @@ impl Observations {
         }
     }
 
-    /// Notes the address of the sensor that has signed the next readings; `None` for unsigned ones.
-    pub(super) fn add_signer(&self, address: Option<String>) {
-        if lock(&self.signers).add(address) {
-            self.changed.notify_one();
-            self.signers_changed.notify_one();
-        }
+    pub(super) fn set_sensor(&self, sensor: Sensor) {
+        *lock(&self.sensor) = Some(sensor);
+        self.changed.notify_one();
+        self.sensor_changed.notify_one();
     }
 
     fn profile(&self) -> Profile {
         let mut profile = lock(&self.observer).profile().clone();
-        profile.sensor.clone_from(&lock(&self.signers).sensor);
+        profile.sensor.clone_from(&lock(&self.sensor));
         profile
-    }
-}
-
-impl Signers {
-    /// Returns whether the statement of the offer has changed.
-    fn add(&mut self, address: Option<String>) -> bool {
-        let has_earlier = mem::replace(&mut self.has_readings, true);
-        let known = self.sensor.as_ref().map(|sensor| &sensor.address);
-        if address.as_ref() == known {
-            return false;
-        }
-        let partial = has_earlier || known.is_some();
-        let sensor = address.or(known.cloned()).map(|address| Sensor::new(address, partial));
-        mem::replace(&mut self.sensor, sensor) != self.sensor
     }
 }
 
@@ -256,7 +230,7 @@ impl OfferKeeper {
             sleep(DESCRIBE_PAUSE_MIN).await;
             let rest = pause.saturating_sub(DESCRIBE_PAUSE_MIN);
             // The timeout is the usual end of the pause.
-            let _ = timeout(rest, observations.signers_changed.notified()).await;
+            let _ = timeout(rest, observations.sensor_changed.notified()).await;
             pause = (pause * 2).min(DESCRIBE_PAUSE_MAX);
             match self.describe(observations.profile()).await {
                 Ok(()) => continue,
@@ -324,26 +298,4 @@ async fn newest_readings(
         Ok(readings)
     })
     .await
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_offer_promises_signatures_only_if_one_sensor_has_signed_all() {
-        // A dash is an unsigned reading.
-        let stated = |readings: &str| {
-            let mut signers = Signers::default();
-            for signer in readings.chars() {
-                signers.add((signer != '-').then(|| signer.to_string()));
-            }
-            signers.sensor.map(|sensor| (sensor.address, sensor.partial))
-        };
-        assert_eq!(stated("--"), None);
-        assert_eq!(stated("aa"), Some(("a".into(), false)));
-        for readings in ["-a", "a-", "a-a", "ba", "aba"] {
-            assert_eq!(stated(readings), Some(("a".into(), true)), "{readings}");
-        }
-    }
 }

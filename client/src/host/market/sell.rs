@@ -3,6 +3,7 @@
 use std::{
     ops::Range,
     path::Path,
+    slice,
     sync::{
         Arc,
         atomic::{AtomicBool, AtomicUsize, Ordering},
@@ -42,6 +43,7 @@ use super::{
     offer_keeper::{Observations, OfferKeeper, OfferState},
     restart::{SaleStart, find_start, keep_recording, record_sequences},
     sale_settings::span,
+    signers::{Signers, join_statements},
 };
 
 /// Running sale of a stream. Dropping it stops the service without a last claim.
@@ -55,6 +57,7 @@ pub struct StreamSale {
     sample_room: AtomicUsize,
     start: SaleStart,
     records: SellerRecords,
+    signers: Signers,
     observations: Option<Arc<Observations>>,
     recorder: Option<JoinHandle<()>>,
     keeper: JoinHandle<()>,
@@ -122,6 +125,10 @@ impl StreamSale {
             blocking(&records, move |records| records.renew_secret(from, fresh)).await?;
             secret.renew(from, fresh);
         }
+        let sensor = blocking(&records, |records| records.sensor()).await?;
+        if is_renewable && wanted.details.describes_readings {
+            wanted.name_sensor(sensor.clone());
+        }
         let Some((listing, is_net)) =
             wanted.list(&ledger, &records, before, sale.cut, is_renewable).await?
         else {
@@ -132,12 +139,11 @@ impl StreamSale {
         let settled = settle_channels(&*ledger, &records, Some(listing.id), options.lapses);
         start.warnings.extend(settled.await?);
         let observations = match wanted.details.describes_readings {
-            true => {
-                let opened = Observations::open(&wanted, &records, secret.clone(), start.next > 0);
-                Some(Arc::new(opened.await?))
-            }
+            true => Some(Arc::new(Observations::open(&wanted, &records, secret.clone()).await?)),
             false => None,
         };
+        let sensor = join_statements(sensor, wanted.details.profile.sensor.clone());
+        let signers = Signers::new(records.clone(), sensor, start.next > 0);
         let others = ledger.own_listings(&sale.stream).await?.into_iter().map(|other| other.id);
         start.other_offers = others.filter(|other| *other != listing.id).collect();
         let is_blinded = blocking(&records, |records| records.blinded_from()).await?.is_some();
@@ -179,6 +185,7 @@ impl StreamSale {
             is_net,
             start,
             records,
+            signers,
             observations,
             recorder,
             keeper: tokio::spawn(keeper.run()),
@@ -233,11 +240,7 @@ impl StreamSale {
 
     /// Publishes one reading. Waits while too many readings are on their way to the ledger.
     pub async fn publish(&self, reading: Reading) -> Result<(), MarketError> {
-        let stream = self.listing.offer.stream.as_str();
-        if let Some(observations) = &self.observations {
-            observations.add(stream, &reading);
-            observations.add_signer(None);
-        }
+        self.observe(slice::from_ref(&reading), None).await?;
         let less = |room: usize| room.checked_sub(1);
         // An error means that the sample is full.
         let _ = self.sample_room.fetch_update(Ordering::Relaxed, Ordering::Relaxed, less);
@@ -263,11 +266,26 @@ impl StreamSale {
             }
             return Ok(());
         }
-        if let Some(observations) = &self.observations {
-            message.readings().iter().for_each(|reading| observations.add(stream, reading));
-            observations.add_signer(Some(message.sensor().text(self.ledger.poster().kind())));
-        }
+        let address = message.sensor().text(self.ledger.poster().kind());
+        self.observe(message.readings(), Some(address)).await?;
         Ok(self.service.publish_signed(message).await?)
+    }
+
+    /// Notes the next `readings` for the description, with the address of their `signer`.
+    async fn observe(
+        &self,
+        readings: &[Reading],
+        signer: Option<String>,
+    ) -> Result<(), MarketError> {
+        let changed = self.signers.add(signer).await?;
+        let Some(observations) = &self.observations else { return Ok(()) };
+        for reading in readings {
+            observations.add(self.listing.offer.stream.as_str(), reading);
+        }
+        if let Some(sensor) = changed {
+            observations.set_sensor(sensor);
+        }
+        Ok(())
     }
 
     /// Deletes each chunk with a reading in `spans`, which are all erased spans of the stream.
