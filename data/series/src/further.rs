@@ -23,6 +23,13 @@ pub trait FurtherSource: Source<Key = (String, Tags), Error = FurtherError> {
     fn is_shared(&self, _stream: &str) -> bool {
         false
     }
+
+    /// Whether this source has each reading that the device of `stream` signs. One that the ledger
+    /// has too is then a copy, which somebody else has attached.
+    #[doc(hidden)]
+    fn has_all_signed(&self, _stream: &str) -> Result<bool, FurtherError> {
+        Ok(false)
+    }
 }
 
 /// The accounts behind a further stream.

@@ -68,6 +68,8 @@ struct PrivateNames {
     present: BTreeSet<String>,
     /// Devices that have changed to public, even if they are private again.
     former: BTreeSet<String>,
+    /// Devices that have changed to private.
+    once_public: BTreeSet<String>,
 }
 
 /// Addresses of the claimed devices.
@@ -234,10 +236,17 @@ impl DeviceDirectory {
         lock(&self.private_names).present.extend(listed.iter().cloned());
         *lock(&self.endpoint) = Some((listen, seed));
         // A change writes the profiles first, so they are at least as new as the list.
-        let profiles = Profiles::load(&self.path)?.devices.into_iter();
-        let changed = profiles.filter(|(_, profile)| profile.was_private);
-        let PrivateNames { present, former } = &mut *lock(&self.private_names);
-        former.extend(changed.map(|(name, _)| String::from(name)));
+        let profiles = Profiles::load(&self.path)?.devices;
+        let PrivateNames { present, former, once_public } = &mut *lock(&self.private_names);
+        once_public.clear();
+        for (name, profile) in profiles {
+            if profile.was_public {
+                once_public.insert(name.to_string());
+            }
+            if profile.was_private {
+                former.insert(name.into());
+            }
+        }
         present.retain(|name| listed.contains(name) || !former.contains(name));
         Ok(())
     }
@@ -410,6 +419,12 @@ impl DeviceDirectory {
 
     pub(crate) fn is_private(&self, name: &str) -> bool {
         lock(&self.private_names).present.contains(name)
+    }
+
+    /// Whether the device is private, and has never been public.
+    pub(crate) fn is_always_private(&self, name: &str) -> bool {
+        let names = lock(&self.private_names);
+        names.present.contains(name) && !names.once_public.contains(name)
     }
 
     /// Whether the device is private, or was private before.

@@ -269,7 +269,8 @@ impl DeviceProblems {
                 return format!(
                     "private readings of {device} are public for good, because somebody attached \
                      a signed message to the ledger, as found at {last}; let the sensor use TLS, \
-                     and see them with `weft read '{device}/#' --issuer {issuer}`"
+                     and see them with `weft read '{device}/#' --issuer {issuer}`. If the device \
+                     has been public, queries can count them twice"
                 );
             }
             Mishap::TimeRefused(fault) => ("was refused", fault),

@@ -51,6 +51,11 @@ impl FurtherSource for LiveSource {
         let sensor = FurtherSensor { device: stream.device, signer: reader.live.0.context.account };
         Ok(reader.has(&stream).map_err(failure)?.then_some(sensor))
     }
+
+    fn has_all_signed(&self, stream: &str) -> Result<bool, FurtherError> {
+        let Some((reader, scope)) = self.scope(stream) else { return Ok(false) };
+        reader.has_all_signed(&scope.stream).map_err(failure)
+    }
 }
 
 impl Source for LiveSource {

@@ -82,6 +82,10 @@ impl FurtherSource for JoinedSource {
     fn is_shared(&self, stream: &str) -> bool {
         self.copies.device_of(stream).is_some()
     }
+
+    fn has_all_signed(&self, stream: &str) -> Result<bool, FurtherError> {
+        Ok(!self.is_shared(stream) && self.own.has_all_signed(stream)?)
+    }
 }
 
 impl Source for JoinedSource {

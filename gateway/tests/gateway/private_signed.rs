@@ -1,6 +1,6 @@
 //! Private devices that sign: the journal of the tiny client against a gateway and its node.
 
-use std::sync::Arc;
+use std::{fs, sync::Arc};
 
 use serde_json::{Value, json};
 use weft_client::{
@@ -11,6 +11,7 @@ use weft_client::{
     },
 };
 use weft_core::{
+    address::NetworkKind,
     codec::{Decode as _, Encode as _},
     device::AccountRef,
     keys::{HostKey, HostVerifier, Scheme, SeedKey},
@@ -24,10 +25,11 @@ use weft_market::{
     access::{PrivateStore, PrivateStream, Response},
     seal,
 };
-use weft_node::Node;
+use weft_node::{Clock, Node, config::Readers};
 
 use crate::{
     fleet::until,
+    live,
     private::{DEVICE, closed_store, private_device},
     support::{TestNetwork, final_receipt, post},
 };
@@ -260,4 +262,32 @@ async fn a_body_on_the_ledger_is_reported_and_blocks_neither_readings_nor_paymen
     site.sync(&mut board).await;
     let texts = Vec::from_iter(site.stop().await.into_iter().map(|(text, _)| text));
     assert_eq!(texts, ["1", "2", "3"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_attached_body_of_the_claimed_key_counts_once() {
+    let network = TestNetwork::new();
+    let token = private_device(&network);
+    let mut board = Board::new(&network, 20);
+    let sensor = board.sender.address().text(NetworkKind::Test);
+    let claims = format!("[devices.hall]\naddress = '{sensor}'\ngeneration = 1\n");
+    fs::write(network.path("claimed.toml"), claims).unwrap();
+    let (node, api) =
+        network.node_with(Clock::start(), |config| config.api.readers = Readers::Tokens).await;
+    let gateway = live::site(&network, Some(&node)).await;
+    node.add_series(gateway.live().series());
+    let site = Site { network, node, api, gateway, token, public_token: String::new() };
+    site.sync(&mut board).await;
+    board.record("7", machine_time());
+    let message = site.sync(&mut board).await.remove(0);
+    let sealed = SealedBody::from_bytes(&message).unwrap();
+    site.api.submit_body(&sealed).await.unwrap();
+
+    let reader = live::reader_token(&site.network, "ann", "hall/*");
+    let sums = async |query: &str| live::union::sums(&site.node, query, &reader).await;
+    let on_ledger = format!("stream=hall/temp&issuer={sensor}");
+    until(async || sums(&on_ledger).await == ["hall/temp 7.0"]).await;
+    assert_eq!(sums("stream=hall/temp").await, ["hall/temp 7.0"]);
+    site.gateway.shutdown().await;
+    site.node.shutdown().await;
 }

@@ -6,7 +6,7 @@ mod local;
 mod points;
 mod readers;
 mod retained;
-mod union;
+pub(crate) mod union;
 
 use std::{fs, sync::Arc};
 
@@ -53,7 +53,7 @@ pub(crate) async fn site(network: &TestNetwork, node: Option<&Node>) -> Gateway 
 }
 
 /// Adds a reader token for one pattern to the node.
-fn reader_token(network: &TestNetwork, name: &str, pattern: &str) -> String {
+pub(crate) fn reader_token(network: &TestNetwork, name: &str, pattern: &str) -> String {
     let token = ReaderToken::generate(name.parse().unwrap()).unwrap();
     let scope = Scope { read: vec![pattern.parse().unwrap()], all: false, until: None };
     TokenStore::new(&network.path("node")).add(&token, &scope).unwrap();

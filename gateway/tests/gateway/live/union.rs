@@ -18,7 +18,7 @@ async fn get(node: &Node, path: &str, token: &str) -> (u16, Value) {
 }
 
 /// Returns the stream and the sum of each series.
-async fn sums(node: &Node, query: &str, token: &str) -> Vec<String> {
+pub(crate) async fn sums(node: &Node, query: &str, token: &str) -> Vec<String> {
     let (status, page) = get(node, &format!("/v1/series?{query}"), token).await;
     assert_eq!(status, 200, "{page}");
     let sum =

@@ -115,6 +115,16 @@ impl<'a> UnionSource<'a> {
         };
         // The sealed batches of the private part are rows without fields.
         groups.retain(|group| !group.fields.is_empty());
+        // Each holder of a private message can attach it, which must not double its readings.
+        let is_of_device =
+            |group: &SeriesGroup<GroupKey>| group.key.issuer == sensor.device.address;
+        if let Some(private) = &self.private
+            && !is_shared
+            && groups.iter().any(is_of_device)
+            && private.has_all_signed(stream)?
+        {
+            groups.retain(|group| !is_of_device(group));
+        }
         Ok(groups)
     }
 }
