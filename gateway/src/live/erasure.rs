@@ -1,13 +1,17 @@
 //! Preview of an erasure: the readings that would stay, but lose their proof.
 //!
 //! A proof opens a whole chunk. So a chunk from which one reading is erased proves no other one.
+//! That also holds for the chunk that the queued readings are about to share.
 
 use std::{ops::Range, sync::Arc};
 
 use super::{LiveError, LiveReadings, reader::LiveReader};
-use crate::private::{
-    QueryError,
-    series::{Found, Scope},
+use crate::{
+    private::{
+        QueryError,
+        series::{Found, Scope},
+    },
+    queue::Content,
 };
 
 /// Readings that lose their proof.
@@ -22,7 +26,8 @@ pub struct LostProof {
 /// A reading of a chunk that is still whole.
 struct Place {
     chunk: u64,
-    item: u16,
+    /// Distinguishes the messages of the chunk.
+    item: u64,
     time: u64,
 }
 
@@ -46,8 +51,23 @@ fn preview(
     scope: &Scope,
     erased: &Range<u64>,
 ) -> Result<Option<LostProof>, QueryError> {
-    let layout = reader.scanner.wait(reader.scanner.store.layout(&scope.stream, None))?;
-    let mut lost = None;
+    // The borders of their chunks are not known yet, so all queued readings count as one chunk.
+    let mut queued = Vec::new();
+    let layout = reader.with_queued(&scope.stream, |rows| {
+        for found in rows {
+            let Found { position, decoded, .. } = found?;
+            queued.push(Place { chunk: 0, item: position, time: decoded.time });
+        }
+        Ok::<_, QueryError>(())
+    })?;
+    let mut lost = add_survivors(None, &queued, erased);
+    for entry in reader.entries_of(&scope.stream, 0..u64::MAX)? {
+        // A message of an import is a chunk of its own.
+        let Content::History { stream, readings, .. } = entry?.content else { continue };
+        let rows = (0..).zip(&readings).flat_map(|(item, it)| Found::all_of(&stream, it, item));
+        let places = rows.map(|row| Place { chunk: 0, item: row.position, time: row.decoded.time });
+        lost = add_survivors(lost, &Vec::from_iter(places), erased);
+    }
     for segment in reader.segments(scope, &layout)? {
         let times = &segment.extent.times;
         let is_all_erased = erased.start <= times.start && times.end <= erased.end;
@@ -60,14 +80,23 @@ fn preview(
             segment.chunks,
             |Found { position, decoded, batch, .. }| {
                 if batch.is_some_and(|batch| !batch.is_cut) {
-                    places.push(Place { chunk: position, item: decoded.item, time: decoded.time });
+                    let item = decoded.item.into();
+                    places.push(Place { chunk: position, item, time: decoded.time });
                 }
                 Ok(())
             },
         )?;
-        lost = survivors(&places, erased).fold(lost, |lost, time| Some(add(lost, time)));
+        lost = add_survivors(lost, &places, erased);
     }
     Ok(lost)
+}
+
+fn add_survivors(
+    lost: Option<LostProof>,
+    places: &[Place],
+    erased: &Range<u64>,
+) -> Option<LostProof> {
+    survivors(places, erased).fold(lost, |lost, time| Some(add(lost, time)))
 }
 
 /// The times of the readings that stay in a chunk that loses others. A message is erased whole.

@@ -195,7 +195,7 @@ impl LiveReader {
     }
 
     /// The queued messages of one stream.
-    fn entries_of<'a>(
+    pub(super) fn entries_of<'a>(
         &'a self,
         own: &'a PrivateStream,
         numbers: Range<u64>,

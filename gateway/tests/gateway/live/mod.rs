@@ -25,7 +25,7 @@ use weft_gateway::{
     Clock, Gateway,
     config::AddedConfig,
     hosted::Host,
-    live::{LiveFollower, LiveQuery, LiveReadings},
+    live::{LiveFollower, LiveQuery, LiveReadings, LostProof},
 };
 use weft_market::access::{PrivateStore, PrivateStream};
 use weft_node::{
@@ -233,4 +233,24 @@ async fn a_slow_follower_misses_nothing_and_gets_no_erased_reading() {
     assert_eq!(next(&mut slow).await.0, point(9_000));
     assert_eq!(read(&live, "hall/t", LiveQuery::default()).await.len(), kept.len() + 1);
     gateway.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_preview_of_an_erasure_is_the_same_before_and_after_the_proof() {
+    let network = TestNetwork::new();
+    let token = private_device(&network);
+    let (node, _) = network.node().await;
+    let gateway = site(&network, Some(&node)).await;
+    let start = 1_700_000_000_000_u64;
+    for time in start..start + 3 {
+        send(&gateway, "hall/t", &token, &format!("t v=1 {}", time * 1_000_000)).await;
+    }
+    let live = gateway.live();
+    let preview = async || live.preview_erasure("hall/t", start..start + 1).await.unwrap();
+    let lost = Some(LostProof { readings: 2, times: start + 1..start + 3 });
+    assert_eq!(preview().await, lost);
+    flush(&gateway).await;
+    assert_eq!(preview().await, lost);
+    gateway.shutdown().await;
+    node.shutdown().await;
 }
