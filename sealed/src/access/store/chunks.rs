@@ -1,12 +1,15 @@
-//! Chunks of private streams: sealed once, released after their batch is final, erased as a stream.
+//! Chunks of private streams: sealed once, readable after their batch is final, and listed by stream.
 //!
 //! The messages of a chunk stay in the queue of the gateway until the batch is final. After a crash
 //! or a body without effect, [`PrivateStore::pending`] returns the chunk that they already have.
+//! A **gap** is a run of sequences whose chunks a restore has lost, or an erasure has deleted.
 //!
-//! Invariant: each message is in one chunk, and only a restore or an erasure leaves
-//! [gaps](super::gaps).
+//! Invariants:
+//! - Each message is in one chunk.
+//! - Each sequence below the length of a stream has a chunk, lies in a gap, or was deleted by age.
+//! - No key of a sequence in a gap is released, and the sequence is never used again.
 
-use std::sync::PoisonError;
+use std::{ops::Range, sync::PoisonError};
 
 use tokio::sync::watch;
 use weft_core::{
@@ -20,9 +23,8 @@ use weft_formats::signed::Signatures;
 
 use super::{
     Followers, PAGE, PrivateStore, Records,
-    erasures::SWEPT,
-    fleet::FIRST,
-    layout::{NUMBERS, imported_key},
+    deletion::{FIRST, SWEPT, remove_chunk},
+    index::{NUMBERS, imported_key},
     numbered, single, split, split_array,
 };
 use crate::{
@@ -31,7 +33,8 @@ use crate::{
 };
 
 pub(super) const STREAM: u8 = b's';
-pub(super) const PENDING: u8 = b'p';
+const PENDING: u8 = b'p';
+const GAP: u8 = b'g';
 
 /// A stream of a device in one ownership generation. The next owner gets a new, empty stream.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -51,6 +54,21 @@ pub struct PendingChunk {
     pub messages: Vec<u64>,
 }
 
+/// Record of a chunk, without its ciphertext.
+pub(super) struct ChunkHead {
+    pub(super) batch: SealedBatch,
+    pub(super) key: [u8; 32],
+    /// Zero while the chunk is pending.
+    pub(super) body: BodyId,
+}
+
+/// A run of sequences without chunks.
+pub(super) struct Gap {
+    pub(super) sequences: Range<u64>,
+    /// Whether an erasure made the gap, which then has one sequence and can have a remnant.
+    pub(super) is_erased: bool,
+}
+
 impl PrivateStream {
     pub(super) fn key(&self) -> Vec<u8> {
         [self.device.to_bytes(), self.name.id().to_bytes()].concat()
@@ -59,6 +77,32 @@ impl PrivateStream {
     pub(super) fn set_length(&self, chunks: u64, writes: &mut WriteBatch) {
         let value = [&chunks.to_le_bytes(), self.name.as_str().as_bytes()].concat();
         writes.put(Table::Single, &single(STREAM, &self.key()), value);
+    }
+}
+
+impl ChunkHead {
+    pub(super) fn put(&self, stream: &[u8], writes: &mut WriteBatch) {
+        writes.put(Table::Chunk, &numbered(stream, self.batch.chunk), self.to_bytes());
+    }
+
+    pub(super) fn to_bytes(&self) -> Vec<u8> {
+        [self.batch.to_bytes(), self.key.to_vec(), self.body.to_bytes()].concat()
+    }
+
+    pub(super) fn parse(value: &[u8]) -> Result<Self, StoreError> {
+        let what = "a private chunk";
+        let (batch, rest) = split(value, what)?;
+        let (key, rest) = split_array(rest, what)?;
+        Ok(Self { batch, key, body: split(rest, what)?.0 })
+    }
+}
+
+impl Gap {
+    pub(super) fn put(&self, stream: &[u8], writes: &mut WriteBatch) {
+        let Range { start, end } = self.sequences;
+        let mut value = [start, end].map(u64::to_le_bytes).concat();
+        value.extend(self.is_erased.then_some(1));
+        writes.put(Table::Single, &numbered(&single(GAP, stream), end - 1), value);
     }
 }
 
@@ -181,7 +225,7 @@ impl PrivateStore {
         Ok(())
     }
 
-    pub(super) fn notify(&self, stream: &[u8]) {
+    fn notify(&self, stream: &[u8]) {
         for followers in [&self.followers, &self.copiers] {
             let followers = followers.lock().unwrap_or_else(PoisonError::into_inner);
             followers.get(stream).into_iter().for_each(|followers| followers.send_replace(()));
@@ -191,7 +235,7 @@ impl PrivateStore {
     /// Returns all streams that have chunks.
     pub async fn streams(&self) -> Result<Vec<PrivateStream>, StoreError> {
         let found = self.records.query(|records| records.all(STREAM)).await?;
-        found.iter().map(|(key, value)| super::listing::decode_stream(key, value)).collect()
+        found.iter().map(|(key, value)| decode_stream(key, value)).collect()
     }
 
     /// Deletes all chunks and keys of a stream. Returns false if a chunk is pending: acknowledged
@@ -257,47 +301,125 @@ impl PrivateStore {
     pub(in crate::access) fn follow_for_copy(&self, stream: &PrivateStream) -> watch::Receiver<()> {
         subscribe(&self.copiers, stream)
     }
-}
 
-fn subscribe(followers: &Followers, stream: &PrivateStream) -> watch::Receiver<()> {
-    let mut followers = followers.lock().unwrap_or_else(PoisonError::into_inner);
-    followers.retain(|_, sender| !sender.is_closed());
-    followers.entry(stream.key()).or_insert_with(|| watch::channel(()).0).subscribe()
-}
-
-pub(super) fn encode_pending(sequence: u64, messages: &[u64]) -> Vec<u8> {
-    [sequence].iter().chain(messages).copied().flat_map(u64::to_le_bytes).collect()
-}
-
-/// Decodes the sequence and the messages of a pending chunk.
-pub(super) fn parse_pending(value: &[u8]) -> Result<(u64, Vec<u64>), StoreError> {
-    let (sequence, rest) = split_array(value, "a pending chunk")?;
-    let messages = rest.as_chunks().0.iter().copied().map(u64::from_le_bytes);
-    Ok((u64::from_le_bytes(sequence), messages.collect()))
-}
-
-/// Record of a chunk, without its ciphertext.
-pub(super) struct ChunkHead {
-    pub(super) batch: SealedBatch,
-    pub(super) key: [u8; 32],
-    /// Zero while the chunk is pending.
-    pub(super) body: BodyId,
-}
-
-impl ChunkHead {
-    pub(super) fn put(&self, stream: &[u8], writes: &mut WriteBatch) {
-        writes.put(Table::Chunk, &numbered(stream, self.batch.chunk), self.to_bytes());
+    /// Makes `next` the lowest sequence of the next chunk. Returns the skipped sequences. The call
+    /// must not overlap with [`Self::seal`] for the same stream.
+    pub async fn skip_to(
+        &self,
+        stream: &PrivateStream,
+        next: u64,
+    ) -> Result<Range<u64>, StoreError> {
+        let _erasing = self.erasing.read().await;
+        let gap = self.length(stream).await?..next;
+        if !gap.is_empty() {
+            let mut writes = WriteBatch::default();
+            Gap { sequences: gap.clone(), is_erased: false }.put(&stream.key(), &mut writes);
+            stream.set_length(next, &mut writes);
+            self.writer.write(writes).await?;
+            self.notify(&stream.key());
+        }
+        Ok(gap)
     }
 
-    pub(super) fn to_bytes(&self) -> Vec<u8> {
-        [self.batch.to_bytes(), self.key.to_vec(), self.body.to_bytes()].concat()
+    /// Returns the first sequence from `sequence` on that is neither deleted nor in a gap.
+    pub async fn next_kept(
+        &self,
+        stream: &PrivateStream,
+        sequence: u64,
+    ) -> Result<u64, StoreError> {
+        let key = stream.key();
+        let mut next = self.first(stream).await?.max(sequence);
+        let read = move |records: &Records| {
+            while let Some(gap) = records.gap_around(&key, next)? {
+                next = gap.sequences.end;
+            }
+            Ok(next)
+        };
+        self.records.query(read).await
     }
 
-    pub(super) fn parse(value: &[u8]) -> Result<Self, StoreError> {
-        let what = "a private chunk";
-        let (batch, rest) = split(value, what)?;
-        let (key, rest) = split_array(rest, what)?;
-        Ok(Self { batch, key, body: split(rest, what)?.0 })
+    /// Returns the runs of sequences that a restore has lost, and that end after `first`.
+    #[doc(hidden)]
+    pub async fn lost(
+        &self,
+        stream: &PrivateStream,
+        first: u64,
+    ) -> Result<Vec<Range<u64>>, StoreError> {
+        let key = stream.key();
+        let read = move |records: &Records| {
+            let mut lost = Vec::new();
+            let mut next = first;
+            while let Some(gap) = records.gap_from(&key, next)? {
+                next = gap.sequences.end;
+                if !gap.is_erased {
+                    lost.push(gap.sequences);
+                }
+            }
+            Ok(lost)
+        };
+        self.records.query(read).await
+    }
+
+    /// Returns the number of the first message of each pending chunk.
+    pub async fn pending_messages(&self) -> Result<Vec<u64>, StoreError> {
+        let pending = self.records.query(|records| records.all(PENDING)).await?;
+        let first = |(_, value): &(_, bytes::Bytes)| Ok(parse_pending(value)?.1.first().copied());
+        pending.iter().filter_map(|record| first(record).transpose()).collect()
+    }
+
+    /// Turns each pending chunk that begins with one of `messages` into a gap. Without its messages
+    /// a chunk never becomes final, and readers would wait for that chunk for ever.
+    pub async fn abandon(&self, messages: &[u64]) -> Result<(), StoreError> {
+        let mut writes = WriteBatch::default();
+        for (key, value) in self.records.query(|records| records.all(PENDING)).await? {
+            let (sequence, own) = parse_pending(&value)?;
+            if let Some((stream, _)) = key.split_last_chunk::<8>()
+                && own.first().is_some_and(|first| messages.contains(first))
+            {
+                writes.remove(Table::Single, &single(PENDING, &key));
+                writes.remove(Table::Chunk, &numbered(stream, sequence));
+                writes.remove(Table::Ciphertext, &numbered(stream, sequence));
+                Gap { sequences: sequence..sequence + 1, is_erased: false }
+                    .put(stream, &mut writes);
+            }
+        }
+        self.writer.write(writes).await
+    }
+
+    /// Returns one stream of the device that follows `after`, or of the first device. Each
+    /// generation counts as a device.
+    pub async fn next_device(
+        &self,
+        after: Option<AccountRef>,
+    ) -> Result<Option<PrivateStream>, StoreError> {
+        // Above each stream id, which has 32 bytes.
+        let from = after.map(|device| [device.to_bytes(), vec![u8::MAX; 33]].concat());
+        Ok(self.streams_from(&from.unwrap_or_default(), 1).await?.pop())
+    }
+
+    /// Returns the next streams of `device`. An empty page ends the list.
+    pub async fn streams_of(
+        &self,
+        device: AccountRef,
+        after: Option<&PrivateStream>,
+    ) -> Result<Vec<PrivateStream>, StoreError> {
+        let from = after.map_or_else(|| device.to_bytes(), |last| [last.key(), vec![0]].concat());
+        let mut page = self.streams_from(&from, PAGE).await?;
+        page.retain(|stream| stream.device == device);
+        Ok(page)
+    }
+
+    async fn streams_from(
+        &self,
+        from: &[u8],
+        limit: usize,
+    ) -> Result<Vec<PrivateStream>, StoreError> {
+        let from = single(STREAM, from);
+        let found = self.records.query(move |all| all.0.list(Table::Single, &from, limit)).await?;
+        let streams = found.iter().map_while(|(key, value)| {
+            key.strip_prefix(&[STREAM]).map(|key| decode_stream(key, value))
+        });
+        streams.collect()
     }
 }
 
@@ -330,5 +452,104 @@ impl Records {
         }
         let head = self.head(stream, sequence)?;
         Ok(Some((head.ok_or(StoreError::Damaged { what })?, messages)))
+    }
+
+    /// Returns the gap that contains `sequence`.
+    pub(super) fn gap_around(
+        &self,
+        stream: &[u8],
+        sequence: u64,
+    ) -> Result<Option<Gap>, StoreError> {
+        Ok(self.gap_from(stream, sequence)?.filter(|gap| gap.sequences.contains(&sequence)))
+    }
+
+    /// Adds the removal of all gaps and remnants of a stream to `writes`.
+    fn remove_gaps(&self, stream: &[u8], mut writes: WriteBatch) -> Result<WriteBatch, StoreError> {
+        let mut next = 0;
+        while let Some(gap) = self.gap_from(stream, next)? {
+            next = gap.sequences.end;
+            remove_gap(stream, next, &mut writes);
+            remove_chunk(stream, next - 1, &mut writes);
+        }
+        Ok(writes)
+    }
+
+    /// Returns the first gap that ends after `sequence`.
+    fn gap_from(&self, stream: &[u8], sequence: u64) -> Result<Option<Gap>, StoreError> {
+        let Some(value) = self.first_from(&single(GAP, stream), sequence)? else { return Ok(None) };
+        let (start, rest) = split_array(&value, "a gap")?;
+        let (end, rest) = split_array(rest, "a gap")?;
+        let sequences = u64::from_le_bytes(start)..u64::from_le_bytes(end);
+        Ok(Some(Gap { sequences, is_erased: !rest.is_empty() }))
+    }
+}
+
+fn subscribe(followers: &Followers, stream: &PrivateStream) -> watch::Receiver<()> {
+    let mut followers = followers.lock().unwrap_or_else(PoisonError::into_inner);
+    followers.retain(|_, sender| !sender.is_closed());
+    followers.entry(stream.key()).or_insert_with(|| watch::channel(()).0).subscribe()
+}
+
+pub(super) fn encode_pending(sequence: u64, messages: &[u64]) -> Vec<u8> {
+    [sequence].iter().chain(messages).copied().flat_map(u64::to_le_bytes).collect()
+}
+
+/// Decodes the sequence and the messages of a pending chunk.
+pub(super) fn parse_pending(value: &[u8]) -> Result<(u64, Vec<u64>), StoreError> {
+    let (sequence, rest) = split_array(value, "a pending chunk")?;
+    let messages = rest.as_chunks().0.iter().copied().map(u64::from_le_bytes);
+    Ok((u64::from_le_bytes(sequence), messages.collect()))
+}
+
+/// Adds the removal of the gap that ends before the sequence `end` to `writes`.
+pub(super) fn remove_gap(stream: &[u8], end: u64, writes: &mut WriteBatch) {
+    writes.remove(Table::Single, &numbered(&single(GAP, stream), end - 1));
+}
+
+/// Decodes the record of a stream. `key` is without its kind.
+fn decode_stream(key: &[u8], value: &[u8]) -> Result<PrivateStream, StoreError> {
+    let what = "a private stream";
+    let name = str::from_utf8(split_array::<8>(value, what)?.1).ok();
+    let name = name.and_then(|name| StreamName::parse(name).ok());
+    Ok(PrivateStream {
+        device: split(key, what)?.0,
+        name: name.ok_or(StoreError::Damaged { what })?,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use weft_core::{address::Address, digest::KeyId};
+
+    use super::*;
+    use crate::store::{MemoryStore, Store as _, WriteBatch};
+
+    #[tokio::test]
+    async fn pages_have_each_stream_once_under_its_device() {
+        let (records, mut writes) = (Arc::new(MemoryStore::default()), WriteBatch::default());
+        for (generation, count) in [(1, 2), (2, PAGE + 1), (3, 1)] {
+            let device = AccountRef { address: Address::of(KeyId([7; 32])), generation };
+            for number in 0..count {
+                let name = StreamName::parse(&format!("d/{number}")).unwrap();
+                let value = [&[0; 8], name.as_str().as_bytes()].concat();
+                let key = single(STREAM, &PrivateStream { device, name }.key());
+                writes.put(Table::Single, &key, value);
+            }
+        }
+        writes.put(Table::Single, &[STREAM + 1], vec![0]);
+        records.write(&writes).unwrap();
+        let (store, mut pages, mut device) = (PrivateStore::open(records), Vec::new(), None);
+        while let Some(first) = store.next_device(device).await.unwrap() {
+            device = Some(first.device);
+            let mut page = store.streams_of(first.device, None).await.unwrap();
+            while !page.is_empty() {
+                pages.push(page.clone());
+                page = store.streams_of(first.device, page.last()).await.unwrap();
+            }
+        }
+        assert_eq!(Vec::from_iter(pages.iter().map(Vec::len)), [2, PAGE, 1, 1]);
+        assert_eq!(pages.concat(), store.streams().await.unwrap());
     }
 }

@@ -11,12 +11,11 @@ use weft_core::{codec::Encode as _, device::AccountRef, digest::BodyId, time::Ti
 
 use super::{
     PrivateStore, PrivateStream, Records,
-    chunks::{ChunkHead, STREAM, encode_pending},
-    erasures::{ERASURES, put_remnant},
-    gaps::Gap,
-    layout::NUMBERS,
+    chunks::{ChunkHead, Gap, STREAM, encode_pending},
+    deletion::{ERASURES, put_remnant},
+    index::NUMBERS,
     numbered,
-    parts::damaged,
+    reads::damaged,
     single, split_array,
 };
 use crate::{

@@ -23,7 +23,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use bytes::Bytes;
 
 use self::block::{BLOCK_CHUNKS, Block, SmallChunk};
-use super::{chunks::ChunkHead, end_of, numbered, segments::PIECE_BYTES, single};
+use super::{chunks::ChunkHead, end_of, index::PIECE_BYTES, numbered, single};
 use crate::{
     seal,
     store::{Store, StoreError, Table, WriteBatch},

@@ -21,7 +21,7 @@ use super::{StreamKey, split_numbered};
 use crate::{
     access::store::{
         chunks::{encode_pending, parse_pending},
-        layout::NUMBERS,
+        index::NUMBERS,
         numbered, single,
     },
     store::{Store, StoreError, Table, WriteBatch},

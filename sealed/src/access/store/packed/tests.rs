@@ -13,7 +13,7 @@ use super::*;
 use crate::{
     access::{
         blinding::blinding_of,
-        store::{chunks::encode_pending, layout::NUMBERS},
+        store::{chunks::encode_pending, index::NUMBERS},
     },
     store::MemoryStore,
 };
