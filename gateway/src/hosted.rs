@@ -21,9 +21,10 @@ use weft_core::{
     digest::{BodyId, NodeId},
     tx::StreamName,
 };
-use weft_market::{access::PrivateStore, store::FjallStore};
+use weft_market::store::FjallStore;
+use weft_sealed::access::PrivateStore;
 
-pub use weft_market::access::TokenRules;
+pub use weft_sealed::access::TokenRules;
 
 use self::access::HostRules;
 pub use self::access::{

@@ -11,7 +11,7 @@ use std::{
 
 use tokio::sync::watch;
 use weft_core::{market::batch::Reading, time::Time, tx::ContentType};
-use weft_market::access::FleetReading;
+use weft_sealed::access::FleetReading;
 
 use super::{ReportedStreams, consent::device_name, reported::DerivedReport};
 use crate::{

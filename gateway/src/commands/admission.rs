@@ -16,7 +16,7 @@ use weft_client::host::commands::{
     Command, CommandEntry, CommandReport, CommandResult, GENERATED_ID,
 };
 use weft_core::address::Address;
-use weft_market::access::StoredCommand;
+use weft_sealed::access::StoredCommand;
 
 use super::{
     CommandRefusal, Commands, Sender,

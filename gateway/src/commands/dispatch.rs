@@ -12,7 +12,7 @@ use tokio::{
 };
 use weft_client::host::commands::{Command, CommandEntry, CommandReport, CommandResult};
 use weft_core::device::Actions;
-use weft_market::access::{PrivateStore, Receipt, StoredCommand};
+use weft_sealed::access::{PrivateStore, Receipt, StoredCommand};
 use weft_tls::wait_until_set;
 
 use super::{

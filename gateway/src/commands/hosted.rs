@@ -6,7 +6,7 @@ use std::sync::{Arc, Weak};
 
 use weft_client::host::commands::{Command, CommandEntry, CommandReport, CommandResult};
 use weft_core::{address::Address, digest::BodyId};
-use weft_market::access::{Receipt, ReceiptLog};
+use weft_sealed::access::{Receipt, ReceiptLog};
 
 use super::{Commands, Sender, dispatch::decode};
 

@@ -36,7 +36,7 @@ use tokio::{
 };
 use weft_client::host::NodeClient;
 use weft_core::address::Address;
-use weft_market::access::{PrivateStore, ReceiptLog};
+use weft_sealed::access::{PrivateStore, ReceiptLog};
 use weft_tls::wait_until_set;
 
 use self::{
@@ -171,7 +171,7 @@ impl Commands {
         self.chunks.open().await.map_err(|error| self.storage_refusal(&error))
     }
 
-    fn storage_refusal(&self, error: &weft_market::store::StoreError) -> CommandRefusal {
+    fn storage_refusal(&self, error: &weft_sealed::store::StoreError) -> CommandRefusal {
         tracing::error!(cause = self.chunks.report(error), "cannot use the log of commands");
         CommandRefusal::Storage
     }

@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use weft_client::host::commands::{Command, CommandSummary};
 use weft_core::{device::AccountRef, time::Span};
-use weft_market::access::ReceiptLog;
 use weft_registry::{CommandDefinition, DeviceCommands};
+use weft_sealed::access::ReceiptLog;
 
 use super::{
     CommandRefusal, Commands, Sender,

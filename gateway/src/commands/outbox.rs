@@ -17,7 +17,7 @@ use tokio::{
     time::Instant,
 };
 use weft_client::host::commands::{Command, CommandReport, CommandResult};
-use weft_market::access::ReceiptLog;
+use weft_sealed::access::ReceiptLog;
 
 use super::{CommandRefusal, Commands, Sender, order::Message};
 use crate::{device::DeviceName, ingest::secrets::mask_answer, lock::lock};

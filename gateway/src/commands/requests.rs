@@ -10,7 +10,7 @@ use weft_core::{
     codec::{Decode as _, Encode as _},
     keys::HostVerifier,
 };
-use weft_market::access::{ReceiptLog, Response};
+use weft_sealed::access::{ReceiptLog, Response};
 
 use super::{CommandRefusal, Commands, Sender, dispatch::decode};
 use crate::device::parse_address;

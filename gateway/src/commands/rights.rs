@@ -15,7 +15,7 @@ use weft_core::{
     digest::{BodyId, KeyId},
     time::{Span, Time},
 };
-use weft_market::access::ReceiptLog;
+use weft_sealed::access::ReceiptLog;
 
 use super::{CommandRefusal, limits::LimitKey};
 use crate::hosted::EndedGrants;

@@ -63,8 +63,8 @@ impl From<queue::StoreError> for EpcisError {
     }
 }
 
-impl From<weft_market::store::StoreError> for EpcisError {
-    fn from(error: weft_market::store::StoreError) -> Self {
+impl From<weft_sealed::store::StoreError> for EpcisError {
+    fn from(error: weft_sealed::store::StoreError) -> Self {
         Self::Storage(error.to_string())
     }
 }

@@ -21,7 +21,7 @@ use weft_core::{
     time::{Backoff, Time},
 };
 use weft_keys::{Key, Location};
-use weft_market::{
+use weft_sealed::{
     access::{
         AccessClient, AccessClientError, ChunkEvent, ChunkQuery, Denial, Query, ReleasedChunk,
         Request,

@@ -11,7 +11,7 @@ use std::{
 
 use tokio::{task::JoinSet, time::sleep};
 use weft_core::{device::AccountRef, tx::StreamName};
-use weft_market::access::{LocalChunk, PrivateStream};
+use weft_sealed::access::{LocalChunk, PrivateStream};
 
 use super::{
     Context, EpcisError,

@@ -13,7 +13,7 @@ use weft_core::{
     time::Backoff,
     tx::{ContentType, Data},
 };
-use weft_market::drive::LedgerError;
+use weft_sealed::ledger_error::LedgerError;
 
 use super::{
     Context, EpcisError, blocking,

@@ -18,7 +18,7 @@ use weft_core::{
     address::{Address, NetworkKind},
     device::AccountRef,
 };
-use weft_market::access::PrivateStream;
+use weft_sealed::access::PrivateStream;
 use weft_tls::wait_until_set;
 
 use super::{Company, Context, EpcisError, blocking, store::TraceStore};

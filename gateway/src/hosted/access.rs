@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use axum::{extract::Request, http::header::AUTHORIZATION};
 use weft_core::{address::Address, time::Time};
-pub use weft_market::access::TokenGroup;
-use weft_market::access::{Denial, PrivateStore, Query, QueryToken, SignedRequest};
+pub use weft_sealed::access::TokenGroup;
+use weft_sealed::access::{Denial, PrivateStore, Query, QueryToken, SignedRequest};
 
 use crate::{
     agreements::ReportedStreams,

@@ -17,7 +17,7 @@ use weft_core::{
     tx::{ContentType, StreamName},
 };
 use weft_influxql::stream_name::split_policy;
-use weft_market::access::PrivateStream;
+use weft_sealed::access::PrivateStream;
 
 use super::{Ingest, secrets, submission::mapped_topic};
 use crate::{

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use weft_core::{device::AccountRef, market::batch::Reading, time::Time, tx::StreamName};
-use weft_market::access::FleetReading;
+use weft_sealed::access::FleetReading;
 
 use crate::{
     agreements::ReportedStreams,

@@ -6,7 +6,7 @@
 use std::{collections::BTreeMap, ops::Range};
 
 use weft_core::{device::AccountRef, time::Time};
-use weft_market::access::{ChunkMessages, PrivateStream};
+use weft_sealed::access::{ChunkMessages, PrivateStream};
 
 use super::{LiveReading, StreamFilter, reader::LiveReader};
 use crate::{private::QueryError, queue::Content};

@@ -3,7 +3,7 @@
 //! Unlike a session, these reads do not end the proof interval of a stream.
 
 use weft_core::device::AccountRef;
-use weft_market::access::{PrivateStream, Response};
+use weft_sealed::access::{PrivateStream, Response};
 
 use super::{LiveError, LiveReadings};
 

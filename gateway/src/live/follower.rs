@@ -15,7 +15,7 @@ use tokio::{
     sync::broadcast::{Receiver, error::RecvError},
     task::JoinHandle,
 };
-use weft_market::access::PrivateStream;
+use weft_sealed::access::PrivateStream;
 
 use super::{
     LiveError, LiveReading, LiveReadings, StreamFilter,

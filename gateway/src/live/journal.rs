@@ -15,7 +15,7 @@ use weft_core::{
     market::batch::{Chunk, Reading},
     tx::StreamName,
 };
-use weft_market::access::{PrivateStore, PrivateStream};
+use weft_sealed::access::{PrivateStore, PrivateStream};
 
 use super::{LiveError, LiveQuery, LiveReadings, LiveRow, reader::LiveReader, selection};
 use crate::{

@@ -43,7 +43,7 @@ use weft_core::{
     address::Address, device::AccountRef, market::batch::Reading, time::Time, tx::StreamName,
 };
 use weft_formats::{Decoded, series::Selector};
-use weft_market::access::{PrivateStore, PrivateStream};
+use weft_sealed::access::{PrivateStore, PrivateStream};
 use weft_series::FurtherSeries;
 
 use self::reader::LiveReader;

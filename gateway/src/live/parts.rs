@@ -5,7 +5,7 @@
 
 use std::{ops::Range, sync::Arc};
 
-use weft_market::access::{PrivateStream, StreamLayout};
+use weft_sealed::access::{PrivateStream, StreamLayout};
 
 use super::{LiveError, LiveQuery, LiveReadings, LiveRow, reader::LiveReader};
 use crate::private::{

@@ -6,7 +6,7 @@
 use std::{collections::BTreeSet, iter, ops::Range};
 
 use weft_core::time::Time;
-use weft_market::access::{ChunkMessages, PrivateStore, PrivateStream, StreamLayout};
+use weft_sealed::access::{ChunkMessages, PrivateStore, PrivateStream, StreamLayout};
 
 use super::{JOURNAL_DEVICE, LiveReading, LiveReadings, device_name, journal::JOURNAL_SENDER};
 use crate::{

@@ -2,7 +2,7 @@
 
 use tokio::task::spawn_blocking;
 use weft_core::time::Time;
-use weft_market::access::PrivateStream;
+use weft_sealed::access::PrivateStream;
 use weft_series::{
     Selector,
     repeats::{RepeatFinder, Version},

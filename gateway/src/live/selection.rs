@@ -3,7 +3,7 @@
 use std::{cmp::Reverse, collections::BTreeMap, ops::Range};
 
 use weft_formats::Decoded;
-use weft_market::access::{PrivateStream, StreamLayout};
+use weft_sealed::access::{PrivateStream, StreamLayout};
 use weft_series::{RowId, Tags};
 
 use super::{LiveError, LivePage, LiveQuery, LiveRow, reader::LiveReader};

@@ -7,7 +7,7 @@ use std::{collections::BTreeMap, ops::Range};
 
 use weft_core::market::batch::Reading;
 use weft_formats::Decoded;
-use weft_market::access::{ErasureFilter, PrivateStore};
+use weft_sealed::access::{ErasureFilter, PrivateStore};
 
 use super::{LiveError, LiveReadings, reader::LiveReader};
 use crate::private::{QueryError, series::Scope};

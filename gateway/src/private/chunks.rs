@@ -24,9 +24,10 @@ use weft_core::{
     time::Time,
     tx::{ContentType, StreamName},
 };
-use weft_market::{
+use weft_market::store::FjallStore;
+use weft_sealed::{
     access::{AccessService, FLEET_BYTES_MAX, PendingChunk, PrivateStore, PrivateStream},
-    store::{FjallStore, StoreError as ChunkError},
+    store::StoreError as ChunkError,
 };
 use weft_tls::wait_until_set;
 

@@ -12,7 +12,7 @@ use weft_core::{
     device::AccountRef,
     time::{Span, Time},
 };
-use weft_market::{access::Deletion, store::StoreError};
+use weft_sealed::{access::Deletion, store::StoreError};
 
 use super::{ChunkConsumer, upkeep::Upkeep};
 use crate::{device::REGISTRY_POLL_PERIOD, lock::lock, queue::CurrentStore, tick::next_tick};

@@ -7,7 +7,7 @@
 //! ```
 //!
 //! **Invariant: a reading of a private device leaves the gateway only in a session of
-//! `weft_market::access`,** as an EPCIS event to its own company, or as a [live
+//! `weft_sealed::access`,** as an EPCIS event to its own company, or as a [live
 //! reading](crate::live) of a site. The queue record marks the reading, so no later change of a
 //! file publishes it.
 

@@ -7,7 +7,7 @@ use std::{collections::BTreeMap, error::Error, sync::Arc};
 
 use tokio::{runtime::Handle, task::spawn_blocking};
 use weft_core::{codec::Encode as _, device::AccountRef};
-use weft_market::access::{Deletion, PrivateStore, PrivateStream};
+use weft_sealed::access::{Deletion, PrivateStore, PrivateStream};
 
 use crate::{
     device::EventStream,

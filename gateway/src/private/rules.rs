@@ -17,11 +17,11 @@ use weft_core::{
     time::{Span, Time},
     tx::StreamName,
 };
-use weft_market::{
+use weft_registry::{ErasedSpan, RegistryError, Retention, Retentions, parse_address};
+use weft_sealed::{
     access::{Erasure, PrivateStore},
     store::StoreError,
 };
-use weft_registry::{ErasedSpan, RegistryError, Retention, Retentions, parse_address};
 
 use crate::{device::FileWatch, lock::lock};
 

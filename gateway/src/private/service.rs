@@ -15,12 +15,12 @@ use weft_core::{
     keys::HostVerifier,
     time::{Span, Time},
 };
-use weft_market::{
+use weft_sealed::{
     access::{
         AccessHost, AccessService, Denial, LedgerView, Request, SignedRequest, TokenGroup,
         TokenRules,
     },
-    drive::{LedgerError, LedgerFuture},
+    ledger_error::{LedgerError, LedgerFuture},
 };
 use weft_tls::wait_until_set;
 

@@ -5,7 +5,7 @@
 
 use weft_core::market::batch::{CHUNK_BYTES_MAX, Reading};
 use weft_formats::signed::{Message, Signatures};
-use weft_market::access::PrivateStream;
+use weft_sealed::access::PrivateStream;
 
 use super::chunk_stream;
 use crate::{

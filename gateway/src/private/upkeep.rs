@@ -12,7 +12,7 @@ use weft_core::{
     time::{Span, Time},
     tx::ContentType,
 };
-use weft_market::{
+use weft_sealed::{
     access::{AccessHost as _, PrivateStore, PrivateStream, ROOT_STREAM, ReceiptRoot},
     store::StoreError,
 };

@@ -23,7 +23,7 @@ use std::{
 };
 
 use weft_core::time::Time;
-use weft_market::access::FLEET_READINGS_MAX;
+use weft_sealed::access::FLEET_READINGS_MAX;
 
 pub(crate) use self::bundles::ScheduledMember;
 use self::{bundles::Traffic, interval::Gathered};

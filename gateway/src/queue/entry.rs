@@ -12,7 +12,7 @@ use weft_core::{
     tx::{Bundle, ContentType, StreamName},
     units::Sequence,
 };
-use weft_market::access::{FLEET_READINGS_MAX, FleetReading};
+use weft_sealed::access::{FLEET_READINGS_MAX, FleetReading};
 
 use crate::{
     device::{DeviceName, NAME_BYTES_MAX},

@@ -16,7 +16,7 @@ use weft_core::{
     time::Time,
     tx::StreamName,
 };
-use weft_market::access::PrivateStream;
+use weft_sealed::access::PrivateStream;
 
 use super::{
     Store, StoreError, WriteBatch,

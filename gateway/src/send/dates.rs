@@ -10,7 +10,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 use weft_client::host::ClockComparison;
 use weft_core::time::Time;
-use weft_market::access::FleetReading;
+use weft_sealed::access::FleetReading;
 
 use super::Sender;
 use crate::{

@@ -15,7 +15,7 @@ use std::{collections::BTreeMap, ops::Range};
 use tokio::task::spawn_blocking;
 use weft_client::host::ClientError;
 use weft_core::{digest::BodyId, tx::StreamName, units::Sequence};
-use weft_market::{
+use weft_sealed::{
     access::{PrivateStream, ReceiptRoot},
     store::StoreError as ChunkError,
 };

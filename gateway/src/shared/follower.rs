@@ -14,7 +14,7 @@ use weft_core::{
     tx::StreamName,
 };
 use weft_formats::Decoded;
-use weft_market::access::ChunkMessages;
+use weft_sealed::access::ChunkMessages;
 
 use super::{SharedCopies, SharedDevice, VisibleStream};
 use crate::{

@@ -15,8 +15,8 @@ use tokio::{
 use weft_client::host::{NameScope, StreamPattern, content::signed::Demand, machine_time};
 use weft_core::{digest::BodyId, tx::StreamName};
 use weft_gateway::shared::SharedDevice;
-use weft_market::access::Deletion;
 use weft_sdk::{Error, query::is_sealed, site::api::CopyState};
+use weft_sealed::access::Deletion;
 
 use super::{
     catalog::{Catalog, Comparison, CopyRecord},

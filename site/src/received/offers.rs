@@ -12,9 +12,9 @@ use weft_core::{
     digest::BodyId,
     time::Time,
 };
-use weft_market::access::ReadScope;
 use weft_registry::{DeviceName, parse_address};
 use weft_sdk::{Error, grants::is_share};
+use weft_sealed::access::ReadScope;
 
 use crate::{api, members::Member, site::Site};
 

@@ -16,9 +16,9 @@ use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 use weft_core::device::{Actions, Grant};
 use weft_gateway::{hosted::DeviceRights as _, shared::SharedDevice};
-use weft_market::access::ReadScope;
 use weft_registry::{DeviceRecord, parse_address};
 use weft_sdk::{Error, grants::is_share, site::sales::device_of};
+use weft_sealed::access::ReadScope;
 
 use super::{Descriptions, api::Description, stored::DESCRIPTIONS_MAX};
 use crate::{

@@ -7,7 +7,7 @@ use weft_core::{
     market::batch::{Chunk, SealLevel},
     tx::ContentType,
 };
-use weft_market::seal::{StreamSecret, seal};
+use weft_sealed::seal::{StreamSecret, seal};
 use weft_trace::{Entry, Query, Record};
 
 use super::*;

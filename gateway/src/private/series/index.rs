@@ -13,7 +13,7 @@ use std::{ops::Range, sync::Arc, time::Duration};
 use tokio::{sync::watch, task::spawn_blocking, time::sleep};
 use weft_core::codec::{Decode as _, Encode as _, Reader};
 use weft_formats::Rules;
-use weft_market::access::{PrivateStore, PrivateStream, SegmentHead, StreamLayout};
+use weft_sealed::access::{PrivateStore, PrivateStream, SegmentHead, StreamLayout};
 use weft_tls::wait_until_set;
 
 use super::{

@@ -37,7 +37,7 @@ use tokio::{
     task::spawn_blocking,
     time::timeout,
 };
-use weft_market::{
+use weft_sealed::{
     access::{AccessService, Denial, QueryToken, TokenQuery, TokenSession},
     store::StoreError,
 };

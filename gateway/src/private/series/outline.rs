@@ -13,7 +13,7 @@ use std::{
 
 use quick_cache::{Weighter, unsync::Cache};
 use weft_core::{address::Address, time::Time};
-use weft_market::access::{PrivateStream, StreamLayout};
+use weft_sealed::access::{PrivateStream, StreamLayout};
 use weft_series::Row;
 
 use super::{

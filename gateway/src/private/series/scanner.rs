@@ -7,7 +7,7 @@ use std::{ops::Range, time::Instant};
 use tokio::{runtime::Handle, sync::watch};
 use weft_core::{digest::BodyId, market::batch::Reading, time::Time, tx::StreamName};
 use weft_formats::Decoded;
-use weft_market::access::{PrivateStore, PrivateStream};
+use weft_sealed::access::{PrivateStore, PrivateStream};
 
 use super::{QUERY_TIME_MAX, QueryError};
 

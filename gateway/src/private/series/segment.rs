@@ -5,7 +5,7 @@
 
 use std::{iter, ops::Range, sync::Arc};
 
-use weft_market::access::SegmentHead;
+use weft_sealed::access::SegmentHead;
 
 use super::{catalog::Catalog, scanner::Found};
 

@@ -7,7 +7,7 @@ use std::{cell::RefCell, collections::BTreeSet, ops::Range, rc::Rc, sync::Arc};
 
 use weft_client::host::StreamFilter;
 use weft_core::{device::AccountRef, time::Time, tx::StreamName};
-use weft_market::access::{ReadableStream, TokenSession};
+use weft_sealed::access::{ReadableStream, TokenSession};
 use weft_series::{Blocks, SeriesGroup, Source, Tags, TimeSpan};
 
 use super::{

@@ -12,7 +12,7 @@ use weft_core::{
     market::batch::SealedBatch,
     tx::{ContentType, Data, StreamName, Transaction},
 };
-use weft_market::access::ReceiptRoot;
+use weft_sealed::access::ReceiptRoot;
 
 use super::{RestoreError, UnknownBodies, waiting::WaitingMessages};
 use crate::{

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use weft_core::{market::batch::SealedBatch, time::Time, tx::StreamName};
-use weft_market::access::PrivateStream;
+use weft_sealed::access::PrivateStream;
 
 use crate::{
     clock::Clock,
