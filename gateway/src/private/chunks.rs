@@ -221,6 +221,7 @@ impl ChunkStore {
             let opened = spawn_blocking(move || FjallStore::open_without_bill(&dir)).await;
             let store = opened.map_err(|error| ChunkError::Stopped { cause: error.to_string() })?;
             let store = PrivateStore::open(Arc::new(store?));
+            // Before the first read, because a restored store lacks the later erasures.
             self.rules.apply(&store).await.map(|()| store)
         };
         self.store.get_or_try_init(open).await
@@ -263,6 +264,7 @@ impl ChunkStore {
         now: Time,
     ) -> Result<PendingChunk, ChunkError> {
         let store = self.open().await?;
+        // Its batch can be on the ledger already, and a second chunk would repeat the readings.
         if let Some(chunk) = store.pending(stream, first.0).await? {
             return Ok(chunk);
         }

@@ -148,6 +148,7 @@ impl Upkeep<'_> {
                         continue;
                     }
                     let _deleting = self.chunks.deleting.lock().await;
+                    // First the mark, so that a crash leaves no deleted key without a purge.
                     self.store.mark_erased().await?;
                     if self.store.erase(stream).await? {
                         let stream = &stream.name;

@@ -82,10 +82,12 @@ impl Finding {
             Verdict::Doubtful(_) if self.key != last_key => return Err(refuse(Fault::Key)),
             _ => {}
         }
+        // The claim proves that the device has this account, so it needs no pin.
         let is_other = pin.is_some_and(|pin| pin.token == token && pin.issuer != self.issuer);
         if is_other && self.issuer != body.device.address {
             return Err(refuse(Fault::OtherSigner));
         }
+        // Not `SequenceUsed`: firmware would sign the readings again, which may be stored already.
         match used {
             Some(used) if !used.used.is_fresh(self.sequence) => Err(refuse(Fault::Pruned)),
             _ => Ok(None),

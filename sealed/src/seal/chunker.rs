@@ -52,7 +52,7 @@ const HOUR_MS: u64 = 3_600_000;
 /// Groups readings into chunks.
 #[derive(Debug)]
 pub struct Chunker {
-    cut: ChunkLimits,
+    limits: ChunkLimits,
     readings: Vec<Reading>,
     bytes: usize,
     bytes_max: usize,
@@ -64,12 +64,12 @@ pub struct Chunker {
 
 impl Chunker {
     /// Creates an empty chunker.
-    pub fn new(cut: ChunkLimits) -> Result<Self, ChunkerError> {
-        if cut.count == 0 || cut.count > CHUNK_READINGS_MAX {
-            return Err(ChunkerError::Count { actual: cut.count });
+    pub fn new(limits: ChunkLimits) -> Result<Self, ChunkerError> {
+        if limits.count == 0 || limits.count > CHUNK_READINGS_MAX {
+            return Err(ChunkerError::Count { actual: limits.count });
         }
         Ok(Self {
-            cut,
+            limits,
             readings: Vec::new(),
             bytes: CHUNK_HEAD_BYTES,
             bytes_max: CHUNK_BYTES_MAX,
@@ -81,14 +81,14 @@ impl Chunker {
     /// Leaves room for a blinding in each chunk.
     #[doc(hidden)]
     pub fn reserve_blinding(&mut self) {
-        self.cut.count = self.cut.count.min(CHUNK_READINGS_MAX - 1);
+        self.limits.count = self.limits.count.min(CHUNK_READINGS_MAX - 1);
         self.bytes_max = CHUNK_BYTES_MAX - READING_HEAD_BYTES - BLINDING_BYTES;
     }
 
     /// Sets the number of readings that completes a chunk, which leaves room for a blinding.
     #[doc(hidden)]
     pub fn set_count(&mut self, count: usize) {
-        self.cut.count = count.clamp(1, CHUNK_READINGS_MAX - 1);
+        self.limits.count = count.clamp(1, CHUNK_READINGS_MAX - 1);
     }
 
     /// Sets the number of readings from which a chunk ends with the hour of its last reading.
@@ -107,11 +107,11 @@ impl Chunker {
         let length = READING_HEAD_BYTES + actual;
         let begins_chunk = self.bytes + length > self.bytes_max || self.is_after_hour(&reading);
         let full = begins_chunk.then(|| self.take()).flatten();
-        self.due.get_or_insert(now + self.cut.within);
+        self.due.get_or_insert(now + self.limits.within);
         self.bytes += length;
         self.readings.push(reading);
         // If both are complete, the second chunk waits for the next reading or for its deadline.
-        let is_full = self.readings.len() >= self.cut.count;
+        let is_full = self.readings.len() >= self.limits.count;
         Ok(full.or_else(|| is_full.then(|| self.take()).flatten()))
     }
 
@@ -124,7 +124,7 @@ impl Chunker {
     /// Whether the current chunk has room for all `readings`, by count and hour.
     #[doc(hidden)]
     pub fn has_room(&self, readings: &[Reading]) -> bool {
-        self.readings.len() + readings.len() <= self.cut.count
+        self.readings.len() + readings.len() <= self.limits.count
             && !readings.first().is_some_and(|first| self.is_after_hour(first))
     }
 
@@ -132,10 +132,10 @@ impl Chunker {
     /// complete. The caller keeps it within the limits of the ledger.
     #[doc(hidden)]
     pub fn push_together(&mut self, now: Time, readings: &[Reading]) -> bool {
-        self.due.get_or_insert(now + self.cut.within);
+        self.due.get_or_insert(now + self.limits.within);
         self.bytes += readings.iter().map(|it| READING_HEAD_BYTES + it.bytes.len()).sum::<usize>();
         self.readings.extend_from_slice(readings);
-        self.readings.len() >= self.cut.count
+        self.readings.len() >= self.limits.count
     }
 
     /// Time at which [`Self::cut_due`] returns a chunk.

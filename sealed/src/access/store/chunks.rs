@@ -240,6 +240,9 @@ impl PrivateStore {
 
     /// Deletes all chunks and keys of a stream. Returns false if a chunk is pending: acknowledged
     /// readings are posted first.
+    ///
+    /// The index goes first, because it has the values too. The chunks go from the newest on, and
+    /// the record of the stream last. So after a crash, the stream is still listed for a next call.
     pub async fn erase(&self, stream: &PrivateStream) -> Result<bool, StoreError> {
         loop {
             let _erasing = self.erasing.write().await;

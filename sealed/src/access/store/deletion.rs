@@ -100,6 +100,7 @@ impl PrivateStore {
         device: AccountRef,
         erasures: &[Erasure],
     ) -> Result<bool, StoreError> {
+        // The lock waits for running reads, which have not seen these erasures.
         let _rewriting = self.rewriting.write().await;
         let mut all = self.records.query(move |records| records.erasures(device)).await?;
         let count = all.len();
@@ -287,6 +288,7 @@ impl Records {
         let found = self.0.read(Table::Single, &single(SWEPT, &stream.key()))?;
         let Some(value) = found else { return Ok((spans, 0)) };
         let (swept, rest) = split_array(&value, "a sweep")?;
+        // A new erasure can touch each chunk, so it starts the sweep again.
         let is_current = u64::from_le_bytes(split_array(rest, "a sweep")?.0) == spans.len() as u64;
         Ok((spans, if is_current { u64::from_le_bytes(swept) } else { 0 }))
     }
@@ -316,6 +318,7 @@ impl Records {
             if let Part::Cut(chunk) = left {
                 put_remnant(&key, chunk, &mut writes)?;
             }
+            // In the batch of the deletion, so that no crash leaves old keys without a purge.
             Deletion::Erasure.mark(&mut writes);
             Deletion::Expiry.mark(&mut writes);
             changed += 1;

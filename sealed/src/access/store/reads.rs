@@ -91,7 +91,7 @@ pub(in crate::access) enum ReaderKind {
 }
 
 /// A reader, and the chunks that have its readings.
-struct Audience {
+struct Recipient {
     stream: PrivateStream,
     source: PrivateStream,
     filter: Filter,
@@ -138,6 +138,7 @@ impl Filter {
     /// Returns what remains of a part of the stream's own chunks; `None` if that is all of it.
     pub(super) fn cut(&self, part: &Part) -> Result<Option<Part>, StoreError> {
         let end = part.end();
+        // The sweep has applied the erasures below `swept`, but never the start of a Grant.
         if self.hidden.is_empty() || (self.since == Time::ZERO && end <= self.swept) {
             return Ok(None);
         }
@@ -191,7 +192,7 @@ impl Release {
     }
 }
 
-impl Audience {
+impl Recipient {
     fn frames(&self, part: Part) -> Result<Vec<Response>, StoreError> {
         let Self { stream, source, filter, kind } = self;
         let knows_cuts = kind.knows_cuts();
@@ -338,13 +339,13 @@ impl PrivateStore {
             let filter = records.filter(&stream, since)?;
             let erased = records.erased(&stream, since)?;
             let mut release = Release { erased, frames: Vec::new(), next: sequences.start };
-            let audience = Audience { stream, source, filter, kind };
-            for part in records.parts(&audience.source, sequences)? {
+            let recipient = Recipient { stream, source, filter, kind };
+            for part in records.parts(&recipient.source, sequences)? {
                 release.next = part.end();
-                for frame in audience.frames(part)? {
+                for frame in recipient.frames(part)? {
                     if kind == ReaderKind::Copy
                         && let Some(chunk) = chunk_with_readings(&frame)
-                        && records.is_imported(&audience.source, chunk)?
+                        && records.is_imported(&recipient.source, chunk)?
                     {
                         release.push(Response::Imported { chunk });
                     }

@@ -102,6 +102,7 @@ impl PackedStore {
         let head = value(Table::Chunk)?;
         let ciphertext = value(Table::Ciphertext)?;
 
+        // Each earlier form goes, or a deleted chunk would keep its key or its readings there.
         block.remove(id.sequence);
         if plain_head.is_some() {
             writes.remove(Table::Chunk, &key);
@@ -193,6 +194,7 @@ impl Store for PackedStore {
                 writes.remove(table, key);
             }
         }
+        // Before the records: 0.3.0 would report an erasure as done, and leave packed chunks.
         if !blocks.is_empty() || !lists.is_empty() {
             self.disk.mark_packed()?;
         }
