@@ -59,8 +59,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         name: "receipt-batch-unblinded",
         invariant: "R5 a batch does not confirm a guess of its readings",
         package: "sealed",
-        function: "blind",
-        change: Swap("random::<BLINDING_BYTES>()", "[0_u8; 32]"),
+        function: "blinding_of",
+        change: Swap("chain(key)", "chain(&key.map(|_| 0))"),
         tests: SESSIONS,
     },
     Mutant {
