@@ -1,7 +1,7 @@
 //! Preview of an erasure: the readings that would stay, but lose their proof.
 //!
 //! A proof opens a whole chunk. So a chunk from which one reading is erased proves no other one.
-//! That also holds for the chunk that the queued readings are about to share.
+//! Queued readings count too, because they are about to share a chunk.
 
 use std::{ops::Range, sync::Arc};
 

@@ -60,7 +60,7 @@ pub enum Mark {
     /// The chunk has no signature for the reading.
     Unsigned,
     /// The chunk has lost readings to an erasure or a share, and has no signature for this one.
-    /// That of its message would confirm guesses of the lost readings.
+    /// The signature of a touched message would confirm guesses of the lost readings.
     Cut,
 }
 
@@ -151,7 +151,7 @@ fn after_marker(blinding: &Reading) -> Option<Reader<'_>> {
 }
 
 impl Signatures {
-    /// The signatures in the `blinding` of a chunk, without its random bytes. They are not verified.
+    /// The signatures in the `blinding` of a chunk, without its random bytes. Verifies none.
     pub fn of(blinding: &Reading) -> Self {
         let key = after_marker(blinding).and_then(|mut reader| PublicKey::decode(&mut reader).ok());
         match (key, blinding.bytes.get(RANDOM_BYTES..)) {

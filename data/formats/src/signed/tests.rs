@@ -117,7 +117,7 @@ proptest! {
         let sealed = seal(&key(1), &uploads);
         prop_assert_eq!(sealed.check(), Ok(sealed.marks.clone()));
         let mut again = Signatures::default();
-        for (first, message) in messages(&sealed.readings, Some(&sealed.record)) {
+        for (first, message) in Signatures::of(&sealed.record).messages(&sealed.readings) {
             again.add(first, &message);
         }
         prop_assert_eq!(again.record([9; 32], ARRIVAL), sealed.record);

@@ -317,7 +317,7 @@ async fn sweep_and_retention_pass_many_pages() {
 #[tokio::test]
 async fn the_sample_of_a_store_with_erasures_is_read() {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../testing/compat/files/erasures.records");
-    let sample = std::fs::read(path).unwrap();
+    let sample = fs::read(path).unwrap();
     let (mut reader, mut writes) = (Reader::new(&sample), WriteBatch::default());
     while reader.remaining() > 0 {
         let table =

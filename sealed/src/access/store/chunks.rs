@@ -1,4 +1,4 @@
-//! Chunks of private streams: sealed once, readable after their batch is final, and listed by stream.
+//! Chunks of private streams: sealed once, readable after their batch is final, and listed.
 //!
 //! The messages of a chunk stay in the queue of the gateway until the batch is final. After a crash
 //! or a body without effect, [`PrivateStore::pending`] returns the chunk that they already have.

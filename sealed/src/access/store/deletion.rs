@@ -1,4 +1,4 @@
-//! Deletion of chunks: by the erasures of a device, by its retention, or by the age of a fleet chunk.
+//! Deletion of chunks: by the erasures or the retention of a device, or by age for the fleet.
 //!
 //! A swept chunk becomes a gap. Its other readings move to a **remnant** under a new key, because
 //! only the deletion of the old key makes the old ciphertext unreadable.

@@ -1,9 +1,9 @@
-//! Index of a private stream: the message numbers of its chunks, and the segments with their values.
+//! Index of a private stream: the message numbers of its chunks, and segments with their values.
 //!
 //! The messages of a chunk leave the queue after the chunk is final. The store keeps their numbers,
 //! so that a reader finds each message in exactly one of the two stores.
 //!
-//! A segment has the values of consecutive chunks, and the gateway defines its content. That content
+//! A segment has the values of consecutive chunks, and the gateway defines its content. The content
 //! is in short pieces, because a purge does not rewrite the blob files that have longer records.
 //!
 //! Invariant: a write that deletes a chunk also deletes its segment. A segment is neither written

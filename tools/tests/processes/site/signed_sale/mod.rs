@@ -108,7 +108,7 @@ fn a_stranger_buys_one_day_with_the_signatures_of_a_private_sensor() {
     share_and_report(&site, &partner, sensor, &day, &stored);
     refuse_changed_values(&site, &stranger, sensor);
 
-    // Whoever has the device's token can still send a bare reading.
+    // Each holder of the device's token can still send a bare reading.
     site.publish(&device, "19.5");
     site.flush();
     stranger.await_output("market list", "some readings are signed by the sensor");
