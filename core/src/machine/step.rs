@@ -11,7 +11,7 @@
 //! Architecture invariant: only `dispatch`, `restore` and this module know more than one component.
 //! Calls go downwards alone: `dispatch`, this file, then `peers`, `reports`, `inventory`,
 //! `renewal`, `recovery`, `sync_requests`, `sync_start`, `sync_method`, `sync_apply`, `rounds`,
-//! `rest`, `commit`, `compare`, `far_anchors`, `attach`, `keys`, `epoch_status`, `handover`.
+//! `commit`, `compare`, `far_anchors`, `rest`, `attach`, `keys`, `epoch_status`, `handover`.
 
 mod attach;
 mod commit;

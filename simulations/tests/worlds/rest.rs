@@ -1,15 +1,19 @@
 //! Sites rest while their network is idle, and nothing comes later for that.
 
 use weft_core::{
-    machine::{Archive, History, Status},
+    admit::Refusal,
+    digest::TxId,
+    machine::{Archive, History, Status, SubmitRefusal},
     time::{Span, Time},
-    units::{Amount, CommitIndex},
+    tx::CommitRef,
+    units::{Amount, CommitIndex, Round},
 };
 use weft_market::seller::Limits;
 use weft_simulations::{
     Posting, Settings, World,
     market::{Exchange, Trade},
     world::{
+        device::{Device, attach_to},
         faults::Fault,
         operators::{Change, Proposal},
     },
@@ -226,6 +230,27 @@ fn a_validator_with_a_lost_disk_signs_again_as_soon_as_without_rest() {
     assert!(!status(&world, 0).epoch.validators[3].is_signing);
     reach(&mut world, secs(70), |world| status(world, 0).epoch.validators[3].is_signing);
     world.finish_and_check(secs(10)).unwrap();
+}
+
+#[test]
+fn a_far_anchor_is_refused_for_good_at_rest_but_not_in_a_standstill() {
+    let mut world = idle(settings(14, 4));
+    let anchor = status(&world, 0).anchor;
+    let round = Round::new(anchor.round.epoch(), anchor.round.count() + 100_000);
+    let anchor = CommitRef { round, ..anchor };
+    let refusal = |world: &mut World, seed| {
+        let key = world.settings().scheme.key(&[seed; 32]);
+        let sealed = Device::of(key, world.genesis().network()).body(vec![1], world.now());
+        world.submit_unchecked(0, &attach_to(&sealed, [TxId::ZERO; 2], anchor, world.rules(), 0));
+        world.run(ms(100)).unwrap();
+        world.node(0).events().last_refusal.clone()
+    };
+    assert!(is_time_old(&world, 0));
+    assert_eq!(refusal(&mut world, 1), Some(Refusal::Anchor { actual: anchor }.into()));
+    world.fault(&Fault::Crash(2));
+    world.fault(&Fault::Crash(3));
+    world.run(secs(20)).unwrap();
+    assert_eq!(refusal(&mut world, 2), Some(SubmitRefusal::Behind));
 }
 
 #[test]

@@ -135,7 +135,6 @@ impl CitationTracker {
     }
 
     /// Whether no transaction is tracked.
-    #[cfg(test)]
     pub(crate) fn is_empty(&self) -> bool {
         self.entries.len() == 0
     }

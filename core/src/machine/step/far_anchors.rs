@@ -31,7 +31,10 @@ impl Components {
     /// Rejects a transaction with a far anchor. A node that may lag tells its client to retry.
     pub(super) fn reject_far(&mut self, source: Source, tx: &Verified, cx: &mut Context<'_>) {
         let now = cx.shared.wall_time.unwrap_or(cx.now);
-        let reason = if now.since(self.execution.chain.time()) >= LAG_MIN {
+        // A client would otherwise repeat its transaction for as long as the network rests.
+        let rest = self.rest_status(cx.now, cx.shared);
+        let expected = if rest.is_time_old { now.before(rest.time_lag) } else { now };
+        let reason = if expected.since(self.execution.chain.time()) >= LAG_MIN {
             SubmitRefusal::Behind
         } else {
             Refusal::Anchor { actual: tx.transaction().attachment.anchor }.into()

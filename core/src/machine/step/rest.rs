@@ -97,7 +97,7 @@ impl Components {
         let is_signing_paused =
             self.consensus.validator.is_some() && self.signing_key(cx).is_none();
         // Only a commit hands such a body to the host for another attachment.
-        let has_waiting_body = self.open_bodies.len() > 0 && self.dag.citations.len() == 0;
+        let has_waiting_body = self.open_bodies.len() > 0 && self.dag.citations.is_empty();
         is_commit_overdue
             || is_signing_paused
             || has_waiting_body
@@ -117,7 +117,7 @@ impl Components {
             activity.is_signing(author, round)
                 && activity.round(author).is_some_and(|last| last.is_older(1, round))
         };
-        self.dag.citations.len() > 0
+        !self.dag.citations.is_empty()
             || self.execution.awaits_confirmation()
             || self.execution.pending(cx.shared).is_some()
             || self.is_changing_epoch(cx)

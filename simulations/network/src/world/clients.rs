@@ -24,7 +24,7 @@ pub use self::finals::Finals;
 use crate::{
     kernel::random::{Dice, Seed},
     world::{
-        device::{Device, attach, reading},
+        device::{Device, attach, bytes_of, reading},
         fleet::OWNER,
         life::Outcome as Answer,
         market_load::MarketLoad,
@@ -369,6 +369,11 @@ impl World {
     /// Submits a transaction to a node and ignores the result.
     pub fn submit_transaction(&mut self, at: usize, tx: &Transaction) {
         self.submit_as(Issuer::Nobody, at, tx);
+    }
+
+    /// Submits a transaction that the node can refuse. No checker expects an outcome for it.
+    pub fn submit_unchecked(&mut self, at: usize, tx: &Transaction) {
+        self.deliver_submission(Issuer::Nobody, at, tx.id(), bytes_of(tx));
     }
 
     /// Whether clients may use a node.

@@ -9,7 +9,7 @@ use weft_core::{
     address::Address,
     commit::{Certificate, CommitRecord, Leaf},
     digest::{BodyId, NodeId, TxId},
-    machine::{DropReason, Fault, RecoveryRefusal},
+    machine::{DropReason, Fault, RecoveryRefusal, SubmitRefusal},
     time::Time,
     units::{CommitIndex, Sequence},
 };
@@ -40,6 +40,8 @@ pub struct NodeEvents {
     pub acknowledged: BTreeSet<TxId>,
     /// The body of each acknowledged transaction.
     pub(crate) bodies: BTreeMap<TxId, AcknowledgedBody>,
+    /// The cause of the last refused local submission.
+    pub last_refusal: Option<SubmitRefusal>,
     /// Bytes of transactions that arrived from peers and were attached.
     pub fetched: u64,
     /// Faults of peers.

@@ -49,7 +49,10 @@ impl Node {
                     outcomes.push((tx.id(), Outcome::Attached));
                 }
                 Event::Attached { tx, .. } => self.events.fetched += tx.bytes().len() as u64,
-                Event::Refused { id, reason } => outcomes.push((id, Outcome::Refused(reason))),
+                Event::Refused { id, reason } => {
+                    self.events.last_refusal = Some(reason.clone());
+                    outcomes.push((id, Outcome::Refused(reason)));
+                }
                 Event::Committed { record, leaves } => {
                     assert!(durable, "reported a commit before it was durable");
                     self.events.commits.push(Commit { at, record, leaves });
