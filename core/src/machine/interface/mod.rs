@@ -25,7 +25,7 @@ pub use self::witness_status::{Adoption, SecondHistory, WitnessStatus};
 pub(crate) use self::{
     context::{Context, Shared, TIMER_MIN},
     reads::View,
-    records::{Tables, checkpoint_key, scan},
+    records::{Tables, checkpoint_key, scan, scan_few},
     request_id::RequestId,
     state_key::StateKey,
     timers::{Timer, Timers},

@@ -229,15 +229,39 @@ impl Tables<'_> {
 /// Records read at once by [`scan`].
 const PAGE: usize = 1_024;
 
+/// Records in the first page of [`scan_few`].
+const SHORT_PAGE: usize = 2;
+
 /// The stored records of a table at or above `from`, ascending, read in pages.
 pub(crate) fn scan(
     table: Table,
     from: Vec<u8>,
     reads: &dyn Reads,
 ) -> impl Iterator<Item = (Vec<u8>, Bytes)> {
+    scan_pages(table, from, PAGE, reads)
+}
+
+/// As [`scan`], for a caller that usually stops early. A whole page would make the list of one
+/// account cost as much as those of a thousand others.
+pub(crate) fn scan_few(
+    table: Table,
+    from: Vec<u8>,
+    reads: &dyn Reads,
+) -> impl Iterator<Item = (Vec<u8>, Bytes)> {
+    scan_pages(table, from, SHORT_PAGE, reads)
+}
+
+/// The first page has `limit` records, and each further one twice as many, up to [`PAGE`].
+fn scan_pages(
+    table: Table,
+    from: Vec<u8>,
+    mut limit: usize,
+    reads: &dyn Reads,
+) -> impl Iterator<Item = (Vec<u8>, Bytes)> {
     let mut next = Some(from);
     iter::from_fn(move || {
-        let page = reads.records(table, &next.take()?, PAGE);
+        let page = reads.records(table, &next.take()?, limit);
+        limit = PAGE.min(limit * 2);
         // The lowest key above the last.
         next = page.last().map(|(last, _)| [last.as_slice(), &[0]].concat());
         Some(page)

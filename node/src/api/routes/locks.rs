@@ -2,7 +2,7 @@
 //!
 //! Invariant: each amount is listed under the account to which the ledger returns it.
 
-use std::{collections::BTreeSet, mem};
+use std::{collections::BTreeSet, ops::Bound};
 
 use axum::{Extension, Json, extract::State};
 use weft_client::host::{
@@ -175,7 +175,13 @@ impl LockSearch<'_> {
     fn add_counts(&mut self, reader: &Reader) {
         let archive = self.ledger.archive;
         let account = self.account;
-        let issuers = mem::take(&mut self.issuers);
+        // Most devices have no count, and a lookup for each of them would be slow.
+        let mut issuers = Vec::new();
+        let mut next = self.issuers.first();
+        while let Some(found) = next.and_then(|from| archive.next_count_issuer(*from)) {
+            issuers.extend(self.issuers.get(&found).copied());
+            next = self.issuers.range((Bound::Excluded(found), Bound::Unbounded)).next();
+        }
         let from = (StreamId::ZERO, BodyId::ZERO);
         let all = issuers.into_iter().flat_map(|issuer| archive.counts(issuer, from));
         let found = self.read_index(|limit| all.take(limit).collect());

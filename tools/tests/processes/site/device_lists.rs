@@ -66,6 +66,9 @@ fn a_list_is_checked_as_a_whole_and_can_be_repeated() {
     let series =
         site.http("GET", "/v1/series?stream=cold-1/temp", reader["token"].as_str().unwrap(), "");
     assert!(series.unwrap().1.contains("4.125"));
+    // The search of locks finds the one issuer with counts among the devices.
+    let locks = site.value("balance")["locked"].to_string();
+    assert!(locks.contains("cold-1/temp"), "{locks}");
 
     site.run("device remove cold-2").ok();
     operator.run("device import a.csv").fails(2, &["line 3: cold-2: a removed device"]);

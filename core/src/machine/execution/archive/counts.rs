@@ -89,6 +89,13 @@ impl Archive<'_> {
         })
     }
 
+    /// The first account at or above `from` that has a running or an ended count.
+    #[doc(hidden)]
+    pub fn next_count_issuer(&self, from: Address) -> Option<Address> {
+        let mut listed = counts::listed(from, (StreamId::ZERO, BodyId::ZERO), self.reads());
+        listed.next().map(|(issuer, ..)| issuer)
+    }
+
     /// The first ledger time of a span of `count` that this node can prove.
     pub fn provable_since(&self, count: &CountedStream) -> Time {
         first_time(count, &self.with_tables(|tables| leaves::base(count, tables)))

@@ -26,7 +26,7 @@ use crate::{
     address::Address,
     codec::Encode as _,
     digest::DIGEST_BYTES,
-    machine::interface::{Reads, Table, Tables},
+    machine::interface::{Reads, Table, Tables, scan_few},
     object::{Object, ObjectKey},
     time::Time,
 };
@@ -147,9 +147,12 @@ impl IdList {
     ) -> Vec<[u8; DIGEST_BYTES]> {
         let above = |id| key_after(self.key(&id).1);
         let from = after.map_or_else(|| self.prefix.clone(), above);
-        let found = reads.records(self.table, &from, limit);
-        let ids = found.iter().map_while(|(key, _)| key.strip_prefix(self.prefix.as_slice()));
-        ids.map(|id| id.try_into().expect("the key of an index ends with an id")).collect()
+        let found = scan_few(self.table, from, reads).take(limit);
+        let ids = found.map_while(|(key, _)| {
+            let id = key.strip_prefix(self.prefix.as_slice())?;
+            Some(id.try_into().expect("the key of an index ends with an id"))
+        });
+        ids.collect()
     }
 
     pub(super) fn key(&self, id: &[u8; DIGEST_BYTES]) -> (Table, Vec<u8>) {

@@ -25,7 +25,7 @@ use crate::{
     halt::Halts,
     machine::{
         execution::chain::Place,
-        interface::{Reads, StateKey, Table, Tables, scan},
+        interface::{Reads, StateKey, Table, Tables, scan_few},
     },
     object::{Object, ObjectKey},
     outcome::Outcome,
@@ -173,7 +173,7 @@ pub(crate) fn listed(
     reads: &dyn Reads,
 ) -> impl Iterator<Item = (Address, StreamId, BodyId)> {
     let from = StateKey::Count(issuer, stream, id).to_bytes();
-    scan(Table::State, from, reads).map_while(|(key, _)| {
+    scan_few(Table::State, from, reads).map_while(|(key, _)| {
         let (&[issuer, stream, id], _) = key.get(1..)?.as_chunks() else { return None };
         let found = (Address::of(KeyId(issuer)), StreamId(stream), BodyId(id));
         key.starts_with(&StateKey::Count(found.0, found.1, found.2).to_bytes()).then_some(found)
