@@ -130,6 +130,11 @@ impl WallClock {
         state.ledger_offset.note(ledger, own, self.clock.now());
     }
 
+    /// Whether the last commits show a lasting difference between this clock and the ledger time.
+    pub(crate) fn differs_from_ledger(&self) -> bool {
+        lock(&self.state).ledger_offset.lasting_ms != 0
+    }
+
     /// Writes or removes the file, and returns all clocks.
     fn publish(&self, state: &mut State, sample: Sample) -> ClockState {
         let time = state.rule.time(sample);

@@ -199,6 +199,11 @@ impl Publisher {
         // The lag after a rest says nothing about the clocks.
         let lag = self.link.status.borrow().rest.time_lag;
         self.wall.note_commit(ledger_time, at.before(lag));
+        // The lag of a rest would hide a clock that is behind from the gateway, and with a clock
+        // that is ahead, each commit would be too old for private readers.
+        if self.wall.differs_from_ledger() {
+            self.activity.request_wake();
+        }
     }
 
     fn handle_epoch_start(&self, epoch: &Epoch) {

@@ -21,7 +21,7 @@ fn now_s() -> u64 {
 }
 
 /// Runs a program with a clock that is wrong by `seconds` as long as the file `wrong` exists.
-fn wrong_clock(dir: &Path, seconds: i64, command: &mut Command) {
+pub(crate) fn wrong_clock(dir: &Path, seconds: i64, command: &mut Command) {
     let library = dir.join("clock.so");
     let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/processes/clock/clock.c");
     let mut compiler = Command::new("cc");

@@ -26,6 +26,7 @@ mod witness;
 
 use std::{
     path::{Path, PathBuf},
+    process::Command,
     thread::sleep,
     time::{Duration, Instant},
 };
@@ -33,7 +34,7 @@ use std::{
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::support::{DEADLINE, Ended, Process, base_port, http, json, run};
+use crate::support::{DEADLINE, Ended, Process, base_port, http, json, run, weft};
 
 /// A site in the default folder of a user who has nothing else.
 pub(crate) struct TestSite {
@@ -65,6 +66,10 @@ impl TestSite {
 
     /// Starts the process, and does not wait.
     pub(crate) fn spawn(&mut self, flags: &str) {
+        self.process = Some(Process::spawn(self.home.path(), "site", self.up_command(flags)));
+    }
+
+    fn up_command(&self, flags: &str) -> Command {
         let port = self.port;
         let line = format!(
             "up --json --host 127.0.0.1 --port {port} --set ports.mqtt={} --set ports.mqtts={} \
@@ -73,8 +78,7 @@ impl TestSite {
             port + 5,
             port + 6
         );
-        let words = Vec::from_iter(line.split_whitespace());
-        self.process = Some(Process::start(self.home.path(), "site", &words));
+        weft(self.home.path(), &Vec::from_iter(line.split_whitespace()))
     }
 
     /// Starts the site, and returns its line `ready`.

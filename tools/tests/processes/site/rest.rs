@@ -3,6 +3,7 @@
 use weft_client::host::machine_time;
 
 use super::*;
+use crate::clock::wrong_clock;
 
 /// Longer than the pause at the usual rate, also on a busy machine, and shorter than that at rest.
 const QUIET: Duration = Duration::from_secs(7);
@@ -55,4 +56,26 @@ fn sites_with_a_share_rest_and_a_client_of_the_member_gets_the_present_time() {
     let (_, body) = carrier.http("GET", "/v1/status", &carrier.login(), "").unwrap();
     assert!(json(&body)["finality"]["time"].as_u64().unwrap() >= asked_at, "{body}");
     acme.run("send carrier 5").ok();
+}
+
+#[test]
+#[cfg_attr(target_os = "linux", ignore = "long")]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs LD_PRELOAD")]
+fn a_member_with_a_wrong_clock_keeps_the_network_awake() {
+    let acme = TestSite::start("--name acme");
+    let ticket = acme.value("invite carrier");
+    let mut carrier = TestSite::stopped();
+    let mut command = carrier.up_command(&format!("--join {}", ticket["code"].as_str().unwrap()));
+    // With the lag of a rest, its readers would find the newest commit older than 60 s.
+    wrong_clock(carrier.home.path(), 25, &mut command);
+    let process = carrier.process.insert(Process::spawn(carrier.home.path(), "site", command));
+    assert_eq!(process.json()["event"], "ready");
+
+    // At rest, these commits take minutes.
+    let wanted = last_commit(&acme) + 40;
+    let deadline = Instant::now() + DEADLINE + Duration::from_secs(40);
+    while last_commit(&acme) < wanted {
+        assert!(Instant::now() < deadline, "the network rests");
+        sleep(Duration::from_millis(500));
+    }
 }
