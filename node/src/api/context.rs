@@ -23,6 +23,7 @@ use weft_core::{
     digest::{NodeId, TxId},
     genesis::Genesis,
     machine::{By, Input, Status, SubmitRefusal},
+    time::Span,
     units::CommitIndex,
 };
 use weft_net::Net;
@@ -42,7 +43,7 @@ use crate::{
     clock::{Clock, WallClock},
     ops::{
         config::{ApiConfig, HistoryUrl, MachineConfig},
-        health::StopCause,
+        health::{COMMIT_PAUSE_MAX, SITE_COMMIT_PAUSE_MAX, StopCause},
         metrics::Metrics,
         retention::DiskMonitor,
     },
@@ -157,6 +158,11 @@ impl Api {
         let mut submissions = self.submitter.status.clone();
         let is_current = submissions.wait_for(|status| !status.rest.is_time_old);
         let _ = tokio::time::timeout(WAKE_TIME_MAX, is_current).await;
+    }
+
+    /// Longest time between two commits of a working committee.
+    pub(crate) fn commit_pause_max(&self) -> Span {
+        if self.site_owner.get().is_some() { SITE_COMMIT_PAUSE_MAX } else { COMMIT_PAUSE_MAX }
     }
 
     /// The last commit of this node.

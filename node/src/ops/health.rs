@@ -27,6 +27,9 @@ const GROUP_TIME_MAX: Span = Span::from_secs(10);
 /// within a second, and within a few seconds after the loss of a validator.
 pub(crate) const COMMIT_PAUSE_MAX: Span = Span::from_secs(10);
 
+/// The same at a site, whose pause at rest alone takes 10 s.
+pub(crate) const SITE_COMMIT_PAUSE_MAX: Span = Span::from_secs(15);
+
 /// Rounds of 50 ms that the committee may be ahead of the last commit of this node: some seconds.
 /// Three or four rounds are normal.
 const BEHIND_MAX: u64 = 32;
@@ -104,6 +107,8 @@ pub(crate) struct HealthSnapshot<'a> {
     pub(crate) committee: &'a Committee,
     /// Time of the last commit, or of the start.
     pub(crate) committed_at: Time,
+    /// Longest time between two commits of a working committee.
+    pub(crate) commit_pause_max: Span,
     /// Time of the last epoch change without state sync.
     pub(crate) switched_at: Time,
     /// Standstill from which a recovery is allowed.
@@ -219,7 +224,7 @@ impl HealthSnapshot<'_> {
     fn recovery(&self) -> Option<String> {
         let Status { epoch, anchor, sync, .. } = self.status;
         // A peer can invent a recovery file, so the statement counts only without new commits.
-        if epoch.standstill <= COMMIT_PAUSE_MAX.min(self.recovery_after) {
+        if epoch.standstill <= self.commit_pause_max.min(self.recovery_after) {
             return None;
         }
         if let Some(next) = epoch.needs_recovery_file {
@@ -228,7 +233,7 @@ impl HealthSnapshot<'_> {
                  the other operators and run `weft committee recover FILE`"
             ));
         }
-        let is_stopped = epoch.standstill > self.recovery_after.max(COMMIT_PAUSE_MAX);
+        let is_stopped = epoch.standstill > self.recovery_after.max(self.commit_pause_max);
         (is_stopped && sync.is_none() && anchor.index > CommitIndex::ZERO).then(|| {
             format!(
                 "no commit for {} s; start the missing validators, and if finality stays stopped, \
@@ -281,7 +286,7 @@ impl HealthSnapshot<'_> {
         }
         let Status { unordered, anchor, certified, .. } = self.status;
         let pause = self.now.since(self.committed_at);
-        if *unordered > 0 && pause > COMMIT_PAUSE_MAX {
+        if *unordered > 0 && pause > self.commit_pause_max {
             let seconds = pause.as_millis() / 1_000;
             let detail = format!(
                 "no commit for {seconds} s, {unordered} transactions are unordered, {seen}; check \

@@ -99,6 +99,7 @@ impl Api {
             switched_at: self.activity.switched_at(),
             recovery_after: self.machine.recovery_after.span(),
             committed_at: self.activity.committed_at(),
+            commit_pause_max: self.commit_pause_max(),
         }
         .readiness()
     }

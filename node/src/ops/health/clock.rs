@@ -1,6 +1,6 @@
 //! Health check of the clocks: a refused step, or a ledger time that differs.
 
-use super::{COMMIT_PAUSE_MAX, Check, HealthSnapshot};
+use super::{Check, HealthSnapshot};
 
 impl HealthSnapshot<'_> {
     /// A ledger time that is ahead passes with its next step: after a clock was set back, only
@@ -21,7 +21,7 @@ impl HealthSnapshot<'_> {
         // The checks `sync` and `finality` report old commits.
         let is_current = self.status.sync.is_none()
             && self.behind().is_none()
-            && self.now.since(self.committed_at) <= COMMIT_PAUSE_MAX;
+            && self.now.since(self.committed_at) <= self.commit_pause_max;
         if offset_ms < 0 && is_current {
             let detail = format!(
                 "the ledger time is {seconds} s behind the system clock; synchronize the clock by \

@@ -76,6 +76,7 @@ fn snapshot<'a>(status: &'a Status, committee: &'a Committee) -> HealthSnapshot<
         own: NodeId([9; 32]),
         committee,
         committed_at: now,
+        commit_pause_max: COMMIT_PAUSE_MAX,
         switched_at: Time::ZERO,
         recovery_after: Span::from_secs(60),
     }
@@ -127,6 +128,11 @@ fn a_validator_needs_a_quorum_and_other_nodes_need_commits() {
     assert!(HealthSnapshot { own, ..snapshot(&status, &committee) }.finality().ok);
     assert_eq!(failing(&late(own)), ["finality"]);
     assert_eq!(failing(&late(NodeId([9; 32]))), ["finality"]);
+    let after_rest = |commit_pause_max| {
+        let committed_at = Time::from_millis(89_500);
+        HealthSnapshot { committed_at, commit_pause_max, ..late(own) }.finality().ok
+    };
+    assert_eq!([COMMIT_PAUSE_MAX, SITE_COMMIT_PAUSE_MAX].map(after_rest), [false, true]);
     status.unordered = 0;
     assert!(failing(&HealthSnapshot { committed_at, ..snapshot(&status, &committee) }).is_empty());
     for (signing, ok) in [

@@ -175,7 +175,7 @@ async fn network(
         config: ConfigInfo::new(&epoch.current.config, &api.genesis),
         epoch: epoch.current.number(),
         first_commit: epoch.current.first_commit.0,
-        validators: ValidatorInfo::all(&status, recovery_after),
+        validators: ValidatorInfo::all(&status, recovery_after.min(api.commit_pause_max())),
         pending: epoch.pending.as_ref().map(|pending| {
             PendingInfo::new(ConfigInfo::new(&pending.config, &api.genesis), pending.deadline)
         }),

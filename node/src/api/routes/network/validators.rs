@@ -10,8 +10,6 @@ use weft_core::{
     units::Round,
 };
 
-use crate::ops::health::COMMIT_PAUSE_MAX;
-
 /// State of a validator.
 #[derive(Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
@@ -39,10 +37,11 @@ pub(super) struct ValidatorInfo {
 }
 
 impl ValidatorInfo {
-    pub(super) fn all(status: &Status, recovery_after: Span) -> Vec<Self> {
+    /// The committee counts as stopped after `pause_max` without a commit.
+    pub(super) fn all(status: &Status, pause_max: Span) -> Vec<Self> {
         let committee = &status.epoch.current.config.committee;
         // Without new rounds, the last checkpoint of a stopped validator stays recent.
-        let is_stopped = status.epoch.standstill >= recovery_after.min(COMMIT_PAUSE_MAX);
+        let is_stopped = status.epoch.standstill >= pause_max;
         let info = |((author, node), validator): ((Author, &NodeId), &ValidatorStatus)| {
             let report = validator.report;
             let state = match report {
