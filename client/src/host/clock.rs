@@ -74,14 +74,19 @@ impl NodeClient {
         Ok(ClockComparison { offset_ms, node_problem })
     }
 
+    /// Makes a site at rest commit at its usual rate for some seconds. Each wait for a ledger time
+    /// needs this, because the polls of a site's own parts leave it at rest.
+    pub(super) async fn end_rest(&self) {
+        let _ = self.commit(None).await;
+    }
+
     /// Waits for commits after `before`, and returns the last unless the node replays old ones.
     /// Also returns whether their time stands still: each commit added only the minimum of 1 ms.
     async fn fresh_ledger_time(
         &self,
         mut before: Finality,
     ) -> Result<Option<(Finality, bool)>, ClientError> {
-        // This request wakes a site at rest, also for its own gateway. Its answer does not matter.
-        let _ = self.commit(None).await;
+        self.end_rest().await;
         let start = Instant::now();
         while start.elapsed() < FRESH_WAIT {
             sleep(FRESH_WAIT / 32).await;

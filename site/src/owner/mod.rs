@@ -488,6 +488,8 @@ impl<'a> SigningLock<'a> {
             if ledger.consumed >= end && !has_gap {
                 break;
             }
+            // The step of the ledger time at the end of a rest must not use up the patience.
+            self.site.node.await_current_time().await;
             let now = Time::from_millis(node.status().await?.finality.time);
             if now.since(*since.get_or_insert(now)) > FOREIGN_PATIENCE {
                 break;

@@ -47,6 +47,7 @@ impl Coverage {
             if is_current || Instant::now() >= end {
                 return Ok(Self { is_current, is_complete: node.lowest_commit().await? <= 1 });
             }
+            node.end_rest().await;
             sleep(POLL).await;
         }
     }
