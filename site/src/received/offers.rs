@@ -76,7 +76,7 @@ pub(super) async fn find(site: &Site, names: &mut NameCache) -> Result<Vec<Offer
     if grants.is_empty() {
         return Ok(offers);
     }
-    let own = api::devices::records(site).await?;
+    let own = api::devices::load_files(site).await?;
     let roster = site.members.roster();
     for member in roster.admitted() {
         let giver = parse_address(&member.card.owner).map_err(Error::failed)?;
@@ -86,7 +86,7 @@ pub(super) async fn find(site: &Site, names: &mut NameCache) -> Result<Vec<Offer
         }
         let mut found = of_member(site, member, &given, names.of(site, member, &given).await?);
         let partner = &member.name;
-        let has_own_name = own.iter().any(|record| record.name.as_str() == partner);
+        let has_own_name = partner.parse().is_ok_and(|name| own.record(&name).is_some());
         let admitted = found.iter_mut().filter(|offer| offer.admission == Admission::Admitted);
         for (count, offer) in admitted.enumerate() {
             if has_own_name {

@@ -93,14 +93,14 @@ pub(crate) async fn answer(
             && grant.rights.actions.includes(Actions::READ)
             && !access.is_suspended(&grant.id.to_string())
     });
-    let records = api::devices::records(site).await.ok()?;
-    let records = BTreeMap::from_iter(records.iter().map(|it| (it.name.as_str(), it)));
+    let files = api::devices::load_files(site).await.ok()?;
     let all = Descriptions::new(super::own_descriptions(site));
     let mut devices = BTreeMap::new();
     let mut descriptions = BTreeMap::new();
     for stream in streams.iter().take(STREAMS_MAX) {
-        let Some(record) = records.get(device_of(stream)) else { continue };
-        if grants.iter().any(|grant| opens(site, grant, record, stream)) {
+        let name = device_of(stream).parse().ok();
+        let Some(record) = name.and_then(|name| files.record(&name)) else { continue };
+        if grants.iter().any(|grant| opens(site, grant, &record, stream)) {
             devices.extend(record.shown_name.clone().map(|it| (record.name.to_string(), it)));
             descriptions
                 .extend(all.of_stream(stream).map(|it| ((&it.stream, &it.tags, &it.field), it)));
