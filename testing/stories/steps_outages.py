@@ -23,6 +23,8 @@ WRONG_SETTINGS = {
 SIGNALS = ("TERM", "KILL")
 # Seconds. Partners dial less often after a while.
 DOWNTIMES = (0, 20)
+# Seconds without activity after which the ledger time of a site has the whole lag of a rest.
+REST_S = 50
 # Exit code of a refused input.
 USAGE = 2
 RSYNC = ("rsync", "--archive", "--sparse", "--delete")
@@ -118,8 +120,8 @@ def pass_hours(story: Story) -> None:
 
 @step("always", 0.3)
 def idle(story: Story) -> None:
-    """Nobody does anything for a while, so the sites do their periodic work."""
-    story.lab.idle(20)
+    """Nobody does anything for a while, so the sites do their periodic work, and rest."""
+    story.lab.idle(REST_S)
 
 
 def _settled(story: Story, companies: list[Company]) -> list[Company]:
