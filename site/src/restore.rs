@@ -10,9 +10,10 @@ use std::{fs, sync::Arc, time::Duration};
 
 use tokio::time::{sleep, timeout};
 use weft_client::host::machine_time;
-use weft_core::time::Time;
+use weft_core::{address::Address, digest::GenesisId, time::Time};
 use weft_sdk::{
     Error, ErrorKind,
+    account::address_of,
     market::{context::ENDPOINT_FILE, restores},
 };
 use weft_text::{
@@ -94,6 +95,7 @@ pub fn restore(
     let later_backups = folder.as_owner(|| Ok(BackupState::open(folder).ok()))?.map(|it| it.get());
     let later_reports = folder.as_owner(|| Ok(ScheduledReports::open(folder).ok()))?;
     let later_credits = folder.as_owner(|| Ok(Credits::open(folder).ok()))?;
+    let later_account = folder.as_owner(|| Ok(account_of(folder)))?;
     let mut notes = Vec::new();
     let mut roster = Arc::default();
     install(backup, std::slice::from_ref(&place), |draft| {
@@ -112,7 +114,10 @@ pub fn restore(
         roster = restore_members(&draft, later_members.as_deref(), &mut notes)?;
         notes.extend(restore_backups(&draft, time, later_backups.as_deref())?);
         notes.extend(ScheduledReports::open(&draft)?.restore(later_reports.as_ref())?);
-        notes.extend(Credits::open(&draft)?.restore(later_credits.as_ref())?);
+        // This site must not pay the waiting top-ups of another shop.
+        let is_same_shop = later_account.is_none() || later_account == account_of(&draft);
+        let later_credits = if is_same_shop { later_credits.as_ref() } else { None };
+        notes.extend(Credits::open(&draft)?.restore(later_credits)?);
         if AlarmStore::open(&draft).is_ok_and(|alarms| alarms.has_rules()) {
             notes.push(
                 "note: the alarm rules of the backup apply at once, also those that you have \
@@ -125,6 +130,12 @@ pub fn restore(
     let restored = Folder::at(&place.path)?;
     notes.extend(later_payments::notes(&restored, &roster, place.moved_to.as_deref(), time));
     Ok(RestoredSite { place, notes })
+}
+
+/// The network and the owner's account of a site; `None` if its files do not show them.
+fn account_of(folder: &Folder) -> Option<(GenesisId, Address)> {
+    let genesis = weft_keys::genesis_file::load(&folder.genesis()).ok()?;
+    Some((genesis.id(), address_of(Some(&folder.owner_key())).ok()?))
 }
 
 /// Ends all that the owner can have ended after `time`. Returns the notes for the owner.

@@ -544,6 +544,7 @@ class World:
         )
         folder.backup_key = kept.backup_key or folder.backup_key
         folder.held = folder.held | kept.held
+        folder.counted = folder.counted | kept.counted
         return replace(backup, folder=folder, members=self.admitted())
 
     def can_catch_up(self, company: Company, copy: Copy) -> bool:

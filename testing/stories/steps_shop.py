@@ -64,8 +64,9 @@ def _book(story: Story, company: Company, payment: Invoice, *, is_limited: bool)
         recent = {name: at for name, at in folder.counted.items() if now - at < 24 * HOUR_MS}
         if sum(AMOUNTS[name] for name in {*recent, payment.name}) > LIMIT:
             folder.held[payment.name] = "waiting"
+            folder.counted.pop(payment.name, None)
         else:
-            folder.counted = {payment.name: now} | recent
+            folder.counted = recent | {payment.name: now}
     if payment.name in folder.held:
         return folder.held[payment.name]
     world.ledger.credit(payment)
@@ -190,7 +191,7 @@ def replay_top_ups(story: Story) -> None:
     rows = [f"{it.name},{story.accounts[VISITOR]},{it.amount}" for it in payments]
     host = story.host(company)
     host.run("sh", "-c", 'printf "%s\\n" "$@" > payments.csv', "sh", "id,to,amount", *rows).ok()
-    ended = host.weft("market", "credits", "replay", "payments.csv", "--json")
+    ended = host.weft("market", "credits", "replay", "payments.csv", "--yes", "--json")
     states = [_book(story, company, it, is_limited=False) for it in payments]
     found = [it["state"] for it in ended.lines()]
     if found != states or (ended.code != 0) != ("waiting" in states):

@@ -51,7 +51,7 @@ pub(super) async fn add(
     };
     // A declined payment is no failure of the request, which its provider would repeat for days.
     let status = match listed.state {
-        CreditState::Credited => StatusCode::OK,
+        CreditState::Credited | CreditState::Missing => StatusCode::OK,
         CreditState::Waiting | CreditState::Declined => StatusCode::ACCEPTED,
     };
     Ok((status, Json(listed)))

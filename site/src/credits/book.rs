@@ -52,6 +52,8 @@ pub(crate) enum Sender {
     Hook,
     /// An owner, who can pay any amount anyway.
     Owner,
+    /// An owner who only asks for the state of a payment.
+    DryRun,
     /// An owner who releases a held credit.
     Approval,
 }
@@ -77,12 +79,17 @@ impl Book {
         if self.find(&entry.id).is_some() {
             return Ok(sender == Sender::Approval);
         }
+        if sender == Sender::DryRun {
+            return Ok(false);
+        }
         if let Some(doubt) = doubt {
             return self.defer(entry, &format!("it may be paid already: {doubt}")).map(|()| false);
         }
-        if sender != Sender::Hook || self.counted.iter().any(|counted| counted.id == entry.id) {
+        if sender != Sender::Hook {
             return Ok(true);
         }
+        // An earlier try of this id has paid nothing, so the money counts from now, and only once.
+        self.counted.retain(|counted| counted.id != entry.id);
         let left = self.daily_limit.saturating_sub(self.used(entry.time));
         if entry.amount > left || self.counted.len() >= COUNTED_MAX {
             return self.defer(entry, "it exceeds the daily limit of the hook").map(|()| false);
@@ -119,9 +126,12 @@ impl Book {
         self.held.retain(|held| held.entry.id != id);
     }
 
-    /// Takes over the limit and the held credits of the folder that a restore replaces.
+    /// Takes over the limit, its use and the held credits of the folder that a restore replaces.
     pub(super) fn continue_from(&mut self, later: &Self) {
         self.daily_limit = later.daily_limit;
+        // The later credits return from partners or with a replay, so they still use the limit.
+        self.counted.retain(|entry| later.counted.iter().all(|newer| newer.id != entry.id));
+        self.counted.extend(later.counted.iter().cloned());
         self.held.retain(|held| later.find(&held.entry.id).is_none());
         self.held.extend(later.held.iter().cloned());
     }
@@ -183,8 +193,9 @@ mod tests {
                 let credit = entry(number, now);
                 prop_assert_eq!(book.admit(&credit, Sender::Hook, None).unwrap(), fits);
                 if fits {
-                    admitted.entry(number).or_insert(now);
+                    admitted.insert(number, now);
                 } else {
+                    admitted.remove(&number);
                     held.insert(number);
                 }
                 if declines {
@@ -192,9 +203,22 @@ mod tests {
                 }
                 let other = Entry { amount: 99, ..credit };
                 prop_assert!(book.admit(&other, Sender::Approval, None).is_err());
-                book = toml::from_str(&toml::to_string(&book).unwrap()).unwrap();
+                let before = book.clone();
+                prop_assert!(!book.admit(&entry(99, now), Sender::DryRun, None).unwrap());
+                prop_assert_eq!(&book, &before);
+                // A restore over this folder, from a backup that is older than each credit.
+                book = Book::default();
+                book.continue_from(&toml::from_str(&toml::to_string(&before).unwrap()).unwrap());
             }
         }
+    }
+
+    #[test]
+    fn a_lowered_limit_also_holds_the_repeat_of_an_unpaid_credit() {
+        let mut book = Book { daily_limit: LIMIT, ..Book::default() };
+        assert!(book.admit(&entry(1, 0), Sender::Hook, None).unwrap());
+        book.daily_limit = 0;
+        assert!(!book.admit(&entry(1, 0), Sender::Hook, None).unwrap());
     }
 
     #[test]

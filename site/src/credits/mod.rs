@@ -53,7 +53,7 @@ impl Credits {
             Ok((*book != Book::default()).then(|| {
                 "note: the token of the payment hook has ended. After the start, run `weft market \
                  hook` for a new one, and `weft market credits replay FILE` with the payments that \
-                 your provider lists; none is credited twice"
+                 your provider lists. Repeat no top-up with `weft send`, which knows no payment id"
                     .to_owned()
             }))
         })
@@ -140,7 +140,15 @@ pub(crate) async fn add(
     new: NewCredit,
     sender: Sender,
 ) -> Result<ListedCredit, Error> {
-    let NewCredit { id, to, amount } = new;
+    let NewCredit { id, to, amount, dry_run } = new;
+    let sender = match (sender, dry_run) {
+        (_, false) => sender,
+        // A provider would take the status 200 for a credit.
+        (Sender::Hook, true) => {
+            return Err(Error::usage("the payment hook has no dry run").next("omit dry_run"));
+        }
+        (_, true) => Sender::DryRun,
+    };
     if !(1..=ID_BYTES_MAX).contains(&id.len()) || !id.bytes().all(|it| it.is_ascii_graphic()) {
         return Err(Error::usage("invalid payment id")
             .next(format!("pass 1 to {ID_BYTES_MAX} characters of ASCII, without spaces")));
@@ -224,10 +232,14 @@ async fn settle(site: &Site, credit: &Credit, sender: Sender) -> Result<ListedCr
             break;
         }
     }
-    book.get().find(&credit.id).map(Held::listed).ok_or_else(|| {
-        Error::new(ErrorKind::Unreachable, "the owner has just decided about this top-up")
-            .next("repeat the request with the same id")
-    })
+    match book.get().find(&credit.id) {
+        Some(held) => Ok(held.listed()),
+        None if sender == Sender::DryRun => Ok(entry().listed(CreditState::Missing)),
+        None => {
+            let cause = "the owner has just decided about this top-up";
+            Err(Error::new(ErrorKind::Unreachable, cause).next("repeat the request with the same id"))
+        }
+    }
 }
 
 fn find_held(site: &Site, id: &str) -> Result<Credit, Error> {

@@ -334,6 +334,10 @@ fn describe(
     } else {
         listed.kind = AbandonedKind::Sent;
         listed.account = Some(first.to.text(network));
+        // A payment by hand lacks the payment id, so a replay would pay a second time.
+        if crate::owner::credit::id_of(&body.payload).is_some() {
+            listed.summary += "; repeat this top-up only with `weft market credits replay`";
+        }
     }
     listed
 }

@@ -21,6 +21,9 @@ pub struct NewCredit {
     pub id: String,
     pub to: String,
     pub amount: GivenAmount,
+    /// Whether an owner only asks for the state of the payment.
+    #[serde(default)]
+    pub dry_run: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,6 +32,8 @@ pub enum CreditState {
     Credited,
     Waiting,
     Declined,
+    /// Only in a dry run: the site does not know the payment.
+    Missing,
 }
 
 /// Answer of `POST /credits` and of `POST /credits/decisions`, and an entry of [`CreditStatus`].
@@ -94,12 +99,17 @@ impl ListedCredit {
         self.state == CreditState::Waiting
     }
 
+    pub fn is_missing(&self) -> bool {
+        self.state == CreditState::Missing
+    }
+
     /// The state, for people.
     pub fn state_text(&self) -> String {
         match self.state {
             CreditState::Credited if self.repeat => "credited earlier".to_owned(),
             CreditState::Credited => "credited".to_owned(),
             CreditState::Declined => "declined".to_owned(),
+            CreditState::Missing => "missing".to_owned(),
             CreditState::Waiting => {
                 format!("waiting, because {}", self.cause.as_deref().unwrap_or_default())
             }

@@ -1,10 +1,10 @@
 //! `weft market hook` and `credits`: the token of a payment provider, and the top-ups that wait.
 
-use std::path::{Path, PathBuf};
+use std::{collections::BTreeSet, path::{Path, PathBuf}};
 
 use clap::Subcommand;
 use serde::Deserialize;
-use weft_sdk::{Client, ErrorKind, Settings};
+use weft_sdk::{Client, ErrorKind, Settings, site::credits::{GivenAmount, ListedCredit, NewCredit}};
 use weft_text::{
     format::{date, url_host},
     parse::parse_amount,
@@ -54,8 +54,14 @@ enum Action {
     Replay {
         /// CSV file with the columns id, to and amount (in base units)
         file: PathBuf,
+        /// Credit the missing payments without a question
+        #[arg(long)]
+        yes: bool,
     },
 }
+
+/// The state of a row, or the cause of its refusal.
+type RowAnswer = Result<ListedCredit, String>;
 
 /// A row of a provider's list.
 #[derive(Deserialize)]
@@ -106,7 +112,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
             }
             Ok(())
         }
-        Some(Action::Replay { file }) => replay(&client, &file, output).await,
+        Some(Action::Replay { file, yes }) => replay(&client, &file, yes, output).await,
     }
 }
 
@@ -129,20 +135,31 @@ async fn list(client: &Client, output: Output) -> Result<(), Failure> {
     list.finish()
 }
 
-async fn replay(client: &Client, file: &Path, output: Output) -> Result<(), Failure> {
+/// Asks before it pays, because no site can tell a lost credit from a payment that was declined
+/// after its backup, or whose id a spreadsheet has rewritten. A replay has no daily limit.
+async fn replay(client: &Client, file: &Path, is_yes: bool, output: Output) -> Result<(), Failure> {
+    let credits = read_list(file)?;
+    let mut checked = Vec::new();
+    for credit in &credits {
+        checked.push(send_row(client, &NewCredit { dry_run: true, ..credit.clone() }).await?);
+    }
+    if let Some(preview) = preview(&checked) {
+        output.require_consent(is_yes, &preview, "Credit them?")?;
+    }
     let mut open = 0;
-    for (row, amount) in read_list(file)? {
-        match client.internal().credit(&row.id, &row.to, amount).await {
+    for (credit, mut answer) in credits.iter().zip(checked) {
+        if answer.as_ref().is_ok_and(ListedCredit::is_missing) {
+            answer = send_row(client, credit).await?;
+        }
+        match answer {
             Ok(listed) => {
                 open += usize::from(listed.is_waiting());
                 output.show(&listed, || listed.summary())?;
             }
-            // One wrong row must not keep the other customers from their credit.
-            Err(error) if error.kind() == ErrorKind::Usage || error.code() == Some("pruned") => {
+            Err(cause) => {
                 open += 1;
-                output.note(&format!("warning: {:?}: {}", row.id, error.cause()));
+                output.note(&format!("warning: {:?}: {cause}", credit.id));
             }
-            Err(error) => return Err(error.into()),
         }
     }
     if open == 0 {
@@ -152,8 +169,44 @@ async fn replay(client: &Client, file: &Path, output: Output) -> Result<(), Fail
         .next("see `weft market credits`, and correct the rows with a warning; a repeat is safe"))
 }
 
+async fn send_row(client: &Client, credit: &NewCredit) -> Result<RowAnswer, Failure> {
+    match client.internal().credit(credit).await {
+        Ok(listed) => Ok(Ok(listed)),
+        // One wrong row must not keep the other customers from their credit.
+        Err(error) if error.kind() == ErrorKind::Usage || error.code() == Some("pruned") => {
+            Ok(Err(error.cause().to_owned()))
+        }
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// The payments that a replay would credit; `None` if there are none.
+fn preview(checked: &[RowAnswer]) -> Option<String> {
+    let mut ids = BTreeSet::new();
+    let mut rows = Vec::new();
+    let mut total = 0_u128;
+    for listed in checked.iter().flatten().filter(|listed| listed.is_missing()) {
+        if ids.insert(&listed.id) {
+            rows.push(format!("  {}: {} for {}", listed.id, listed.amount, listed.to));
+            total += listed.amount.parse::<u128>().unwrap_or_default();
+        }
+    }
+    if rows.is_empty() {
+        return None;
+    }
+    Some(format!(
+        "{}\nThe site lacks these payments: {} of {}, with {total} base units in total.\n\
+         Remove those that you have declined or refunded from the file. If more are missing than \
+         you expect, compare the ids with `weft journal --kind money`, because a spreadsheet can \
+         change them.",
+        rows.join("\n"),
+        rows.len(),
+        checked.len()
+    ))
+}
+
 /// Reads all rows with their amounts first, so that a damaged one credits nothing.
-fn read_list(file: &Path) -> Result<Vec<(Row, u64)>, Failure> {
+fn read_list(file: &Path) -> Result<Vec<NewCredit>, Failure> {
     let invalid = |cause: &dyn std::fmt::Display| {
         Failure::usage(format!("cannot read {}: {cause}", file.display()))
             .next("pass a CSV file whose first row is id,to,amount")
@@ -164,7 +217,8 @@ fn read_list(file: &Path) -> Result<Vec<(Row, u64)>, Failure> {
         let row: Row = row.map_err(|error| invalid(&error))?;
         let amount = parse_amount(&row.amount);
         let amount = amount.map_err(|cause| invalid(&format!("{:?}: {cause}", row.id)))?;
-        credits.push((row, amount));
+        let amount = GivenAmount::Number(amount);
+        credits.push(NewCredit { id: row.id, to: row.to, amount, dry_run: false });
     }
     if credits.is_empty() {
         return Err(invalid(&"it has no payments"));

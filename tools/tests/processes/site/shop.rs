@@ -65,3 +65,32 @@ fn a_stranger_tops_up_buys_and_proves_what_a_restore_has_undone() {
     assert!(stranger.run(&format!("{verify} --committee {genesis}")).ok().contains(&paid));
     site.run(&verify).fails(6, &["second history", &paid]);
 }
+
+#[test]
+#[ignore = "long"]
+fn a_replay_credits_nothing_before_the_owner_has_seen_the_missing_payments() {
+    let site = TestSite::start(FACTS);
+    let stranger = TestSite::stopped();
+    let own = json(&stranger.run(&format!("address --json --node http://127.0.0.1:{}", site.port)).ok());
+    let address = own["address"].as_str().unwrap();
+    let hook = site.value("market hook --limit 9000")["token"].take();
+    let report = |fields: &str| {
+        let credit = format!(r#"{{"to": "{address}", "amount": 2000, {fields}}}"#);
+        site.http("POST", "/site/v1/credits", hook.as_str().unwrap(), &credit).unwrap().0
+    };
+    assert_eq!(report(r#""id": "007""#), 200);
+    assert_eq!(report(r#""id": "008", "dry_run": true"#), 400);
+    let replay = |ids: &[&str], flags: &str| {
+        let rows = String::from_iter(ids.iter().map(|id| format!("{id},{address},2000\n")));
+        let file = site.home.path().join("payments.csv");
+        std::fs::write(&file, format!("id,to,amount\n{rows}")).unwrap();
+        site.run(&format!("market credits replay {} {flags}", file.display()))
+    };
+
+    // A spreadsheet has dropped the zeros.
+    replay(&["7", "8"], "").fails(2, &["7: 2000 for", "2 of 2, with 4000 base units", "--yes"]);
+    replay(&["007", "008", "008"], "").fails(2, &["1 of 3, with 2000 base units"]);
+    replay(&["007", "008", "008"], "--yes").ok();
+    assert_eq!(replay(&["007", "008"], "").ok().matches("credited earlier").count(), 2);
+    assert_eq!(site.value(&format!("balance {address}"))["balance"], "4000");
+}

@@ -83,10 +83,8 @@ impl Internal<'_> {
         self.require_site()?.get(&["credits"]).await
     }
 
-    pub async fn credit(&self, id: &str, to: &str, amount: u64) -> Result<ListedCredit, Error> {
-        let amount = GivenAmount::Number(amount);
-        let credit = NewCredit { id: id.to_owned(), to: to.to_owned(), amount };
-        self.require_site()?.post(&["credits"], &credit).await
+    pub async fn credit(&self, credit: &NewCredit) -> Result<ListedCredit, Error> {
+        self.require_site()?.post(&["credits"], credit).await
     }
 
     /// Fails if the credit still waits, because the ledger refuses it.
