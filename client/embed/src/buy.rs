@@ -90,13 +90,10 @@ pub(crate) async fn buy(client: &Client, args: Args, caller: &Caller) -> Result<
     options.until = args.until;
     options.sensor_signature = args.sensor_signature;
     let mut purchase = client.buy(&args.offer, &options).await?;
-    let buying = async {
-        while let Some(reading) = purchase.next().await? {
-            deliver(reading, caller).await?;
-        }
-        Ok(())
-    };
-    client.internal().keeping_proofs(&options.directory, buying).await
+    while let Some(reading) = purchase.next().await? {
+        deliver(reading, caller).await?;
+    }
+    Ok(())
 }
 
 pub(crate) async fn subscribe(
@@ -116,13 +113,10 @@ pub(crate) async fn subscribe(
     options.committee = args.committee;
     options.sensor_signature = args.sensor_signature;
     let mut subscription = client.subscribe(&args.pattern, &options).await?;
-    let buying = async {
-        while let Some(reading) = subscription.next().await? {
-            deliver(reading, caller).await?;
-        }
-        Ok(())
-    };
-    client.internal().keeping_proofs(&options.directory, buying).await
+    while let Some(reading) = subscription.next().await? {
+        deliver(reading, caller).await?;
+    }
+    Ok(())
 }
 
 pub(crate) async fn offers(client: &Client, args: SearchArgs) -> Result<Vec<DetailedOffer>, Error> {

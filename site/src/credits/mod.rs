@@ -237,7 +237,8 @@ async fn settle(site: &Site, credit: &Credit, sender: Sender) -> Result<ListedCr
         None if sender == Sender::DryRun => Ok(entry().listed(CreditState::Missing)),
         None => {
             let cause = "the owner has just decided about this top-up";
-            Err(Error::new(ErrorKind::Unreachable, cause).next("repeat the request with the same id"))
+            Err(Error::new(ErrorKind::Unreachable, cause)
+                .next("repeat the request with the same id"))
         }
     }
 }

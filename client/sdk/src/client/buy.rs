@@ -18,7 +18,7 @@ use weft_client::host::{
 };
 use weft_core::{address::NetworkKind, digest::BodyId, time::Time};
 
-use super::Client;
+use super::{Client, internal::shop::ProofSaver};
 use crate::{
     Error, Notes, SubscribeOptions, Subscription,
     devices::{PAGE, for_each},
@@ -110,6 +110,9 @@ pub struct BoughtStream {
     issuer: String,
     kind: NetworkKind,
     notes: Notes,
+    proofs: ProofSaver,
+    /// Kept while the last proofs are saved, because the program can cancel that wait.
+    failure: Option<Error>,
 }
 
 impl Client {
@@ -141,12 +144,15 @@ impl Client {
     }
 
     /// Buys a stream from its seller. `offer` is the id of the offer, or its first digits.
+    ///
+    /// At a shop, the directory also gets the proofs of the buyer's payments, below `proofs`.
     pub async fn buy(&self, offer: &str, options: &BuyOptions) -> Result<BoughtStream, Error> {
         let kind = self.node.kind().await?;
         let period = options.period()?;
         let demand = parse_demand(options.sensor_signature.as_deref())?;
         let turn = self.posts.lock().await;
         let buyer = self.open_buyer(offer, options).await?.demanding(demand);
+        let mut proofs = ProofSaver::start(self, &options.directory);
         let mut purchase = None;
         let mut kept = Vec::new();
         let listing = if let Some(times) = period.clone() {
@@ -154,7 +160,9 @@ impl Client {
             let price = buyer.quote(times.clone()).await?;
             buyer.share_key().await?;
             drop(turn);
-            kept = buyer.buy_period(times, price, options.budget).await?;
+            let bought = buyer.buy_period(times, price, options.budget).await;
+            proofs.finish().await;
+            kept = bought?;
             Some(listing)
         } else {
             purchase = end_at_limit(buyer.buy(options.budget, None).await, self.notes)?;
@@ -172,12 +180,14 @@ impl Client {
             issuer,
             kind,
             notes: self.notes,
+            proofs,
+            failure: None,
         })
     }
 
     /// Buys all streams of one seller that have `pattern`, such as `van-4/#`, and follows new
     /// streams and new prices. Fails with the code `spending_limit` if the budget is below the
-    /// minimum deposits of the listed streams.
+    /// minimum deposits of the listed streams. Saves proofs as [`Self::buy`] does.
     pub async fn subscribe(
         &self,
         pattern: &str,
@@ -185,7 +195,8 @@ impl Client {
     ) -> Result<Subscription, Error> {
         let _turn = self.posts.lock().await;
         let market = self.market(&options.directory);
-        await_release(|| Subscription::open(pattern, options, market.clone(), self.notes)).await
+        let open = || Subscription::open(pattern, options, market.clone(), self.notes);
+        Ok(await_release(open).await?.with_proofs(ProofSaver::start(self, &options.directory)))
     }
 
     /// Asks the seller to close the channels that `directory` has opened for `offer`, which returns
@@ -208,6 +219,17 @@ impl BoughtStream {
     /// Confirms the previous reading, and returns the next one. Returns `None` at the spending
     /// limit, and after the wanted readings. The next run repeats a chunk that was not confirmed.
     pub async fn next(&mut self) -> Result<Option<BoughtReading>, Error> {
+        if self.failure.is_none() {
+            match self.next_reading().await {
+                Ok(Some(reading)) => return Ok(Some(reading)),
+                end => self.failure = end.err(),
+            }
+        }
+        self.proofs.finish().await;
+        self.failure.take().map_or(Ok(None), Err)
+    }
+
+    async fn next_reading(&mut self) -> Result<Option<BoughtReading>, Error> {
         let next = match &mut self.purchase {
             Some(purchase) => end_at_limit(purchase.next().await, self.notes)?.flatten().map(
                 |PurchasedReading { chunk, place, batch, reading, .. }| KeptReading {

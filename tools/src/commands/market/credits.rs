@@ -1,10 +1,16 @@
 //! `weft market hook` and `credits`: the token of a payment provider, and the top-ups that wait.
 
-use std::{collections::BTreeSet, path::{Path, PathBuf}};
+use std::{
+    collections::BTreeSet,
+    path::{Path, PathBuf},
+};
 
 use clap::Subcommand;
 use serde::Deserialize;
-use weft_sdk::{Client, ErrorKind, Settings, site::credits::{GivenAmount, ListedCredit, NewCredit}};
+use weft_sdk::{
+    Client, ErrorKind, Settings,
+    site::credits::{GivenAmount, ListedCredit, NewCredit},
+};
 use weft_text::{
     format::{date, url_host},
     parse::parse_amount,

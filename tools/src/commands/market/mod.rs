@@ -109,9 +109,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         Command::Buy(args) => {
             keeping_proofs(args.context.clone(), buy::run(args, output), output).await
         }
-        Command::Subscribe(args) => {
-            keeping_proofs(args.context.clone(), subscribe::run(args, output), output).await
-        }
+        Command::Subscribe(args) => subscribe::run(args, output).await,
         Command::Channels(args) => channels::list(args, output).await,
         Command::Bill(args) => bill::run(args, output).await,
         Command::Revenue(args) => revenue::run(args, output).await,

@@ -57,7 +57,7 @@ pub(crate) struct Args {
     #[arg(long)]
     trust_node: bool,
     #[command(flatten)]
-    pub(super) context: ContextArgs,
+    context: ContextArgs,
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {

@@ -71,7 +71,8 @@ fn a_stranger_tops_up_buys_and_proves_what_a_restore_has_undone() {
 fn a_replay_credits_nothing_before_the_owner_has_seen_the_missing_payments() {
     let site = TestSite::start(FACTS);
     let stranger = TestSite::stopped();
-    let own = json(&stranger.run(&format!("address --json --node http://127.0.0.1:{}", site.port)).ok());
+    let own =
+        json(&stranger.run(&format!("address --json --node http://127.0.0.1:{}", site.port)).ok());
     let address = own["address"].as_str().unwrap();
     let hook = site.value("market hook --limit 9000")["token"].take();
     let report = |fields: &str| {

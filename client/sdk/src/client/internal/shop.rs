@@ -16,7 +16,10 @@ use std::{
 };
 
 use serde::Serialize;
-use tokio::time::{sleep, timeout};
+use tokio::{
+    task::JoinSet,
+    time::{sleep, timeout},
+};
 use weft_client::host::{NodeClient, statement::StatementQuery};
 use weft_core::{
     address::NetworkKind,
@@ -32,7 +35,7 @@ use weft_keys::genesis_file;
 
 use super::Internal;
 use crate::{
-    Error, ErrorKind, Notes,
+    Client, Error, ErrorKind, Notes,
     account::{address_of, open_unlocked},
     query::proof,
     session::once,
@@ -76,6 +79,57 @@ struct OwnPayments {
     bodies: BTreeSet<(u64, BodyId)>,
     /// The time before which the node has deleted them.
     pruned_before: Option<u64>,
+}
+
+/// Saves the proofs of a customer's payments during a purchase. The drop stops it, and the next
+/// purchase saves the missing ones.
+pub(crate) struct ProofSaver {
+    client: Client,
+    directory: PathBuf,
+    searches: JoinSet<()>,
+    is_finished: bool,
+}
+
+impl ProofSaver {
+    pub(crate) fn start(client: &Client, directory: &Path) -> Self {
+        let mut searches = JoinSet::new();
+        searches.spawn(keep_regularly(client.clone(), directory.to_owned()));
+        Self {
+            client: client.clone(),
+            directory: directory.to_owned(),
+            searches,
+            is_finished: false,
+        }
+    }
+
+    /// Saves the last proofs, once. Their failure is a note, because the purchase has its result.
+    /// Cancel safe.
+    pub(crate) async fn finish(&mut self) {
+        if self.is_finished {
+            return;
+        }
+        self.searches.shutdown().await;
+        if let Err(cause) = self.save_last().await {
+            self.client.notes.note(&format!(
+                "warning: the proofs of your newest payments are not saved: {cause}; run `weft \
+                 market proofs` later"
+            ));
+        }
+        self.is_finished = true;
+    }
+
+    async fn save_last(&self) -> Result<(), String> {
+        // A node that is gone, or is no shop, must not delay the result.
+        let currency = timeout(SHOP_TIME, self.client.node.currency()).await;
+        if currency.unwrap_or_default().account.is_none() {
+            return Ok(());
+        }
+        let internal = self.client.internal();
+        match timeout(KEEP_TIME, Box::pin(internal.keep_new_proofs(&self.directory))).await {
+            Ok(saved) => saved.map_err(|error| error.cause().to_owned()),
+            Err(_) => Err("the shop is slow".to_owned()),
+        }
+    }
 }
 
 impl Internal<'_> {
@@ -141,31 +195,9 @@ impl Internal<'_> {
         directory: &Path,
         purchase: impl Future<Output = T>,
     ) -> T {
-        let keeping = async {
-            loop {
-                // The search at the end reports a lasting failure.
-                let _ = self.keep_new_proofs(directory).await;
-                sleep(KEEP_PAUSE).await;
-            }
-        };
-        let result = tokio::select! {
-            result = Box::pin(purchase) => result,
-            never = Box::pin(keeping) => never,
-        };
-        // A node that is gone, or is no shop, must not delay the result.
-        let currency = timeout(SHOP_TIME, self.client.node.currency()).await;
-        if currency.unwrap_or_default().account.is_none() {
-            return result;
-        }
-        let cause = match timeout(KEEP_TIME, Box::pin(self.keep_new_proofs(directory))).await {
-            Ok(Ok(())) => return result,
-            Ok(Err(error)) => error.cause().to_owned(),
-            Err(_) => "the shop is slow".to_owned(),
-        };
-        self.client.notes.note(&format!(
-            "warning: the proofs of your newest payments are not saved: {cause}; run `weft market \
-             proofs` later"
-        ));
+        let mut saver = ProofSaver::start(self.client, directory);
+        let result = Box::pin(purchase).await;
+        saver.finish().await;
         result
     }
 
@@ -230,6 +262,14 @@ impl Internal<'_> {
             bodies.extend(node.own_payments(commit).await?.into_iter().map(|body| (time, body)));
         }
         Ok(OwnPayments { bodies, pruned_before })
+    }
+}
+
+async fn keep_regularly(client: Client, directory: PathBuf) {
+    loop {
+        // The search at the end reports a lasting failure.
+        let _ = Box::pin(client.internal().keep_new_proofs(&directory)).await;
+        sleep(KEEP_PAUSE).await;
     }
 }
 

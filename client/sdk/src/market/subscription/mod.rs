@@ -41,7 +41,7 @@ use self::{
     reports::{NoteQueue, Reports},
 };
 use super::{DIRECTORY_DEFAULT, context::MarketContext};
-use crate::{BoughtReading, Error, Notes};
+use crate::{BoughtReading, Error, Notes, client::internal::shop::ProofSaver};
 
 /// The seller and the limits of a subscription.
 #[derive(Clone, Debug)]
@@ -85,6 +85,9 @@ pub struct Subscription {
     left: u64,
     stop: watch::Sender<bool>,
     coordinator: JoinSet<Result<(), Error>>,
+    /// Kept while the last proofs are saved, because the program can cancel that wait.
+    failure: Option<Error>,
+    proofs: Option<ProofSaver>,
 }
 
 /// A reading with the facts of its payment.
@@ -146,7 +149,20 @@ impl Subscription {
             Coordinator::open(pattern, options, market, deliveries, reports, notes).await?;
         let mut coordinator = JoinSet::new();
         coordinator.spawn(opened.run(stopping));
-        Ok(Self { notes: queue, chunks, current: None, left, stop, coordinator })
+        Ok(Self {
+            notes: queue,
+            chunks,
+            current: None,
+            left,
+            stop,
+            coordinator,
+            failure: None,
+            proofs: None,
+        })
+    }
+
+    pub(crate) fn with_proofs(self, proofs: ProofSaver) -> Self {
+        Self { proofs: Some(proofs), ..self }
     }
 
     /// Confirms the previous reading, and returns the next one of any stream. Returns `None` after
@@ -199,8 +215,13 @@ impl Subscription {
             }
             if self.current.is_none() {
                 self.notes.flush().await;
-                let Some(ended) = self.coordinator.join_next().await else { return Ok(None) };
-                return ended.map_err(Error::failed)?.map(|()| None);
+                if let Some(ended) = self.coordinator.join_next().await {
+                    self.failure = ended.map_err(Error::failed).flatten().err();
+                }
+                if let Some(proofs) = &mut self.proofs {
+                    proofs.finish().await;
+                }
+                return self.failure.take().map_or(Ok(None), Err);
             }
         }
     }
