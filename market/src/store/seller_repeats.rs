@@ -24,6 +24,10 @@ const TRIM_PERIOD: usize = 64;
 /// Maximum number of digests in each list. The queues of a seller hold fewer readings.
 const DIGESTS_MAX: usize = 1 << 16;
 
+/// Maximum number of chunks that a start opens. A longer instant counts as the first one with its
+/// time, so none of its readings is left out.
+const RESUMED_CHUNKS_MAX: usize = 64;
+
 /// The readings that one sale has sold. All methods block.
 pub struct RepeatFilter {
     records: SellerRecords,
@@ -49,23 +53,23 @@ impl RepeatFilter {
     /// Begins after the stored chunks of a running sale of `stream`.
     pub fn open(records: &SellerRecords, stream: &StreamName) -> Result<Self, StoreError> {
         let chunks = records.chunks()?;
-        let mut instants = Instants::START;
-        let instant = instants.advance(chunks.last().map_or(Time::ZERO, |last| last.batch.last));
-        Ok(Self {
+        let mut filter = Self {
             records: records.clone(),
             // The stream has its secret, so the fresh one is never stored.
             secret: records.open(stream, [0; 32])?,
             blinded_from: records.blinded_from()?.unwrap_or(u64::MAX),
             latest: chunks.iter().map(|chunk| chunk.batch.last).max().unwrap_or_default(),
-            instants,
-            instant,
+            instants: Instants::START,
+            instant: 0,
             simultaneous: None,
             unstored: VecDeque::new(),
             stored_end: records.next_after(&chunks)?,
             index: Vec::new(),
             opened: None,
             repeats: 0,
-        })
+        };
+        filter.resume_instant(&chunks)?;
+        Ok(filter)
     }
 
     /// Whether a buyer would call the next reading of the source a repeat.
@@ -101,6 +105,27 @@ impl RepeatFilter {
         self.repeats
     }
 
+    /// Continues the instant of the last sold reading, as a buyer does. A batch does not show that
+    /// instant, because its last time is the latest one, whatever the order of its readings.
+    fn resume_instant(&mut self, chunks: &[StoredChunk]) -> Result<(), StoreError> {
+        let mut time = None;
+        let mut digests = BTreeSet::new();
+        for chunk in chunks.iter().rev().take(RESUMED_CHUNKS_MAX) {
+            let readings = self.read_readings(chunk.batch.chunk)?;
+            let Some(last) = readings.last() else { break };
+            let time = *time.get_or_insert(last.time);
+            let simultaneous = readings.iter().rev().take_while(|reading| reading.time == time);
+            digests.extend(simultaneous.clone().map(digest_of));
+            if simultaneous.count() < readings.len() {
+                self.simultaneous = Some(digests);
+                break;
+            }
+        }
+        let time = time.or(chunks.last().map(|last| last.batch.last));
+        self.instant = self.instants.advance(time.unwrap_or_default());
+        Ok(())
+    }
+
     fn trim(&mut self) -> Result<(), StoreError> {
         let mut stored = 0;
         for StoredChunk { batch, .. } in self.records.page_of_chunks(self.stored_end)? {
@@ -118,7 +143,8 @@ impl RepeatFilter {
         let candidates = self.index.iter().rev().filter(|(_, times)| times.contains(&time));
         for sequence in Vec::from_iter(candidates.map(|(sequence, _)| *sequence)) {
             if self.opened.as_ref().is_none_or(|(opened, _)| *opened != sequence) {
-                self.opened = Some((sequence, self.read_digests(sequence)?));
+                let digests = self.read_readings(sequence)?.iter().map(digest_of).collect();
+                self.opened = Some((sequence, digests));
             }
             if self.opened.as_ref().is_some_and(|(_, digests)| digests.contains(&digest)) {
                 return Ok(true);
@@ -142,13 +168,13 @@ impl RepeatFilter {
     }
 
     /// Empty for a chunk that is deleted, erased or damaged.
-    fn read_digests(&self, sequence: u64) -> Result<BTreeSet<u64>, StoreError> {
+    fn read_readings(&self, sequence: u64) -> Result<Vec<Reading>, StoreError> {
         let stored = self.records.chunks_from(sequence, 1)?.pop();
         let Some((stored, ciphertext)) = stored.zip(self.records.ciphertext(sequence)?) else {
-            return Ok(BTreeSet::new());
+            return Ok(Vec::new());
         };
         let chunk = seal::open(&stored.batch, &self.secret.key(sequence), &ciphertext);
-        Ok(chunk.iter().flat_map(|chunk| chunk.without_blinding()).map(digest_of).collect())
+        Ok(chunk.map(|chunk| chunk.without_blinding().to_vec()).unwrap_or_default())
     }
 }
 
@@ -215,6 +241,34 @@ mod tests {
                     store_chunk(&records, &secret, &Vec::from_iter(queued.drain(..count)));
                 }
             }
+        }
+    }
+
+    proptest! {
+        #[test]
+        fn a_restart_changes_no_verdict(
+            sold in prop::collection::vec((1..5_u64, 0..3_u8), 1..12),
+            count in 1..4_usize,
+            next in (1..5_u64, 0..3_u8),
+        ) {
+            let reading = |(time_ms, value)| {
+                let time = Time::from_millis(time_ms);
+                Reading { time, content_type: ContentType::RAW, bytes: vec![value] }
+            };
+            let stream = StreamName::parse("van/air").unwrap();
+            let records = SellerRecords::new(Arc::new(MemoryStore::default()));
+            let secret = records.open(&stream, [7; 32]).unwrap();
+            let mut running = RepeatFilter::open(&records, &stream).unwrap();
+            let sold = Vec::from_iter(sold.into_iter().map(reading));
+            for reading in &sold {
+                // A seller of 0.3.0 has also sold the repeats.
+                running.is_repeat(reading).unwrap();
+                running.add(reading).unwrap();
+            }
+            sold.chunks(count).for_each(|chunk| store_chunk(&records, &secret, chunk));
+            let mut restarted = RepeatFilter::open(&records, &stream).unwrap();
+            let next = reading(next);
+            prop_assert_eq!(restarted.is_repeat(&next).unwrap(), running.is_repeat(&next).unwrap());
         }
     }
 
