@@ -38,6 +38,9 @@ const GATHER_PAUSE: Duration = Duration::from_secs(2);
 /// Pause after a request that the node could not answer.
 const RETRY_PAUSE: Duration = Duration::from_secs(10);
 
+/// Pause between two looks for the start of pruning, while proofs wait for room.
+const FULL_PAUSE: Duration = Duration::from_secs(600);
+
 /// Time in which a stopping seller stores its last proofs, and the pause between two attempts.
 const FINISH_TIME: Duration = Duration::from_secs(5);
 const FINISH_PAUSE: Duration = Duration::from_millis(200);
@@ -69,6 +72,8 @@ pub(super) struct ProofKeeper {
 enum Round {
     Advanced,
     Idle,
+    /// Proofs wait for more room, which they get once the node prunes.
+    Full,
     Failed,
 }
 
@@ -84,6 +89,11 @@ impl ProofKeeper {
             match self.store_next(&writer, end).await? {
                 Round::Advanced => {}
                 Round::Failed => sleep(RETRY_PAUSE).await,
+                // A stream that has ended publishes nothing that would begin the next round.
+                Round::Full => match timeout(FULL_PAUSE, published.changed()).await {
+                    Ok(Err(_)) => return Ok(()),
+                    _ => sleep(GATHER_PAUSE).await,
+                },
                 Round::Idle if published.changed().await.is_ok() => sleep(GATHER_PAUSE).await,
                 Round::Idle => return Ok(()),
             }
@@ -98,7 +108,7 @@ impl ProofKeeper {
                 match self.store_next(writer, end).await {
                     Ok(Round::Advanced) => {}
                     Ok(Round::Failed) => sleep(FINISH_PAUSE).await,
-                    Ok(Round::Idle) | Err(_) => return,
+                    Ok(Round::Idle | Round::Full) | Err(_) => return,
                 }
             }
         };
@@ -190,7 +200,13 @@ impl ProofKeeper {
             cursor.next = sequence + 1;
         }
         if cursor == before {
-            return Ok(if has_failed { Round::Failed } else { Round::Idle });
+            return Ok(if has_failed {
+                Round::Failed
+            } else if is_full && bytes_max < self.pruned_bytes_max {
+                Round::Full
+            } else {
+                Round::Idle
+            });
         }
         cursor.put(&mut writes);
         writer.write(writes).await?;
@@ -224,5 +240,133 @@ impl ProofKeeper {
         Ok(spawn_blocking(move || read(&records))
             .await
             .map_err(|_| SellerServiceError::Closed)??)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{
+        future::pending,
+        sync::atomic::{AtomicU8, Ordering::Relaxed},
+    };
+
+    use weft_core::{
+        address::Address,
+        digest::{KeyId, NodeId},
+        market::{
+            batch::{Chunk, Reading, SealLevel},
+            objects::Listing,
+            terms::{Sample, Unit},
+        },
+        time::Time,
+        tx::{ContentType, Data, NetworkId, Payload, SealedBody, StreamName, Title},
+        units::Amount,
+    };
+
+    use super::*;
+    use crate::{
+        drive::ledger::LedgerFuture,
+        ledger::OpenChannel,
+        seal,
+        store::{MemoryStore, StoredChunk, finish_chunk},
+    };
+
+    /// Gives proofs, and nothing else. Each byte of a body's id is the number of its chunk.
+    #[derive(Default)]
+    struct ProvingNode {
+        pruned_below: AtomicU8,
+        highest_asked: AtomicU8,
+    }
+
+    impl Ledger for ProvingNode {
+        fn network(&self) -> NetworkId {
+            NetworkId([0; 4])
+        }
+        fn account(&self) -> Address {
+            Address::of(KeyId([1; 32]))
+        }
+        fn seal(&self, _: Payload) -> LedgerFuture<'_, SealedBody> {
+            Box::pin(pending())
+        }
+        fn send<'a>(&'a self, _: &'a SealedBody) -> LedgerFuture<'a, ()> {
+            Box::pin(pending())
+        }
+        fn finish(&self, _: BodyId) -> LedgerFuture<'_, ()> {
+            Box::pin(pending())
+        }
+        fn listing(&self, _: BodyId) -> LedgerFuture<'_, Option<Listing>> {
+            Box::pin(pending())
+        }
+        fn channel(&self, _: BodyId) -> LedgerFuture<'_, Option<Box<OpenChannel>>> {
+            Box::pin(pending())
+        }
+        fn data(&self, _: BodyId) -> LedgerFuture<'_, Option<(Address, Data)>> {
+            Box::pin(pending())
+        }
+        fn is_proving(&self) -> bool {
+            true
+        }
+        fn committed(&self, _: Time) -> LedgerFuture<'_, Time> {
+            Box::pin(pending())
+        }
+        fn batch_proof(&self, BodyId([chunk, ..]): BodyId) -> LedgerFuture<'_, Option<Vec<u8>>> {
+            self.highest_asked.fetch_max(chunk, Relaxed);
+            let proof = (chunk >= self.pruned_below.load(Relaxed)).then(|| vec![0; 100]);
+            Box::pin(async { Ok(proof) })
+        }
+    }
+
+    fn offer(source: Address) -> Offer {
+        Offer {
+            stream: StreamName::parse("van/air").unwrap(),
+            source,
+            title: Title::parse("Air").unwrap(),
+            unit: Unit::Chunk,
+            price: Amount(1),
+            sample: Sample { readings: 0, delay_s: 0 },
+            endpoint: NodeId([1; 32]),
+            addresses: Vec::new(),
+            terms: [0; 32],
+            expiry: Time::ZERO,
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_stream_that_has_ended_gets_its_further_proofs_once_the_node_prunes() {
+        let node = Arc::new(ProvingNode::default());
+        let offer = offer(node.account());
+        let store = Arc::new(MemoryStore::default());
+        let records = SellerRecords::new(store.clone());
+        let secret = records.open(&offer.stream, [7; 32]).unwrap();
+        let reading = Reading { time: Time::ZERO, content_type: ContentType::RAW, bytes: vec![1] };
+        let chunk = Chunk::new(vec![reading]).unwrap();
+        let mut writes = WriteBatch::default();
+        for number in 0..3 {
+            let batch = seal::seal(&secret, number.into(), SealLevel::Gateway, &chunk).batch;
+            let body = BodyId([number; 32]);
+            finish_chunk(&mut writes, &mut StoredChunk { batch, length: 1, body, waiting: None });
+        }
+        records.store().write(&writes).unwrap();
+        let keeper = Arc::new(ProofKeeper {
+            records,
+            ledger: node.clone(),
+            offer,
+            permits: Arc::new(Semaphore::new(1)),
+            bytes_max: 100,
+            pruned_bytes_max: 1_000,
+            pruned: Mutex::default(),
+            storing: AsyncMutex::default(),
+        });
+        let writer = GroupCommitWriter::start(store);
+        // The paused clock does not wait for the thread of the writer.
+        while matches!(keeper.store_next(&writer, 3).await.unwrap(), Round::Advanced) {}
+        let (_published, end) = watch::channel(3);
+        tokio::spawn(keeper.run(writer, end));
+
+        sleep(2 * FULL_PAUSE).await;
+        assert_eq!(node.highest_asked.load(Relaxed), 0);
+        node.pruned_below.store(1, Relaxed);
+        sleep(2 * FULL_PAUSE).await;
+        assert_eq!(node.highest_asked.load(Relaxed), 2);
     }
 }
