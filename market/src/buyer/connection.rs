@@ -64,10 +64,13 @@ impl Buyer {
             Connection::Down => return,
         }
         if welcome.paid > self.counter.paid {
+            // Only this buyer can reveal an element of its chain, so the element proves the
+            // payment.
             if self.chain.word(welcome.paid) != Some(welcome.word) {
                 let reason = EndReason::Broken("the welcome claims a payment that was not made");
                 return self.end(reason, Code::BadTick, self.counter.paid.into(), out);
             }
+            // The seller has kept a payment after it had offered other chunks for the same ticks.
             if welcome.paid <= self.released {
                 return self.end(self.loss_of_released(), Code::Silent, 0, out);
             }

@@ -28,6 +28,7 @@ impl Buyer {
         self.release_payments_of_lost_chunks(&chunk, out);
         let SealedChunk { sequence, end, ticks, batch, .. } = chunk;
         let paid = PaidChunk { index: end, sequence, batch, ticks };
+        // A paid chunk comes again after a reconnection, and its key is useless without it.
         let is_paid = self.counter.unkeyed.contains(&paid);
         let is_wanted = is_paid || sequence >= self.counter.next;
         let is_known = self.pending.contains_key(&sequence);
@@ -131,6 +132,8 @@ impl Buyer {
             return false;
         }
         let paid = self.counter.paid;
+        // The ticks of a chunk must directly follow the paid ones. Otherwise the payment would
+        // include ticks for which nothing has arrived.
         let is_next =
             |next: &&PendingChunk| paid.checked_add(next.chunk.ticks) == Some(next.chunk.end);
         let mut unpaid = self.pending.range(self.counter.next..).map(|(_, pending)| pending);
@@ -203,6 +206,7 @@ impl Buyer {
         match self.settings.wanted.exposure {
             Exposure::OneChunk if !unkeyed.is_empty() => return PaymentDecision::Wait,
             Exposure::OneChunk => {}
+            // No key makes room for this chunk, so a wait would never end.
             Exposure::AtMost(cap) if price > cap => {
                 let reason = EndReason::TooDear { ticks, price, cap };
                 return PaymentDecision::end(reason, Code::TooDear, unkeyed);
@@ -235,6 +239,7 @@ impl Buyer {
         if self.has_ended {
             return;
         }
+        // After a crash, a payment that the disk lacks would be made again for another chunk.
         let durable = self.writer.durable();
         let is_sendable = |paid: &&PaidChunk| {
             let is_new = paid.index <= durable && paid.index > *sent;
@@ -302,6 +307,7 @@ impl Buyer {
         let PaidChunk { index, sequence, batch, ticks } = paid;
         if let Some(guard) = &mut self.guard {
             let price = worth(&self.settings.channel, ticks);
+            // A repeat shows only after its payment, so a stop limits the loss to the exposure.
             self.is_stopping |= guard.note_chunk(sequence, batch, chunk.without_blinding(), price);
             if self.released <= self.counter.paid {
                 self.is_stopping |= guard.start.stops_after(sequence, chunk.without_blinding());

@@ -283,6 +283,7 @@ impl PurchaseRun {
             facts.request_extension(channel.id)?;
         }
         if let Some(lost) = self.lost_payment(records) {
+            // A new channel would expose a second payment to the same seller.
             return Ok(Phase::Ended(End::Bought(EndReason::Silent { lost })));
         }
         let target = self.target(facts, resumed)?;
@@ -297,6 +298,7 @@ impl PurchaseRun {
     /// The channel that waits for a key, or else the newest one that can continue.
     fn active_channel<'a>(&self, records: &'a Records) -> Option<&'a ChannelRecord> {
         let usable = records.channels.iter().filter(|it| it.can_continue());
+        // Only the channel that has paid for a chunk can fetch its key.
         usable.filter(|it| !self.used_up.contains(&it.id)).max_by_key(|it| it.awaits_key())
     }
 
@@ -317,6 +319,8 @@ impl PurchaseRun {
     ) -> Decision<Option<Range<u64>>> {
         let Records { bought, interrupted, .. } = facts.records()?;
         let from = match &self.order.selection {
+            // A period moves the position, and the next live run must not buy all that lies
+            // between.
             Selection::Period { .. } if interrupted.is_none() => {
                 return perform(Step::Write(Change::KeepPosition));
             }
@@ -377,6 +381,7 @@ impl PurchaseRun {
             (None, Selection::Live { from: Some(from) }) => *from,
             (None, _) => records.position.unwrap_or(next),
         };
+        // A second evaluation of this phase would lock a second deposit.
         self.phase = Phase::Move(target);
         perform(Step::Open { deposit, first: records.bought.first_absent(wanted) })
     }
@@ -419,6 +424,7 @@ impl PurchaseRun {
         if let Selection::Live { from } = &mut self.order.selection {
             let first = target.as_ref().map_or(channel.counter.lacking(), |chunks| chunks.start);
             align_others(records, channel.id, first)?;
+            // The requested start counts once. Later sessions continue at their position.
             *from = None;
         }
         let start = match (&self.order.selection, self.order.guard.start.since) {
@@ -479,6 +485,8 @@ impl PurchaseRun {
         if !channel.awaits_key() {
             counter.next = records.bought.first_absent(counter.next);
         }
+        // A seller sends chunks in order and each one must be paid, so a session cannot pass a
+        // bought chunk. It stops there, and the next session begins after that chunk.
         let next_bought = records.bought.first_present(counter.next);
         let spend_max = DepositRule::spend_max(self.order.limit, self.quoted());
         self.stop_before = next_bought.into_iter().chain(end).min();
@@ -556,13 +564,16 @@ impl PurchaseRun {
                 if first > lacking { self.skip_to(first) } else { NextAction::End }
             }
             // The seller can still claim a payment that was taken back, and could take one in each
-            // further session.
+            // further session. An honest seller looks the same if the rest of the channel buys no
+            // chunk. That seller claims nothing for it, but only the user can decide to trust it.
             _ if channel.released > channel.counter.paid => NextAction::End,
             EndReason::Stopped => match self.order.guard.refused {
                 Some(chunk) => NextAction::Pass(chunk),
                 None if self.order.guard.start.stop.is_some() => NextAction::Continue,
                 None => self.stop_before.map_or(NextAction::End, NextAction::SkipTo),
             },
+            // The rest can still cover a tick, so the records alone would select this channel
+            // again.
             EndReason::ChainUsed | EndReason::DepositUsed => {
                 self.used_up.push(channel.id);
                 NextAction::Continue
@@ -581,6 +592,7 @@ impl PurchaseRun {
                 // The stock comes first, so the node must know each batch below its end.
                 let provable = facts.stock()?.end.min(facts.provable(lacking)?);
                 if provable <= lacking {
+                    // The node may have lagged. A batch that is missing twice was never posted.
                     let is_repeated = self.unproved_chunk.replace(lacking) == Some(lacking);
                     if is_repeated { NextAction::End } else { NextAction::Continue }
                 } else if channel.awaits_key() && !self.may_give_up {

@@ -68,6 +68,7 @@ impl DepositRule {
         let sum = |of: fn(&ChannelFunds) -> u64| open.iter().map(of).fold(0, u64::saturating_add);
         let paid = sum(|channel| channel.spent.0);
         let spent = self.settled.0.saturating_add(paid);
+        // The ledger refuses a smaller deposit, and one below the price would buy nothing.
         let needed = self.deposit_min.0.max(price);
         let payable = Self::spend_max(self.limit, self.quoted).0.saturating_sub(spent);
         // A channel cannot pay beyond its chain, so a higher deposit would only be locked.
@@ -83,6 +84,8 @@ impl DepositRule {
         if assigned > 0 && limit.saturating_sub(assigned) < price {
             return DepositPlan::Exhausted(Amount(spent));
         }
+        // A channel with a full chain has ended at the length of that chain, and not at the limit.
+        // Its rest can be large, and must return before it is locked again.
         let full = || open.iter().filter(|channel| channel.has_full_chain);
         let left = limit.saturating_sub(spent);
         let free = full().map(ChannelFunds::rest).fold(left, u64::saturating_sub);

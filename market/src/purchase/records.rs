@@ -136,6 +136,7 @@ impl Settled {
         }
         // A payment that was taken back can be claimed, but it has bought no chunk.
         let ticks = claimed.unwrap_or(released).max(counter.paid);
+        // The chunks of these ticks become a gap, because buying them again would pay twice.
         let unknown_ticks = ticks.saturating_sub(counter.paid.max(released));
         // With another unit, the ticks do not tell how many chunks the newer copy has bought.
         let unknown_chunks = if is_per_chunk { unknown_ticks.into() } else { 0 };

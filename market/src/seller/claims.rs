@@ -149,6 +149,8 @@ impl Seller {
             return Some(again);
         }
         let share = u128::from(channel.terms.deposit.0) * u128::from(limits.claim_percent);
+        // Unclaimed payments return to the buyer if this seller loses its disk or stays away, so
+        // their amount is limited as well as their age.
         if u128::from(unclaimed) * 100 >= share {
             return Some(self.now);
         }

@@ -146,6 +146,7 @@ impl Seller {
         if terms.price != Amount(price) {
             return Err(Refusal::new(Code::WrongPrice, price));
         }
+        // The buyer gets back all that is unclaimed at the end of the grace.
         if terms.grace < limits.grace() {
             return Err(Refusal::new(Code::Expiring, limits.grace().as_millis()));
         }
@@ -157,17 +158,20 @@ impl Seller {
             return Err(Refusal::new(Code::Expiring, expiry_min.as_millis()));
         }
         let known = self.channels.get(&hello.channel);
+        // The close claims the payments so far, and refunds each later one.
         if known.is_some_and(|served| served.is_closing) {
             return Err(Refusal::new(Code::Closed, 0));
         }
         if known.is_none() && self.channels.len() >= limits.channels {
             return Err(Refusal::until(Code::Busy, limits.channels as u64, RETRY));
         }
+        // A claim needs a path from one of these leaves, so wrong ones would void each payment.
         let leaves = hello.leaves.len() as u64;
         if leaves != u64::from(leaf_count(terms.length)) || chain::root(&hello.leaves) != terms.root
         {
             return Err(Refusal::new(Code::BadLeaves, leaf_count(terms.length).into()));
         }
+        // The signature covers this connection, so a recorded hello fetches no paid chunks.
         let digest = hello_digest(self.settings.network, &hello.channel, exporter);
         self.verify
             .verify(&found.payer_key, &digest, &hello.signature)
@@ -200,6 +204,8 @@ impl Seller {
         let is_at_end = last.is_none() && self.catalogue.at_or_after(next).is_none();
         let next = if is_at_end { next.max(self.catalogue.next()) } else { next };
         let welcome = Welcome { paid: counter.index, word: counter.word, next };
+        // The buyer has keys for more than this seller knows, so the seller is restored. It sends
+        // no chunk until the buyer has repeated that payment.
         let missing = Some(hello.keyed).filter(|keyed| *keyed > counter.index);
         let Some(session) = self.sessions.get_mut(&connection) else { return };
         session.stage = Stage::Serving(Serving::new(id, next, missing));

@@ -42,6 +42,7 @@ impl Seller {
         if tick.index <= served.counter.index {
             // A duplicate or delayed payment: the key may have been lost in transit.
             let repeated = served.counter.paid.iter().find(|paid| paid.index == tick.index);
+            // A key before the write would give the chunk away if this seller crashed.
             if let Some(paid) = repeated.filter(|paid| paid.index <= served.durable) {
                 let key = Key { index: paid.index, key: settings.secret.key(paid.sequence) };
                 out.send(from, ToBuyer::Key(key));

@@ -259,6 +259,7 @@ impl Planner {
             }
             self.verdicts.insert(offer.id, verdict);
         }
+        // An offer that has cost anything stays, because the budget counts its payments.
         self.offers.retain(|_, it| it.is_followed || it.task.is_some() || it.committed() > 0);
     }
 
@@ -398,6 +399,7 @@ impl Planner {
             .sort_by_key(|id| self.offers.get(id)?.probe.map(|it| (it.backlog.is_none(), it.time)));
         let spent = self.funds().spent;
         let withheld = self.sum(|offer| if offer.is_withheld { offer.funds.locked.0 } else { 0 });
+        // Other streams can give their deposits back, except those that the seller withholds.
         let obtainable = self.terms.budget.0.saturating_sub(spent.0).saturating_sub(withheld);
         let mut free = self.terms.budget.0.saturating_sub(self.charged());
         for id in queue {

@@ -77,6 +77,8 @@ impl Book {
             return Err(id_used(&entry.id));
         }
         if self.find(&entry.id).is_some() {
+            // A provider repeats its requests, and a list has all payments. Neither may overrule
+            // the owner, also when the limit has room again.
             return Ok(sender == Sender::Approval);
         }
         if sender == Sender::DryRun {
@@ -94,6 +96,8 @@ impl Book {
         if entry.amount > left || self.counted.len() >= COUNTED_MAX {
             return self.defer(entry, "it exceeds the daily limit of the hook").map(|()| false);
         }
+        // Counted before the signature, so a crash can waste a part of the limit, but never exceed
+        // it.
         self.counted.push(entry.clone());
         Ok(true)
     }

@@ -114,6 +114,7 @@ pub(crate) async fn sign(
         site.node.await_current_time().await;
     }
     let mut lock = SigningLock::acquire(site).await?;
+    // A lost copy of this site can have paid the id, which then only the ledger shows.
     lock.await_foreign().await?;
     site.signer.later.scan(site, &lock.state.account.ledger).await?;
     let is_refused = |it: &Signed| it.settled.as_ref().and_then(Settled::refusal).is_some();
