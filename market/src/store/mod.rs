@@ -7,14 +7,10 @@
 mod bill;
 mod bill_file;
 mod buyer;
-mod buyer_position;
 mod disk;
 mod disk_error;
-mod listing_state;
 mod seller;
-mod seller_proofs;
 mod seller_repeats;
-mod seller_times;
 mod shared;
 mod subscription;
 
@@ -25,19 +21,16 @@ pub use weft_sealed::store::{MemoryStore, Store, StoreError, Table, WriteBatch};
 #[doc(hidden)]
 pub use self::bill::StoredBill;
 pub use self::{
-    buyer::{BuyerRecords, Purchase},
-    buyer_position::Position,
+    buyer::{BuyerRecords, Position, Purchase},
     disk::FjallStore,
-    listing_state::ListingState,
-    seller::{SellerRecords, StoredChunk},
+    seller::{ListingState, SellerRecords, StoredChunk},
 };
 pub(crate) use self::{
     buyer::{StoredChannel, progress, put_released},
     seller::{
-        drop_chunk, erase_chunk, finish_chunk, put_chunk, put_closing, put_collected, put_dropped,
-        put_examined, replace_body, write_items,
+        MeasuredChunk, drop_chunk, erase_chunk, finish_chunk, put_chunk, put_closing,
+        put_collected, put_dropped, put_examined, put_times, replace_body, write_items,
     },
-    seller_times::{MeasuredChunk, put_times},
     shared::SharedRecords,
 };
 

@@ -16,10 +16,14 @@
 //! Single      "examined"   sequence 8 | spans, each start 8 and end 8: no lower chunk for sale has
 //!                          a reading in these erased spans
 //! Single      "closing" | channel 32     nothing: the close of the channel may be in flight
+//! Single      "proofs"     first chunk to sweep 8 | first chunk to prove 8 | bytes of all proofs 8
+//! Single      "measured"   sequence 8: each lower chunk has its times, if it needs them
 //! Chunk       sequence 8   0 | batch 123 | length 4 | sealed body     until the batch is final
 //!                          1 | batch 123 | length 4 | body id 32      afterwards
 //!                          the length is 0 after an erasure
 //! Ciphertext  sequence 8   sealed chunk
+//! Purchase    sequence 8   proof file of the chunk's batch, for buyers whose nodes lack it
+//! Progress    "times" | sequence 8       first and last measurement, 8 each, if the batch differs
 //! Opened      channel 32   `seller::ChannelLeaves`
 //! Counter     channel 32   `seller::Counter`
 //! ```
@@ -28,15 +32,20 @@
 //!
 //! Invariant: a chunk is on disk before its batch is sent, so a sequence is never sealed again with
 //! other readings after its batch is public.
+//!
+//! Invariant: one task writes the proofs, and each write includes their cursor.
 
-use std::{ops::Range, sync::Arc};
+use std::{
+    ops::{Range, RangeInclusive},
+    sync::Arc,
+};
 
 use bytes::Bytes;
 use weft_core::{
     codec::{Decode, Encode as _, Reader, encode_list},
     digest::BodyId,
     market::{
-        batch::SealedBatch,
+        batch::{Chunk, SealedBatch},
         chain::{ClaimPath, LEAF_EVERY},
         terms::Unit,
     },
@@ -46,8 +55,9 @@ use weft_core::{
 };
 use weft_formats::offer::Sensor;
 
-use super::{Store, StoreError, Table, WriteBatch};
+use super::{Scope, Store, StoreError, Table, WriteBatch, records_below};
 use crate::{
+    purchase::measured_times,
     seal::{self, Sealed, StreamSecret},
     seller::{ChannelLeaves, Collected, Counter, ListedChunk, Write},
 };
@@ -73,6 +83,22 @@ const CLOSING: &[u8] = b"closing";
 
 /// Prefix of the keys of claimed ticks.
 const CLAIMED: &[u8] = b"claimed";
+
+const LISTED: &[u8] = b"listed";
+
+/// A seller has no other use for this table of buyers.
+const PROOFS: Table = Table::Purchase;
+
+const CURSOR: &[u8] = b"proofs";
+
+/// Maximum number of deleted proofs per write.
+const SWEEP_MAX: usize = 64;
+
+/// A seller has no other use for this table of buyers.
+const TIMES: Table = Table::Progress;
+
+const MEASURED: &[u8] = b"measured";
+const PREFIX: &[u8] = b"times";
 
 /// Stored chunk without its ciphertext.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -176,7 +202,7 @@ impl SellerRecords {
                 let invalid = || StoreError::Damaged { what: "the stream's secret" };
                 let decode = |bytes: Bytes| bytes[..].try_into().map_err(|_| invalid());
                 let mut secret = StreamSecret::new(decode(secret)?);
-                for (key, bytes) in super::records_below(&*self.store, Table::Single, RENEWED)? {
+                for (key, bytes) in records_below(&*self.store, Table::Single, RENEWED)? {
                     let from = u64::from_be_bytes(*key.last_chunk().ok_or_else(invalid)?);
                     secret.renew(from, decode(bytes)?);
                 }
@@ -352,7 +378,7 @@ impl SellerRecords {
 
     /// Reads the channels whose close may be in flight.
     pub(crate) fn closing(&self) -> Result<Vec<BodyId>, StoreError> {
-        let records = super::records_below(&*self.store, Table::Single, CLOSING)?;
+        let records = records_below(&*self.store, Table::Single, CLOSING)?;
         let ids = records.iter().map(|(key, _)| key.last_chunk().copied().map(BodyId));
         ids.collect::<Option<_>>().ok_or(StoreError::Damaged { what: "a channel" })
     }
@@ -384,7 +410,7 @@ impl SellerRecords {
         Ok(claims.collect())
     }
 
-    pub(super) fn number(&self, key: &[u8], what: &'static str) -> Result<Option<u64>, StoreError> {
+    fn number(&self, key: &[u8], what: &'static str) -> Result<Option<u64>, StoreError> {
         let found = self.store.read(Table::Single, key)?;
         let decoded = found.map(|bytes| bytes[..].try_into().map(u64::from_le_bytes)).transpose();
         decoded.map_err(|_| StoreError::Damaged { what })
@@ -404,6 +430,191 @@ impl SellerRecords {
                 return Ok(all);
             }
         }
+    }
+}
+
+/// The knowledge of a seller about its last offer.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ListingState {
+    /// The seller has listed no offer, or ends its offer itself.
+    Unlisted,
+    /// The offer is listed until this time, unless its owner ends it.
+    Until(Time),
+    /// The owner has ended the offer.
+    Ended,
+}
+
+impl ListingState {
+    /// The state of an offer that is missing at the ledger time `now`.
+    #[must_use]
+    pub fn when_missing(self, now: Time) -> Self {
+        match self {
+            Self::Until(expiry) if now < expiry => Self::Ended,
+            Self::Until(_) | Self::Unlisted => Self::Unlisted,
+            Self::Ended => Self::Ended,
+        }
+    }
+}
+
+impl SellerRecords {
+    /// Accesses the records of `stream` in a store with many streams.
+    #[doc(hidden)]
+    pub fn in_shared(store: Arc<dyn Store>, stream: &StreamName) -> Self {
+        Self::new(Scope::of(stream).view(store))
+    }
+
+    /// Reads the state of the last offer. A store of an older program has only its first expiry.
+    #[doc(hidden)]
+    pub fn listing_state(&self) -> Result<ListingState, StoreError> {
+        Ok(match self.number(LISTED, "the state of the offer")? {
+            Some(0) => ListingState::Unlisted,
+            Some(u64::MAX) => ListingState::Ended,
+            Some(expiry_ms) => ListingState::Until(Time::from_millis(expiry_ms)),
+            None => {
+                let expiry = self.offer()?.and_then(|it| Some(it.body.payload.offer()?.expiry));
+                expiry.map_or(ListingState::Unlisted, ListingState::Until)
+            }
+        })
+    }
+
+    /// Writes the state of the last offer, unless it is stored already.
+    #[doc(hidden)]
+    pub fn put_listing_state(&self, state: ListingState) -> Result<(), StoreError> {
+        let number = match state {
+            ListingState::Unlisted => 0,
+            ListingState::Until(expiry) => expiry.as_millis(),
+            ListingState::Ended => u64::MAX,
+        };
+        if self.number(LISTED, "the state of the offer")? == Some(number) {
+            return Ok(());
+        }
+        let mut batch = WriteBatch::default();
+        put_number(&mut batch, LISTED, number);
+        self.store().write(&batch)
+    }
+}
+
+/// Progress of the stored proofs.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct ProofCursor {
+    /// No deleted chunk below this sequence has a proof.
+    pub(crate) swept: u64,
+    /// First chunk whose proof was not requested yet.
+    pub(crate) next: u64,
+    /// Length of all proofs, in bytes.
+    pub(crate) bytes: u64,
+}
+
+impl ProofCursor {
+    /// Adds the proof of chunk `sequence` to `writes`.
+    pub(crate) fn put_proof(&mut self, writes: &mut WriteBatch, sequence: u64, proof: Vec<u8>) {
+        self.bytes = self.bytes.saturating_add(proof.len() as u64);
+        writes.put(PROOFS, &sequence.to_be_bytes(), proof);
+    }
+
+    /// Adds the cursor to `writes`.
+    pub(crate) fn put(self, writes: &mut WriteBatch) {
+        let value = [self.swept, self.next, self.bytes].map(u64::to_le_bytes).concat();
+        writes.put(Table::Single, CURSOR, value);
+    }
+}
+
+impl SellerRecords {
+    pub(crate) fn proof_cursor(&self) -> Result<ProofCursor, StoreError> {
+        let Some(value) = self.store().read(Table::Single, CURSOR)? else {
+            return Ok(ProofCursor::default());
+        };
+        let mut reader = Reader::new(&value);
+        match (reader.u64(), reader.u64(), reader.u64()) {
+            (Ok(swept), Ok(next), Ok(bytes)) => Ok(ProofCursor { swept, next, bytes }),
+            _ => Err(StoreError::Damaged { what: "the position of the proofs" }),
+        }
+    }
+
+    /// Reads the first proof of a chunk at or after `from`, with the sequence of that chunk.
+    pub(crate) fn proof_from(&self, from: u64) -> Result<Option<(u64, Bytes)>, StoreError> {
+        let Some((key, proof)) = self.store().list(PROOFS, &from.to_be_bytes(), 1)?.pop() else {
+            return Ok(None);
+        };
+        let key = key.try_into().map_err(|_| StoreError::Damaged { what: "a proof" })?;
+        Ok(Some((u64::from_be_bytes(key), proof)))
+    }
+
+    /// Adds the removal of some proofs of deleted chunks to `writes`. The free sample keeps its
+    /// chunks, and so its proofs.
+    pub(crate) fn sweep_proofs(
+        &self,
+        cursor: &mut ProofCursor,
+        writes: &mut WriteBatch,
+    ) -> Result<(), StoreError> {
+        let end = self.dropped_below()?.min(cursor.next);
+        for _ in 0..SWEEP_MAX {
+            if cursor.swept >= end {
+                break;
+            }
+            let found = self.proof_from(cursor.swept)?.filter(|(sequence, _)| *sequence < end);
+            let Some((sequence, proof)) = found else {
+                cursor.swept = end;
+                break;
+            };
+            let key = sequence.to_be_bytes();
+            if self.store().read(Table::Chunk, &key)?.is_none() {
+                cursor.bytes = cursor.bytes.saturating_sub(proof.len() as u64);
+                writes.remove(PROOFS, &key);
+            }
+            cursor.swept = sequence + 1;
+        }
+        Ok(())
+    }
+}
+
+/// The sequence of a chunk, and the times of its first and its last measurement.
+pub(crate) type MeasuredChunk = (u64, RangeInclusive<Time>);
+
+impl SellerRecords {
+    /// Whether the records show that no measurement of the chunk with `batch` lies in `spans`.
+    pub(crate) fn is_measured_outside(
+        &self,
+        batch: &SealedBatch,
+        spans: &[Range<Time>],
+    ) -> Result<bool, StoreError> {
+        let what = "the times of a chunk";
+        if batch.chunk >= self.number(MEASURED, what)?.unwrap_or(0) {
+            return Ok(false);
+        }
+        let times = match self.store().read(TIMES, &times_key(batch.chunk))? {
+            Some(value) => decode_times(&value).ok_or(StoreError::Damaged { what })?,
+            None => batch.first..=batch.last,
+        };
+        Ok(spans.iter().all(|span| span.end <= *times.start() || *times.end() < span.start))
+    }
+
+    /// Reads the times that differ from those of the batches. First adds the times of those
+    /// `chunks` that an earlier program has stored.
+    pub(crate) fn measured(
+        &self,
+        chunks: &[StoredChunk],
+        secret: &StreamSecret,
+    ) -> Result<Vec<MeasuredChunk>, StoreError> {
+        let what = "the times of a chunk";
+        let from = self.number(MEASURED, what)?.unwrap_or(0);
+        let mut writes = WriteBatch::default();
+        for StoredChunk { batch, .. } in chunks.iter().filter(|it| it.batch.chunk >= from) {
+            let Some(ciphertext) = self.ciphertext(batch.chunk)? else { continue };
+            if let Ok(chunk) = seal::open(batch, &secret.key(batch.chunk), &ciphertext) {
+                put_times(&mut writes, batch, &chunk);
+            }
+        }
+        if !writes.is_empty() {
+            self.store().write(&writes)?;
+        }
+        let decode = |key: &[u8], value: &[u8]| {
+            Some((u64::from_be_bytes(key.try_into().ok()?), decode_times(value)?))
+        };
+        let records = records_below(&**self.store(), TIMES, PREFIX)?;
+        let decoded = records.iter().map(|(key, value)| decode(key.strip_prefix(PREFIX)?, value));
+        decoded.collect::<Option<_>>().ok_or(StoreError::Damaged { what })
     }
 }
 
@@ -435,7 +646,7 @@ pub(crate) fn finish_chunk(batch: &mut WriteBatch, chunk: &mut StoredChunk) {
 
 /// Deletes a chunk.
 pub(crate) fn drop_chunk(batch: &mut WriteBatch, sequence: u64) {
-    super::seller_times::drop_times(batch, sequence);
+    drop_times(batch, sequence);
     batch.remove(Table::Chunk, &sequence.to_be_bytes());
     batch.remove(Table::Ciphertext, &sequence.to_be_bytes());
 }
@@ -452,11 +663,6 @@ pub(crate) fn put_examined(batch: &mut WriteBatch, sequence: u64, spans: &[Range
     let mut bytes = sequence.to_le_bytes().to_vec();
     bytes.extend(encode_spans(spans));
     batch.put(Table::Single, EXAMINED, bytes);
-}
-
-fn encode_spans(spans: &[Range<Time>]) -> Vec<u8> {
-    let times = spans.iter().flat_map(|span| [span.start, span.end]);
-    times.flat_map(|time| time.as_millis().to_le_bytes()).collect()
 }
 
 /// Notes that no chunk below `sequence` is for sale.
@@ -503,10 +709,45 @@ pub(super) fn put_number(batch: &mut WriteBatch, key: &[u8], number: u64) {
     batch.put(Table::Single, key, number.to_le_bytes().to_vec());
 }
 
+/// Writes the times of a chunk. Returns them if they differ from those of its batch.
+pub(crate) fn put_times(
+    writes: &mut WriteBatch,
+    batch: &SealedBatch,
+    chunk: &Chunk,
+) -> Option<MeasuredChunk> {
+    put_number(writes, MEASURED, batch.chunk.saturating_add(1));
+    let times = measured_times(chunk.without_blinding())?;
+    if times == (batch.first..=batch.last) {
+        return None;
+    }
+    let value = [times.start().to_bytes(), times.end().to_bytes()].concat();
+    writes.put(TIMES, &times_key(batch.chunk), value);
+    Some((batch.chunk, times))
+}
+
+/// Deletes the times of a chunk.
+fn drop_times(writes: &mut WriteBatch, sequence: u64) {
+    writes.remove(TIMES, &times_key(sequence));
+}
+
+fn encode_spans(spans: &[Range<Time>]) -> Vec<u8> {
+    let times = spans.iter().flat_map(|span| [span.start, span.end]);
+    times.flat_map(|time| time.as_millis().to_le_bytes()).collect()
+}
+
+fn decode_times(value: &[u8]) -> Option<RangeInclusive<Time>> {
+    let reader = &mut Reader::new(value);
+    Some(Time::decode(reader).ok()?..=Time::decode(reader).ok()?)
+}
+
+fn times_key(sequence: u64) -> Vec<u8> {
+    [PREFIX, &sequence.to_be_bytes()].concat()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::store::{MemoryStore, seller_proofs::ProofCursor};
+    use crate::store::MemoryStore;
 
     /// The sample has each record as table, key and value. The store does not parse a proof.
     #[test]
