@@ -21,6 +21,7 @@ use super::{
 use crate::{
     buyer::EndReason,
     frame::{Code, Inquiry, InquiryAnswer, PeriodQuote, PeriodRequest, Supply, ToBuyer},
+    purchase::stated_batch,
 };
 
 /// Timeout for one answer. Below the time in which a seller awaits the payment of a chunk.
@@ -113,6 +114,19 @@ impl Inquirer {
     pub async fn has_proof(&self, dial: &dyn Dial, chunk: u64) -> Result<bool, TermsRequestError> {
         let answer = self.ask(dial, Inquiry::Proof { offer: self.listing.id, chunk }).await?;
         Ok(matches!(answer, Some(InquiryAnswer::Proof(_))))
+    }
+
+    /// The batch that the seller states for `chunk`, without a verification.
+    #[doc(hidden)]
+    pub async fn stated_batch(
+        &self,
+        dial: &dyn Dial,
+        chunk: u64,
+    ) -> Result<Option<BodyId>, TermsRequestError> {
+        Ok(match self.ask(dial, Inquiry::Proof { offer: self.listing.id, chunk }).await? {
+            Some(InquiryAnswer::Proof(file)) => stated_batch(&file),
+            _ => None,
+        })
     }
 
     pub(super) const fn listing(&self) -> &Listing {

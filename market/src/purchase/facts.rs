@@ -34,6 +34,7 @@ pub(super) struct Facts {
     provable: BTreeMap<u64, u64>,
     batches: BTreeMap<BodyId, bool>,
     recorded: BTreeMap<u64, bool>,
+    stated_batches: BTreeMap<u64, Option<BodyId>>,
     kept: BTreeMap<(usize, u64), ChunkMark>,
     closes: BTreeMap<BodyId, bool>,
     records: Option<Records>,
@@ -61,6 +62,9 @@ impl Facts {
             }
             (Step::IsRecorded(chunk), Answer::Whether(is_recorded)) => {
                 self.recorded.insert(chunk, is_recorded);
+            }
+            (Step::BatchOf(chunk), Answer::Batch(batch)) => {
+                self.stated_batches.insert(chunk, batch);
             }
             (Step::Kept { offer, sequence }, Answer::Kept(mark)) => {
                 self.kept.insert((offer, sequence), mark);
@@ -127,6 +131,10 @@ impl Facts {
 
     pub(super) fn is_recorded(&self, chunk: u64) -> Decision<bool> {
         self.recorded.get(&chunk).copied().ok_or(Step::IsRecorded(chunk))
+    }
+
+    pub(super) fn batch_of(&self, chunk: u64) -> Decision<Option<BodyId>> {
+        self.stated_batches.get(&chunk).copied().ok_or(Step::BatchOf(chunk))
     }
 
     pub(super) fn kept(&self, offer: usize, sequence: u64) -> Decision<&ChunkMark> {

@@ -70,8 +70,8 @@ pub(super) struct HeldSearch {
 enum Numbering {
     /// The same, below this chunk.
     Same(u64),
-    /// The seller has passed all kept numbers, and has none of them.
-    Unconfirmed,
+    /// Taken for the same below this chunk, although the seller has none of the kept batches.
+    Unconfirmed(u64),
     Other,
 }
 
@@ -103,9 +103,9 @@ impl HeldSearch {
                     confirmed.extend(ranges.map(|it| it.start..it.end.min(end)));
                     end
                 }
-                Numbering::Unconfirmed => {
-                    doubted.extend(ranges);
-                    u64::MAX
+                Numbering::Unconfirmed(end) => {
+                    doubted.extend(ranges.map(|it| it.start..it.end.min(end)));
+                    end
                 }
                 Numbering::Other => 0,
             };
@@ -144,10 +144,18 @@ impl HeldSearch {
             let last = facts.run(ALL_TIMES, range.clone())?.chunks.clone().next_back();
             let Some(sequence) = last.filter(|last| range.contains(last)) else { continue };
             let quote = facts.run(ALL_TIMES, sequence..sequence + 1)?;
-            let is_same = facts.kept(offer, sequence)?.matches(quote);
-            return Ok(if is_same { Numbering::Same(stock.end) } else { Numbering::Other });
+            let mark = facts.kept(offer, sequence)?;
+            if !mark.matches(quote) {
+                return Ok(Numbering::Other);
+            }
+            // Another batch with these times is probably the same history, sealed again. But a
+            // sensor can also repeat its times, and only a payment would show the difference.
+            return Ok(match facts.batch_of(sequence)? {
+                Some(batch) if batch != mark.batch => Numbering::Unconfirmed(stock.end),
+                _ => Numbering::Same(stock.end),
+            });
         }
-        Ok(if newest < stock.end { Numbering::Unconfirmed } else { Numbering::Other })
+        Ok(if newest < stock.end { Numbering::Unconfirmed(u64::MAX) } else { Numbering::Other })
     }
 
     fn find_start(&self, facts: &Facts) -> Decision<Start> {
@@ -220,7 +228,7 @@ impl HeldSearch {
         if numbering == Numbering::Other || stock.end < *next {
             return self.pass_resold(facts, *since, 0);
         }
-        if numbering == Numbering::Unconfirmed {
+        if matches!(numbering, Numbering::Unconfirmed(_)) {
             passed.push(omit(0..*next, OmissionCause::Unconfirmed));
         }
         Ok(Start { first: *next, passed, ..Start::default() })

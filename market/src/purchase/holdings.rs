@@ -94,8 +94,8 @@ pub enum OmissionCause {
     NewerCopy,
     /// Not a gap, unless the seller has begun at chunk 0 again.
     #[error(
-        "the seller no longer has them, so they count as those of its earlier offer; if it has \
-         numbered its chunks anew, their readings are missing"
+        "they count as those of the seller's earlier offer, whose batches it no longer has; if it \
+         has given their numbers to other readings, those are missing"
     )]
     Unconfirmed,
 }

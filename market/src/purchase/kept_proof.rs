@@ -1,6 +1,8 @@
 //! Kept proofs: the rule by which the proof of a seller replaces that of the buyer's node.
 
 use weft_core::{
+    codec::Decode as _,
+    digest::BodyId,
     epoch::{InclusionProof, Trust},
     keys::Verify,
     outcome::Outcome,
@@ -16,4 +18,9 @@ pub fn is_valid_kept_proof(
 ) -> bool {
     let proven = proof.verify(trust, verifier);
     proven.is_ok_and(|(proven, _)| proven.outcome == Outcome::Applied && proven.commit.0 < lowest)
+}
+
+/// The batch that a proof `file` names. Nothing verifies it, so it must decide no payment.
+pub fn stated_batch(file: &[u8]) -> Option<BodyId> {
+    Some(InclusionProof::from_bytes(file).ok()?.linked.proof.body.id())
 }

@@ -67,6 +67,8 @@ pub enum Step {
     Provable(u64),
     /// Ask the seller whether it keeps the proof of this chunk: [`Answer::Whether`].
     IsRecorded(u64),
+    /// Ask the seller for the proof of this chunk, without verifying it: [`Answer::Batch`].
+    BatchOf(u64),
     /// Read a chunk of the offer with this index in [`Goal::Hold`]: [`Answer::Kept`].
     Kept { offer: usize, sequence: u64 },
     /// Compare the stored channels with the ledger, and settle ended ones: [`Answer::Records`].
@@ -119,6 +121,8 @@ pub enum Answer {
     Run(PeriodQuote),
     /// `u64::MAX` if no chunk has a proof.
     Provable(u64),
+    /// The [`stated_batch`](super::stated_batch); `None` if the seller has no proof.
+    Batch(Option<BodyId>),
     Kept(ChunkMark),
     Records(Records),
     Whether(bool),

@@ -49,7 +49,7 @@ interface SessionGoal extends SessionPlan {
 const ANSWER_MS = 20_000;
 
 /** The steps that wait for a stopped seller. A request to a node has its own retries. */
-const SELLER_STEPS = ["stock", "run"];
+const SELLER_STEPS = ["stock", "run", "batchOf"];
 
 const UNDELIVERED = "no key or no proof arrived, or another copy of this directory has bought them";
 
@@ -204,6 +204,10 @@ export class Buyer {
         return ["run", await (await this.listing()).seller.period(step, signal)];
       case "provable":
         return ["provable", await (await this.listing()).proofs.firstProvable(step.from)];
+      case "batchOf": {
+        const { proof } = await (await this.listing()).seller.proof(step.chunk, signal);
+        return ["batchOf", proof ?? null];
+      }
       case "kept":
         if (goal.kind !== "hold") throw new Error("only a search reads kept chunks");
         return ["kept", await goal.readKept(step.offer, step.sequence)];

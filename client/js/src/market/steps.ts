@@ -79,7 +79,7 @@ export type Task =
   | { kind: "run"; times: Range; chunks: Range }
   | { kind: "provable"; from: number }
   | { kind: "kept"; offer: number; sequence: number }
-  | { kind: "pass"; chunk: number }
+  | { kind: "pass" | "batchOf"; chunk: number }
   | { kind: "skip"; to: number }
   | { kind: "move"; first: number; isLive: boolean }
   | { kind: "open"; deposit: string; first: number }
@@ -93,7 +93,7 @@ export type Step =
   | { kind: "failed" };
 
 export type Answer =
-  | ["offer" | "depositMin", string | null]
+  | ["offer" | "depositMin" | "batchOf", string | null]
   | ["deposits", string[]]
   | ["stock" | "run", Period]
   | ["provable" | "sessionOver", number]

@@ -55,6 +55,7 @@ pub async fn find_held<Error: From<MarketError>>(
             Step::HasBatch(batch) => {
                 Ok(Answer::Whether(ledger.data(batch).await.map_err(MarketError::from)?.is_some()))
             }
+            Step::BatchOf(chunk) => within(TERMS_TIME, seller.batch_of(dial, chunk)).await,
             Step::Kept { offer, sequence } => Ok(Answer::Kept(read_mark(offer, sequence)?)),
             Step::End(End::Held(held)) => return Ok(*held),
             Step::End(End::Failed) => {
@@ -236,6 +237,7 @@ impl PurchaseDriver {
             }
             Step::HasBatch(_)
             | Step::IsRecorded(_)
+            | Step::BatchOf(_)
             | Step::Kept { .. }
             | Step::Session(_)
             | Step::End(_) => {
@@ -299,6 +301,10 @@ impl PurchaseDriver {
 impl ListedSeller {
     fn new(listing: Listing) -> Self {
         Self { inquirer: Inquirer::new(listing.clone()), listing }
+    }
+
+    async fn batch_of(&self, dial: &dyn Dial, chunk: u64) -> Result<Answer, MarketError> {
+        Ok(Answer::Batch(self.inquirer.stated_batch(dial, chunk).await?))
     }
 
     async fn stock(&self, dial: &dyn Dial) -> Result<Answer, MarketError> {

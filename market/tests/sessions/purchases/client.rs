@@ -233,8 +233,13 @@ impl Client {
             Step::Deposits => {
                 Answer::Deposits(ledger.channels_for(listing.id).map(|it| it.id).collect())
             }
-            Step::Stock | Step::Run { .. } | Step::Provable(_) if !answers => no_answer(),
+            Step::Stock | Step::Run { .. } | Step::Provable(_) | Step::BatchOf(_) if !answers => {
+                no_answer()
+            }
             Step::IsRecorded(chunk) => Answer::Whether(sale.erased.contains(&chunk)),
+            Step::BatchOf(chunk) => {
+                Answer::Batch(sale.directory.chunks.get(&chunk).map(|(listed, _)| listed.batch))
+            }
             Step::Stock => Answer::Stock(sale.stated_stock()),
             Step::Run { times, chunks } => Answer::Run(sale.quote(times, chunks)),
             Step::Provable(from) => Answer::Provable(ledger.first_provable(from)),

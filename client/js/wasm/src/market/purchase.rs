@@ -9,7 +9,7 @@ use weft_market::{
     purchase::{
         Answer as StepAnswer, Change, ChunkMark, End, Gap, GapCause, Goal, Order,
         PERIOD_READINGS_MAX, PeriodTally, PurchaseMachine, RUNS_MAX, Repeat, Selection, Step,
-        is_affordable,
+        is_affordable, stated_batch,
     },
 };
 
@@ -124,6 +124,10 @@ fn answer(answer: Argument<'_>) -> Answer<StepAnswer> {
         "stock" => StepAnswer::Stock(run(value)?.chunks),
         "run" => StepAnswer::Run(run(value)?),
         "provable" => StepAnswer::Provable(value.bound()?),
+        "batchOf" => {
+            let file = value.optional().map(Argument::bytes).transpose()?;
+            StepAnswer::Batch(file.as_deref().and_then(stated_batch))
+        }
         "kept" => {
             let readings = holdings::readings(value)?;
             StepAnswer::Kept(ChunkMark::of(value.field("batch").decode()?, &readings))
@@ -164,6 +168,7 @@ fn step_view(step: Step, request: Argument<'_>) -> Answer {
         }
         Step::Provable(from) => variant("provable", vec![("from", bound_view(from))]),
         Step::IsRecorded(chunk) => variant("isRecorded", vec![("chunk", bound_view(chunk))]),
+        Step::BatchOf(chunk) => variant("batchOf", vec![("chunk", bound_view(chunk))]),
         Step::Kept { offer, sequence } => {
             variant("kept", vec![("offer", offer.into()), ("sequence", bound_view(sequence))])
         }
