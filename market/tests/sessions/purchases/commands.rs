@@ -30,6 +30,7 @@ const SITUATIONS: &[&str] = &[
     "NoBatch",
     "NoOffer",
     "exported a whole period",
+    "withdraws after a loss",
 ];
 
 struct User {
@@ -181,6 +182,8 @@ impl User {
             // A rest that buys no chunk cannot make up for a payment that was taken back. The
             // user then withdraws, as the reference advises.
             Some(End::Bought(EndReason::Silent { .. })) if self.is_calm && self.is_owed() => {
+                assert!(!self.history.is_ordinary(), "a payment is lost without a lost chunk");
+                self.history.client.audit.trace(format_args!("withdraws after a loss"));
                 self.history.client.start(&self.listing, Goal::Refund { only: None });
             }
             Some(
