@@ -159,7 +159,11 @@ fn note_credit(args: &ListArgs, currency: &Currency, output: Output) {
     let kind = if shop.starts_with('t') { NetworkKind::Test } else { NetworkKind::Public };
     let signer = SignerArgs { key: args.context.key.clone(), target: args.context.target.clone() };
     match signer.address() {
-        Ok(own) => currency.top_up_advice(&own.text(kind)).iter().for_each(|it| output.note(it)),
+        Ok(own) => {
+            if let Some(advice) = currency.top_up_advice(&own.text(kind)) {
+                output.note(&format!("to top up your balance, {advice}"));
+            }
+        }
         Err(_) => output.note("prices are in prepaid credit; `weft address` shows how to get it"),
     }
 }

@@ -18,7 +18,7 @@ use crate::{
 pub(crate) struct Args {
     /// Name or pattern of the streams, such as 'van-4/#'
     pattern: String,
-    /// Address or label of the seller, or the name of a partner of your site
+    /// Address or label of the seller, or the name of a partner or of the shop
     #[arg(long, value_name = "WHO")]
     seller: String,
     /// Maximum of the payments of a calendar month (UTC) and all deposits together, in base units.

@@ -95,3 +95,23 @@ fn a_replay_credits_nothing_before_the_owner_has_seen_the_missing_payments() {
     assert_eq!(replay(&["007", "008"], "").ok().matches("credited earlier").count(), 2);
     assert_eq!(site.value(&format!("balance {address}"))["balance"], "4000");
 }
+
+#[test]
+#[ignore = "long"]
+fn a_stranger_subscribes_by_the_name_of_the_shop_and_keeps_its_proofs() {
+    let site = TestSite::start(&format!("{FACTS} --set node.currency.seller=Coldstore"));
+    site.publish(&site.add_sensor("freezer"), "1");
+    site.run("market sell freezer/temp --price 7 --site").ok();
+    let node =
+        format!("--node http://127.0.0.1:{}", site.value("status")["site"]["ports"]["buyers"]);
+    let stranger = TestSite::stopped();
+    stranger.await_output(&format!("market list {node}"), "newest batch");
+    let own = json(&stranger.run(&format!("address --json {node}")).ok());
+    site.run(&format!("send {} 5000", own["address"].as_str().unwrap())).ok();
+
+    let terms = "--seller Coldstore --budget 2000 --max-price 7 --since 1h --limit 1";
+    stranger.run(&format!("market subscribe freezer/# {terms} {node}")).ok();
+    let proofs = stranger.home.path().join("weft-market/proofs");
+    let folder = std::fs::read_dir(proofs).unwrap().next().unwrap().unwrap().path();
+    assert!(std::fs::read_dir(folder).unwrap().count() >= 3, "genesis, top-up and deposit");
+}
