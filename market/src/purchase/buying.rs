@@ -564,8 +564,8 @@ impl PurchaseRun {
                 if first > lacking { self.skip_to(first) } else { NextAction::End }
             }
             // The seller can still claim a payment that was taken back, and could take one in each
-            // further session. An honest seller that has lost a paid chunk looks the same if the rest
-            // of the channel buys no other one. Only the user can decide to trust it again.
+            // further session. An honest seller that has lost a paid chunk looks the same if the
+            // rest of the channel buys no other one. Only the user can decide to trust it again.
             _ if channel.released > channel.counter.paid => NextAction::End,
             EndReason::Stopped => match self.order.guard.refused {
                 Some(chunk) => NextAction::Pass(chunk),

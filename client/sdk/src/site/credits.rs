@@ -83,6 +83,13 @@ pub struct HookChange {
     pub renew: bool,
 }
 
+impl NewCredit {
+    pub(crate) fn new(id: &str, to: &str, amount: u64) -> Self {
+        let amount = GivenAmount::Number(amount);
+        Self { id: id.to_owned(), to: to.to_owned(), amount, dry_run: false }
+    }
+}
+
 impl GivenAmount {
     pub fn parse(&self) -> Result<u64, crate::Error> {
         match self {
@@ -99,7 +106,7 @@ impl ListedCredit {
         self.state == CreditState::Waiting
     }
 
-    pub fn is_missing(&self) -> bool {
+    pub(crate) fn is_missing(&self) -> bool {
         self.state == CreditState::Missing
     }
 

@@ -1,16 +1,13 @@
 //! `weft market hook` and `credits`: the token of a payment provider, and the top-ups that wait.
 
 use std::{
-    collections::BTreeSet,
+    collections::BTreeMap,
     path::{Path, PathBuf},
 };
 
 use clap::Subcommand;
 use serde::Deserialize;
-use weft_sdk::{
-    Client, ErrorKind, Settings,
-    site::credits::{GivenAmount, ListedCredit, NewCredit},
-};
+use weft_sdk::{Client, Error, ErrorKind, Settings};
 use weft_text::{
     format::{date, url_host},
     parse::parse_amount,
@@ -65,9 +62,6 @@ enum Action {
         yes: bool,
     },
 }
-
-/// The state of a row, or the cause of its refusal.
-type RowAnswer = Result<ListedCredit, String>;
 
 /// A row of a provider's list.
 #[derive(Deserialize)]
@@ -144,28 +138,32 @@ async fn list(client: &Client, output: Output) -> Result<(), Failure> {
 /// Asks before it pays, because no site can tell a lost credit from a payment that was declined
 /// after its backup, or whose id a spreadsheet has rewritten. A replay has no daily limit.
 async fn replay(client: &Client, file: &Path, is_yes: bool, output: Output) -> Result<(), Failure> {
-    let credits = read_list(file)?;
-    let mut checked = Vec::new();
-    for credit in &credits {
-        checked.push(send_row(client, &NewCredit { dry_run: true, ..credit.clone() }).await?);
+    let rows = read_list(file)?;
+    let mut missing = BTreeMap::new();
+    for (row, amount) in &rows {
+        match client.internal().lacks_credit(&row.id, &row.to, *amount).await {
+            Ok(true) => {
+                missing.entry(&row.id).or_insert((&row.to, *amount));
+            }
+            Err(error) if !is_of_row(&error) => return Err(error.into()),
+            Ok(false) | Err(_) => {}
+        }
     }
-    if let Some(preview) = preview(&checked) {
-        output.require_consent(is_yes, &preview, "Credit them?")?;
+    if !missing.is_empty() {
+        output.require_consent(is_yes, &preview(&missing, rows.len()), "Credit them?")?;
     }
     let mut open = 0;
-    for (credit, mut answer) in credits.iter().zip(checked) {
-        if answer.as_ref().is_ok_and(ListedCredit::is_missing) {
-            answer = send_row(client, credit).await?;
-        }
-        match answer {
+    for (row, amount) in &rows {
+        match client.internal().credit(&row.id, &row.to, *amount).await {
             Ok(listed) => {
                 open += usize::from(listed.is_waiting());
                 output.show(&listed, || listed.summary())?;
             }
-            Err(cause) => {
+            Err(error) if is_of_row(&error) => {
                 open += 1;
-                output.note(&format!("warning: {:?}: {cause}", credit.id));
+                output.note(&format!("warning: {:?}: {}", row.id, error.cause()));
             }
+            Err(error) => return Err(error.into()),
         }
     }
     if open == 0 {
@@ -175,44 +173,27 @@ async fn replay(client: &Client, file: &Path, is_yes: bool, output: Output) -> R
         .next("see `weft market credits`, and correct the rows with a warning; a repeat is safe"))
 }
 
-async fn send_row(client: &Client, credit: &NewCredit) -> Result<RowAnswer, Failure> {
-    match client.internal().credit(credit).await {
-        Ok(listed) => Ok(Ok(listed)),
-        // One wrong row must not keep the other customers from their credit.
-        Err(error) if error.kind() == ErrorKind::Usage || error.code() == Some("pruned") => {
-            Ok(Err(error.cause().to_owned()))
-        }
-        Err(error) => Err(error.into()),
-    }
+/// One wrong row must not keep the other customers from their credit.
+fn is_of_row(error: &Error) -> bool {
+    error.kind() == ErrorKind::Usage || error.code() == Some("pruned")
 }
 
-/// The payments that a replay would credit; `None` if there are none.
-fn preview(checked: &[RowAnswer]) -> Option<String> {
-    let mut ids = BTreeSet::new();
-    let mut rows = Vec::new();
-    let mut total = 0_u128;
-    for listed in checked.iter().flatten().filter(|listed| listed.is_missing()) {
-        if ids.insert(&listed.id) {
-            rows.push(format!("  {}: {} for {}", listed.id, listed.amount, listed.to));
-            total += listed.amount.parse::<u128>().unwrap_or_default();
-        }
-    }
-    if rows.is_empty() {
-        return None;
-    }
-    Some(format!(
-        "{}\nThe site lacks these payments: {} of {}, with {total} base units in total.\n\
+/// `missing` has the address and the amount of each payment id.
+fn preview(missing: &BTreeMap<&String, (&String, u64)>, rows: usize) -> String {
+    let lines = missing.iter().map(|(id, (to, amount))| format!("  {id}: {amount} for {to}"));
+    let total: u128 = missing.values().map(|(_, amount)| u128::from(*amount)).sum();
+    format!(
+        "{}\nThe site lacks these payments: {} of {rows}, with {total} base units in total.\n\
          Remove those that you have declined or refunded from the file. If more are missing than \
          you expect, compare the ids with `weft journal --kind money`, because a spreadsheet can \
          change them.",
-        rows.join("\n"),
-        rows.len(),
-        checked.len()
-    ))
+        Vec::from_iter(lines).join("\n"),
+        missing.len()
+    )
 }
 
 /// Reads all rows with their amounts first, so that a damaged one credits nothing.
-fn read_list(file: &Path) -> Result<Vec<NewCredit>, Failure> {
+fn read_list(file: &Path) -> Result<Vec<(Row, u64)>, Failure> {
     let invalid = |cause: &dyn std::fmt::Display| {
         Failure::usage(format!("cannot read {}: {cause}", file.display()))
             .next("pass a CSV file whose first row is id,to,amount")
@@ -223,8 +204,7 @@ fn read_list(file: &Path) -> Result<Vec<NewCredit>, Failure> {
         let row: Row = row.map_err(|error| invalid(&error))?;
         let amount = parse_amount(&row.amount);
         let amount = amount.map_err(|cause| invalid(&format!("{:?}: {cause}", row.id)))?;
-        let amount = GivenAmount::Number(amount);
-        credits.push(NewCredit { id: row.id, to: row.to, amount, dry_run: false });
+        credits.push((row, amount));
     }
     if credits.is_empty() {
         return Err(invalid(&"it has no payments"));

@@ -137,8 +137,15 @@ impl Internal<'_> {
         self.require_site()?.get(&["credits"]).await
     }
 
-    pub async fn credit(&self, credit: &NewCredit) -> Result<ListedCredit, Error> {
-        self.require_site()?.post(&["credits"], credit).await
+    pub async fn credit(&self, id: &str, to: &str, amount: u64) -> Result<ListedCredit, Error> {
+        self.require_site()?.post(&["credits"], &NewCredit::new(id, to, amount)).await
+    }
+
+    /// Whether the payment is new to the site. Credits nothing.
+    pub async fn lacks_credit(&self, id: &str, to: &str, amount: u64) -> Result<bool, Error> {
+        let credit = NewCredit { dry_run: true, ..NewCredit::new(id, to, amount) };
+        let listed: ListedCredit = self.require_site()?.post(&["credits"], &credit).await?;
+        Ok(listed.is_missing())
     }
 
     /// Fails if the credit still waits, because the ledger refuses it.
