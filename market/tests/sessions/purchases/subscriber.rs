@@ -285,6 +285,11 @@ impl Subscriber {
             );
             client.audit.record_gaps(offer, slice::from_ref(&(0..held.start)));
         }
+        // A stream that begins by time owes no report of what was measured before its start.
+        let passed = sale.directory.chunks.range(..held.start);
+        for (sequence, _) in passed.filter(|(_, (listed, _))| listed.last < EPOCH) {
+            client.audit.record_gaps(offer, slice::from_ref(&(*sequence..sequence + 1)));
+        }
         client.store.put_offer(&self.bought[&offer]).unwrap();
         let selection =
             Selection::Live { from: client.store.first_chunk(offer, held.start).unwrap() };
