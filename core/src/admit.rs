@@ -9,23 +9,28 @@
 //! Invariant: a [`Verified`] passed all checks and keeps its bytes, so no code checks or encodes it
 //! again. There is no other way to create one.
 //!
+//! Each epoch has its rules. The epoch of the anchor selects the rules for a transaction.
+//!
+//! Invariant: no parameter locks a governor out. Governors may use every scheme, and need no more
+//! work than the genesis requires.
+//!
 //! Left out on purpose: checks that depend on the ledger, a clock or the state of a node. Every
 //! node reaches the same result at any time.
-
-mod rules;
 
 use alloc::vec::Vec;
 
 use bytes::Bytes;
 
-pub use self::rules::Rules;
-use crate::{
-    codec::{Decode, DecodeError, Encode as _},
-    digest::{BodyId, GenesisId, KeyId, TxId},
-    keys::{PublicKey, Scheme, SignatureError, Verify},
-    params::TRANSACTION_BYTES_MAX,
-    pow,
-    tx::{Attachment, Body, CommitRef, DeviceClaim, KeyRotate, NetworkId, Payload, Transaction},
+use crate::address::Address;
+use crate::codec::{Decode, DecodeError, Encode as _};
+use crate::digest::{BodyId, GenesisId, KeyId, TxId};
+use crate::epoch::{NetworkConfig, PROTOCOL_GENESIS};
+use crate::genesis::Genesis;
+use crate::keys::{PublicKey, Scheme, SignatureError, Verify};
+use crate::params::{Params, TRANSACTION_BYTES_MAX};
+use crate::pow;
+use crate::tx::{
+    Attachment, Body, CommitRef, DeviceClaim, KeyRotate, NetworkId, Payload, Transaction,
 };
 
 /// Reason why bytes are rejected as a transaction. Always the fault of the sender.
@@ -317,6 +322,60 @@ pub fn admit(
     let candidate = Candidate::parse(bytes, rules)?;
     let key = candidate.own_key().cloned().or_else(|| known(candidate.signing_key()));
     key.map(|key| candidate.verify(&key, verify)).transpose()
+}
+
+/// Parameters of a network that admission needs.
+#[derive(Clone, Debug)]
+pub struct Rules {
+    network: NetworkId,
+    genesis: GenesisId,
+    genesis_commit: CommitRef,
+    protocol: u16,
+    genesis_work_bits: u8,
+    params: Params,
+    /// Empty in epoch 0, whose rules have no exception.
+    governors: Vec<Address>,
+}
+
+impl Rules {
+    /// Returns the rules of epoch 0 of the network with this genesis.
+    pub fn new(genesis: &Genesis) -> Self {
+        Self {
+            network: genesis.network(),
+            genesis: genesis.id(),
+            genesis_commit: genesis.commit(),
+            protocol: PROTOCOL_GENESIS,
+            genesis_work_bits: genesis.params.work_bits,
+            params: genesis.params.clone(),
+            governors: Vec::new(),
+        }
+    }
+
+    /// Returns the rules of the same network under `config`.
+    #[must_use]
+    pub fn under(&self, config: &NetworkConfig) -> Self {
+        let governors = if config.number == 0 { Vec::new() } else { config.governor_weights() };
+        let governors = governors.into_iter().map(|(governor, _)| governor).collect();
+        Self { protocol: config.protocol, params: config.params.clone(), governors, ..*self }
+    }
+
+    /// The network.
+    pub const fn network(&self) -> NetworkId {
+        self.network
+    }
+
+    /// Required proof of work of `tx`, in zero bits.
+    pub fn work_bits(&self, tx: &Transaction) -> u8 {
+        let body = &tx.body;
+        let bits = self.params.work_bits;
+        let is_exempt = bits > self.genesis_work_bits && self.governors.contains(&body.issuer);
+        let bits = if is_exempt { self.genesis_work_bits } else { bits };
+        pow::required_bits(bits, body.payload.content_bytes(), body.may_open_account())
+    }
+
+    fn allows(&self, scheme: Scheme, issuer: &Address) -> bool {
+        self.params.schemes.contains(&scheme) || self.governors.contains(issuer)
+    }
 }
 
 #[cfg(test)]

@@ -15,7 +15,6 @@ mod budget;
 mod describe;
 mod event;
 mod evidence;
-mod extension;
 mod module;
 mod object;
 mod partial_proof;
@@ -36,9 +35,8 @@ pub use self::{
     budget::ComputeBudget,
     event::{Event, Member, Origin, Topic},
     evidence::{MemberEvidence, ReadingEvidence},
-    extension::{Extension, REACTION_PERIOD},
     module::StoredModule,
-    object::{Agreement, SettlementVote, Status, VotePeriod},
+    object::{Agreement, Extension, REACTION_PERIOD, SettlementVote, Status, VotePeriod},
     partial_proof::PartialProof,
     proof::{AgreementProof, Invocation, ProvenAgreement, ReplayError},
     selector::{Selector, StoredSelector},

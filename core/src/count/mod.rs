@@ -11,7 +11,6 @@
 //! Left out on purpose: the rules (`machine/execution/ledger/counts`).
 
 mod range;
-mod summary;
 
 use alloc::vec::Vec;
 
@@ -19,10 +18,7 @@ use bytes::Bytes;
 
 #[cfg(feature = "machine")]
 pub(crate) use self::range::later_nodes;
-pub use self::{
-    range::{ProvenRange, RangeError, RangePart, RangeProof},
-    summary::RangeSummary,
-};
+pub use self::range::{ProvenRange, RangeError, RangePart, RangeProof, RangeSummary};
 use crate::{
     address::Address,
     agreement::{decode_short, encode_short},

@@ -9,25 +9,27 @@
 //! Invariant: no reading of a valid file can be removed, added, changed or moved, unless the stated
 //! span changes with it. So a verifier must show or compare that span.
 //!
+//! The summary of a range has the signs that an issuer has dropped or delayed readings before their
+//! commit.
+//!
 //! Left out on purpose: whether the issuer has posted all that its sensor measured.
 
 use alloc::vec::Vec;
 use core::iter;
 
 use super::{CountedLeaf, CountedReading, CountedStream, Tally};
-use crate::{
-    address::Address,
-    codec::{Decode, DecodeError, Encode, Reader, encode_list, encode_option},
-    commit::{Certificate, Path},
-    epoch::{EpochProofError, HANDOVERS_MAX, Handover, Trust, follow},
-    halt::{Halt, Halts},
-    keys::Verify,
-    object::{Object, ObjectKey},
-    state_proof::{ProvenState, StateProof, StateProofError},
-    time::{Span, Time},
-    tx::StreamName,
-    units::CommitIndex,
-};
+use crate::address::Address;
+use crate::codec::{Decode, DecodeError, Encode, Reader, encode_list, encode_option};
+use crate::commit::{Certificate, Path};
+use crate::epoch::{EpochProofError, HANDOVERS_MAX, Handover, Trust, follow};
+use crate::halt::{Halt, Halts};
+use crate::keys::Verify;
+use crate::market::batch::{Chunk, Reading, SealedBatch};
+use crate::object::{Object, ObjectKey};
+use crate::state_proof::{ProvenState, StateProof, StateProofError};
+use crate::time::{Span, Time};
+use crate::tx::{ContentType, StreamName};
+use crate::units::CommitIndex;
 
 /// A proof of all readings in a span of ledger time.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -226,6 +228,38 @@ impl CountedStream {
 }
 
 impl ProvenRange<'_> {
+    /// Computes the figures.
+    pub fn summary(&self) -> RangeSummary {
+        let mut summary = RangeSummary {
+            readings: 0,
+            unopened: 0,
+            longest_gap: (self.since, self.since),
+            largest_delay: Span::default(),
+        };
+        let mut all = Vec::from([self.since, self.until]);
+        for counted in &self.readings {
+            let times = match counted.opened() {
+                Some(readings) => {
+                    summary.readings += readings.len() as u64;
+                    readings.iter().map(|reading| reading.time).collect()
+                }
+                None => {
+                    summary.unopened += 1;
+                    Vec::from_iter(
+                        counted.sealed_batch().iter().flat_map(|one| [one.first, one.last]),
+                    )
+                }
+            };
+            let delay = times.iter().min().map(|earliest| counted.committed.since(*earliest));
+            summary.largest_delay = summary.largest_delay.max(delay.unwrap_or_default());
+            all.extend(times.into_iter().filter(|time| (self.since..self.until).contains(time)));
+        }
+        all.sort_unstable();
+        let gaps = all.iter().copied().zip(all.iter().copied().skip(1));
+        let longest = gaps.rev().max_by_key(|(from, to)| to.since(*from));
+        RangeSummary { longest_gap: longest.unwrap_or(summary.longest_gap), ..summary }
+    }
+
     fn followed_by(mut self, next: Self) -> Result<Self, RangeError> {
         if (self.issuer, self.stream, self.until) != (next.issuer, next.stream, next.since) {
             return Err(RangeError::Parts);
@@ -317,5 +351,51 @@ impl RangeProof {
     #[doc(hidden)]
     pub fn commits(&self) -> impl Iterator<Item = crate::checkpoint::Vote> {
         self.parts.iter().flat_map(|part| part.state.commits())
+    }
+}
+
+/// Figures of a proven range. A batch counts with each of its readings.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct RangeSummary {
+    /// Number of readings that the proof shows.
+    pub readings: u64,
+    /// Number of sealed batches without their plaintext. Gaps inside of them are unknown.
+    pub unopened: u64,
+    /// Start and end of the longest part of the span without a reading, in device time.
+    pub longest_gap: (Time, Time),
+    /// The longest time from a reading to its commit.
+    pub largest_delay: Span,
+}
+
+impl CountedReading {
+    /// The single readings: this one, or those of its batch or chunk. A reading without a clock has
+    /// the time of its commit. `None` for a sealed batch without its chunk.
+    pub fn opened(&self) -> Option<Vec<Reading>> {
+        let Self { time, content_type, .. } = *self;
+        let mut readings = match content_type {
+            ContentType::SEALED_BATCH => self.chunk.as_ref()?.without_sealed_blinding().to_vec(),
+            ContentType::BATCH if let Ok(batch) = Chunk::from_bytes(&self.bytes) => {
+                batch.into_readings()
+            }
+            _ => Vec::from([Reading { time, content_type, bytes: self.bytes.to_vec() }]),
+        };
+        for reading in readings.iter_mut().filter(|reading| reading.time == Time::ZERO) {
+            reading.time = self.committed;
+        }
+        Some(readings)
+    }
+
+    /// The sealed batch, if the reading is one.
+    pub fn sealed_batch(&self) -> Option<SealedBatch> {
+        let is_batch = self.content_type == ContentType::SEALED_BATCH;
+        is_batch.then(|| SealedBatch::from_bytes(&self.bytes).ok()).flatten()
+    }
+
+    /// Whether the chunk, if there is one, is the plaintext of the sealed batch.
+    fn has_own_chunk(&self) -> bool {
+        let is_own =
+            |chunk: &Chunk| self.sealed_batch().is_some_and(|one| one.plain_root == chunk.root());
+        self.chunk.as_ref().is_none_or(is_own)
     }
 }

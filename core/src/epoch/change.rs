@@ -2,23 +2,25 @@
 //!
 //! Invariant: a validator that stays keeps its place, unless the committee becomes too short for
 //! that place. Signatures of such validators stay valid for verifiers with an earlier committee.
+//!
+//! Node, commands and verifier share the descriptions of changes for people.
 
+use alloc::format;
+use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
 
+use super::config::{NODES_RULE, decode_round_time, encode_round_time};
 use super::{
     GOVERNORS_MAX, Governors, NetworkConfig, NodePolicy, PROTOCOL_DEVICES, PROTOCOL_EPOCHS,
     PROTOCOL_ROUND_TIME,
-    config::{NODES_RULE, decode_round_time, encode_round_time},
 };
-use crate::{
-    address::Address,
-    codec::{Decode, DecodeError, Encode, Reader, encode_option},
-    committee::{Committee, VALIDATORS_MAX, Validator},
-    digest::NodeId,
-    keys::{PublicKey, Scheme},
-    params::{Params, RoundTime},
-    units::Round,
-};
+use crate::address::{Address, NetworkKind};
+use crate::codec::{Decode, DecodeError, Encode, Reader, encode_option};
+use crate::committee::{Committee, VALIDATORS_MAX, Validator};
+use crate::digest::NodeId;
+use crate::keys::{PublicKey, Scheme};
+use crate::params::{Params, RoundTime};
+use crate::units::Round;
 
 /// One change of a network config.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -208,6 +210,52 @@ impl ConfigChange {
             _ => true,
         }
     }
+
+    /// As [`Self::describe`]. A change of the parameters names only the values that differ from
+    /// `base`, each with its present value.
+    pub fn describe_against(&self, base: &NetworkConfig, kind: NetworkKind) -> String {
+        let Self::Params(params) = self else { return self.describe(kind) };
+        let pairs = base.params.values().into_iter().zip(params.values());
+        let changed = pairs.filter(|(old, new)| old != new);
+        let parts = changed.map(|((name, old), (_, new))| format!("{name} from {old} to {new}"));
+        match Vec::from_iter(parts).join(", ") {
+            parts if parts.is_empty() => "keep all parameters as they are".into(),
+            parts => format!("change {parts}"),
+        }
+    }
+
+    /// One line with all values of the change. `kind` selects the prefix of addresses.
+    pub fn describe(&self, kind: NetworkKind) -> String {
+        match self {
+            Self::Add(Validator { key, weight }) => {
+                format!("add validator {} with weight {weight}", key.id())
+            }
+            Self::Weight { node, weight: 0 } => format!("remove validator {node}"),
+            Self::Weight { node, weight } => format!("set weight {weight} for validator {node}"),
+            Self::Replace { node, key } => format!("replace validator {node} by {}", key.id()),
+            Self::Params(Params { work_bits, schemes, dust, snapshot_every }) => {
+                let schemes = Vec::from_iter(schemes.iter().map(|scheme| scheme.name())).join(" ");
+                format!(
+                    "set work_bits {work_bits}, dust {dust}, snapshot_every {snapshot_every}, \
+                     schemes {schemes}"
+                )
+            }
+            Self::Protocol(protocol) => format!("set protocol {protocol}"),
+            Self::RoundTime(None) => "set round_ms: the default for the committee".into(),
+            Self::RoundTime(Some(time)) => format!("set round_ms {}", time.as_millis()),
+            Self::Members(None) => "set members: every account".into(),
+            Self::Members(Some(organisation)) => {
+                format!("set members: those of organisation {}", organisation.text(kind))
+            }
+            Self::Nodes(NodePolicy::All) => "set nodes: every node".into(),
+            Self::Nodes(NodePolicy::Members) => "set nodes: members only".into(),
+            Self::Governors(Governors::Validators) => "set governors: the validators".into(),
+            Self::Governors(Governors::Accounts { required, accounts }) => {
+                let accounts = Vec::from_iter(accounts.iter().map(|account| account.text(kind)));
+                format!("set governors: {required} of {}", accounts.join(", "))
+            }
+        }
+    }
 }
 
 impl Encode for ConfigChange {
@@ -250,5 +298,18 @@ impl Decode for ConfigChange {
             8 => Self::Nodes(NodePolicy::decode(reader)?),
             tag => return Err(DecodeError::UnknownTag { field: "change", actual: tag.into() }),
         })
+    }
+}
+
+impl Params {
+    /// Name and value of each parameter, as `weft network set` takes them.
+    pub fn values(&self) -> [(&'static str, String); 4] {
+        let Self { work_bits, schemes, dust, snapshot_every } = self;
+        [
+            ("work_bits", work_bits.to_string()),
+            ("schemes", Vec::from_iter(schemes.iter().map(|scheme| scheme.name())).join(",")),
+            ("dust", dust.to_string()),
+            ("snapshot_every", snapshot_every.to_string()),
+        ]
     }
 }

@@ -12,7 +12,6 @@
 
 mod change;
 mod config;
-mod describe;
 mod handover;
 mod horizon;
 mod inclusion;

@@ -3,45 +3,45 @@
 //! Invariant: everything that was acknowledged, final or signed before a crash is known after it.
 //! The rest is requested from peers again. The cost grows with the live and the unordered
 //! transactions, not with history.
+//!
+//! A running machine can also resume from a new state, after state sync or a handover.
+//!
+//! Invariant: when it resumes, peers, the requests to them, and attached transactions stay.
 
-mod resume;
-
-use alloc::{sync::Arc, vec::Vec};
+use alloc::sync::Arc;
+use alloc::vec::Vec;
 
 use bytes::Bytes;
-use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng as _};
+use rand_chacha::ChaCha8Rng;
+use rand_chacha::rand_core::SeedableRng as _;
 
-use super::{
-    components::Components,
-    consensus::{Consensus, ConsensusState, Engine, Signed},
-    dag::{Citable, CitationTracker, Dag, IdHasher, Order, Tangle, Tips},
-    epochs::{EpochChange, ReplacedValidators, SplitGuard},
-    execution::{Archive, Chain, Execution, Floor, Ledger, Snapshots},
-    interface::{
-        Context, Epoch, Limits, LogEntry, Outbox, Reads, Records, Shared, StateKey, Table, Tables,
-        Timer, Timers, scan,
-    },
-    keys::{KeySync, Listings, MissingKeys},
-    mempool::{Mempool, Scheduler, Solidifier},
-    network::Network,
-    open_bodies::OpenBodies,
-    rest::Rest,
-    sync::{Join, Stage, StateSync},
-    witness::Witness,
+use super::components::Components;
+use super::consensus::{Consensus, ConsensusState, Engine, Signed};
+use super::dag::{Citable, CitationTracker, Dag, IdHasher, Order, Tangle, Tips};
+use super::epochs::{EpochChange, ReplacedValidators, SplitGuard};
+use super::execution::{Archive, Chain, Execution, Floor, Ledger, Snapshots};
+use super::interface::{
+    Context, Epoch, Event, Limits, LogEntry, Outbox, Reads, Records, Shared, Source, StateKey,
+    Table, Tables, Timer, Timers, scan,
 };
-use crate::{
-    checkpoint::{Checkpoint, VerifiedCheckpoint},
-    codec::Decode as _,
-    committee::Author,
-    digest::NodeId,
-    epoch::NodePolicy,
-    genesis::Genesis,
-    keys::{Sign, Verify},
-    object::ObjectKey,
-    time::{Span, Time},
-    tx::SealedBody,
-    units::{CommitIndex, Position, Round},
-};
+use super::keys::{KeySync, Listings, MissingKeys};
+use super::mempool::{Mempool, Scheduler, Solidifier};
+use super::network::Network;
+use super::open_bodies::OpenBodies;
+use super::rest::Rest;
+use super::sync::{Join, Stage, StateSync};
+use super::witness::Witness;
+use crate::checkpoint::{Checkpoint, VerifiedCheckpoint};
+use crate::codec::Decode as _;
+use crate::committee::Author;
+use crate::digest::{NodeId, TxId};
+use crate::epoch::{Handover, NodePolicy};
+use crate::genesis::Genesis;
+use crate::keys::{Sign, Verify};
+use crate::object::ObjectKey;
+use crate::time::{Span, Time};
+use crate::tx::SealedBody;
+use crate::units::{CommitIndex, Position, Round};
 
 /// Records read at once.
 const PAGE: usize = 1_024;
@@ -155,6 +155,39 @@ impl Restored {
 }
 
 impl Components {
+    /// Ends state sync once everything is on disk, and loads the new state.
+    pub(super) fn finish_sync(&mut self, cx: &mut Context<'_>) {
+        let reads = cx.reads;
+        let shared = cx.shared;
+        let is_ordered = |id: &TxId| reads.record(Table::Ordered, id.as_bytes()).is_some();
+        let last = self.execution.chain.last().round;
+        let mut stale = self.dag.citations.drop_stale(last, shared.horizons.at(last));
+        stale.retain(|id| !is_ordered(id));
+        if !stale.is_empty() {
+            cx.out.events.push(Event::Stale { ids: stale });
+        }
+        let held = self.consensus.engine.pending().cloned().collect();
+        self.execution.restart(read_execution(shared, &mut cx.tables()));
+        self.restart_consensus(cx);
+        self.dag = empty_dag(shared, self.dag.tangle.hasher());
+        self.load_transactions(cx);
+        self.resume(held, cx);
+        cx.timers.set(Timer::Keys, cx.now);
+    }
+
+    /// Starts the epoch of `handover`, whose last commit this node has executed.
+    pub(super) fn switch(&mut self, handover: &Handover, cx: &mut Context<'_>) {
+        self.consensus.write_start(handover.into(), &mut cx.tables());
+        self.execution.enter_epoch(&mut cx.tables());
+        cx.out.durable = true;
+        self.restart_consensus(cx);
+        self.consensus.reached.start_at(handover.start());
+        let (own, validators) = citing_place(cx.shared);
+        let horizon = cx.shared.horizon();
+        self.dag.citations.enter_epoch(own, validators, horizon, self.consensus.round());
+        self.resume(Vec::new(), cx);
+    }
+
     /// Loads the state of the epoch change, after that of consensus and execution.
     fn load_epoch(&mut self, cx: &mut Context<'_>) {
         let epoch = cx.shared.epoch.number();
@@ -227,6 +260,31 @@ impl Components {
             self.dag.tangle.untrack(&id, reads);
         }
         self.dag.tangle.enforce_limits();
+    }
+
+    fn restart_consensus(&mut self, cx: &mut Context<'_>) {
+        let shared = cx.shared;
+        let engine = read_engine(shared, &cx.tables());
+        let is_new_epoch = self.consensus.restart(engine, cx);
+        self.load_epoch(cx);
+        if is_new_epoch {
+            if shared.committee.len() == 1 {
+                self.mempool.scheduler.reset_window();
+            }
+            // The answers also bring the first checkpoints, if those arrived before the handover.
+            self.ask_validators(cx);
+            cx.out.events.push(Event::EpochStarted(shared.epoch.clone()));
+        }
+    }
+
+    /// Adds the checkpoints that arrived in the meantime. Peers do not send those again.
+    fn resume(&mut self, held: Vec<Arc<VerifiedCheckpoint>>, cx: &mut Context<'_>) {
+        let held = held.into_iter().map(|checkpoint| (Source::Local, checkpoint));
+        for (source, checkpoint) in held.chain(self.sync.finish()) {
+            self.add_checkpoint(source, checkpoint, cx);
+        }
+        cx.timers.set(Timer::Catchup, cx.now);
+        cx.timers.set(Timer::Pace, cx.now);
     }
 }
 

@@ -26,27 +26,26 @@
 //! gains nothing by having its transactions approved by others, and pays nothing for their
 //! descendants.
 //!
+//! In a new epoch all citations start anew, since checkpoints above the last leader order nothing.
+//!
 //! Left out on purpose: the weight of a balance, and the limit of attached transactions
 //! (`mempool::scheduler`).
 
-mod citable;
-mod epochs;
 mod uncited;
 
-use alloc::{collections::BTreeSet, vec::Vec};
-
-pub(crate) use self::citable::Citable;
+use alloc::collections::BTreeSet;
+use alloc::vec::Vec;
 
 use self::uncited::UncitedTips;
 use super::id_map::{IdHasher, IdMap};
-use crate::{
-    address::Address,
-    committee::Author,
-    digest::TxId,
-    epoch::Horizon,
-    params::{RECOVER_ROUNDS, TIPS_MAX},
-    units::Round,
-};
+use crate::address::Address;
+use crate::committee::Author;
+use crate::digest::TxId;
+use crate::epoch::Horizon;
+use crate::machine::interface::LogEntry;
+use crate::params::{RECOVER_ROUNDS, TIPS_MAX};
+use crate::tx::Body;
+use crate::units::Round;
 
 /// Rounds in which only the assigned validator cites a tip.
 const ASSIGNED_ROUNDS: u64 = 2;
@@ -289,6 +288,30 @@ impl CitationTracker {
         stale
     }
 
+    /// Continues in the first `round` of an epoch, with nothing cited.
+    pub(crate) fn enter_epoch(
+        &mut self,
+        own: Author,
+        validators: u16,
+        horizon: Horizon,
+        round: Round,
+    ) {
+        let empty = Self::new(own, validators, horizon, self.count_max, self.entries.hasher());
+        let Self { mut entries, by_anchor, .. } = core::mem::replace(self, Self { round, ..empty });
+        for (_, id) in &by_anchor {
+            let Some(entry) = entries.remove(id) else { continue };
+            let anchor = self.in_own_epoch(entry.anchor);
+            let since = round.max(anchor);
+            let cited_in = None;
+            let entry =
+                Entry { anchor, since, cited_in, is_open: false, open_children: 0, ..entry };
+            self.entries.insert(*id, entry);
+            self.by_anchor.insert((anchor, *id));
+        }
+        // Opening a child changes its parents, so all entries must be present first.
+        by_anchor.iter().for_each(|(_, id)| self.update_open(id));
+    }
+
     /// The oldest anchor of a transaction that the own checkpoint of `round` cites.
     fn oldest_citable(&self, round: Round) -> Round {
         let ordered_by = Round(round.0 + self.horizon.round_time.scale(CITE_MARGIN));
@@ -384,6 +407,33 @@ impl CitationTracker {
         let assigned = u32::from_le_bytes([a, b, c, d]) % u32::from(self.validators);
         let distance = assigned + u32::from(self.validators) - u32::from(self.own.0);
         u16::try_from(distance % u32::from(self.validators)).expect("below a 16-bit number")
+    }
+
+    /// An anchor of an earlier epoch as a round of the current one, so that distances are
+    /// differences. An anchor of a later epoch stays above all rounds of the current one.
+    fn in_own_epoch(&self, anchor: Round) -> Round {
+        Round::new(anchor.epoch().max(self.round.epoch()), anchor.count())
+    }
+}
+
+/// The facts of an attached transaction that citations depend on.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Citable {
+    pub(crate) id: TxId,
+    pub(crate) parents: [TxId; 2],
+    pub(crate) anchor: Round,
+    /// The flow in fair queueing: the issuer of an authentic body.
+    pub(crate) issuer: Address,
+    /// Cost in fair queueing: the length, the members of a bundle, and the cost of computing.
+    pub(crate) bytes: u32,
+}
+
+impl Citable {
+    pub(crate) fn new(entry: &LogEntry, body: &Body, flow: Address) -> Self {
+        let parents = entry.attachment.parents;
+        let anchor = entry.attachment.anchor.round;
+        let bytes = entry.bytes + body.payload.member_bytes() + body.payload.fuel_bytes();
+        Self { id: entry.id, parents, anchor, issuer: flow, bytes }
     }
 }
 

@@ -1,46 +1,49 @@
 //! Archive: queries on committed data, such as records, leaves, accounts, certificates and proofs.
 //!
+//! The modules below have the queries on agreements, counts, devices, epochs and the market.
+//!
 //! Invariant: answers come from the store alone, so any thread may ask. Two answers may belong to
 //! different commits, and each one names its commit.
 //!
 //! Left out on purpose: uncommitted transactions (events), and writing (`chain`, `ledger`).
 
 mod agreements;
-mod change_log;
 mod counts;
 mod devices;
 mod epochs;
-mod issuers;
 mod market;
-mod members;
-mod state_proof;
 
+use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 use core::iter;
+
+use bytes::Bytes;
+
+use super::chain::{Leaves, Node, Place, Verdict};
+use super::ledger::{Ledger, address_index, consumed_key};
+use crate::account::Account;
+use crate::address::Address;
+use crate::authenticity::Authentic;
+use crate::codec::Decode;
+use crate::commit::{Certificate, CommitRecord, Evidence, Leaf, Path, mountain};
+use crate::digest::{BodyId, DIGEST_BYTES, KeyId, TxId};
+use crate::epoch::NetworkConfig;
+use crate::machine::consensus::stored_evidence;
+use crate::machine::execution::ledger::change_log::{LoggedCommits, ids};
+use crate::machine::interface::{Reads, Records, StateKey, Table, Tables};
+use crate::object::{Object, ObjectKey};
+use crate::outcome::Outcome;
+use crate::proof::{Linked, Proof, Signed};
+use crate::state_proof::{ObjectProof, StateProof};
+use crate::statement::CommitEntries;
+use crate::time::Time;
+use crate::trie::TrieProof;
+use crate::tx::{Body, CommitRef, SealedBody};
+use crate::units::{CommitIndex, Sequence};
 
 pub use self::{
     counts::{NoRange, RangeRequest},
     epochs::NoProof,
-};
-use super::{
-    chain::{Leaves, Node, Place, Verdict},
-    ledger::{Ledger, address_index, consumed_key},
-};
-use crate::{
-    account::Account,
-    address::Address,
-    codec::Decode,
-    commit::{Certificate, CommitRecord, Evidence, Leaf, Path, mountain},
-    digest::{DIGEST_BYTES, TxId},
-    machine::{
-        consensus::stored_evidence,
-        interface::{Reads, Records, Table, Tables},
-    },
-    object::{Object, ObjectKey},
-    proof::{Linked, Proof, Signed},
-    trie::TrieProof,
-    tx::{CommitRef, SealedBody},
-    units::{CommitIndex, Sequence},
 };
 
 /// Read access to the committed data of a store.
@@ -207,5 +210,155 @@ impl<'a> Archive<'a> {
     /// Evidence against validators that signed contradicting statements.
     pub fn evidence(&self) -> Vec<Evidence> {
         stored_evidence(self.0)
+    }
+}
+
+impl Archive<'_> {
+    /// Whether the network admits all bodies of `account` at the ledger time `now` under `config`.
+    pub fn is_member(&self, account: &Address, config: &NetworkConfig, now: Time) -> bool {
+        config.members.is_none()
+            || self.with_tables(|tables| Ledger::admits_account(account, config, now, tables))
+    }
+
+    /// Whether the network admits a body, by the outcomes of its `attachments`. Until the ledger
+    /// has checked one attachment, the members at the ledger time `now` under `config` decide.
+    pub fn admits(
+        &self,
+        body: &Body,
+        attachments: &[TxId],
+        config: &NetworkConfig,
+        now: Time,
+    ) -> bool {
+        // Read first: a commit between the reads can execute the body and end the membership.
+        let is_admitted = config.members.is_none()
+            || self.with_tables(|tables| Ledger::admits(body, config, now, tables));
+        let outcomes = attachments.iter().filter_map(|id| Some(self.verdict(id)?.outcome));
+        let checked = outcomes.filter(|outcome| !outcome.is_void() && *outcome != Outcome::BadKey);
+        // The attachment that used the sequence decides.
+        let decisive = checked.min_by_key(|outcome| !outcome.consumes_sequence());
+        decisive.map_or(is_admitted, |outcome| {
+            !matches!(outcome, Outcome::NotMember | Outcome::NotMemberFinal)
+        })
+    }
+
+    /// Checks a body by the outcomes of its `attachments`. Until the ledger has checked the key of
+    /// one attachment, the key in force decides.
+    pub fn authenticate<'b>(&self, body: &'b Body, attachments: &[TxId]) -> Option<Authentic<'b>> {
+        // Read first: a commit between the reads can execute the body and replace its key.
+        let account = self.account(&body.issuer);
+        let outcomes = self.outcomes(attachments);
+        let is_refused = outcomes.contains(&Outcome::BadKey);
+        let executed = outcomes.into_iter().find_map(|outcome| Authentic::executed(body, outcome));
+        executed.or_else(|| Authentic::under(body, account.as_ref()).filter(|_| !is_refused))
+    }
+
+    /// Whether the ledger refers to the key `id` for an account that has used a sequence: as its
+    /// first key, its key in force, or the key of the disabled device. A node takes no other key
+    /// from a client, so each stored key has cost a transaction.
+    pub fn refers_to_key(&self, address: &Address, id: &KeyId) -> bool {
+        self.account(address).is_some_and(|account| {
+            !account.next().registers()
+                && ([address.first_key(), account.key_in_force(address)].contains(id)
+                    || self.device(address).is_some_and(|device| device.key == Some(*id)))
+        })
+    }
+
+    /// Whether the ledger needs the key `id`, and this node has not fetched it yet.
+    pub fn lacks_key(&self, id: &KeyId) -> bool {
+        self.0.record(Table::State, &StateKey::missing_key(id).to_bytes()).is_some()
+    }
+
+    /// Whether the newest registration of an account has a settled outcome that used no sequence.
+    /// Later bodies then have no effect, and the issuer starts again with sequence 0.
+    pub fn is_registration_refused(&self, issuer: &Address) -> bool {
+        let outcomes = self.outcomes(&self.0.registration_attachments(issuer));
+        outcomes.iter().any(|outcome| matches!(outcome, Outcome::NotMember | Outcome::Expired))
+            && !outcomes.iter().any(|outcome| outcome.consumes_sequence())
+    }
+
+    /// Proof of 1 to [`StateProof::OBJECTS_MAX`] objects under the newest state root that
+    /// `certificate` covers. `None` if an object is missing, or if the store has a later root or a
+    /// later version of an object: a later certificate then gives a proof.
+    pub fn state_proof(
+        &self,
+        keys: &BTreeSet<ObjectKey>,
+        certificate: &Certificate,
+    ) -> Option<StateProof> {
+        self.state_proof_with(keys, certificate, |key| self.object(key).zip(self.prove(key)))
+    }
+
+    /// The first commit from which this node has all entries and changed offers. `last` is a commit
+    /// that the node has executed.
+    pub fn logged_from(&self, last: CommitIndex) -> CommitIndex {
+        let logged = self.read::<LoggedCommits>(Table::State, &StateKey::ChangeLog.to_bytes());
+        let first = logged.filter(|logged| logged.last >= last).map(|logged| logged.first);
+        first.unwrap_or(CommitIndex(last.0 + 1)).max(self.lowest())
+    }
+
+    /// The entries of `account` in at most `limit` commits from `from` on, ascending.
+    pub fn entries(
+        &self,
+        account: &Address,
+        from: CommitIndex,
+        limit: usize,
+    ) -> Vec<(CommitIndex, CommitEntries)> {
+        let decode = |bytes: &[u8]| CommitEntries::from_bytes(bytes).expect("entries decode");
+        let found = self.by_commit(StateKey::Entries(*account, from), limit);
+        found.iter().map(|(index, bytes)| (*index, decode(bytes))).collect()
+    }
+
+    /// The offers that were listed, updated or removed in at most `limit` commits from `from` on.
+    pub fn changed_offers(
+        &self,
+        from: CommitIndex,
+        limit: usize,
+    ) -> Vec<(CommitIndex, Vec<BodyId>)> {
+        let found = self.by_commit(StateKey::ChangedOffers(from), limit);
+        found.iter().map(|(index, list)| (*index, ids(list).map(BodyId).collect())).collect()
+    }
+
+    fn outcomes(&self, attachments: &[TxId]) -> Vec<Outcome> {
+        attachments.iter().filter_map(|id| Some(self.verdict(id)?.outcome)).collect()
+    }
+
+    /// The same, with the values and paths that `prove` finds.
+    fn state_proof_with(
+        &self,
+        keys: &BTreeSet<ObjectKey>,
+        certificate: &Certificate,
+        prove: impl Fn(&ObjectKey) -> Option<(Object, TrieProof)>,
+    ) -> Option<StateProof> {
+        if !(1..=StateProof::OBJECTS_MAX).contains(&keys.len()) {
+            return None;
+        }
+        let certified = self.record(certificate.vote.index);
+        let certified = certified.filter(|record| record.vote() == certificate.vote)?;
+        // The search ends within one interval of state roots.
+        let mut earlier =
+            (1..=certified.index.0).rev().map_while(|at| self.record(CommitIndex(at)));
+        let record = earlier.find(|record| record.state_root.is_some())?;
+        let prove = |key: &ObjectKey| {
+            let (object, path) = prove(key)?;
+            Some(ObjectProof { key: *key, object, path }).filter(|proof| proof.leads_to(&record))
+        };
+        let objects = keys.iter().map(prove).collect::<Option<Vec<_>>>()?;
+        let later = if record.index == certified.index {
+            None
+        } else {
+            Some(Linked { path: self.path(record.index, certified.index)?, record: certified })
+        };
+        Some(StateProof { record, later, certificate: certificate.clone(), objects })
+    }
+
+    /// The records whose keys differ from `first` only by a later commit at their end.
+    fn by_commit(&self, first: StateKey, limit: usize) -> Vec<(CommitIndex, Bytes)> {
+        let first = first.to_bytes();
+        let (prefix, _) = first.split_last_chunk::<8>().expect("the key ends with a commit");
+        let found = self.0.records(Table::State, &first, limit).into_iter();
+        let own = found.map_while(|(key, value)| {
+            let index = key.strip_prefix(prefix)?.try_into().ok()?;
+            Some((CommitIndex(u64::from_be_bytes(index)), value))
+        });
+        own.collect()
     }
 }

@@ -3,13 +3,14 @@
 //! Invariant: every change of a commit is written in the step that reports the commit, and that
 //! step is synced to disk.
 //!
+//! Execution also knows the config that applies to a commit, and the pending config.
+//!
 //! Left out on purpose: which leader is committed (`consensus`).
 
 mod archive;
 mod certify;
 mod chain;
 mod cosign;
-mod governance;
 mod ledger;
 mod log_pruner;
 mod ordered;
@@ -17,7 +18,26 @@ mod prune;
 mod snapshot;
 mod unused_keys;
 
-use alloc::{sync::Arc, vec::Vec};
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+
+use crate::address::Address;
+use crate::authenticity::Authentic;
+use crate::checkpoint::{Checkpoint, CheckpointRef, Vote};
+use crate::codec::{Decode as _, Encode as _};
+use crate::commit::{Certificate, CommitRecord, Leaf, Signer};
+use crate::committee::Committee;
+use crate::digest::{DIGEST_BYTES, KeyId};
+use crate::epoch::{Handover, PROTOCOL_DEVICES, PROTOCOL_ROUND_TIME, PendingConfig, Signal};
+use crate::machine::consensus::ConsensusState;
+use crate::machine::interface::{
+    Context, Event, Reads, ShareLimits, Shared, StateKey, Table, Tables, Timer,
+};
+use crate::outcome::Outcome;
+use crate::time::{Span, Time};
+use crate::tx::{Body, CommitRef, NetworkId};
+use crate::units::{CommitIndex, Position};
+use ledger::governance::network_state;
 
 pub use self::{
     archive::{Archive, NoProof, NoRange, RangeRequest},
@@ -36,25 +56,6 @@ pub(crate) use self::{
     prune::Floor,
     snapshot::{Offer, Snapshots},
     unused_keys::UnusedKeys,
-};
-
-use crate::{
-    address::Address,
-    authenticity::Authentic,
-    checkpoint::{Checkpoint, CheckpointRef, Vote},
-    codec::{Decode as _, Encode as _},
-    commit::{Certificate, CommitRecord, Leaf, Signer},
-    committee::Committee,
-    digest::{DIGEST_BYTES, KeyId},
-    epoch::{Handover, PROTOCOL_DEVICES, PROTOCOL_ROUND_TIME},
-    machine::{
-        consensus::ConsensusState,
-        interface::{Context, Event, ShareLimits, StateKey, Table, Tables, Timer},
-    },
-    outcome::Outcome,
-    time::{Span, Time},
-    tx::{Body, CommitRef},
-    units::{CommitIndex, Position},
 };
 
 #[cfg(test)]
@@ -93,7 +94,7 @@ pub(crate) struct Execution {
     cosigner: cosign::Cosigner,
     log_pruner: log_pruner::LogPruner,
     /// `None` before the first proposal.
-    governance: Option<governance::Governance>,
+    governance: Option<Governance>,
 }
 
 /// Fields of a commit record that the committee decides.
@@ -361,4 +362,56 @@ impl Execution {
         cx.out.durable = true;
         self.prune(bounds, cx)
     }
+
+    /// Reads the governance state of the ledger again.
+    pub(crate) fn read_governance(&mut self, network: NetworkId, tables: &Tables<'_>) {
+        let with_signal = |approved: PendingConfig| {
+            let signal = Signal::Ready(approved.config.number, approved.config.id(network));
+            (Arc::new(approved), signal.vote())
+        };
+        let state = network_state(tables);
+        self.governance =
+            state.map(|state| Governance { approved: state.approved.map(with_signal) });
+    }
+
+    /// Whether the ledger has executed a proposal.
+    pub(crate) const fn has_governance_state(&self) -> bool {
+        self.governance.is_some()
+    }
+
+    /// Whether a governor signed `body` with the current key of its account.
+    pub(crate) fn is_by_governor(&self, body: &Body, reads: &dyn Reads) -> bool {
+        let account = Archive::new(reads).account(&body.issuer);
+        self.ledger.config.approval_weight(&[body.issuer]) > 0
+            && Authentic::under(body, account.as_ref()).is_some()
+    }
+
+    /// The pending config and its readiness signal.
+    pub(crate) fn pending(&self, shared: &Shared) -> Option<&(Arc<PendingConfig>, Vote)> {
+        let approved = self.governance.as_ref()?.approved.as_ref();
+        approved.filter(|(approved, _)| approved.config.number > shared.epoch.number())
+    }
+
+    /// The lowest number that no config has used.
+    pub(crate) fn next_number(&self, shared: &Shared) -> u32 {
+        self.pending(shared).map_or(shared.epoch.number(), |(one, _)| one.config.number) + 1
+    }
+
+    /// Selects the rules for a commit of `epoch`.
+    pub(crate) fn select_rules(&mut self, epoch: u32, cx: &mut Context<'_>) {
+        if epoch == self.ledger.config.number {
+            return;
+        }
+        let genesis = &cx.shared.genesis;
+        let epoch = cx.tables().epoch(epoch, genesis).expect("a handover precedes its commits");
+        self.chain.set_config(&epoch.config);
+        self.ledger.config = epoch.config;
+    }
+}
+
+/// Cached governance state of the ledger.
+#[derive(Debug)]
+pub(crate) struct Governance {
+    /// The config that was approved last, and its readiness signal.
+    approved: Option<(Arc<PendingConfig>, Vote)>,
 }

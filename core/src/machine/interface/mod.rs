@@ -15,13 +15,25 @@ mod reads;
 mod records;
 mod recovery;
 mod request_id;
-mod split;
 mod state_key;
 mod status;
 mod timers;
-mod witness_status;
 
-pub use self::witness_status::{Adoption, SecondHistory, WitnessStatus};
+pub use self::epoch::Epoch;
+pub use self::epoch_status::{EpochStatus, Phase, Report, ValidatorStatus};
+pub use self::input::{Fault, Input, Source, Ticket};
+pub use self::limits::{History, Limits, RoundLimits, ShareLimits};
+pub use self::link_load::LinkLoad;
+pub use self::link_window::{LinkWindow, WindowBudget};
+pub use self::member_check::{MemberCheck, StartKind};
+pub use self::outbox::{Attached, Batch, DropReason, Event, Outbox, SubmitRefusal, ToNet};
+pub use self::reads::{LogEntry, Reads};
+pub use self::records::{Records, Table};
+pub use self::recovery::{Recovery, RecoveryRefusal};
+pub use self::status::{
+    Adoption, By, PeerStatus, RecoveryReport, RestStatus, SecondHistory, Signing, SplitStatus,
+    Status, SubmissionStatus, SyncStatus, WaitsFor, WitnessStatus,
+};
 pub(crate) use self::{
     context::{Context, Shared, TIMER_MIN},
     reads::View,
@@ -29,19 +41,4 @@ pub(crate) use self::{
     request_id::RequestId,
     state_key::StateKey,
     timers::{Timer, Timers},
-};
-pub use self::{
-    epoch::Epoch,
-    epoch_status::{EpochStatus, Phase, Report, ValidatorStatus},
-    input::{Fault, Input, Source, Ticket},
-    limits::{History, Limits, RoundLimits, ShareLimits},
-    link_load::LinkLoad,
-    link_window::{LinkWindow, WindowBudget},
-    member_check::{MemberCheck, StartKind},
-    outbox::{Attached, Batch, DropReason, Event, Outbox, SubmitRefusal, ToNet},
-    reads::{LogEntry, Reads},
-    records::{Records, Table},
-    recovery::{Recovery, RecoveryRefusal},
-    split::{RecoveryReport, SplitStatus},
-    status::{By, PeerStatus, RestStatus, Signing, Status, SubmissionStatus, SyncStatus, WaitsFor},
 };

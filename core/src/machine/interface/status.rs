@@ -1,16 +1,18 @@
 //! Status of a machine: a summary for queries, which do not reach the machine itself.
+//!
+//! The summary includes the reports of peers about a committee recovery that this node lacks, and
+//! the findings of the witness about a second history.
 
 use alloc::vec::Vec;
 use core::net::SocketAddr;
 
 use super::EpochStatus;
-use crate::{
-    committee::Author,
-    digest::{CommitId, NodeId, TxId},
-    time::{Span, Time},
-    tx::CommitRef,
-    units::{CommitIndex, Position, Round},
-};
+use crate::checkpoint::Vote;
+use crate::committee::Author;
+use crate::digest::{CommitId, NodeId, TxId};
+use crate::time::{Span, Time};
+use crate::tx::CommitRef;
+use crate::units::{CommitIndex, Position, Round};
 
 /// Summary of a machine.
 #[derive(Clone, Debug)]
@@ -172,7 +174,7 @@ pub struct SubmissionStatus {
     pub missing_keys: u64,
     /// The findings about the history of the network.
     #[doc(hidden)]
-    pub witness: super::WitnessStatus,
+    pub witness: WitnessStatus,
     /// A configured peer whose report the validator needs before it signs.
     pub awaited_peer: Option<NodeId>,
     /// A commit of a configured peer that the validator must reach before it signs.
@@ -202,4 +204,76 @@ pub struct RestStatus {
     pub is_time_old: bool,
     /// Time since the round that has dated the last commit, by the steady clock of this node.
     pub time_lag: Span,
+}
+
+/// State of the check for a committee recovery that this node has missed.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct SplitStatus {
+    /// Reports that the operator has not answered, ascending by reporter.
+    pub reports: Vec<RecoveryReport>,
+    /// Whether the validator has returned from an outage, and asks the others before it signs.
+    pub is_asking: bool,
+    /// Whether the validator signs nothing, because the reporters weigh more than f.
+    pub has_stopped: bool,
+}
+
+/// Statement of a peer that an epoch began with a recovery file. Any peer can invent one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct RecoveryReport {
+    /// The peer.
+    pub reporter: NodeId,
+    /// The epoch that the file starts.
+    pub epoch: u32,
+    /// The last commit before that epoch.
+    pub last: CommitIndex,
+    /// The id of the file.
+    pub file: [u8; 32],
+    /// Whether a validator or a configured peer reported while this validator returned from an
+    /// outage. The node is then not ready until its operator answers.
+    pub awaits_operator: bool,
+}
+
+impl SplitStatus {
+    /// Whether a report makes the node unready.
+    pub fn awaits_operator(&self) -> bool {
+        self.reports.iter().any(|report| report.awaits_operator)
+    }
+}
+
+/// The discovery of a history that contradicts the chain of this node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SecondHistory {
+    /// A commit of this node that the other history lacks, or does not continue.
+    pub commit: Vote,
+    /// The time of the discovery.
+    pub seen_at: Time,
+    /// The epoch of this node at that time.
+    pub epoch: u32,
+    /// Whether the node has stopped. A validator goes on if its own history is the one that
+    /// grows.
+    pub is_stopped: bool,
+}
+
+/// The commits that came with snapshots.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Adoption {
+    /// This node has executed each commit after this one.
+    pub last: CommitIndex,
+    /// The last commit before a snapshot that no peer could link to it.
+    pub uncompared: Option<CommitIndex>,
+}
+
+/// The findings of a node about the history of its network.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct WitnessStatus {
+    /// The second history, unless the operator has accepted it.
+    pub second_history: Option<SecondHistory>,
+    /// Whether the convicted validators weigh more than the committee tolerates.
+    pub has_too_many_faults: bool,
+    /// The commits that came with snapshots.
+    pub adoption: Adoption,
+    /// A round of an abandoned history, which the committee must pass before this validator signs.
+    pub awaited_round: Option<Round>,
 }

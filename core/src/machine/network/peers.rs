@@ -11,25 +11,23 @@
 //! Invariant: peers, bans and addresses are limited. Configured peers are never refused for lack of
 //! capacity and never banned (`weft-net` redials them for ever).
 
-mod connection;
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::vec::Vec;
+use core::net::SocketAddr;
+use core::ops::Bound;
 
-use alloc::{
-    collections::{BTreeMap, BTreeSet},
-    vec::Vec,
-};
-use core::{net::SocketAddr, ops::Bound};
+use rand_chacha::ChaCha8Rng;
+use rand_chacha::rand_core::Rng as _;
 
-use rand_chacha::{ChaCha8Rng, rand_core::Rng as _};
-
-use self::connection::{Connection, FAULT_POINTS_MAX, fault_points};
 use super::requests::backoff;
-use crate::{
-    digest::NodeId,
-    machine::interface::{DropReason, Event, Fault, Limits, Outbox, ToNet},
-    message::{Message, PeerAddress},
-    params::ADDRESSES_MAX,
-    time::{Span, Time},
-};
+use crate::digest::NodeId;
+use crate::machine::interface::{DropReason, Event, Fault, Limits, Outbox, ToNet};
+use crate::message::{Message, PeerAddress};
+use crate::params::ADDRESSES_MAX;
+use crate::time::{Span, Time};
+
+/// Fault points at which a peer is disconnected. One point expires per 100 ms.
+const FAULT_POINTS_MAX: u64 = 1_000;
 
 /// An entry of the address book.
 #[derive(Debug)]
@@ -395,6 +393,42 @@ impl Peers {
             out.messages.push(ToNet::Dial(PeerAddress { id, address: known.address }));
         }
         true
+    }
+}
+
+/// A connection.
+#[derive(Debug)]
+struct Connection {
+    address: Option<SocketAddr>,
+    fixed: bool,
+    since: Time,
+    /// Fault points at `faults_updated`.
+    fault_points: u64,
+    faults_updated: Time,
+    /// Bytes that the peer may still fetch, at `budget_updated`.
+    budget: u64,
+    budget_updated: Time,
+}
+
+impl Connection {
+    /// Fault points that have not expired.
+    fn fault_points_at(&self, now: Time) -> u64 {
+        self.fault_points.saturating_sub(now.since(self.faults_updated).as_millis() / 100)
+    }
+}
+
+/// The points of a fault. A fault that no honest node can commit reaches the limit at once.
+const fn fault_points(fault: &Fault) -> u64 {
+    match fault {
+        Fault::Malformed(_)
+        | Fault::Oversized { .. }
+        | Fault::Misplaced { .. }
+        | Fault::Refused(_)
+        | Fault::BadAnswer
+        | Fault::BadCheckpoint(_) => FAULT_POINTS_MAX,
+        Fault::TooManyRequests { .. } => FAULT_POINTS_MAX / 5,
+        // An honest peer may commit these if the request was cancelled just before.
+        Fault::UnwantedKey | Fault::EmptyAnswer => FAULT_POINTS_MAX / 20,
     }
 }
 

@@ -12,27 +12,21 @@
 //! Items per peer, items in all, and attempts are limited. Requests for ancestors alternate between
 //! peers.
 
-mod context;
 mod item;
 mod open_request;
-mod queries;
-mod rewind;
 
-use alloc::{collections::BTreeMap, vec::Vec};
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
 
-pub(crate) use self::{context::RequestContext, item::Item};
+use self::item::{MissingItem, SOURCES_MAX};
+use self::open_request::{OpenRequest, RequestOutcome, USELESS_ANSWERS_MAX};
+use crate::digest::{NodeId, TxId};
+use crate::machine::interface::{Limits, Outbox, RequestId, Source};
+use crate::message::{End, GetCone, Message};
+use crate::params::WANTS_MAX;
+use crate::time::{Span, Time};
 
-use self::{
-    item::{MissingItem, SOURCES_MAX},
-    open_request::{OpenRequest, RequestOutcome, USELESS_ANSWERS_MAX},
-};
-use crate::{
-    digest::{NodeId, TxId},
-    machine::interface::{Limits, Outbox, RequestId, Source},
-    message::{End, GetCone, Message},
-    params::WANTS_MAX,
-    time::{Span, Time},
-};
+pub(crate) use self::item::Item;
 
 /// Missing items and open requests.
 #[derive(Debug)]
@@ -378,6 +372,27 @@ impl RequestManager {
         is_bulk
     }
 
+    /// Number of items that can still be added with `source` as their first source.
+    pub(crate) fn capacity_for(&self, source: &NodeId) -> usize {
+        let capacity = self.limits.missing_per_peer.saturating_sub(self.count_of(source));
+        capacity.min(self.limits.missing_max.saturating_sub(self.missing.len()))
+    }
+
+    /// Number of items whose first source was `source`.
+    pub(crate) fn count_of(&self, source: &NodeId) -> usize {
+        self.by_owner.get(source).copied().unwrap_or(0)
+    }
+
+    /// Whether an item is in its first request, or waits for it.
+    pub(crate) fn is_active(&self, item: &Item) -> bool {
+        self.missing.get(item).is_some_and(|one| one.attempts <= u32::from(one.request.is_some()))
+    }
+
+    /// Whether the ancestors of a transaction are missing.
+    pub(crate) fn is_missing(&self, id: &TxId) -> bool {
+        self.missing.contains_key(&Item::Ancestors(*id))
+    }
+
     fn retry_later(&mut self, now: Time, items: &[Item]) {
         for item in items {
             if let Some(missing) = self.missing.get_mut(item) {
@@ -394,6 +409,20 @@ impl RequestManager {
 /// Doubles `base` with each attempt, up to 32 times.
 pub(crate) fn backoff(base: Span, attempts: u32) -> Span {
     Span::from_millis(base.as_millis().saturating_mul(1 << attempts.saturating_sub(1).min(5)))
+}
+
+/// Facts of other components that requests depend on.
+pub(crate) struct RequestContext<'a> {
+    pub(crate) now: Time,
+    pub(crate) is_connected: &'a dyn Fn(&NodeId) -> bool,
+    /// Whether both this node and a peer are validators.
+    pub(crate) is_co_validator: &'a dyn Fn(&NodeId) -> bool,
+    /// Whether a transaction or checkpoint here waits for a transaction.
+    pub(crate) is_awaited: &'a dyn Fn(&TxId) -> bool,
+    /// The peer to ask if no connected peer is known to have an item.
+    pub(crate) fallback: Option<NodeId>,
+    /// Returns ids of transactions that this node has. Called for each new request for ancestors.
+    pub(crate) have: &'a dyn Fn() -> Vec<TxId>,
 }
 
 #[cfg(test)]

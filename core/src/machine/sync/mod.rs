@@ -24,14 +24,24 @@ mod join;
 mod page;
 mod part;
 mod proof;
-mod target;
 
-use alloc::{
-    boxed::Box,
-    collections::{BTreeMap, VecDeque},
-    sync::Arc,
-    vec::Vec,
-};
+use alloc::boxed::Box;
+use alloc::collections::{BTreeMap, VecDeque};
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+
+use crate::admit::Verified;
+use crate::checkpoint::VerifiedCheckpoint;
+use crate::commit::CommitRecord;
+use crate::committee::VALIDATORS_MAX;
+use crate::digest::{NodeId, TxId};
+use crate::epoch::Handover;
+use crate::machine::consensus::ConsensusState;
+use crate::machine::execution::Offer;
+use crate::machine::interface::{By, RequestId, Source, SyncStatus, WaitsFor};
+use crate::params::GC_DEPTH;
+use crate::time::Time;
+use crate::units::CommitIndex;
 
 pub(crate) use self::{
     fetch::{Fetch, PendingCommit, SyncRequest},
@@ -40,21 +50,6 @@ pub(crate) use self::{
     page::{Commit, Page},
     part::{Objects, PartRequest},
     proof::CommitProof,
-    target::Target,
-};
-
-use crate::{
-    admit::Verified,
-    checkpoint::VerifiedCheckpoint,
-    committee::VALIDATORS_MAX,
-    digest::{NodeId, TxId},
-    machine::{
-        execution::Offer,
-        interface::{By, RequestId, Source, SyncStatus, WaitsFor},
-    },
-    params::GC_DEPTH,
-    time::Time,
-    units::CommitIndex,
 };
 
 /// Limit of stored checkpoints that arrive while consensus is paused.
@@ -303,6 +298,39 @@ impl StateSync {
         } else {
             WaitsFor::Answers
         }
+    }
+}
+
+/// A certified point of the chain from which consensus can continue.
+#[derive(Debug)]
+pub(crate) struct Target {
+    pub(crate) record: CommitRecord,
+    pub(crate) consensus: ConsensusState,
+    /// The snapshot at the commit. The start of an epoch has none, and is reached by a replay.
+    pub(crate) offer: Option<Offer>,
+    /// Whether `consensus` is that of an earlier commit. The replay then ends only with a handover.
+    pub(crate) lacks_consensus: bool,
+}
+
+impl Target {
+    /// A proved commit, for a node whose state of consensus is `before`.
+    pub(crate) const fn without_consensus(record: CommitRecord, before: ConsensusState) -> Self {
+        Self { record, consensus: before, offer: None, lacks_consensus: true }
+    }
+}
+
+impl From<Offer> for Target {
+    fn from(offer: Offer) -> Self {
+        let record = offer.record.clone();
+        let consensus = offer.state.consensus.clone();
+        Self { record, consensus, offer: Some(offer), lacks_consensus: false }
+    }
+}
+
+impl From<&Handover> for Target {
+    fn from(handover: &Handover) -> Self {
+        let record = handover.last.clone();
+        Self { record, consensus: handover.into(), offer: None, lacks_consensus: false }
     }
 }
 
