@@ -1,17 +1,20 @@
 //! Decoded reading: content as text, and the named values of the content.
+//!
+//! Values are looked up by path, without repeated texts, and with column names.
 
 use std::collections::BTreeSet;
 
 use data_encoding::HEXLOWER;
 use serde::{Deserialize, Serialize};
-use weft_core::{codec::Decode as _, market::batch::SealedBatch, tx::ContentType};
+use weft_core::codec::Decode as _;
+use weft_core::market::batch::SealedBatch;
+use weft_core::tx::ContentType;
 
-use crate::{
-    NamedValue, RowKey, Rules, VALUES_MAX, added, cbor, form, json,
-    line_protocol::{self, Point},
-    rows::{Row, RowContent},
-    senml::{self, FieldValue, Resolved},
-};
+use crate::line_protocol::{self, Point};
+use crate::rows::{Row, RowContent};
+use crate::senml::{self, FieldValue, Resolved};
+use crate::series::mark;
+use crate::{NamedValue, RowKey, Rules, VALUES_MAX, added, cbor, form, json, unit};
 
 /// Reading with one time. Exactly one of `text` and `data` is present.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -90,6 +93,77 @@ impl Decoded {
         let values: usize = self.values.iter().map(of_value).sum();
         size_of::<Self>() + length(&self.text) + length(&self.data) + values
     }
+
+    /// Finds a value by its name or [label](Self::label). Further spellings are `a[0].b`, `$.a` and
+    /// `/a/0`; `a` for `a.v` or `a.value`; a path inside of an outermost array or a point; and
+    /// the [own name](crate::series::Field::name) of a record in a list.
+    pub fn find(&self, path: &str) -> Option<&NamedValue> {
+        let named = |name: &str| self.values.iter().find(|value| value.name == name);
+        named(path).or_else(|| {
+            let dotted = dotted(path);
+            let is_inner = |value: &&NamedValue| {
+                value.name.split_once('.').is_some_and(|(_, inner)| inner == dotted)
+            };
+            let has_prefix = self.whole().is_some_and(|text| !text.starts_with('{'));
+            named(&dotted)
+                .or_else(|| named(&format!("{dotted}.v")))
+                .or_else(|| named(&format!("{dotted}.value")))
+                .or_else(|| self.values.iter().find(|value| self.label(value) == path))
+                .or_else(|| self.values.iter().find(is_inner).filter(|_| has_prefix))
+                .or_else(|| {
+                    let aliases = self.aliases();
+                    aliases.find(path).or_else(|| aliases.find(&dotted))
+                })
+        })
+    }
+
+    /// The values without the texts of arrays, forms and points whose parts are values too, and
+    /// without a series mark.
+    pub fn leaves(&self) -> impl Iterator<Item = &NamedValue> {
+        // `collect` would add a sort to the WebAssembly of the npm package.
+        let mut names = BTreeSet::new();
+        names.extend(self.values.iter().map(|it| it.name.as_str()).filter(|it| it.contains('.')));
+        let is_expanded = move |value: &NamedValue| {
+            value.text.as_ref().is_some_and(|text| text.starts_with('[')) && {
+                let prefix = format!("{}.", value.name);
+                names.range(prefix.as_str()..).next().is_some_and(|name| name.starts_with(&prefix))
+            }
+        };
+        self.values
+            .iter()
+            .skip(self.whole().is_some().into())
+            .filter(move |value| !is_expanded(value) && mark::text_of(value).is_none())
+    }
+
+    /// Name of the column of a value: its name, and its [separate unit](Self::separate_unit).
+    pub fn label(&self, value: &NamedValue) -> String {
+        let name = &value.name;
+        self.separate_unit(value).map_or_else(|| name.clone(), |unit| format!("{name} ({unit})"))
+    }
+
+    /// The unit of a SenML record. Other formats have the unit in a name or in another value.
+    pub fn separate_unit<'a>(&self, value: &'a NamedValue) -> Option<&'a str> {
+        value.unit.as_deref().filter(|unit| match (ContentType(self.content_type), &self.text) {
+            (_, Some(text)) => text.starts_with('[') && self.whole().is_none(),
+            (ContentType::SENML_JSON | ContentType::SENML_CBOR, None) => true,
+            // A reading from a table has no text, and plain JSON can be SenML.
+            (ContentType::JSON, None) => {
+                unit::of_name(&value.name) != Some(unit)
+                    && self.values.iter().all(|other| other.text.as_deref() != Some(unit))
+            }
+            (_, None) => false,
+        })
+    }
+
+    /// The content, if the first of several values repeats the content.
+    fn whole(&self) -> Option<&str> {
+        fn trim(text: &str) -> &str {
+            text.trim_start_matches('\u{feff}').trim_ascii()
+        }
+        let [first, _, ..] = self.values.as_slice() else { return None };
+        let text = trim(self.text.as_ref()?);
+        (trim(first.text.as_ref()?) == text).then_some(text)
+    }
 }
 
 /// `None` for binary content.
@@ -155,4 +229,13 @@ fn record_values(rules: Rules, record: &Resolved) -> impl Iterator<Item = NamedV
     });
     let sum = sum.map(|sum| NamedValue::number_or_text(&format!("{name}.sum"), &sum.to_string()));
     value.into_iter().chain(sum).map(|value| NamedValue { unit: unit.clone(), ..value })
+}
+
+/// Converts a JSON Pointer (RFC 6901) or a singular JSONPath (RFC 9535) to a name.
+fn dotted(path: &str) -> String {
+    if let Some(pointer) = path.strip_prefix('/') {
+        return pointer.replace('/', ".").replace("~1", "/").replace("~0", "~");
+    }
+    let path = path.replace('[', ".").replace([']', '\'', '"'], "");
+    path.trim_start_matches('$').trim_start_matches('.').to_owned()
 }

@@ -30,7 +30,6 @@ pub mod form;
 pub mod history;
 mod json;
 pub mod line_protocol;
-mod lookup;
 pub mod offer;
 mod rows;
 mod rules;

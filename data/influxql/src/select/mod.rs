@@ -4,6 +4,8 @@
 //! scope -> columns -> plan -> query -> raw                                -> output or outer query
 //!                                   -> scan -> fill -> transform -> join  -> output or outer query
 //! ```
+//!
+//! A raw select has one line per reading that has a selected field.
 
 mod columns;
 mod fill;
@@ -11,38 +13,34 @@ mod integral;
 mod plan;
 mod query;
 mod ranking;
-mod raw;
 mod reducer;
 mod scan;
 mod scope;
-mod tally;
 mod term;
 mod transform;
 mod windows;
 
-use std::{collections::BTreeMap, iter};
+use std::collections::BTreeMap;
+use std::iter;
 
 use jiff::tz::{Offset, TimeZone};
-use serde::{Serialize, Serializer, ser::SerializeSeq as _};
+use serde::ser::SerializeSeq as _;
+use serde::{Serialize, Serializer};
 use weft_series::{BLOCK_ROWS_MAX, Blocks, RowId, SeriesGroup, Source, Tags, merge_points};
 
-use self::{
-    plan::Plan,
-    query::{Context, Query, Usage},
-    reducer::Reducer,
-    scope::Scope,
-};
-use crate::{
-    binding::Binding,
-    catalog::Schema,
-    database::Database,
-    error::{Error, Result},
-    formula::Value,
-    limits::Memory,
-    output::Output,
-    syntax::{Fill, Select},
-    time::{self, Nanos, TimeRange},
-};
+use self::plan::Plan;
+use self::query::{Context, Query, Usage};
+use self::reducer::Reducer;
+use self::scope::Scope;
+use crate::binding::Binding;
+use crate::catalog::Schema;
+use crate::database::Database;
+use crate::error::{Error, Result};
+use crate::formula::Value;
+use crate::limits::Memory;
+use crate::output::Output;
+use crate::syntax::{Fill, Select};
+use crate::time::{self, Nanos, TimeRange};
 
 /// A value of one term.
 type Point = (Nanos, Value);
@@ -168,6 +166,63 @@ impl<'a, S: Source> Series<'a, S> {
         });
         let chunks = series.flat_map(|series| series.readings.chunks(BLOCK_ROWS_MAX));
         chunks.map(|chunk| self.source.check_time().map(|()| chunk).map_err(Error::of))
+    }
+
+    /// Reads each group only up to the end of the page.
+    fn raw_lines(&self, memory: &mut Memory) -> Result<Lines<'a>> {
+        let plan = self.plan;
+        let wanted = plan.select.rows.end();
+        let is_descending = plan.is_descending;
+        let sort =
+            |readings: &mut Vec<Reading>| {
+                readings.sort_by(|one, other| {
+                    if is_descending { other.0.cmp(&one.0) } else { one.0.cmp(&other.0) }
+                });
+            };
+        let mut readings = Vec::new();
+        for chunk in self.inner_readings(self.range) {
+            for (id, values) in chunk? {
+                let reading = (*id, plan.evaluate(values));
+                memory.take(reading_bytes(&reading))?;
+                readings.push(reading);
+            }
+        }
+        for (group, mut binding) in self.bindings() {
+            let fields = binding.fields().map(|(_, variable, _)| variable);
+            let fields = Vec::from_iter(fields.filter(|variable| *variable < plan.selected));
+            if fields.is_empty() {
+                continue;
+            }
+            let end = wanted.saturating_add(readings.len());
+            'group: for block in self.blocks(group, self.range, is_descending) {
+                let mut rows = block.map_err(Error::of)?.into_rows().map_err(Error::of)?;
+                if is_descending {
+                    rows.reverse();
+                }
+                for row in rows {
+                    if !binding.load(&row)
+                        || fields
+                            .iter()
+                            .filter_map(|it| binding.values.get(*it))
+                            .all(Value::is_null)
+                    {
+                        continue;
+                    }
+                    let reading = (row.id, plan.evaluate(&binding.values));
+                    memory.take(reading_bytes(&reading))?;
+                    readings.push(reading);
+                    if readings.len() == end {
+                        break 'group;
+                    }
+                }
+            }
+            if readings.len() / 2 >= wanted {
+                sort(&mut readings);
+                memory.release(readings.drain(wanted..).map(|it| reading_bytes(&it)).sum());
+            }
+        }
+        sort(&mut readings);
+        Ok(Box::new(readings.into_iter().map(|(id, values)| (time::of_millis(id.time), values))))
     }
 }
 

@@ -12,7 +12,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use super::{
-    merge::has_versions,
+    has_versions,
     wire::{Reader, put_difference, put_id, put_integer, put_text},
 };
 use crate::{Column, Row, RowId, Sample, Summary};

@@ -1,33 +1,37 @@
 //! Identifiers: one key for all spellings of a product, lot, serial, container or location.
 //!
 //! Invariant: parsing the text or the URI of an identifier gives an equal identifier.
+//!
+//! URNs of the seafood standard GDST name goods as `PREFIX.ITEM.CODE` without a GS1 key.
+//!
+//! Scanner text is an element string without parentheses, as a barcode of GS1 contains it.
+//!
+//! A pattern of the `MATCH_` filters matches each spelling of an identifier.
 
-mod gdst;
 mod gs1;
-mod pattern;
-mod scan;
 mod similar;
 
-use std::{
-    borrow::Cow,
-    cmp::Ordering,
-    fmt,
-    hash::{Hash, Hasher},
-    sync::Arc,
-};
+use std::borrow::Cow;
+use std::cmp::Ordering;
+use std::fmt;
+use std::hash::{Hash, Hasher};
+use std::sync::Arc;
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use serde::{Deserialize, Serialize};
 
-use self::gdst::GdstName;
-pub(crate) use self::{
-    pattern::Pattern,
-    similar::{UNKNOWN_LOT, bare, folded},
-};
+pub(crate) use self::similar::{UNKNOWN_LOT, bare, folded};
 
 const RESOLVER: &str = "https://id.gs1.org";
 const LOCAL: &str = "urn:weft:";
 const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
+
+const PRODUCT: &str = ":product:class:";
+const LOT: &str = ":product:lot:class:";
+const SERIAL: &str = ":product:serial:obj:";
+
+/// Ends a value of variable length.
+const SEPARATOR: char = '\u{1d}';
 
 /// Identifier in normal form.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -200,6 +204,23 @@ impl Id {
         self.key.starts_with('/')
     }
 
+    /// The identifier in the text of a scanner, which can begin with a symbology such as `]C1`.
+    pub(crate) fn of_scan(text: &str) -> Option<Self> {
+        let data = text.strip_prefix(']').map_or(Some(text), |rest| rest.get(2..))?;
+        let mut elements = Vec::new();
+        for mut rest in data.split(SEPARATOR) {
+            while !rest.is_empty() {
+                let length = fixed_length(rest.get(..2)?.parse().ok()?).unwrap_or(rest.len());
+                let (element, next) = rest.split_at_checked(length)?;
+                // Only the application identifiers with two digits name goods.
+                elements.push(element.split_at(2));
+                rest = next;
+            }
+        }
+        elements.retain(|(ai, _)| ["00", "01", "10", "21"].contains(ai));
+        gs1::from_elements(elements)?.ok()
+    }
+
     /// Application identifiers with their percent-encoded values.
     fn elements(&self) -> impl Iterator<Item = (&str, &str)> {
         let mut segments = self.key.strip_prefix('/').unwrap_or_default().split('/');
@@ -277,6 +298,87 @@ pub(crate) fn decode(value: &str) -> Cow<'_, str> {
     percent_decode_str(value).decode_utf8().unwrap_or(value.into())
 }
 
+#[derive(Clone, Debug)]
+pub(crate) enum Pattern {
+    Exact(Id),
+    /// All identifiers whose normal form begins with this text.
+    Prefix(String),
+    /// All GS1 keys of one kind that have `digits` after their `leading` digits.
+    Company {
+        ai: &'static str,
+        leading: usize,
+        digits: String,
+    },
+}
+
+impl Pattern {
+    /// Parses an identifier, an EPC pattern, or an identifier that ends with `*`.
+    pub(crate) fn parse(text: &str) -> Result<Self, IdError> {
+        let id = Id::parse(text)?;
+        let epc = id.key.strip_prefix(gs1::PATTERN).and_then(|rest| rest.split_once(':'));
+        let Some((scheme, fields)) = epc else {
+            let is_prefix = id.is_product() || text.ends_with('*');
+            let start = id.key.trim_end_matches('*').trim_end_matches("%2A").to_owned();
+            return Ok(if is_prefix { Self::Prefix(start) } else { Self::Exact(id) });
+        };
+        let Some((fixed, _)) = fields.split_once('*') else {
+            return Id::parse(&format!("urn:epc:id:{scheme}:{fields}")).map(Self::Exact);
+        };
+        Ok(match gs1::KEYS.iter().find(|key| key.scheme == scheme) {
+            Some(&gs1::Key { ai, leading, .. }) => {
+                Self::Company { ai, leading, digits: fixed.replace('.', "") }
+            }
+            None => Self::Prefix(format!("urn:epc:id:{scheme}:{fixed}")),
+        })
+    }
+
+    pub(crate) fn matches(&self, id: &Id) -> bool {
+        match self {
+            Self::Exact(exact) => exact == id,
+            Self::Prefix(start) => id.key.starts_with(start),
+            Self::Company { ai, leading, digits } => {
+                let value = id.element(ai).and_then(|value| value.get(*leading..));
+                value.is_some_and(|value| value.starts_with(digits))
+            }
+        }
+    }
+}
+
+/// A lot or a serial, in its parts.
+struct GdstName<'a> {
+    /// The URN before the kind of the goods.
+    issuer: &'a str,
+    /// `PREFIX.ITEM`.
+    item: &'a str,
+    code: &'a str,
+}
+
+impl<'a> GdstName<'a> {
+    fn of_lot(uri: &'a str) -> Option<Self> {
+        Self::parse(uri, LOT)
+    }
+
+    fn of_serial(uri: &'a str) -> Option<Self> {
+        Self::parse(uri, SERIAL)
+    }
+
+    /// The URN of the product.
+    fn product(&self) -> String {
+        format!("{}{PRODUCT}{}", self.issuer, self.item)
+    }
+
+    /// The URN of a lot of the same product.
+    fn lot(&self, code: &str) -> String {
+        format!("{}{LOT}{}.{code}", self.issuer, self.item)
+    }
+
+    fn parse(uri: &'a str, kind: &str) -> Option<Self> {
+        let (issuer, name) = Some(uri).filter(|uri| uri.starts_with("urn:"))?.split_once(kind)?;
+        let code = name.splitn(3, '.').nth(2).filter(|code| !code.is_empty())?;
+        Some(Self { issuer, item: name.strip_suffix(code)?.strip_suffix('.')?, code })
+    }
+}
+
 fn encode(value: &str) -> impl fmt::Display {
     utf8_percent_encode(value, RESERVED)
 }
@@ -285,4 +387,16 @@ fn encode(value: &str) -> impl fmt::Display {
 fn local_parts(uri: &str) -> Option<(&str, &str)> {
     let mut parts = uri.strip_prefix(LOCAL)?.split(':');
     parts.nth(1).zip(parts.next_back())
+}
+
+/// The length of an element that needs no separator, by its first two digits.
+const fn fixed_length(start: u8) -> Option<usize> {
+    match start {
+        0 => Some(20),
+        1..=3 | 41 => Some(16),
+        11..=19 => Some(8),
+        20 => Some(4),
+        31..=36 => Some(10),
+        _ => None,
+    }
 }
