@@ -1,14 +1,26 @@
-//! Functions in WebAssembly 1.0 that replace `memory.copy` and `memory.fill`.
+//! Lowering: rewrites the output of a compiler as WebAssembly 1.0.
 //!
-//! Like the instructions, they trap before the first write if a range is outside of the memory.
+//! The precompiled `core` of `wasm32-unknown-unknown` has newer instructions even with
+//! `-C target-cpu=mvp`. The linker also pads each address and index to 5 bytes.
+//!
+//! Lowering is not a rule of the protocol: it runs before a module is published.
+//!
+//! Functions replace `memory.copy` and `memory.fill`. Like the instructions, they trap before the
+//! first write if a range is outside of the memory.
 
 use alloc::vec::Vec;
 
 use wasm_encoder::{
     BlockType, CodeSection, Encode as _, Function, InstructionSink, MemArg, ValType,
 };
+use wasmparser::{BinaryReader, FunctionBody, Operator, Validator, WasmFeatures};
 
+use crate::counters::validate;
+use crate::invalid::InvalidModule;
 use crate::sections::{PAGE_BITS, Sections};
+
+/// Features of the input. The check of the output names each instruction that has no replacement.
+const INPUT_FEATURES: WasmFeatures = WasmFeatures::WASM2;
 
 /// The type `(i32, i32, i32) -> ()`.
 const SIGNATURE: [u8; 6] = [0x60, 3, 0x7f, 0x7f, 0x7f, 0];
@@ -23,26 +35,46 @@ const PATTERN: u32 = 3;
 /// Bytes per iteration of the loops that run one after another. The first saves most fuel.
 const STRIDES: [u8; 3] = [32, 8, 1];
 
+/// Rewrites sign extension, `memory.copy`, `memory.fill` and padded immediates as WebAssembly 1.0.
+/// Removes custom sections and the exports that the ledger does not use.
+///
+/// # Errors
+/// If the code has floats or another newer instruction, or breaks a rule for the sections of a
+/// module. [`instrument`](crate::instrument) checks the size of the result.
+pub fn lower(code: &[u8]) -> Result<Vec<u8>, InvalidModule> {
+    let mut sections = Sections::read(code, INPUT_FEATURES)?;
+    Validator::new_with_features(INPUT_FEATURES).validate_all(code)?;
+    let mut bulk = BulkFunctions::new(sections.functions.count);
+    let mut bodies = CodeSection::new();
+    for body in &sections.bodies {
+        bodies.raw(&lower_body(code, body, &mut bulk)?);
+    }
+    bulk.append(&mut sections, &mut bodies);
+    let lowered = sections.write(&bodies);
+    validate(&lowered)?;
+    Ok(lowered)
+}
+
 /// An instruction that becomes a call.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum BulkOperation {
+enum BulkOperation {
     Copy,
     Fill,
 }
 
 /// The functions that a module needs, in the order of their first use.
-pub(super) struct BulkFunctions {
+struct BulkFunctions {
     first_index: u32,
     used: Vec<BulkOperation>,
 }
 
 impl BulkFunctions {
-    pub(super) fn new(first_index: u32) -> Self {
+    fn new(first_index: u32) -> Self {
         Self { first_index, used: Vec::new() }
     }
 
     /// Index of the function for `operation`.
-    pub(super) fn index(&mut self, operation: BulkOperation) -> u32 {
+    fn index(&mut self, operation: BulkOperation) -> u32 {
         if !self.used.contains(&operation) {
             self.used.push(operation);
         }
@@ -50,7 +82,7 @@ impl BulkFunctions {
     }
 
     /// Adds the used functions after those of the module.
-    pub(super) fn append(self, sections: &mut Sections<'_>, bodies: &mut CodeSection) {
+    fn append(self, sections: &mut Sections<'_>, bodies: &mut CodeSection) {
         if self.used.is_empty() {
             return;
         }
@@ -64,6 +96,53 @@ impl BulkFunctions {
             });
         }
     }
+}
+
+fn lower_body(
+    code: &[u8],
+    body: &FunctionBody<'_>,
+    bulk: &mut BulkFunctions,
+) -> Result<Vec<u8>, InvalidModule> {
+    let original = |from, to| code.get(from..to).expect("the parser read these bytes");
+    let mut reader = body.get_operators_reader()?;
+    let mut bytes = original(body.range().start, reader.original_position()).to_vec();
+    while !reader.eof() {
+        let (operator, offset) = reader.read_with_offset()?;
+        let mut sink = InstructionSink::new(&mut bytes);
+        match operator {
+            Operator::I32Extend8S => sink.i32_const(24).i32_shl().i32_const(24).i32_shr_s(),
+            Operator::I32Extend16S => sink.i32_const(16).i32_shl().i32_const(16).i32_shr_s(),
+            Operator::I64Extend8S => sink.i64_const(56).i64_shl().i64_const(56).i64_shr_s(),
+            Operator::I64Extend16S => sink.i64_const(48).i64_shl().i64_const(48).i64_shr_s(),
+            Operator::I64Extend32S => sink.i32_wrap_i64().i64_extend_i32_s(),
+            Operator::MemoryCopy { .. } => sink.call(bulk.index(BulkOperation::Copy)),
+            Operator::MemoryFill { .. } => sink.call(bulk.index(BulkOperation::Fill)),
+            Operator::Call { function_index } => sink.call(function_index),
+            Operator::CallIndirect { type_index, .. } => sink.call_indirect(0, type_index),
+            Operator::GlobalGet { global_index } => sink.global_get(global_index),
+            Operator::GlobalSet { global_index } => sink.global_set(global_index),
+            Operator::I32Const { value } => sink.i32_const(value),
+            _ => {
+                copy_operator(original(offset, reader.original_position()), &mut bytes)?;
+                continue;
+            }
+        };
+    }
+    Ok(bytes)
+}
+
+/// Copies an operator; a load or a store loses the padding of its alignment and offset.
+fn copy_operator(operator: &[u8], bytes: &mut Vec<u8>) -> Result<(), InvalidModule> {
+    if let [opcode @ 0x28..=0x3e, immediates @ ..] = operator {
+        bytes.push(*opcode);
+        let mut reader = BinaryReader::new(immediates, 0);
+        while !reader.eof() {
+            reader.read_var_u32()?.encode(bytes);
+        }
+    } else {
+        bytes.extend(operator);
+    }
+    Ok(())
 }
 
 fn copy(memory_bytes: i64) -> Function {
