@@ -9,8 +9,6 @@
 //! Invariant: each row is in one run or one block. The blocks of a group do not overlap, while a
 //! run can have any times.
 
-mod pack;
-mod prune;
 mod read;
 mod record;
 mod write;
@@ -18,9 +16,8 @@ mod write;
 use weft_series::overflow_tags;
 
 pub use self::{
-    prune::SeriesSweep,
     read::{GroupId, SeriesReader},
-    write::{SeriesBatch, SeriesWriter},
+    write::{SeriesBatch, SeriesSweep, SeriesWriter},
 };
 use super::{IndexError, Progress, TimeIndex};
 

@@ -1,29 +1,75 @@
-//! Reads of a store with its unwritten batches.
+//! Write-behind overlay: lets the machine read batches that another thread has yet to write.
+//!
+//! **Invariant: each read has the answer that the store gives after all batches.** The store may
+//! contain any prefix of the batches, and may advance during a read. So the overlay shares no lock
+//! with the writer, and its owner can forget a written batch at any later time.
 //!
 //! The batches decide about all data that they write or prune. The store supplies the rest, which
 //! is the same before and after each of these batches.
+//!
+//! The first read of a batch builds an index; most are never needed.
+//!
+//! Left out on purpose: reads for clients, which see the store alone.
 
-use std::{
-    cell::OnceCell,
-    collections::{BTreeMap, BTreeSet, VecDeque},
-};
+use std::cell::OnceCell;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
 
 use bytes::Bytes;
-use weft_core::{
-    address::Address,
-    codec::Decode as _,
-    digest::{BodyId, KeyId, TxId},
-    keys::PublicKey,
-    machine::{Attached, LogEntry, Reads, Table},
-    message::PeerAddress,
-    tx::SealedBody,
-    units::Position,
-};
+use weft_core::address::Address;
+use weft_core::codec::Decode as _;
+use weft_core::digest::{BodyId, KeyId, TxId};
+use weft_core::keys::PublicKey;
+use weft_core::machine::{Attached, Batch, LogEntry, Reads, Table};
+use weft_core::message::PeerAddress;
+use weft_core::tx::SealedBody;
+use weft_core::units::Position;
 
-use super::Layer;
 use crate::{ATTACHMENTS_LISTED_MAX, Store, scan_log};
 
-pub(super) struct View<'a> {
+/// Batches that may wait while the writer is busy. Beyond this, the machine waits.
+pub const WAITING_BATCHES_MAX: usize = 32;
+
+/// Bytes that may wait while the writer is busy. Beyond this, the machine waits. Each own
+/// checkpoint queues behind these bytes, which take about 10 ms to write.
+pub const WAITING_BYTES_MAX: usize = 2 << 20;
+
+/// The batches that the store may still lack, oldest first.
+#[derive(Debug, Default)]
+pub struct Unwritten(VecDeque<Layer>);
+
+impl Unwritten {
+    /// Adds the next batch. Call it before the store receives that batch.
+    pub fn push(&mut self, batch: Arc<Batch>) {
+        self.0.push_back(Layer::new(batch));
+    }
+
+    /// Number of batches.
+    pub fn count(&self) -> usize {
+        self.0.len()
+    }
+
+    /// Forgets all but the newest `count` batches. The store must contain the forgotten ones.
+    pub fn keep_newest(&mut self, count: usize) {
+        self.0.drain(..self.0.len().saturating_sub(count));
+    }
+
+    /// Reads `store` as if it contained all batches.
+    pub fn over<'a>(&'a self, store: &'a dyn Store) -> impl Reads + 'a {
+        View::new(&self.0, store)
+    }
+}
+
+/// Size of the transactions, keys and records of a batch, in bytes.
+pub fn batch_bytes(batch: &Batch) -> usize {
+    let transactions = batch.attached.iter().map(|attached| attached.tx.bytes().len());
+    let keys = batch.keys.iter().map(|key| key.as_bytes().len());
+    let records = batch.records.iter();
+    let records = records.map(|(_, key, value)| key.len() + value.map_or(0, Bytes::len));
+    transactions.chain(keys).chain(records).sum()
+}
+
+struct View<'a> {
     layers: &'a VecDeque<Layer>,
     store: &'a dyn Store,
     /// The batches prune below this position. Zero if they prune nothing.
@@ -32,7 +78,7 @@ pub(super) struct View<'a> {
 }
 
 impl<'a> View<'a> {
-    pub(super) fn new(layers: &'a VecDeque<Layer>, store: &'a dyn Store) -> Self {
+    fn new(layers: &'a VecDeque<Layer>, store: &'a dyn Store) -> Self {
         let floor = layers.iter().filter_map(|layer| layer.batch.drop_below).max();
         let floor = floor.unwrap_or(Position::ZERO);
         Self { layers, store, floor, changed_registrations: OnceCell::new() }
@@ -182,4 +228,72 @@ impl Reads for View<'_> {
         found.extend(layers.flat_map(|writes| writes.iter().take(reach)).cloned());
         found.into_iter().filter_map(|(key, value)| Some((key, value?))).take(limit).collect()
     }
+}
+
+/// The key of a record with its new value. `None` deletes the record.
+type RecordWrite = (Vec<u8>, Option<Bytes>);
+
+/// Ids with their places in a list of the batch, ascending.
+type Index<Id> = OnceCell<Vec<(Id, usize)>>;
+
+#[derive(Debug)]
+struct Layer {
+    batch: Arc<Batch>,
+    transactions: Index<TxId>,
+    bodies: Index<BodyId>,
+    keys: Index<KeyId>,
+    tables: OnceCell<BTreeMap<Table, Vec<RecordWrite>>>,
+}
+
+impl Layer {
+    const fn new(batch: Arc<Batch>) -> Self {
+        Self {
+            batch,
+            transactions: OnceCell::new(),
+            bodies: OnceCell::new(),
+            keys: OnceCell::new(),
+            tables: OnceCell::new(),
+        }
+    }
+
+    fn transaction(&self, id: TxId) -> Option<&Attached> {
+        find(&self.transactions, &self.batch.attached, |one| one.tx.id(), id).next()
+    }
+
+    fn attachments(&self, body: BodyId) -> impl Iterator<Item = &Attached> {
+        find(&self.bodies, &self.batch.attached, |one| one.tx.body_id(), body)
+    }
+
+    fn key(&self, id: KeyId) -> Option<&PublicKey> {
+        find(&self.keys, &self.batch.keys, PublicKey::id, id).next()
+    }
+
+    /// The writes of `table` at or above `from`, ascending by key.
+    fn writes(&self, table: Table, from: &[u8]) -> &[RecordWrite] {
+        let tables = self.tables.get_or_init(|| {
+            let mut tables = BTreeMap::<_, Vec<_>>::new();
+            for (table, key, value) in self.batch.records.iter() {
+                tables.entry(table).or_default().push((key.to_vec(), value.cloned()));
+            }
+            tables
+        });
+        let Some(writes) = tables.get(&table) else { return &[] };
+        writes.split_at(writes.partition_point(|(key, _)| key.as_slice() < from)).1
+    }
+}
+
+/// The items with `id`, in their order.
+fn find<'a, T, Id: Ord>(
+    index: &'a Index<Id>,
+    items: &'a [T],
+    id_of: fn(&T) -> Id,
+    id: Id,
+) -> impl Iterator<Item = &'a T> {
+    let index = index.get_or_init(|| {
+        let mut index = Vec::from_iter(items.iter().map(id_of).zip(0..));
+        index.sort_unstable();
+        index
+    });
+    let found = index.iter().skip(index.partition_point(|(other, _)| *other < id));
+    found.take_while(move |(other, _)| *other == id).filter_map(|(_, place)| items.get(*place))
 }
