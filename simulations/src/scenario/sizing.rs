@@ -3,29 +3,25 @@
 //! Traffic counts as in `weft bench fleet`, without the headers of IP, UDP and TCP. The hardware of
 //! the fleet does not limit the run, so a need can exceed its capacity.
 //!
+//! A run counts operations, bytes on the wire, and bytes that stay on disk.
+//!
 //! Left out on purpose: memory, queries of readers, the writes of journals and compactions, and
 //! the encryption and storage of private readings at their gateway.
 
-mod counts;
-#[cfg(test)]
-mod tests;
-
 use std::collections::BTreeMap;
 
-use weft_core::{
-    digest::BodyId,
-    market::batch::SealedBatch,
-    time::{Span, Time},
-};
+use weft_core::digest::BodyId;
+use weft_core::machine::{Reads as _, Table};
+use weft_core::market::batch::SealedBatch;
+use weft_core::time::{Span, Time};
+use weft_core::units::Position;
 
-use self::counts::{Counts, NodeCounts};
-use super::{
-    observe::BodyRecord,
-    on_node::Parts,
-    sample::{Sample, quantile},
-    setting::{Fleet, FleetCosts, Hardware},
-};
-use crate::{World, report::scale::brief};
+use super::observe::BodyRecord;
+use super::on_node::Parts;
+use super::sample::{Sample, quantile};
+use super::setting::{Fleet, FleetCosts, Hardware};
+use crate::report::scale::brief;
+use crate::{Node, World};
 
 /// Gigabytes in 30 days at one byte per second.
 const GB_PER_MONTH: f64 = 30.0 * 86_400.0 / 1e9;
@@ -51,6 +47,23 @@ const RESOURCES: [(&str, &str); 4] = [
     ("disk_use", "disk of a node"),
     ("gateway_use", "CPU of a gateway"),
 ];
+
+/// Tables that grow with the history. A node soon deletes checkpoints and snapshots, and the ledger
+/// objects of a fleet do not grow.
+const LASTING_TABLES: [Table; 6] = [
+    Table::Commit,
+    Table::Leaves,
+    Table::Ordered,
+    Table::Consumed,
+    Table::Mountain,
+    Table::Certificate,
+];
+
+/// Bytes of the key of a record before the key of its table (`storage/src/record.rs`).
+const RECORD_HEAD_BYTES: usize = 2;
+
+/// Bytes of the records `l`, `t`, `b` and `i` of a transaction, less the attachment in its length.
+const TRANSACTION_RECORD_BYTES: usize = (9 + 205) + (33 + 8) + (33 + 8) + (49 + 32) - 104;
 
 /// Observer of the counts between the warm-up and the end of the load.
 pub(super) struct Sizing {
@@ -294,4 +307,146 @@ pub(super) fn traffic_advice(fleet: &Fleet, percent: f64) -> Option<String> {
     };
     (percent > 50.0)
         .then(|| format!("Consensus rounds cause {percent:.0} % of the traffic. {advice}"))
+}
+
+/// Counters since the start of a world.
+#[derive(Clone, Debug)]
+struct Counts {
+    at: Time,
+    /// Checkpoints of all validators.
+    checkpoints: f64,
+    /// Validators first, then followers.
+    nodes: Vec<NodeCounts>,
+}
+
+/// Counters of one node.
+#[derive(Clone, Copy, Debug)]
+struct NodeCounts {
+    transactions: f64,
+    /// Bytes of frames to peers.
+    sent: f64,
+    /// Bytes of frames from peers.
+    received: f64,
+    /// Bytes of the frames to and from peers that carry transactions.
+    relayed: f64,
+    /// Bytes of transactions from gateways and clients.
+    submitted: f64,
+    /// Bytes of keys and values that stay, without the indexes of readings.
+    lasting: f64,
+}
+
+impl Counts {
+    /// The counters of the first `nodes` parties, which are nodes.
+    fn of(world: &World, nodes: usize) -> Self {
+        let of_node = |number: usize| {
+            let submitted = world.submissions().values().filter(|one| one.node == number);
+            let frames = [world.sent(number), world.traffic(number)].map(|it| it.of("transaction"));
+            NodeCounts {
+                transactions: world.node(number).store().log(Position::ZERO, usize::MAX).len()
+                    as f64,
+                sent: world.sent(number).total().bytes as f64,
+                received: world.traffic(number).total().bytes as f64,
+                relayed: frames.iter().map(|count| count.bytes as f64).sum(),
+                submitted: submitted.map(|one| one.bytes as f64).sum(),
+                lasting: lasting_bytes(world.node(number)) as f64,
+            }
+        };
+        // A validator signs one checkpoint per round.
+        let rounds = (0..nodes).map(|number| world.node(number).signed().last().0 as f64);
+        Self {
+            at: world.now(),
+            checkpoints: rounds.sum(),
+            nodes: (0..nodes).map(of_node).collect(),
+        }
+    }
+
+    /// The growth of each counter since `earlier`, per second.
+    fn rates(&self, earlier: &Self) -> Self {
+        let seconds = self.at.since(earlier.at).as_millis() as f64 / 1_000.0;
+        let rate = |now: f64, then: f64| (now - then) / seconds;
+        let nodes = self.nodes.iter().zip(&earlier.nodes).map(|(now, then)| NodeCounts {
+            transactions: rate(now.transactions, then.transactions),
+            sent: rate(now.sent, then.sent),
+            received: rate(now.received, then.received),
+            relayed: rate(now.relayed, then.relayed),
+            submitted: rate(now.submitted, then.submitted),
+            lasting: rate(now.lasting, then.lasting),
+        });
+        let checkpoints = rate(self.checkpoints, earlier.checkpoints);
+        Self { at: self.at, checkpoints, nodes: nodes.collect() }
+    }
+}
+
+fn lasting_bytes(node: &Node) -> usize {
+    let store = node.store();
+    let records = LASTING_TABLES.iter().flat_map(|table| store.records(*table, &[], usize::MAX));
+    let records = records.map(|(key, value)| RECORD_HEAD_BYTES + key.len() + value.len());
+    let log = store.log(Position::ZERO, usize::MAX).into_iter();
+    records.chain(log.map(|entry| TRANSACTION_RECORD_BYTES + entry.bytes as usize)).sum()
+}
+
+/// Sizing against measurements, and the verdict on the resource that runs out first.
+#[cfg(test)]
+mod tests {
+    use crate::{
+        report::figures::Figures,
+        scenario::{
+            campaign::{self, Stop, Unwatched},
+            chart, overrides,
+            plan::Plan,
+            read,
+        },
+    };
+
+    fn run(name: &str, sets: &[(&str, &str)]) -> Figures {
+        let sets = sets.iter().map(|(path, value)| ((*path).to_owned(), overrides::value(value)));
+        let scenario = overrides::fix(&read::open(name).unwrap(), &Vec::from_iter(sets)).unwrap();
+        let plan = Plan::new(scenario).unwrap();
+        chart::figures(&plan, &campaign::run(&plan, &plan.jobs, &Stop::new(), &Unwatched), "again")
+    }
+
+    #[test]
+    fn predictions_match_the_fleet_benchmark_and_fail_without_bundles() {
+        let misses = |protocol, duration| {
+            let sets = [("sensors", "1000"), ("protocol", protocol), ("duration", duration)];
+            let figures = run("fleet-bench", &sets);
+            assert!(figures.expectations.len() > 3);
+            Vec::from_iter(figures.expectations.into_iter().filter(|result| !result.is_met))
+        };
+        assert_eq!(misses("8", "18s"), []);
+        assert!(misses("7", "4s").iter().any(|miss| miss.text.starts_with("reading_wire_bytes")));
+    }
+
+    #[test]
+    fn verdict_names_the_resource_that_runs_out_first() {
+        for (path, value, expected) in [
+            ("fleet.hardware.disk_gb", "1", "the disk of a node does not suffice"),
+            ("fleet.hardware.link_mbit", "0.01", "the link of a node does not suffice"),
+            ("fleet.hardware.cores", "0.001", "the CPU of a node does not suffice"),
+            ("fleet.hardware.disk_gb", "10000", "the disk of a node runs out first"),
+            ("costs.store_us", "3000000", "does not make 99 % of"),
+        ] {
+            let small =
+                [("validators", "1"), ("sensors", "6000"), ("duration", "8s"), (path, value)];
+            let figures = run("fleet", &small);
+            assert!(figures.notes[1].contains(expected), "{path}: {}", figures.notes[1]);
+            let has_headroom = figures.values.iter().any(|it| it.name == "headroom");
+            assert_eq!(has_headroom, path != "costs.store_us", "{path}");
+        }
+    }
+
+    #[test]
+    fn a_proof_interval_trades_latency_for_the_traffic_of_rounds() {
+        let [public, private] = ["0s", "20s"].map(|interval| {
+            let small =
+                [("validators", "4"), ("sensors", "200"), ("gateways", "1"), ("duration", "15s")];
+            run("fleet", &[&small[..], &[("proof_interval", interval)]].concat())
+        });
+        let value = |of: &Figures, name| of.values.iter().find(|it| it.name == name).unwrap().mean;
+        assert!(public.purpose.contains("4 validators need for 200 sensors"), "{}", public.purpose);
+        assert!(public.notes[2].contains("--set fleet.proof_interval"), "{:?}", public.notes);
+        assert!(value(&private, "node_traffic_gb") < value(&public, "node_traffic_gb") / 4.0);
+        assert!((19_000.0..21_000.0).contains(&value(&private, "reading_p99_ms")));
+        assert!(private.expectations.iter().all(|it| it.is_met), "{:?}", private.expectations);
+    }
 }

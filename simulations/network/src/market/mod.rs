@@ -14,7 +14,6 @@
 //! Left out on purpose: lost and corrupt frames, which the tests of `weft-market` cover.
 
 mod exchange;
-mod home;
 mod pump;
 mod purchase;
 mod trade;

@@ -1,35 +1,40 @@
 //! A trade: one seller and one buyer on a ledger, with a connection and a disk for each side.
+//!
+//! A party shares the crashes and pauses of its home node.
+//!
+//! In `weft-node`, market services run in the process of the node. When the node stops, they stop
+//! and lose unsynced data; when it is suspended, so are they; and when it restarts, they restart
+//! from their disks.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use weft_core::{
-    codec::Encode as _,
-    digest::BodyId,
-    keys::Sign as _,
-    market::{
-        batch::{Chunk, Reading, SealLevel},
-        chain::{PayChain, Salt},
-        objects::Listing,
-        terms::{Sample, Unit},
-    },
-    outcome::Outcome,
-    time::{Span, Time},
-    tx::{ChannelClose, ChannelOpen, ContentType, Data, Offer, Payload, StreamName, Title},
-    units::Amount,
+use weft_core::codec::Encode as _;
+use weft_core::digest::BodyId;
+use weft_core::keys::Sign as _;
+use weft_core::market::batch::{Chunk, Reading, SealLevel};
+use weft_core::market::chain::{PayChain, Salt};
+use weft_core::market::objects::Listing;
+use weft_core::market::terms::{Sample, Unit};
+use weft_core::outcome::Outcome;
+use weft_core::time::{Span, Time};
+use weft_core::tx::{
+    ChannelClose, ChannelOpen, ContentType, Data, Offer, Payload, StreamName, Title,
 };
-use weft_market::{
-    buyer::{self, Buyer, Event},
-    frame::{ToBuyer, ToSeller},
-    seal::{StreamSecret, seal, ticks},
-    seller::{self, Connection, LedgerRequest, ListedChunk, Seller},
-    store::{BuyerRecords, MemoryStore},
-};
+use weft_core::units::Amount;
+use weft_market::buyer::{self, Buyer, Event};
+use weft_market::frame::{ToBuyer, ToSeller};
+use weft_market::seal::{StreamSecret, seal, ticks};
+use weft_market::seller::{self, Connection, LedgerRequest, ListedChunk, Seller};
+use weft_market::store::{BuyerRecords, MemoryStore};
 
-use super::{Exchange, home::Home, purchase::RunningPurchase};
-use crate::checkers::{Violation, losses::Stakes};
+use super::Exchange;
+use super::purchase::RunningPurchase;
+use crate::checkers::Violation;
+use crate::checkers::losses::Stakes;
+use crate::world::World;
 
 /// A chunk as stored by the seller.
 #[derive(Clone, Debug)]
@@ -243,14 +248,14 @@ impl Trade {
         self.lose_buyer();
     }
 
-    pub(super) fn lose_seller(&mut self) {
+    fn lose_seller(&mut self) {
         self.seller = None;
         self.seller_writes.clear();
         self.asks.clear();
         self.cut();
     }
 
-    pub(super) fn lose_buyer(&mut self) {
+    fn lose_buyer(&mut self) {
         self.purchase = None;
         self.drop_session();
     }
@@ -364,6 +369,35 @@ impl Trade {
     pub(super) fn payer_key(&self) -> weft_core::keys::PublicKey {
         self.exchange.key(BUYER).public_key().clone()
     }
+
+    /// Stops parties whose node went down, and starts parties whose node runs again.
+    pub(super) fn update_homes(&mut self) {
+        let world = &self.exchange.world;
+        if self.seller_home.update(world) == HostState::Restarted && self.seller.is_some() {
+            self.seller_home.deaths += 1;
+            self.lose_seller();
+        }
+        let world = &self.exchange.world;
+        if self.buyer_home.update(world) == HostState::Restarted && self.purchase.is_some() {
+            self.buyer_home.deaths += 1;
+            self.lose_buyer();
+        }
+        let Home { is_awake, is_wanted, .. } = self.seller_home;
+        if is_awake && is_wanted && self.seller.is_none() {
+            self.start_seller();
+        }
+        let Home { is_awake, is_wanted, .. } = self.buyer_home;
+        if is_awake && is_wanted && self.purchase.is_none() {
+            self.start_buyer();
+        }
+    }
+
+    /// Whether the nodes of both sides can reach each other.
+    pub(super) fn is_link_open(&self) -> bool {
+        let seller = self.seller_home.node;
+        let buyer = self.buyer_home.node;
+        seller == buyer || !self.exchange.world.network.is_blocked(seller, buyer)
+    }
 }
 
 fn offer(exchange: &Exchange) -> Payload {
@@ -393,4 +427,39 @@ pub(super) fn open(listing: &Listing, chain: &PayChain, deposit: Amount, expiry:
         expiry,
         grace: weft_core::market::terms::GRACE_MIN,
     })
+}
+
+/// A party of a trade on its node.
+#[derive(Debug)]
+pub(super) struct Home {
+    node: usize,
+    /// Start number of the node when the party was last updated.
+    life: u64,
+    /// Whether the party is meant to run: it was started and not stopped.
+    pub(super) is_wanted: bool,
+    pub(super) is_awake: bool,
+    /// Number of node failures that stopped the party.
+    pub(super) deaths: u64,
+}
+
+/// State of a node since the last update.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum HostState {
+    /// The node is down, or was.
+    Restarted,
+    Runs,
+}
+
+impl Home {
+    pub(super) fn new(node: usize, world: &World) -> Self {
+        let life = world.node(node).lives();
+        Self { node, life, is_wanted: false, is_awake: world.runs(node), deaths: 0 }
+    }
+
+    fn update(&mut self, world: &World) -> HostState {
+        let node = world.node(self.node);
+        let before = core::mem::replace(&mut self.life, node.lives());
+        self.is_awake = world.runs(self.node);
+        if before == self.life && node.is_live() { HostState::Runs } else { HostState::Restarted }
+    }
 }

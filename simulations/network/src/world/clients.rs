@@ -3,36 +3,30 @@
 //! A client attaches a body again, at any node, until the body has an outcome: after a timeout,
 //! after `compute_limit`, or when its attachments can no longer be ordered.
 
-mod finals;
-mod replay;
 mod stream_load;
 
-use weft_core::{
-    address::Address,
-    digest::{BodyId, TxId},
-    epoch::PROTOCOL_EPOCHS,
-    keys::Sign as _,
-    machine::SubmitRefusal,
-    outcome::Outcome,
-    params::ATTACHMENTS_MAX,
-    time::{Span, Time},
-    tx::{KeyRotate, Output, Payload, SealedBody, Transaction, Transfer},
-    units::{Amount, Sequence},
-};
+use std::collections::{BTreeMap, BTreeSet};
 
-pub use self::finals::Finals;
-use crate::{
-    kernel::random::{Dice, Seed},
-    world::{
-        device::{Device, attach, bytes_of, reading},
-        fleet::OWNER,
-        life::Outcome as Answer,
-        market_load::MarketLoad,
-        measure::Issuer,
-        signer::{Key, Scheme},
-        {Party, World, WorldEvent},
-    },
-};
+use weft_core::address::Address;
+use weft_core::commit::Leaf;
+use weft_core::digest::{BodyId, TxId};
+use weft_core::epoch::PROTOCOL_EPOCHS;
+use weft_core::keys::Sign as _;
+use weft_core::machine::SubmitRefusal;
+use weft_core::outcome::Outcome;
+use weft_core::params::ATTACHMENTS_MAX;
+use weft_core::time::{Span, Time};
+use weft_core::tx::{KeyRotate, Output, Payload, SealedBody, Transaction, Transfer};
+use weft_core::units::{Amount, Sequence};
+
+use crate::kernel::random::{Dice, Seed};
+use crate::world::device::{Device, attach, bytes_of, reading};
+use crate::world::fleet::OWNER;
+use crate::world::life::Outcome as Answer;
+use crate::world::market_load::MarketLoad;
+use crate::world::measure::Issuer;
+use crate::world::signer::{Key, Scheme};
+use crate::world::{Party, World, WorldEvent};
 
 /// Initial balance of each client.
 const FUNDS: Amount = Amount(1_000_000);
@@ -397,5 +391,39 @@ impl World {
             node.stale_noticed += stale.len();
         }
         self.finals.stale.extend(stale);
+    }
+}
+
+/// Final outcomes; each commit as reported first by any node.
+#[derive(Debug, Default)]
+pub struct Finals {
+    pub(super) commits: usize,
+    /// Ordered attachments by body.
+    pub bodies: BTreeMap<BodyId, Vec<Leaf>>,
+    /// Submissions: time and node.
+    pub submitted: BTreeMap<TxId, (Time, usize)>,
+    stale: BTreeSet<TxId>,
+    /// Bodies in which a client named another account.
+    pub(crate) foreign: Vec<BodyId>,
+}
+
+impl Finals {
+    /// The outcome of a body. A faulty or premature attachment does not decide its body.
+    pub fn outcome(&self, body: &BodyId) -> Option<Outcome> {
+        let leaves = self.bodies.get(body)?;
+        let mut ends = leaves.iter().map(|leaf| leaf.outcome);
+        ends.find(|outcome| !outcome.is_void())
+    }
+
+    /// Whether an attachment was ordered while the compute budget was too low.
+    fn is_over_budget(&self, body: &BodyId, tx: &TxId) -> bool {
+        let mut ordered = self.bodies.get(body).into_iter().flatten();
+        ordered.any(|leaf| leaf.tx == *tx && leaf.outcome == Outcome::ComputeLimit)
+    }
+
+    /// Whether an attachment can still be ordered: it is neither ordered nor stale.
+    pub(crate) fn is_awaited(&self, body: &BodyId, tx: &TxId) -> bool {
+        let mut ordered = self.bodies.get(body).into_iter().flatten();
+        !ordered.any(|leaf| leaf.tx == *tx) && !self.stale.contains(tx)
     }
 }

@@ -1,4 +1,4 @@
-//! Simulated world: virtual time, one event queue, and all parties.
+//! Simulated world: virtual time, one event queue, and all parties with their connections.
 //!
 //! Invariant: all randomness comes from one seed, so a seed determines a run to the byte. A digest
 //! over all deliveries identifies a run.
@@ -27,7 +27,6 @@ mod network;
 mod node;
 pub mod operators;
 pub(crate) mod outgoing;
-mod parties;
 mod posters;
 pub mod reading;
 pub mod settings;
@@ -35,7 +34,6 @@ mod shared;
 pub mod signer;
 pub mod start_check;
 mod steps;
-mod topology;
 pub mod toy;
 pub mod traffic;
 pub mod transition;
@@ -46,46 +44,39 @@ pub mod usage;
 mod wire;
 mod writer;
 
+pub(crate) use self::posters::Poster;
 pub use self::{links::Links, node::Node, posters::Posting, settings::Settings};
-pub(crate) use self::{parties::Party, posters::Poster};
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    time::Instant,
-};
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Instant;
 
 use bytes::Bytes;
-use weft_core::{
-    admit::Rules,
-    digest::{NodeId, TxId},
-    genesis::Genesis,
-    machine::{Batch, Ticket, ToNet},
-    message::PeerAddress,
-    time::{Span, Time},
-};
+use weft_core::admit::Rules;
+use weft_core::digest::{NodeId, TxId};
+use weft_core::genesis::Genesis;
+use weft_core::machine::{Batch, History, Ticket, ToNet};
+use weft_core::message::PeerAddress;
+use weft_core::time::{Span, Time};
+use weft_core::units::CommitIndex;
 
-use self::{
-    clients::{Client, Finals},
-    faults::Fault,
-    links::LinkModel,
-    load::Stream,
-    market_load::MarketLoad,
-    measure::{Issuer, Submission},
-    meter::{Meter, SimulationSpeed},
-    network::{ConnId, Frame, Network},
-    settings::{START, genesis},
-    shared::SharedValues,
-    traffic::Traffic,
-    transport::Transport,
-};
-use crate::{
-    checkers::Violation,
-    kernel::{
-        random::{Dice, Seed},
-        trace::Trace,
-        wheel::Wheel,
-    },
-};
+use self::clients::{Client, Finals};
+use self::faults::Fault;
+use self::links::LinkModel;
+use self::load::Stream;
+use self::market_load::MarketLoad;
+use self::measure::{Issuer, Submission};
+use self::meter::{Meter, SimulationSpeed};
+use self::network::{ConnId, Frame, Network};
+use self::settings::{START, genesis};
+use self::shared::SharedValues;
+use self::traffic::Traffic;
+use self::transport::Transport;
+use crate::checkers::Violation;
+use crate::kernel::random::{Dice, Seed};
+use crate::kernel::trace::Trace;
+use crate::kernel::wheel::Wheel;
+use byzantine_peer::ByzantinePeer;
+use node::address_of;
 
 /// A scheduled event.
 #[derive(Clone, Debug)]
@@ -275,6 +266,119 @@ impl World {
         result
     }
 
+    /// Id of a party.
+    pub fn id(&self, number: usize) -> NodeId {
+        self.party(number).id()
+    }
+
+    /// A node.
+    ///
+    /// # Panics
+    /// `number` is not a node.
+    pub fn node(&self, number: usize) -> &Node {
+        match self.party(number) {
+            Party::Node(node) => node,
+            Party::Byzantine(_) => panic!("{number} is not a node"),
+        }
+    }
+
+    /// Numbers of all honest nodes.
+    pub fn honest_numbers(&self) -> Vec<usize> {
+        let is_honest = |party: &Party| matches!(party, Party::Node(n) if n.behaviour().is_none());
+        (0..self.parties.len()).filter(|number| is_honest(self.party(*number))).collect()
+    }
+
+    /// All honest nodes.
+    pub fn nodes(&self) -> impl Iterator<Item = &Node> + Clone {
+        self.parties.iter().filter_map(|party| match party {
+            Party::Node(node) if node.behaviour().is_none() => Some(&**node),
+            _ => None,
+        })
+    }
+
+    /// Honest nodes that run.
+    pub fn live(&self) -> impl Iterator<Item = &Node> + Clone {
+        self.nodes().filter(|node| node.is_live())
+    }
+
+    /// Adds an honest node and starts it.
+    pub fn add_node(&mut self) -> usize {
+        let number = self.parties.len();
+        let mut node = Node::new(number as u64, &self.genesis, &self.settings, &self.shared);
+        node.start(self.now);
+        self.add(Party::Node(Box::new(node)))
+    }
+
+    /// Adds an honest node that keeps the complete history, and starts it.
+    pub fn add_archive(&mut self) -> usize {
+        let mut settings = self.settings.clone();
+        settings.limits.history = History::All;
+        let mut node = Node::new(self.parties.len() as u64, &self.genesis, &settings, &self.shared);
+        node.start(self.now);
+        self.add(Party::Node(Box::new(node)))
+    }
+
+    /// Sets whether the nodes that are added from now on can rest.
+    pub const fn set_rests(&mut self, rests: bool) {
+        self.settings.rests = rests;
+    }
+
+    /// Wakes a running node, as a client of a site does that needs the present ledger time.
+    pub fn wake(&mut self, node: usize) {
+        if let Some(live) = self.node_mut(node).and_then(|node| node.live.as_mut()) {
+            live.machine.wake();
+        }
+        self.plan(node);
+    }
+
+    /// Lets a running node prune the history below `commit`, as if its disk were short of space.
+    pub fn prune_below(&mut self, node: usize, commit: CommitIndex) {
+        if let Some(live) = self.node_mut(node).and_then(|node| node.live.as_mut()) {
+            live.machine.prune_below(commit);
+        }
+    }
+
+    /// Adds a Byzantine peer.
+    pub fn add_byzantine_peer(
+        &mut self,
+        byzantine: impl FnOnce(u64, &mut Self) -> ByzantinePeer,
+    ) -> usize {
+        let number = self.parties.len() as u64;
+        let byzantine = byzantine(number, self);
+        self.add(Party::Byzantine(Box::new(byzantine)))
+    }
+
+    /// Adds `number` honest nodes in a full mesh.
+    pub fn mesh(&mut self, number: usize) -> Vec<usize> {
+        let nodes: Vec<usize> = (0..number).map(|_| self.add_node()).collect();
+        for (index, by) in nodes.iter().enumerate() {
+            for to in nodes.iter().skip(index + 1) {
+                self.connect(*by, *to);
+            }
+        }
+        nodes
+    }
+
+    /// Adds `number` honest nodes in a line.
+    pub fn line(&mut self, number: usize) -> Vec<usize> {
+        let nodes: Vec<usize> = (0..number).map(|_| self.add_node()).collect();
+        for (by, to) in nodes.iter().zip(nodes.iter().skip(1)) {
+            self.connect(*by, *to);
+        }
+        nodes
+    }
+
+    /// Configures `to` as a permanent peer of `by`, which dials it until connected.
+    pub fn connect(&mut self, by: usize, to: usize) {
+        self.fixed.insert([by, to]);
+        self.put(self.now, WorldEvent::Redial { by, to });
+    }
+
+    /// Removes `to` from the configured peers of `by`. An open connection stays.
+    pub fn disconnect(&mut self, by: usize, to: usize) {
+        self.fixed.remove(&[by, to]);
+    }
+
     fn run_events(
         &mut self,
         end: Time,
@@ -301,6 +405,42 @@ impl World {
         let seed = self.seed.number();
         let ms = self.now.since(START).as_millis();
         Violation::new(broken.rule, format!("seed {seed}, at {ms} ms: {}", broken.what))
+    }
+
+    /// Numbers of the parties with this id; twins share one id.
+    pub(crate) fn numbers_of(&self, id: &NodeId) -> &[usize] {
+        self.by_id.get(id).map_or(&[], Vec::as_slice)
+    }
+
+    /// Number of the party that listens at this address with this id.
+    pub(crate) fn number_of(&self, to: &PeerAddress) -> Option<usize> {
+        let listens = |number: &usize| to.address == address_of(*number as u64);
+        self.numbers_of(&to.id).iter().copied().find(listens)
+    }
+
+    pub(crate) fn party(&self, number: usize) -> &Party {
+        self.parties.get(number).expect("numbers come from this world")
+    }
+
+    pub(crate) fn party_mut(&mut self, number: usize) -> &mut Party {
+        self.parties.get_mut(number).expect("numbers come from this world")
+    }
+
+    pub(crate) fn node_mut(&mut self, number: usize) -> Option<&mut Node> {
+        match self.party_mut(number) {
+            Party::Node(node) => Some(node),
+            Party::Byzantine(_) => None,
+        }
+    }
+
+    pub(crate) fn add(&mut self, party: Party) -> usize {
+        let number = self.parties.len();
+        self.by_id.entry(party.id()).or_default().push(number);
+        self.parties.push(party);
+        self.traffic.push(Traffic::default());
+        self.sent.push(Traffic::default());
+        self.plan(number);
+        number
     }
 
     /// Handles an event. Returns whether a node ran a step or ended a write.
@@ -332,5 +472,21 @@ impl World {
             WorldEvent::Written { party } => return self.written(party),
         }
         Ok(false)
+    }
+}
+
+/// A party with a network address.
+#[derive(Debug)]
+pub(crate) enum Party {
+    Node(Box<Node>),
+    Byzantine(Box<ByzantinePeer>),
+}
+
+impl Party {
+    pub(crate) const fn id(&self) -> NodeId {
+        match self {
+            Self::Node(node) => node.id(),
+            Self::Byzantine(byzantine) => byzantine.id(),
+        }
     }
 }

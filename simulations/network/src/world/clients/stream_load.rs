@@ -1,18 +1,24 @@
 //! Load of protocol 8: bundles, counts, offers with their updates, and sequences far ahead.
 //!
 //! A client does not wait for outcomes and ignores its rights, so some operations fail.
+//!
+//! In a replay, a stranger attaches a body that has its outcome.
 
 use bytes::Bytes;
-use weft_core::{
-    epoch::PROTOCOL_BUNDLES,
-    replay::SequenceRestart,
-    time::{Span, Time},
-    tx::{Bundle, BundleMember, ContentType, CountEnd, CountStart, Data, Payload, StreamName},
-    units::Sequence,
+use weft_core::digest::BodyId;
+use weft_core::epoch::PROTOCOL_BUNDLES;
+use weft_core::machine::Archive;
+use weft_core::replay::SequenceRestart;
+use weft_core::time::{Span, Time};
+use weft_core::tx::{
+    Bundle, BundleMember, ContentType, CountEnd, CountStart, Data, Payload, StreamName,
 };
+use weft_core::units::Sequence;
 
 use super::{Client, World, WorldEvent};
-use crate::{kernel::random::Dice, world::Node};
+use crate::kernel::random::Dice;
+use crate::world::Node;
+use crate::world::device::attach;
 
 /// The streams of all loads, ascending.
 const STREAMS: [&str; 4] = ["door", "reading", "script", "temperature"];
@@ -37,6 +43,15 @@ impl World {
             self.put(self.now, WorldEvent::Client { client: number });
         }
         self.add_stream_load(number, other);
+    }
+
+    /// Attaches a body that node `at` stores once more.
+    pub(crate) fn replay(&mut self, at: usize, body: &BodyId) {
+        let sealed = Archive::new(self.node(at).store()).kept_body(body);
+        if let Some((sealed, (tips, anchor, rules))) = sealed.zip(self.attach_point(at)) {
+            let mut dice = self.seed.dice("replay", self.now.as_millis());
+            self.submit_transaction(at, &attach(&sealed, &tips, anchor, &rules, &mut dice));
+        }
     }
 
     fn add_stream_load(&mut self, number: usize, other: usize) {
