@@ -13,26 +13,28 @@
 //! or hours, and `calibrate`, which checks the simulator and measures no performance.
 
 mod chart;
-mod list;
-mod machine;
 
-use std::{
-    fs,
-    path::{Path, PathBuf},
-    process::{Command, Stdio},
-    time::Instant,
-};
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::time::Instant;
+use std::{fmt, fs};
 
 use clap::builder::PossibleValuesParser;
+use serde::Serialize;
 use serde_json::{Value, json};
+use sysinfo::{CpuRefreshKind, MemoryRefreshKind, System};
 use tokio::task::block_in_place;
+use weft_cli::failure::Failure;
+use weft_cli::output::Output;
+use weft_cli::time::now_ms;
 
-use self::{
-    list::{BENCHES, Bench},
-    machine::Machine,
-};
+use crate::payments::{chunks, transfers};
 use crate::process::require;
-use weft_cli::{failure::Failure, output::Output, time::now_ms};
+use crate::simulator::SIMULATOR;
+use crate::{
+    access, agree, epochs, export, gateway, growth, handshake, network, overload, pipeline,
+    regions, signatures, sync, usage, wide_area,
+};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
@@ -158,5 +160,106 @@ impl Report {
             text.extend(results.iter().map(|result| format!("\n{}\n", result.trim_end())));
         }
         text
+    }
+}
+
+/// A benchmark of the report.
+struct Bench {
+    name: &'static str,
+    /// Arguments of a full run and of a short one, separated by spaces.
+    full: &'static str,
+    short: &'static str,
+    text: fn(&Value) -> String,
+    /// Whether a short report omits the benchmark, unless `--only` names the benchmark.
+    is_extra: bool,
+    /// A further program that the benchmark runs.
+    needs: Option<&'static str>,
+}
+
+const BENCHES: &[Bench] = &[
+    basic("signatures", ["", "--rounds 3"], signatures::text),
+    basic("pipeline", ["", "--count 5000 --rounds 1"], pipeline::text),
+    basic("network", ["--seconds 10", "--count 4000 --seconds 3"], network::text),
+    extra("transfers", ["", "--accounts 1000 --count 4000"], transfers::text),
+    extra("chunks", ["", "--buyers 1,100 --chunks 200"], chunks::text),
+    extra("wide-area", ["", "--seconds 3"], wide_area::text),
+    basic("overload", ["--seconds 30", "--count 4000 --seconds 5"], overload::text),
+    basic("growth", ["--sizes 10000,100000,1000000", "--sizes 5000"], growth::text),
+    basic("sync", ["", "--count 5000 --busy-seconds 1"], sync::text),
+    extra("committee", ["--changes 20", "--changes 2 --rate 50"], epochs::changes_text),
+    basic("gateway", ["--throughput", "--throughput --seconds 3"], gateway::text),
+    extra("devices", ["", "--sessions 5 --disables 5 --seconds 2"], gateway::disable::text),
+    extra("access", ["--seconds 20 --kill-every 8", "--readers 5 --seconds 3"], access::text),
+    extra("handshake", ["", "--rounds 3"], handshake::text),
+    extra(
+        "agree",
+        ["--seconds 30 --kill-every 12", "--agreements 20 --rate 20 --seconds 3"],
+        agree::text,
+    ),
+    extra("export", ["", "--readings 20000"], export::text).with("weft-data"),
+    extra("regions", ["", "--validators 4 --memory 256"], regions::text).with(SIMULATOR),
+];
+
+impl Bench {
+    const fn with(self, program: &'static str) -> Self {
+        Self { needs: Some(program), ..self }
+    }
+}
+
+/// Processor, memory and operating system.
+#[derive(Debug, Serialize)]
+struct Machine {
+    processor: String,
+    cores: usize,
+    memory_mib: u64,
+    system: String,
+}
+
+impl Machine {
+    /// Describes this machine.
+    fn look() -> Result<Self, Failure> {
+        let mut system = System::new().map_err(Failure::failed)?;
+        system.refresh_cpu_list(CpuRefreshKind::nothing());
+        system.refresh_memory_specifics(MemoryRefreshKind::nothing().with_ram());
+        let brand = system.cpus().first().map(|cpu| cpu.brand().trim().to_owned());
+        Ok(Self {
+            processor: brand.filter(|brand| !brand.is_empty()).unwrap_or_else(|| "unknown".into()),
+            cores: usage::cores(),
+            memory_mib: system.total_memory() >> 20,
+            system: System::long_os_version().unwrap_or_else(|_| "unknown".into()),
+        })
+    }
+}
+
+impl fmt::Display for Machine {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { processor, cores, memory_mib, system } = self;
+        write!(f, "{processor}, {cores} cores, {memory_mib} MiB, {system}")
+    }
+}
+
+const fn basic(name: &'static str, args: [&'static str; 2], text: fn(&Value) -> String) -> Bench {
+    let [full, short] = args;
+    Bench { name, full, short, text, is_extra: false, needs: None }
+}
+
+const fn extra(name: &'static str, args: [&'static str; 2], text: fn(&Value) -> String) -> Bench {
+    Bench { is_extra: true, ..basic(name, args, text) }
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::Parser as _;
+
+    use super::*;
+
+    #[test]
+    fn each_benchmark_accepts_its_arguments() {
+        for Bench { name, full, short, .. } in BENCHES {
+            for args in [full, short] {
+                let line = format!("weft-bench {name} {args}");
+                crate::Args::try_parse_from(line.split_whitespace()).expect(&line);
+            }
+        }
     }
 }

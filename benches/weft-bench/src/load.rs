@@ -1,31 +1,40 @@
 //! `weft bench load`: measures the latency of each stage at a fixed rate (open loop).
 //!
 //! Each body has a scheduled time that does not depend on earlier ones, and all latencies count
-//! from that time: a stall increases the latency of all bodies that it delays. Bodies are signed
-//! before the start. Choosing parents and computing the proof of work is part of the measurement.
+//! from that time: a stall increases the latency of all bodies that it delays. Accounts post over
+//! HTTP. Bodies are signed before the start. Choosing parents and computing the proof of work is
+//! part of the measurement.
 
-mod report;
-mod sender;
-
-use std::{
-    collections::{BTreeMap, HashMap},
-    pin::pin,
-    time::Duration,
-};
+use std::collections::{BTreeMap, HashMap};
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
 
 use clap::value_parser;
-use futures_util::{StreamExt as _, future::try_join_all};
-use tokio::{
-    sync::mpsc,
-    task::JoinSet,
-    time::{Instant, sleep_until, timeout_at},
+use futures_util::StreamExt as _;
+use futures_util::future::try_join_all;
+use serde_json::{Map, Value, json};
+use tokio::sync::mpsc;
+use tokio::task::{JoinSet, spawn_blocking};
+use tokio::time::{Instant, sleep_until, timeout_at};
+use weft_cli::failure::Failure;
+use weft_cli::output::Output;
+use weft_cli::target::Target;
+use weft_cli::time::now_ms;
+use weft_client::Builder;
+use weft_client::host::{
+    Attach, ClientError, EventFilter, EventKinds, NewReading, NodeClient, NodeEvent, Poster, Retry,
 };
-use weft_client::host::{ClientError, EventFilter, EventKinds, NodeClient, NodeEvent};
-use weft_core::{digest::BodyId, params::PAYLOAD_BYTES_MAX, tx::SealedBody};
+use weft_core::address::Address;
+use weft_core::digest::BodyId;
+use weft_core::keys::{HostKey, Scheme, Sign as _};
+use weft_core::params::PAYLOAD_BYTES_MAX;
+use weft_core::time::Time;
+use weft_core::tx::{ContentType, SealedBody};
+use weft_core::units::Sequence;
+use weft_node::key_file::Seed;
 
-use self::report::{Report, Stage};
-pub(crate) use self::sender::Sender;
-use weft_cli::{failure::Failure, output::Output, target::Target};
+use crate::stats::{Latencies, latency_table, tenths};
 
 /// How long to wait for certificates after the last body.
 const DRAIN_TIME: Duration = Duration::from_secs(20);
@@ -33,6 +42,12 @@ const DRAIN_TIME: Duration = Duration::from_secs(20);
 /// Maximum number of requests in flight. Further bodies count as errors, to limit the memory of
 /// this process.
 const IN_FLIGHT_MAX: usize = 20_000;
+
+/// Stream of the readings.
+const STREAM: &str = "bench/load";
+
+/// How long to wait for the registration of an account.
+const REGISTER_TIME: Duration = Duration::from_secs(60);
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
@@ -106,7 +121,7 @@ async fn measure(
     senders: &[Sender],
     plan: Vec<(usize, SealedBody)>,
     watched: &NodeClient,
-) -> Result<serde_json::Value, Failure> {
+) -> Result<Value, Failure> {
     let total = plan.len();
     let filter = EventFilter { kinds: EventKinds::ALL, ..EventFilter::default() };
     let mut events = pin!(watched.events(filter));
@@ -178,6 +193,51 @@ pub(crate) fn error_code(error: &ClientError) -> String {
     }
 }
 
+/// An account and the node it posts to.
+#[derive(Clone)]
+pub(crate) struct Sender {
+    pub(crate) poster: Arc<Poster>,
+    key: Arc<HostKey>,
+}
+
+impl Sender {
+    /// Creates an account and waits until it is registered on all nodes.
+    pub(crate) async fn register(node: NodeClient) -> Result<Self, Failure> {
+        // Errors under load are counted, not hidden by retries.
+        Self::register_with(node, Retry { tries: 1, ..Retry::default() }).await
+    }
+
+    /// Like [`Self::register`], for an account that repeats its readings by `retry`.
+    pub(crate) async fn register_with(node: NodeClient, retry: Retry) -> Result<Self, Failure> {
+        let key = Arc::new(Seed::generate(Scheme::MlDsa44)?.key()?);
+        let poster = Poster::open(node, key.clone(), Attach::Here).await?;
+        let posted = poster.post(NewReading::text(STREAM, "registers")).await?;
+        poster.finish(posted.body, REGISTER_TIME).await?;
+        Ok(Self { poster: Arc::new(poster.with_retry(retry)), key })
+    }
+
+    /// Signs `count` readings with `bytes` bytes of content.
+    pub(crate) async fn sign(
+        &self,
+        count: usize,
+        bytes: usize,
+    ) -> Result<Vec<SealedBody>, Failure> {
+        let sender = self.clone();
+        let sign = move || (1..).take(count).map(|sequence| sender.seal(sequence, bytes)).collect();
+        spawn_blocking(sign).await.map_err(Failure::failed)?
+    }
+
+    /// Signs one reading with `bytes` bytes of content.
+    pub(crate) fn seal(&self, sequence: u64, bytes: usize) -> Result<SealedBody, Failure> {
+        let builder = Builder::new(self.poster.network(), Address::of(self.key.public_key().id()));
+        let draft =
+            builder.reading(Sequence(sequence), STREAM, ContentType::TEXT, vec![b'x'; bytes]);
+        let sealed =
+            draft.and_then(|draft| draft.time(Time::from_millis(now_ms())).seal(&*self.key));
+        sealed.map_err(|error| ClientError::from(error).into())
+    }
+}
+
 /// Progress of all bodies.
 struct Progress {
     due: HashMap<BodyId, Instant>,
@@ -242,5 +302,131 @@ impl Progress {
             }
             NodeEvent::Cut { reason, .. } => self.report.failed(format!("watching: {reason}")),
         }
+    }
+}
+
+/// Stages of a body. Each latency counts from the scheduled time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Stage {
+    /// The node stored the body and answered.
+    Accepted,
+    /// The observed node attached the body.
+    Attached,
+    /// The observed node ordered the body.
+    Committed,
+    /// The observed node has a certificate for the commit.
+    Certified,
+}
+
+impl Stage {
+    const ALL: [Self; 4] = [Self::Accepted, Self::Attached, Self::Committed, Self::Certified];
+
+    const fn name(self) -> &'static str {
+        match self {
+            Self::Accepted => "accepted",
+            Self::Attached => "attached",
+            Self::Committed => "committed",
+            Self::Certified => "certified",
+        }
+    }
+}
+
+#[derive(Default)]
+struct Report {
+    stages: [Latencies; 4],
+    errors: BTreeMap<String, u64>,
+    outcomes: BTreeMap<String, u64>,
+}
+
+impl Report {
+    fn reached(&mut self, stage: Stage, took: Duration) {
+        if let Some(latencies) = self.stages.get_mut(stage as usize) {
+            latencies.record(took);
+        }
+    }
+
+    fn failed(&mut self, kind: String) {
+        *self.errors.entry(kind).or_default() += 1;
+    }
+
+    fn outcome(&mut self, code: &str) {
+        *self.outcomes.entry(code.to_owned()).or_default() += 1;
+    }
+
+    /// Number of bodies that reached a stage.
+    fn count(&self, stage: Stage) -> u64 {
+        self.stages.get(stage as usize).map_or(0, Latencies::count)
+    }
+
+    /// Result as JSON for `offered` bodies in `seconds`, of which `unfinished` ones got neither an
+    /// error nor a certificate. A rate lasts until the last acceptance or commit, if that is later.
+    fn value(
+        &self,
+        [offered, unfinished]: [usize; 2],
+        seconds: f64,
+        [accepted_until, committed_until]: [f64; 2],
+    ) -> Value {
+        let stages = Stage::ALL.iter().zip(&self.stages);
+        let stages = stages.map(|(stage, latencies)| (stage.name().to_owned(), latencies.value()));
+        let rate = |stage, until: f64| tenths(self.count(stage) as f64 / until.max(seconds));
+        json!({
+            "event": "load", "offered": offered, "seconds": tenths(seconds),
+            "accepted_per_second": rate(Stage::Accepted, accepted_until),
+            "committed_per_second": rate(Stage::Committed, committed_until),
+            "stages": stages.collect::<Map<_, _>>(), "errors": self.errors,
+            "outcomes": self.outcomes, "unfinished": unfinished,
+        })
+    }
+
+    /// The same as text.
+    fn text(value: &Value) -> String {
+        let stages = Stage::ALL
+            .map(|stage| (stage.name(), value["stages"].get(stage.name()).unwrap_or(&Value::Null)));
+        let unfinished = match value["unfinished"].as_u64() {
+            Some(count @ 1..) => {
+                format!("stalled  {count} readings; the stages that they missed leave them out\n")
+            }
+            _ => String::new(),
+        };
+        format!(
+            "offered {} in {} s: {} accepted per second, {} committed per second\n\n{}\n\
+             outcomes {}\nerrors   {}\n{unfinished}",
+            value["offered"],
+            value["seconds"],
+            value["accepted_per_second"],
+            value["committed_per_second"],
+            latency_table(stages),
+            value["outcomes"],
+            value["errors"],
+        )
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn report_contains_recorded_quantiles() {
+        let mut report = Report::default();
+        let ms = Duration::from_millis;
+        (1..=100).for_each(|took| report.reached(Stage::Committed, ms(took)));
+        report.failed("busy".to_owned());
+        let value = report.value([101, 0], 10.0, [10.0; 2]);
+        let committed = &value["stages"]["committed"];
+        assert_eq!((&committed["count"], &value["errors"]["busy"]), (&100.into(), &1.into()));
+        assert!((49.9..50.2).contains(&committed["p50_ms"].as_f64().unwrap()), "{value}");
+        assert!(Report::text(&value).contains("committed        100 "));
+    }
+
+    #[test]
+    fn late_answers_lower_the_rate_and_a_stall_is_named() {
+        let mut report = Report::default();
+        for stage in [[Stage::Accepted; 100].as_slice(), &[Stage::Committed; 10]].concat() {
+            report.reached(stage, Duration::from_millis(1));
+        }
+        let text = Report::text(&report.value([100, 90], 10.0, [25.0, 1.0]));
+        assert!(text.contains(": 4.0 accepted per second, 1.0 committed per second"), "{text}");
+        assert!(text.contains("stalled  90 readings"), "{text}");
     }
 }
