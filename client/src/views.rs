@@ -4,7 +4,6 @@
 
 mod range_figures;
 mod stream_filter;
-mod stream_pattern;
 
 use data_encoding::HEXLOWER;
 use serde::Serialize;
@@ -20,8 +19,7 @@ use weft_core::{
 
 pub use self::{
     range_figures::RangeFigures,
-    stream_filter::StreamFilter,
-    stream_pattern::{StreamPattern, StreamPatternError, omits_journal},
+    stream_filter::{StreamFilter, StreamPattern, StreamPatternError, omits_journal},
 };
 
 /// The readings of an event without the blinding, which in a private chunk is 32 raw bytes.

@@ -1,41 +1,41 @@
 //! Changes of one device, for the management routes of a gateway and for offline editing.
 //!
+//! A change can also define or remove the commands of a claimed device, set its offline limit,
+//! replace some of its daily limits, set the retention of a private device, or erase a span of its
+//! readings. Errors have the codes that the management routes send.
+//!
 //! Invariant: a refused change writes no file, and the repeat of a change has no further effect.
 //! The caller chooses each device token, so a lost answer loses no secret.
 //!
 //! A change reads only the files that it needs. So a damaged `trace.toml` keeps no device enabled.
 
-mod commands;
-mod error;
 mod new_entry;
 mod privacy;
 mod profile;
-mod quota;
-mod retention;
 #[cfg(test)]
 mod tests;
 
-use std::{collections::BTreeMap, path::Path};
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
-use weft_core::{
-    agreement::{FUEL_MAX, Selector},
-    digest::BodyId,
-    tx::StreamName,
+use weft_core::agreement::{FUEL_MAX, Selector};
+use weft_core::digest::BodyId;
+use weft_core::time::Time;
+use weft_core::tx::StreamName;
+
+use crate::{
+    Claim, Claims, CommandDefinition, CommandName, Commands, Device, DeviceCommands, DeviceName,
+    ErasedSpan, InputSettings, Inputs, Partner, PrivateDevices, Profile, Profiles, Quota,
+    Registrar, Registry, RegistryError, Report, Reports, Retention, Retentions, Token, TokenHash,
+    TraceSettings, parse_address,
 };
+use profile::is_known;
 
 pub use self::{
-    commands::CommandChange,
-    error::ChangeError,
     new_entry::{NamedEntry, NewEntry, add_claims, add_entries},
     privacy::PrivacyChange,
     profile::{ProfileChange, check_shown_name},
-    quota::{QuotaChange, QuotaRequest},
-    retention::RetentionChange,
-};
-use crate::{
-    Claim, Claims, Device, DeviceName, InputSettings, Inputs, Partner, PrivateDevices, Profile,
-    Profiles, Registrar, Registry, Report, Reports, Token, TokenHash, TraceSettings, parse_address,
 };
 
 /// Change of a device. The default changes nothing.
@@ -217,6 +217,215 @@ impl DeviceChange {
         company.partners.extend(self.partners.clone());
         company.check(name).map_err(ChangeError::Invalid)?;
         Ok(Some(trace))
+    }
+}
+
+/// Change of the commands of a device. The default changes nothing.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+#[non_exhaustive]
+pub struct CommandChange {
+    /// Defines or replaces each command, or removes it with `None`.
+    pub commands: BTreeMap<CommandName, Option<CommandDefinition>>,
+    /// Sets [`DeviceCommands::max_age_ms`].
+    pub max_age_ms: Option<u64>,
+}
+
+impl CommandChange {
+    /// Changes the device `name` in the files of `registry`, durably.
+    pub fn apply(&self, registry: &Path, name: &DeviceName) -> Result<(), ChangeError> {
+        // The lock would create a file beside a registry that does not exist.
+        if !registry.exists() && !Claims::path(registry).exists() {
+            Registry::load(registry)?;
+            return Err(ChangeError::unknown(registry, name));
+        }
+        let registrar = Registrar::open(registry)?;
+        let claims = Claims::load(registry)?;
+        let Some(claim) = claims.devices.get(name) else {
+            if !registrar.registry.devices.contains_key(name) {
+                return Err(ChangeError::unknown(registry, name));
+            }
+            return Err(ChangeError::Invalid(format!(
+                "{name} has no owner, so nobody could command it; run `weft device claim {name} \
+                 --plain`"
+            )));
+        };
+        let mut all = Commands::load(registry)?;
+        all.devices.retain(|name, set| claims.devices.get(name) == Some(&set.claim));
+        let set = all.devices.entry(name.clone());
+        let set = set.or_insert_with(|| DeviceCommands::new(claim.clone()));
+        set.max_age_ms = self.max_age_ms.unwrap_or(set.max_age_ms);
+        for (command, definition) in &self.commands {
+            set.commands.remove(command);
+            set.commands.extend(definition.clone().map(|one| (command.clone(), one)));
+        }
+        set.check(name).map_err(ChangeError::Invalid)?;
+        Ok(registrar.store_commands(&all)?)
+    }
+}
+
+/// Change of a [`Quota`]. A limit without a value stays as it is.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+#[non_exhaustive]
+pub struct QuotaChange {
+    /// Maximum messages.
+    pub messages_per_day: Option<u64>,
+    /// Maximum bytes of payload.
+    pub bytes_per_day: Option<u64>,
+    /// Maximum proof of work by the gateway, in tries.
+    pub work_per_day: Option<u64>,
+}
+
+/// The request of the management route for a [`QuotaChange`].
+#[doc(hidden)]
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct QuotaRequest {
+    pub quota: QuotaChange,
+}
+
+impl QuotaChange {
+    /// Returns `quota` after this change.
+    pub fn applied_to(self, quota: Quota) -> Quota {
+        Quota {
+            messages_per_day: self.messages_per_day.unwrap_or(quota.messages_per_day),
+            bytes_per_day: self.bytes_per_day.unwrap_or(quota.bytes_per_day),
+            work_per_day: self.work_per_day.unwrap_or(quota.work_per_day),
+        }
+    }
+
+    /// Changes the device `name` in the files of `registry`, durably.
+    pub fn apply(&self, registry: &Path, name: &DeviceName) -> Result<(), ChangeError> {
+        // Before the lock, which would create a file beside a registry that does not exist.
+        if !is_known(registry, name)? {
+            return Err(ChangeError::unknown(registry, name));
+        }
+        let mut registrar = Registrar::open(registry)?;
+        // A claimed device that logs in with its key has had no entry so far.
+        let entries = &mut registrar.registry.devices;
+        let entry = entries.entry(name.clone()).or_insert(Device::new(TokenHash::UNKNOWN));
+        entry.quota = self.applied_to(entry.quota);
+        Ok(registrar.write_registry(&[])?)
+    }
+}
+
+/// Change of the readings that a gateway deletes. The default changes nothing.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+#[non_exhaustive]
+pub struct RetentionChange {
+    /// Sets the age from which the readings are deleted, in ms; 0 keeps them.
+    pub keep_ms: Option<u64>,
+    /// Erases the readings in a span of time, for good.
+    pub erase: Option<ErasedSpan>,
+}
+
+impl RetentionChange {
+    /// Creates the change that sets the retention.
+    pub const fn keeping(keep_ms: u64) -> Self {
+        Self { keep_ms: Some(keep_ms), erase: None }
+    }
+
+    /// Creates the change that erases `span`.
+    pub const fn erasing(span: ErasedSpan) -> Self {
+        Self { keep_ms: None, erase: Some(span) }
+    }
+
+    /// Changes the device `name` in the files of `registry`, durably. A span must end by `now`.
+    pub fn apply(&self, registry: &Path, name: &DeviceName, now: Time) -> Result<(), ChangeError> {
+        // The lock would create a file beside a registry that does not exist.
+        if !registry.exists() {
+            Registry::load(registry)?;
+            return Err(ChangeError::unknown(registry, name));
+        }
+        let registrar = Registrar::open(registry)?;
+        let claim = Claims::load(registry)?.devices.remove(name);
+        let has_readings =
+            is_private(registry, name)? || Profiles::load(registry)?.of(name).was_private;
+        let (Some(claim), true) = (claim, has_readings) else {
+            let cause = format!("{name} has no private readings: it is not private and claimed");
+            return Err(ChangeError::Invalid(cause));
+        };
+        let mut all = Retentions::load(registry)?;
+        let mut rules = all.of(name, &claim).cloned().unwrap_or_else(|| Retention::new(claim));
+        if let Some(keep_ms) = self.keep_ms {
+            rules.keep_ms = (keep_ms > 0).then_some(keep_ms);
+        }
+        if let Some(span) = &self.erase {
+            rules.erase(span, now).map_err(ChangeError::Invalid)?;
+        }
+        rules.check(name).map_err(ChangeError::Invalid)?;
+        all.devices.insert(name.clone(), rules);
+        Ok(registrar.store_retentions(&all)?)
+    }
+}
+
+/// Error of a change of a device.
+#[derive(Debug, thiserror::Error)]
+pub enum ChangeError {
+    /// The name has an entry with another token.
+    #[error("device {0} already exists")]
+    Exists(DeviceName),
+    /// The name has no entry.
+    #[error("{registry} does not contain device {name}")]
+    Unknown {
+        /// Path of the registry.
+        registry: PathBuf,
+        /// The name.
+        name: DeviceName,
+    },
+    /// The name stands for another Device on the ledger.
+    #[error("{name} is the name of device {address} in claimed.toml")]
+    NameTaken {
+        /// The name.
+        name: DeviceName,
+        /// Address of the other Device.
+        address: String,
+    },
+    /// The change would publish readings of a private device.
+    #[error("device {0} is private, and a report would publish its readings")]
+    Private(DeviceName),
+    /// A value is invalid.
+    #[error("{0}")]
+    Invalid(String),
+    /// A file cannot be read or written.
+    #[error(transparent)]
+    Files(#[from] RegistryError),
+}
+
+impl ChangeError {
+    /// Code of [`Self::Exists`].
+    pub const EXISTS: &str = "device_exists";
+    /// Code of [`Self::Unknown`].
+    pub const UNKNOWN: &str = "unknown_device";
+    /// Code of [`Self::NameTaken`].
+    pub const NAME_TAKEN: &str = "name_taken";
+    /// Code of [`Self::Private`].
+    pub const PRIVATE: &str = "private_device";
+    /// Code of [`Self::Invalid`].
+    pub const INVALID: &str = "invalid_change";
+    /// Code of a file that is missing, unreadable or invalid.
+    pub const UNREADABLE: &str = "unreadable_file";
+    /// Code of a file that cannot be written.
+    pub const UNWRITABLE: &str = "unwritable_file";
+
+    /// Creates the error of a name that `registry` lacks.
+    pub fn unknown(registry: &Path, name: &DeviceName) -> Self {
+        Self::Unknown { registry: registry.into(), name: name.clone() }
+    }
+
+    /// Returns the code for programs.
+    pub const fn code(&self) -> &'static str {
+        match self {
+            Self::Exists(_) => Self::EXISTS,
+            Self::Unknown { .. } => Self::UNKNOWN,
+            Self::NameTaken { .. } => Self::NAME_TAKEN,
+            Self::Private(_) => Self::PRIVATE,
+            Self::Invalid(_) | Self::Files(RegistryError::TooMany { .. }) => Self::INVALID,
+            Self::Files(RegistryError::Unwritable { .. }) => Self::UNWRITABLE,
+            Self::Files(_) => Self::UNREADABLE,
+        }
     }
 }
 

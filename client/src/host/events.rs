@@ -1,4 +1,4 @@
-//! Event stream: follows attached and final transactions of a node across reconnects.
+//! Event stream: follows attached and final transactions of a node across reconnects and failovers.
 //!
 //! Input: a filter, event kinds and a cursor. Output: each reading after the cursor once, in the
 //! node's order, and each ordered transaction once, in the order of the ledger.
@@ -10,24 +10,23 @@
 //! Left out on purpose: a limit on reconnects. Callers drop the stream to end it;
 //! [`NodeEvent::Cut`] reports each disconnect.
 
-mod connect;
 mod final_feed;
 mod handover;
 
-use std::{collections::VecDeque, time::Duration};
+use std::collections::VecDeque;
+use std::time::Duration;
 
 use futures_util::{Stream, TryStreamExt as _, stream};
 use reqwest::Response;
 use serde::Deserialize;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 use weft_core::time::Backoff;
 
+use self::handover::Handover;
+use super::sse::{Parser, ServerEvent};
+use super::{ClientError, Committed, Cursor, NodeClient, Reading};
+
 pub use self::final_feed::{FeedEvent, FinalFeed, FinalReadings, LedgerCursor};
-use self::{connect::unreachable, handover::Handover};
-use super::{
-    ClientError, Committed, Cursor, NodeClient, Reading,
-    sse::{Parser, ServerEvent},
-};
 
 /// Silence after which a connection counts as dead: three heartbeat periods.
 pub(super) const SILENCE_MAX: Duration = Duration::from_secs(45);
@@ -35,6 +34,9 @@ pub(super) const SILENCE_MAX: Duration = Duration::from_secs(45);
 /// Delay before a reconnect. It doubles after each failure, from the minimum to the maximum.
 const BACKOFF_MIN: Duration = Duration::from_millis(100);
 const BACKOFF_MAX: Duration = Duration::from_secs(5);
+
+/// Time for which the first connection is retried: the node may be starting.
+const START_PATIENCE: Duration = Duration::from_secs(5);
 
 /// Filter of an event stream.
 #[derive(Clone, Debug, Default)]
@@ -305,6 +307,99 @@ impl Follower {
     fn not_a_node(&self, reason: String) -> ClientError {
         ClientError::NotANode { url: self.node.url().to_owned(), reason }
     }
+
+    /// Opens the first connection.
+    async fn begin(&mut self) -> Result<(), ClientError> {
+        let deadline = Instant::now() + START_PATIENCE;
+        loop {
+            match self.begin_once().await {
+                Err(error) if error.is_transient() && Instant::now() < deadline => {
+                    sleep(BACKOFF_MIN).await;
+                }
+                result => return result,
+            }
+        }
+    }
+
+    async fn begin_once(&mut self) -> Result<(), ClientError> {
+        // Other cursors than the start are valid at one node only.
+        let is_portable = self.filter.after.is_none_or(|cursor| cursor == Cursor::START);
+        let nodes = if is_portable { &self.nodes } else { &self.node };
+        let follower = &*self;
+        let opened = nodes.fail_over(|node| async move {
+            let (last, commit) = follower.start(&node).await?;
+            let response = follower.open(&node, follower.floor, last.as_deref()).await?;
+            Ok((node, last, commit, response))
+        });
+        let (node, last, commit, response) = opened.await?;
+        if let (Some(handover), Some(commit)) = (&mut self.handover, commit) {
+            handover.advance(commit);
+        }
+        self.node = node;
+        self.last = last;
+        self.state = FollowerState::Open(Box::new(response), Parser::default());
+        Ok(())
+    }
+
+    /// Returns the event id and the commit after which the stream starts; at least one is known.
+    async fn start(&self, node: &NodeClient) -> Result<(Option<String>, Option<u64>), ClientError> {
+        if self.floor.is_some() {
+            return Ok((None, self.floor));
+        }
+        if let Some(cursor) = self.filter.after {
+            return Ok((Some(cursor.to_string()), None));
+        }
+        let status = node.status().await?;
+        let position = status.position;
+        let commit = status.finality.committed;
+        let plain = self.filter.kinds.is_default();
+        let id = if plain { position.to_string() } else { format!("{position}.{commit}") };
+        Ok((Some(id), Some(commit)))
+    }
+
+    /// Reconnects to the same node, or else to another one. Returns an event if the node changes.
+    async fn reconnect(&mut self) -> Result<Option<NodeEvent>, ClientError> {
+        let again = self.open(&self.node, self.floor, self.last.as_deref());
+        let error = match self.node.unless_hanging(again).await {
+            Ok(response) => {
+                self.state = FollowerState::Open(Box::new(response), Parser::default());
+                return Ok(None);
+            }
+            Err(error) => error,
+        };
+        let commit = self.handover.as_ref().and_then(|handover| handover.commit());
+        if commit.is_none() || !error.is_transient() {
+            return Err(error);
+        }
+        let follower = &*self;
+        let opened = self.nodes.fail_over(|node| async move {
+            if node.url() == follower.node.url() {
+                return Err(unreachable(&node, "the event stream is unavailable"));
+            }
+            Ok((follower.open(&node, commit, None).await?, node))
+        });
+        let (response, node) = opened.await?;
+        let reason = format!("{error}; continuing at {}, which has other cursors", node.url());
+        self.node = node;
+        self.floor = commit;
+        self.last = None;
+        self.state = FollowerState::Open(Box::new(response), Parser::default());
+        Ok(Some(NodeEvent::Cut { reason, resume: None, pause: Duration::ZERO }))
+    }
+
+    async fn open(
+        &self,
+        node: &NodeClient,
+        floor: Option<u64>,
+        last: Option<&str>,
+    ) -> Result<Response, ClientError> {
+        let mut filter = self.filter.clone();
+        filter.kinds.certified |= self.handover.is_some();
+        let mut query = filter.query();
+        query.extend(floor.map(|commit| ("after", format!("@{commit}"))));
+        let opened = timeout(SILENCE_MAX, node.open_events(&query, last)).await;
+        opened.map_err(|_| unreachable(node, "timeout: no response"))?
+    }
 }
 
 /// Reads the next bytes and parses the events that end in them.
@@ -324,4 +419,8 @@ async fn read(
     let bytes = bytes.ok_or_else(|| cut("the connection was closed"))?;
     let fed = parser.feed(&bytes, ready);
     fed.map_err(|long| ClientError::NotANode { url: url(), reason: long.to_string() })
+}
+
+fn unreachable(node: &NodeClient, reason: &str) -> ClientError {
+    ClientError::Unreachable { url: node.url().to_owned(), reason: reason.to_owned() }
 }

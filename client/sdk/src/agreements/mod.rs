@@ -8,7 +8,6 @@ pub mod alerts;
 pub(crate) mod door_code;
 pub mod draft;
 pub mod field;
-mod partner;
 mod probe;
 pub(crate) mod propose;
 mod recent;

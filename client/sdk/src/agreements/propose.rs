@@ -1,32 +1,32 @@
 //! Proposal of an agreement, after the publication of a module and selectors that the ledger lacks.
 //!
 //! Invariant: nothing is posted unless the agreement starts on this machine.
+//!
+//! In a proposal for a partner, the second party checks the terms, and the first party signs them.
+//!
+//! Invariant: such a proposal has addresses in place of labels and device names, so it means the
+//! same on each machine.
 
 use serde::Deserialize;
-use weft_core::{
-    address::Address,
-    agreement::{Agreement, Member},
-    epoch::PROTOCOL_BUNDLES,
-    time::{Span, Time},
-    tx::{AgreementProposal, ModulePublication, Payload},
-};
+use weft_core::address::Address;
+use weft_core::agreement::{Agreement, Member};
+use weft_core::epoch::PROTOCOL_BUNDLES;
+use weft_core::time::{Span, Time};
+use weft_core::tx::{AgreementProposal, ModulePublication, Payload};
 
-use super::{
-    draft::{Accounts, Draft},
-    probe::probe_sources,
-    session::fetch,
-    source::DefinedSource,
-    source_names::missing_selectors,
-    summary::ProposedAgreement,
-    term_values::parse_time,
-    view::Overview,
-};
-use crate::{
-    Applied, Error, ErrorKind,
-    clock::clock_correction,
-    devices::{Ledger, Session},
-    session::once::is_repeat,
-};
+use super::draft::{Accounts, Draft};
+use super::probe::probe_sources;
+use super::session::fetch;
+use super::source::DefinedSource;
+use super::source_names::missing_selectors;
+use super::summary::{AgreementSummary, ProposedAgreement};
+use super::term_values::parse_time;
+use super::view::Overview;
+use crate::argument::TO;
+use crate::clock::clock_correction;
+use crate::devices::{Ledger, Session};
+use crate::session::once::is_repeat;
+use crate::{Applied, Error, ErrorKind};
 
 /// Time for which a module must stay before a proposal, which then extends that time.
 const MODULE_TIME: Span = Span::from_secs(3_600);
@@ -140,6 +140,57 @@ impl Proposal {
             probe_sources(&draft.rules, &proposal, &sources, ledger, self.unchecked).await?;
         Ok(CheckedProposal { proposal, sources, warnings, fuel: start.declared_fuel() })
     }
+
+    /// Checks `draft` with the account as the second party. Returns the proposal that the only
+    /// account in [`Self::to`] must sign, and its overview.
+    pub(crate) async fn for_partner(
+        &self,
+        mut draft: Draft,
+        session: &Session,
+    ) -> Result<(Self, AgreementSummary), Error> {
+        let ledger = &session.ledger;
+        let own = session.account.address();
+        let role = draft.rules.role(Member::Party(0));
+        let [partner] = *addresses(&self.to, ledger)? else {
+            return Err(Error::usage(format!("the terms need one {role}"))
+                .next(format!("name the {role} with {TO}")));
+        };
+        if draft.door_code.is_some() {
+            return Err(Error::usage("only the landlord has the door code")
+                .next("ask the landlord to propose"));
+        }
+        let checked = self.check(&mut draft, vec![partner, own], session).await?;
+        let spec = &checked.proposal.spec;
+        let sources = &checked.sources;
+        let mut theirs = Self {
+            to: vec![own.text(ledger.kind)],
+            arbiters: spec.arbiters.iter().map(|one| one.text(ledger.kind)).collect(),
+            devices: spec.devices.iter().map(|one| one.device.text(ledger.kind)).collect(),
+            sensors: Vec::new(),
+            tags: Vec::new(),
+            ..self.clone()
+        };
+        for source in sources {
+            let account = source.account.text(ledger.kind);
+            let origin = source.origin(ledger).await?;
+            theirs.sensors.push(format!("{account}/{origin}"));
+        }
+        let fields = Vec::from_iter(sources.iter().filter_map(|one| Some(one.derived()?.field)));
+        if fields.len() == sources.len() {
+            theirs.fields = fields.iter().map(|field| field.path.clone()).collect();
+            theirs.tags = fields.iter().map(|field| field.tags.to_string()).collect();
+            theirs.tags.retain(|_| fields.iter().any(|field| !field.tags.is_empty()));
+        } else {
+            let names = sources
+                .iter()
+                .map(|one| format!("{}/{}", one.account.text(ledger.kind), one.stream));
+            theirs.sensors = names.collect();
+        }
+        let overview = Overview::fetch(&draft.rules, &checked.proposal, sources.clone(), ledger);
+        let mut summary = overview.await?.summary();
+        summary.warnings.extend(checked.warnings);
+        Ok((theirs, summary))
+    }
 }
 
 impl PreparedProposal {
@@ -191,7 +242,7 @@ impl PreparedProposal {
     }
 }
 
-pub(super) fn addresses(texts: &[String], ledger: &Ledger) -> Result<Vec<Address>, Error> {
+fn addresses(texts: &[String], ledger: &Ledger) -> Result<Vec<Address>, Error> {
     texts.iter().map(|text| ledger.address(text)).collect()
 }
 

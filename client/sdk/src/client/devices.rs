@@ -1,4 +1,4 @@
-//! Devices of a client: their entries at a gateway, and their ownership on the ledger.
+//! Devices of a client: their entries and commands at a gateway, and their ownership on the ledger.
 
 use std::path::Path;
 
@@ -6,10 +6,11 @@ use weft_core::device::DisableReason;
 use weft_registry::InputSettings;
 
 use super::Client;
+use crate::commands::require_success;
+use crate::devices::manage::{self, parse_name};
+use crate::site::OWNER_KEY;
 use crate::{
-    Applied, DeviceToken, Error, ListedDevice, NamedDevice, NewDevice,
-    devices::manage::{self, parse_name},
-    site::OWNER_KEY,
+    Applied, Command, CommandReport, DeviceToken, Error, ListedDevice, NamedDevice, NewDevice,
 };
 
 /// The gateway of these calls is [`Settings::devices`](crate::Settings::devices). A change applies
@@ -98,5 +99,21 @@ impl Client {
     /// retire it with `weft device retire`.
     pub async fn retire_device(&self, device: &str) -> Result<Applied, Error> {
         Ok(self.internal().retire_device(device).await?.applied)
+    }
+
+    /// Sends a command as the owner of its device, or as the holder of a Grant. Needs no node.
+    ///
+    /// `gateway` is a URL such as `https://HOST:4883`. The default is the gateway of
+    /// [`Settings::devices`](crate::Settings::devices), or the one on this machine.
+    ///
+    /// Returns the results `sent`, `acknowledged` and `answered`. Each other result is an error,
+    /// whose [`Error::code`] is `expired`, `open`, or the cause of a refusal. After `open`, the
+    /// command may have arrived, so repeat it only with the same [`Command::id`].
+    pub async fn command(
+        &self,
+        command: &Command,
+        gateway: Option<&str>,
+    ) -> Result<CommandReport, Error> {
+        require_success(self.internal().command(command, gateway).await?)
     }
 }

@@ -3,14 +3,12 @@
 mod agreements;
 mod bill;
 mod buy;
-mod commands;
 mod counts;
 mod devices;
 mod follow;
 mod grants;
 #[doc(hidden)]
 pub mod internal;
-mod kept_poster;
 mod post;
 mod read;
 mod sell;

@@ -1,25 +1,33 @@
 //! Posts of a client: checks a group of readings, and posts them after those of the previous call.
+//!
+//! One post leaves its key and its poster to the next.
+//!
+//! Invariant: each call still opens and locks `KEYFILE.next`, and asks the node for the account.
+//! So other programs and machines can use or replace the key between two calls.
 
-use std::{collections::HashSet, iter, slice};
+use std::collections::HashSet;
+use std::sync::Arc;
+use std::{iter, slice};
 
-use weft_client::host::{
-    Posted,
-    time_text::{self, TimeZone},
-};
+use weft_client::host::time_text::{self, TimeZone};
+use weft_client::host::{Attach, Posted, Poster};
+use weft_core::address::Address;
+use weft_core::keys::Sign as _;
 use weft_core::tx::{ContentType, StreamName};
+use weft_core::units::Sequence;
+use weft_durable::FileStamp;
+use weft_keys::Key;
 use weft_text::parse::Item;
 
-use super::{Client, kept_poster::KeptPoster};
-use crate::{
-    Error,
-    clock::{CorrectedClock, clock_correction, now_ms},
-    content::Destination,
-    session::{
-        change::FINAL_TIME,
-        readings::ReadingOutcomes,
-        sender::{Link, Member, Sender},
-    },
-};
+use super::Client;
+use crate::account::{Account, named_or_default_key};
+use crate::clock::{CorrectedClock, clock_correction, now_ms};
+use crate::content::Destination;
+use crate::session::change::FINAL_TIME;
+use crate::session::key_check::require_in_force;
+use crate::session::readings::ReadingOutcomes;
+use crate::session::sender::{Link, Member, Sender};
+use crate::{Error, key_source};
 
 /// Advance or step of this machine's clock after which it is compared with the network again. Key
 /// and poster are then opened anew.
@@ -207,5 +215,48 @@ impl Client {
         sent.and(account.remember(poster).await)?;
         state.kept = Some(kept);
         Ok(())
+    }
+}
+
+pub(super) struct KeptPoster {
+    pub(super) poster: Poster,
+    key: Arc<Key>,
+    address: Address,
+    /// Version of the key file; `None` for a key outside of a file.
+    stamp: Option<FileStamp>,
+}
+
+impl KeptPoster {
+    /// Locks the account of `client`. Returns `kept` if it is still valid, or else a new poster.
+    pub(super) async fn lock(
+        client: &Client,
+        kept: Option<Self>,
+    ) -> Result<(Account, Self), Error> {
+        let path = named_or_default_key(client.key(), client.notes)?;
+        let stamp = FileStamp::of(&path);
+        let kept = kept.filter(|kept| kept.stamp == stamp);
+        let key = match &kept {
+            Some(kept) => Arc::clone(&kept.key),
+            None => key_source::open(&path)?,
+        };
+        let mut account = Account::lock_opened(&path, Arc::clone(&key), client.notes).await?;
+        let address = account.address();
+        if let Some(kept) = kept.filter(|kept| kept.address == address)
+            && kept.catch_up().await?
+        {
+            account.prepare(&kept.poster).await?;
+            return Ok((account, kept));
+        }
+        let poster = account.poster(client.node.clone(), Attach::Here).await?;
+        require_in_force(&client.node, &poster.address(), key.public_key().id()).await?;
+        Ok((account, Self { poster, key, address, stamp }))
+    }
+
+    /// Skips the sequences of other machines. Returns whether the key still signs for the account.
+    async fn catch_up(&self) -> Result<bool, Error> {
+        let known = self.poster.node().account(&self.poster.address()).await?;
+        let next = Sequence(known.next);
+        self.poster.count_from(next).await;
+        Ok(!next.registers() && known.ledger.key == self.key.public_key().id().to_string())
     }
 }

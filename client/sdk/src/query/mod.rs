@@ -1,4 +1,10 @@
 //! Queries by time: the selected issuer, paging and notes.
+//!
+//! If a node does not select series, the client selects them from its readings.
+//!
+//! One request to the node can give a shared answer for all streams of a pattern.
+//!
+//! Invariant: a stream takes its part of a shared answer only if its own query gives the same.
 
 pub(crate) mod issuers;
 mod merge;
@@ -9,46 +15,44 @@ pub(crate) mod own_site;
 mod partners;
 pub(crate) mod proof;
 pub mod public_part;
-mod search;
 mod selector;
-mod shared;
 pub mod sorter;
 mod summaries;
 
-use std::{
-    path::{Path, PathBuf},
-    sync::{Arc, Mutex, PoisonError},
-    time::{Duration, Instant},
-};
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::pin::Pin;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, Instant};
 
+use weft_client::host::content::signed::Mark;
+use weft_client::host::content::table::{CellStyle, parse_columns};
+use weft_client::host::content::{Decoded, foreign};
+use weft_client::host::series::Intervals;
+use weft_client::host::time_text::{self, TimeZone};
 use weft_client::host::{
-    ClientError, NodeClient, SeriesFilter, StreamSummary, TimePage, TimeQuery, codes,
-    content::{Decoded, foreign, signed::Mark},
+    ClientError, CsvDownload, NodeClient, SeriesFilter, StreamSummary, TimePage, TimeQuery, codes,
     machine_time,
-    series::Intervals,
-    time_text::{self, TimeZone},
 };
-use weft_core::{
-    time::Time,
-    tx::{ContentType, StreamName},
-};
-use weft_text::{labels::labelled, parse::time_zone};
+use weft_core::time::Time;
+use weft_core::tx::{ContentType, StreamName};
+use weft_text::labels::labelled;
+use weft_text::parse::time_zone;
 
-use crate::{
-    Error, ErrorKind, Notes,
-    argument::{AT, Argument, ISSUER, KEY, SHARE, SINCE, UNTIL, parse_optional},
-    counts::QueryProver,
-    files::committee_file,
-    market::DIRECTORY_DEFAULT,
-    private::{page::PrivateAccess, sorted::SortedReadings},
-    signatures::{parse_demand, require},
-};
+use crate::argument::{AT, Argument, ISSUER, KEY, SHARE, SINCE, UNTIL, parse_optional};
+use crate::counts::QueryProver;
+use crate::files::committee_file;
+use crate::market::DIRECTORY_DEFAULT;
+use crate::private::page::PrivateAccess;
+use crate::private::sorted::SortedReadings;
+use crate::signatures::{parse_demand, require};
+use crate::{Error, ErrorKind, Notes};
+use newest::{NewestRows, group_of};
 
 pub use self::{
     merge::{MergedQuery, STREAMS_MAX},
     options::{ALL_ISSUERS, ReadOptions},
     selector::Selector,
-    shared::NewestTimes,
 };
 
 /// Maximum number of readings in a page of a node.
@@ -59,6 +63,12 @@ const OUTAGE_MAX: Duration = Duration::from_secs(60);
 
 /// Pause before a retry, if the node states none.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
+
+/// Number of newest readings in which a client searches for the series of a stream.
+const SEARCHED_MAX: u32 = 10_000;
+
+/// Longest table of the newest readings, in bytes.
+const NEWEST_BYTES_MAX: usize = 16 << 20;
 
 /// A query and its progress.
 #[derive(Clone)]
@@ -309,6 +319,60 @@ impl Query {
         Some(foreign::line(status.more.get("history")?.as_str()?).to_string())
     }
 
+    /// Whether the filter passes a reading. A sealed batch passes, so that the user learns of it.
+    pub fn selects(&self, decoded: &Decoded) -> bool {
+        is_sealed(decoded) || self.filter.selector.matches(decoded)
+    }
+
+    /// Gives the notes and errors of a first page, in place of that page. Returns a page with the
+    /// newest reading of the range, unless the list of streams has made a request unnecessary.
+    pub async fn report_issuers(&self, notes: Notes) -> Result<Option<TimePage>, Error> {
+        if self.has_only_issuer() && !self.is_listed_as_sealed() {
+            return Ok(None);
+        }
+        let newest = TimeQuery { last: Some(1), ..self.selection.clone() };
+        let page =
+            retry(false, notes, || self.selector.page(self.stream.as_str(), &newest)).await?;
+        self.check_issuers(&page, notes)?;
+        Ok(Some(page))
+    }
+
+    /// Starts the download of the selected readings as a wide table.
+    pub async fn download(
+        &self,
+        columns: &[String],
+        style: CellStyle,
+    ) -> Result<CsvDownload, ClientError> {
+        self.selector.csv(self.stream.as_str(), &self.selection, &self.filter, columns, style).await
+    }
+
+    /// `None` after any failure, such as at a node without an index of series. The query of each
+    /// stream then reports the cause, or does without the index.
+    pub async fn newest_times(&self) -> Option<NewestTimes> {
+        let selection = TimeQuery { last: Some(1), ..self.selection.clone() };
+        let filter = SeriesFilter::new(self.filter.selector.clone(), true);
+        let columns = ["time", "stream"].map(str::to_owned);
+        let name = self.stream.as_str();
+        let download = self.selector.csv(name, &selection, &filter, &columns, CellStyle::Raw);
+        let mut download = download.await.ok()?;
+        let mut table = Vec::new();
+        while let Some(bytes) = download.next_bytes().await.ok()? {
+            table.extend(bytes);
+            if table.len() > NEWEST_BYTES_MAX {
+                return None;
+            }
+        }
+        let mut times = NewestTimes::new();
+        for row in str::from_utf8(&table).ok()?.lines().skip(1) {
+            let (time, cell) = row.split_once(',')?;
+            // A name without quotes can begin or end with a space.
+            let stream =
+                if cell.starts_with('"') { parse_columns(cell).pop()? } else { cell.to_owned() };
+            times.entry(stream).or_default().push(time.to_owned());
+        }
+        Some(times)
+    }
+
     fn check_issuers(&self, page: &TimePage, notes: Notes) -> Result<(), Error> {
         let stream = &self.stream;
         let count = page.issuer_count;
@@ -344,6 +408,98 @@ impl Query {
             ));
         }
         Ok(())
+    }
+
+    /// Whether `page`, to which the node has applied `last` but not the filter, can lack readings.
+    fn needs_search(&self, page: &TimePage) -> bool {
+        let has_tags = || page.readings.iter().any(|it| !it.decoded.series().tags.is_empty());
+        self.selection.last.is_some() && (!self.filter.selector.is_all() || has_tags())
+    }
+
+    /// Reads the range without the filter, and returns the newest selected readings as one page.
+    ///
+    /// The future has a stated type, because the search fetches pages, which can start a search.
+    fn search(&mut self, notes: Notes) -> PageFuture<'_> {
+        Box::pin(self.search_range(notes))
+    }
+
+    async fn search_range(&mut self, notes: Notes) -> Result<TimePage, Error> {
+        let last = self.selection.last;
+        let window = last.filter(|_| self.filter.per_series).map(|last| last.max(SEARCHED_MAX));
+        let mut whole = Self { filter: SeriesFilter::default(), ..self.clone() };
+        // A node reads `at` without `last` as one reading.
+        if let Some(at) = whole.selection.at.take() {
+            let end = Time::from_millis(at.as_millis().saturating_add(1));
+            whole.selection.until = Some(whole.selection.until.map_or(end, |it| it.min(end)));
+        }
+        whole.selection.last = window;
+        whole.selection.limit = Some(PAGE_READINGS);
+        let mut newest = NewestRows::new(last);
+        let mut sealed = None;
+        let mut page = loop {
+            let mut page = whole.checked_page(notes).await?;
+            for reading in page.readings.drain(..) {
+                if let Some(group) = group_of(&self.filter, &reading.decoded) {
+                    newest.offer(group, reading.decoded.time, reading);
+                } else if is_sealed(&reading.decoded) {
+                    sealed = Some(reading);
+                }
+            }
+            if whole.is_complete {
+                break page;
+            }
+        };
+        if let Some(window) = window.filter(|window| whole.received >= *window as usize) {
+            notes.note(&format!(
+                "note: searched only the newest {window} readings of {} for series, because the \
+                 node has no index of series yet",
+                self.stream
+            ));
+        }
+        page.readings.extend(sealed.filter(|_| newest.count() == 0));
+        page.readings.extend(newest.into_rows());
+        page.more = false;
+        self.is_complete = true;
+        Ok(page)
+    }
+
+    /// Adds the newest sealed batch to an empty result, which would read as "no such series".
+    async fn reveal_sealed(&self, page: &mut TimePage, notes: Notes) -> Result<(), Error> {
+        if self.summary.is_some() && !self.is_listed_as_sealed() {
+            return Ok(());
+        }
+        let mut selection = self.selection.clone();
+        selection.last = Some(1);
+        let newest = retry(true, notes, || self.selector.page(self.stream.as_str(), &selection));
+        page.readings.extend(newest.await?.readings.pop().filter(|it| is_sealed(&it.decoded)));
+        Ok(())
+    }
+
+    /// Whether the node gives this stream the same readings in its answer for a pattern.
+    async fn is_in_shared_answer(&self) -> bool {
+        !self.checks_readings()
+            && !self.is_listed_as_sealed()
+            && self.summary.as_ref().is_none_or(|it| self.selector.resolves_in_pattern(it))
+            && !self
+                .private
+                .may_open(&self.selector.node, &self.stream, self.selector.signer())
+                .await
+    }
+
+    /// Whether the list of streams shows a sealed batch as the newest reading.
+    fn is_listed_as_sealed(&self) -> bool {
+        let last = self.summary.as_ref().and_then(|summary| summary.last.as_ref());
+        last.is_some_and(|last| is_sealed(&last.decoded))
+    }
+
+    /// Whether the list of streams shows that the query has all issuers, and so gives no note.
+    fn has_only_issuer(&self) -> bool {
+        self.summary.as_ref().is_some_and(|summary| {
+            let named = self.selector.issuer.as_ref().map(|issuer| issuer.address.as_str());
+            summary.issuer_count == 1
+                && summary.last.is_some()
+                && named.is_none_or(|named| named == ALL_ISSUERS || named == summary.issuer)
+        })
     }
 }
 
@@ -383,3 +539,8 @@ pub const fn is_sealed(decoded: &Decoded) -> bool {
 pub(crate) fn sealed_advice() -> String {
     format!("`read` opens a private stream with {KEY} and {SHARE}; `buy` opens a paid stream")
 }
+
+/// Formatted times of the newest reading of each series, by stream.
+pub type NewestTimes = BTreeMap<String, Vec<String>>;
+
+type PageFuture<'a> = Pin<Box<dyn Future<Output = Result<TimePage, Error>> + Send + 'a>>;

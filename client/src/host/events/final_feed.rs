@@ -18,7 +18,7 @@ use weft_core::{
 };
 use weft_formats::{Decoded, history::HistoryPosition};
 
-use super::{BACKOFF_MAX, BACKOFF_MIN, EventFilter, SILENCE_MAX, connect::unreachable, read};
+use super::{BACKOFF_MAX, BACKOFF_MIN, EventFilter, SILENCE_MAX, read, unreachable};
 use crate::host::{
     ClientError, NodeClient, Problem, codes,
     http::ANSWER_BYTES_MAX,

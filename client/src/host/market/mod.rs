@@ -37,11 +37,9 @@ mod offer_keeper;
 mod other_work;
 mod prove;
 mod purchase_driver;
-mod recent_verifier;
 mod restart;
 mod resume;
 mod sale_settings;
-mod sample;
 mod sell;
 mod signers;
 mod site;
@@ -50,15 +48,15 @@ mod web;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use tokio::task::spawn_blocking;
+use weft_core::digest::BodyId;
+use weft_core::market::batch::SealLevel;
 use weft_core::tx::Payload;
-use weft_market::{
-    buyer::EndReason,
-    drive::{
-        BuyerSessionError, Ledger as _, LedgerError, OpenError, SellerServiceError,
-        TermsRequestError,
-    },
-    store::StoreError,
+use weft_market::buyer::EndReason;
+use weft_market::drive::{
+    BuyerSessionError, Ledger as _, LedgerError, OpenError, SellerServiceError, SellerTerms,
+    TermsRequestError, request_terms,
 };
+use weft_market::store::StoreError;
 use weft_net::{IdentityError, NetError};
 
 use super::{ClientError, PostError};
@@ -74,7 +72,6 @@ pub use self::{
     prove::BatchProver,
     restart::SaleStart,
     sale_settings::{NetPrice, SaleDetails, SaleSettings, SaleStore},
-    sample::sample,
     sell::StreamSale,
     site::SellerSite,
     web::BuyerRoutes,
@@ -153,6 +150,14 @@ pub async fn post(ledger: &HttpLedger, payload: Payload) -> Result<(), MarketErr
     let sealed = ledger.seal(payload).await?;
     ledger.send(&sealed).await?;
     Ok(ledger.finish(sealed.body.id()).await?)
+}
+
+/// Requests terms and sample readings from the seller of `offer`, and verifies them against the
+/// ledger.
+pub async fn sample(offer: BodyId, ledger: &HttpLedger) -> Result<SellerTerms, MarketError> {
+    let listing = ledger.listing(offer).await?.ok_or(MarketError::NoOffer)?;
+    let caller = BuyerEndpoint::open().await?;
+    Ok(request_terms(ledger, &*caller, &listing, SealLevel::Gateway, true).await?)
 }
 
 /// Runs blocking `work` on a copy of `records`.

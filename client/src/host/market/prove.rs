@@ -4,34 +4,36 @@
 //! a trusted committee. One proof is requested per batch, independent of its number of readings.
 //! A proof has some kilobytes and a quorum of signatures.
 //!
+//! Proofs share signatures, so the verifier remembers the latest valid ones.
+//!
+//! Invariant: its verdict equals that of [`HostVerifier`].
+//!
 //! Left out on purpose: proofs of offers and channels. The ledger refuses a channel that differs
 //! from its offer. An invented channel harms only the buyer that invented it.
 
-use std::{
-    sync::{Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::collections::VecDeque;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
-use weft_core::{
-    address::Address,
-    digest::{BodyId, TxId},
-    epoch::{EpochProof, InclusionProof, Trust},
-    outcome::Outcome,
-    tx::Data,
-};
+use weft_core::address::Address;
+use weft_core::digest::{BodyId, KeyId, TxId};
+use weft_core::epoch::{EpochProof, InclusionProof, Trust};
+use weft_core::keys::{HostVerifier, PublicKey, Signature, SignatureError, Verify};
+use weft_core::outcome::Outcome;
+use weft_core::tx::Data;
 use weft_market::drive::LedgerError;
 
-use super::{
-    ledger::{ledger_error, refused},
-    recent_verifier::RecentVerifier,
-};
+use super::ledger::{ledger_error, refused};
 use crate::host::{ClientError, NodeClient, codes};
 
 /// Interval and time limit of polls for the proof of an uncertified commit. The caller decides on
 /// further tries.
 const POLL: Duration = Duration::from_millis(100);
 const CERTIFIED_WITHIN: Duration = Duration::from_secs(10);
+
+/// Most remembered signatures, of about 3 kB each. The oldest is forgotten first.
+const SIGNATURES_MAX: usize = 64;
 
 /// Verifies batches. Follows the handovers in proofs, so that later proofs need none.
 pub struct BatchProver {
@@ -118,6 +120,70 @@ impl BatchProver {
     }
 }
 
+/// Verifies the certificate of a commit once for all batches in that commit.
+pub(super) struct RecentVerifier(Mutex<VecDeque<ValidSignature>>);
+
+struct ValidSignature {
+    key: KeyId,
+    message: Vec<u8>,
+    signature: Signature,
+}
+
+impl RecentVerifier {
+    pub(super) const fn new() -> Self {
+        Self(Mutex::new(VecDeque::new()))
+    }
+
+    fn recent(&self) -> MutexGuard<'_, VecDeque<ValidSignature>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Verify for RecentVerifier {
+    fn verify(
+        &self,
+        key: &PublicKey,
+        message: &[u8],
+        signature: &Signature,
+    ) -> Result<(), SignatureError> {
+        let is_same = |valid: &ValidSignature| {
+            valid.key == key.id() && valid.message == message && valid.signature == *signature
+        };
+        if self.recent().iter().any(is_same) {
+            return Ok(());
+        }
+        HostVerifier.verify(key, message, signature)?;
+        let signature = signature.clone();
+        let mut recent = self.recent();
+        recent.truncate(SIGNATURES_MAX - 1);
+        recent.push_front(ValidSignature { key: key.id(), message: message.to_vec(), signature });
+        Ok(())
+    }
+}
+
 fn not_proven(body: BodyId, cause: impl std::fmt::Display) -> LedgerError {
     refused(codes::NOT_PROVEN, &format!("the node's proof of batch {body} does not hold: {cause}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use weft_core::keys::{HostKey, Scheme, Sign as _};
+
+    use super::*;
+
+    #[test]
+    fn a_remembered_signature_holds_for_no_other_key_or_message() {
+        let signers = [1, 2].map(|seed| HostKey::from_seed(Scheme::MlDsa44, &[seed; 32]).unwrap());
+        let signatures = signers.each_ref().map(|signer| signer.sign(b"signed").unwrap());
+        let verifier = RecentVerifier::new();
+        for message in [&b"signed"[..], b"signed", b"other"] {
+            for key in signers.iter().map(HostKey::public_key) {
+                for signature in &signatures {
+                    let expected = HostVerifier.verify(key, message, signature);
+                    assert_eq!(verifier.verify(key, message, signature), expected);
+                }
+            }
+        }
+        assert_eq!(verifier.recent().len(), 2, "each valid signature was verified once");
+    }
 }

@@ -14,10 +14,8 @@ use crate::{
     Applied, Client, Error, GivenGrant, NewGrant, SharedStreams,
     devices::{Feature, Ledger, Session},
     grants::{
-        self, GrantDraft,
-        advice::{note_history, shared_streams, warn_of_no_match},
-        exposure::{GrantEvent, warn_of_public},
-        limit_scope,
+        self, GrantDraft, GrantEvent, limit_scope, note_history, shared_streams, warn_of_no_match,
+        warn_of_public,
     },
     ids::IdKind,
 };

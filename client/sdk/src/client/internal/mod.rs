@@ -13,11 +13,9 @@ mod grants;
 mod live;
 mod market;
 pub mod read;
-mod rights;
 pub mod sales;
 pub mod shop;
 pub mod site;
-mod stamps;
 pub mod tail;
 pub mod wallet;
 

@@ -1,34 +1,36 @@
-//! Internal operations of a site's owner: logins, partners, shares and tokens. Each is one request.
+//! Internal operations of a site's owner: logins, partners, shares, tokens, rights and time stamps.
+//!
+//! Each is one request.
 
-use std::{fs, path::Path};
+use std::fs;
+use std::path::Path;
 
+use serde_json::json;
 use weft_client::host::StreamPattern;
-use weft_core::{codec::Decode as _, keys::PublicKey, time::Time};
-use weft_text::{
-    files::replace_file,
-    labels,
-    parse::{parse_expiry, parse_start},
-};
+use weft_core::codec::Decode as _;
+use weft_core::keys::PublicKey;
+use weft_core::time::Time;
+use weft_text::files::replace_file;
+use weft_text::labels;
+use weft_text::parse::{parse_expiry, parse_start};
 
 use super::Internal;
-pub use crate::site::api::SiteReading;
-use crate::{
-    Error, ErrorKind, NewGrant,
-    account::default_key_file,
-    argument::parse_optional,
-    files::contexts::{Context, Contexts},
-    site::{
-        OWNER_KEY, SiteClient,
-        api::{
-            Changed, CodeRequest, CopyChoice, EndedShares, IssuedCode, IssuedToken, LinkRequest,
-            ListedLogin, ListedPartner, ListedShare, ListedToken, LoginRequest, MemberChange,
-            NamedPorts, NewLink, NewLogin, ShareRequest, SiteStatus, ambiguous_name,
-        },
-        code::SiteCode,
-        credentials::{CredentialKind, EndedCredential, ListedCredential, LoginRole},
-        finder,
-    },
+use crate::account::default_key_file;
+use crate::argument::parse_optional;
+use crate::files::contexts::{Context, Contexts};
+use crate::site::api::{
+    Changed, CodeRequest, CopyChoice, EndedShares, IssuedCode, IssuedToken, LinkRequest,
+    ListedLogin, ListedPartner, ListedShare, ListedToken, LoginRequest, MemberChange, NamedPorts,
+    NewLink, NewLogin, ShareRequest, SiteStatus, ambiguous_name,
 };
+use crate::site::code::SiteCode;
+use crate::site::credentials::{CredentialKind, EndedCredential, ListedCredential, LoginRole};
+use crate::site::rights::DeviceRights;
+use crate::site::stamps::{ExportedStamp, NewAuthority, StampStatus};
+use crate::site::{OWNER_KEY, SiteClient, finder};
+use crate::{Error, ErrorKind, NewGrant};
+
+pub use crate::site::api::SiteReading;
 
 /// The result of [`Internal::log_in`].
 pub struct SavedLogin {
@@ -365,6 +367,59 @@ impl Internal<'_> {
         {
             self.client.notes.note(&format!("note: {}", error.cause()));
         }
+    }
+
+    pub async fn device_rights(&self, name: &str) -> Result<DeviceRights, Error> {
+        self.require_site()?.get(&["devices", name, "rights"]).await
+    }
+
+    /// The rights of a device whose token is in force already, so that a failure is only a warning.
+    /// `None` if they are unknown, also without a site and at a site that lacks the route.
+    pub async fn known_rights(&self, name: &str) -> Option<DeviceRights> {
+        self.site()?;
+        let found = self.device_rights(name).await;
+        if let Err(error) = &found
+            && error.kind() != ErrorKind::NotFound
+        {
+            let warning = format!("warning: the rights of {name} are unknown: {}", error.cause());
+            self.client.notes.note(&warning);
+        }
+        found.ok()
+    }
+
+    /// Extends `rights` to the device, and returns all of its rights. Only the owner may do that.
+    pub async fn inherit_rights(
+        &self,
+        name: &str,
+        rights: &DeviceRights,
+    ) -> Result<DeviceRights, Error> {
+        self.require_site()?.post(&["devices", name, "rights"], rights).await
+    }
+
+    pub async fn stamp_status(&self) -> Result<StampStatus, Error> {
+        self.require_site()?.get(&["stamps"]).await
+    }
+
+    /// Also gets the first stamp. `certificates` are in PEM.
+    pub async fn set_stamp_authority(
+        &self,
+        url: String,
+        certificates: Option<String>,
+    ) -> Result<StampStatus, Error> {
+        self.require_site()?.post(&["stamp-authority"], &NewAuthority { url, certificates }).await
+    }
+
+    pub async fn remove_stamp_authority(&self) -> Result<StampStatus, Error> {
+        self.require_site()?.delete(&["stamp-authority"], &[]).await
+    }
+
+    pub async fn stamp_now(&self) -> Result<StampStatus, Error> {
+        self.require_site()?.post(&["stamps"], &json!({})).await
+    }
+
+    /// The first stamp from the time `since` on, or else the newest one.
+    pub async fn export_stamp(&self, since: Option<u64>) -> Result<ExportedStamp, Error> {
+        self.require_site()?.export_stamp(since).await
     }
 
     pub(super) fn noted<T>(&self, changed: Changed<T>) -> T {

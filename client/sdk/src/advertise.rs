@@ -5,30 +5,25 @@
 //! Invariants: a socket on loopback gives a warning, unless the whole network is on this machine.
 //! Only services that authenticate and encrypt listen for partners without being told to.
 
-mod host;
-#[cfg(test)]
-mod tests;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::str::FromStr;
+use std::sync::LazyLock;
+use std::time::Duration;
+use std::{env, fmt};
 
-use std::{
-    env,
-    net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
-    sync::LazyLock,
-    time::Duration,
-};
-
-use weft_client::host::{DEFAULT_NODES, FixedPeer, NodeClient, market::SellerEndpoint};
-use weft_core::{address::NetworkKind, market::terms::REACH_MAX, message::PeerAddress};
+use tokio::net::lookup_host;
+use weft_client::host::market::SellerEndpoint;
+use weft_client::host::{DEFAULT_NODES, FixedPeer, NodeClient};
+use weft_core::address::NetworkKind;
+use weft_core::market::terms::REACH_MAX;
+use weft_core::message::PeerAddress;
 use weft_text::format::quote;
 
-use self::host::{is_local, is_local_ip};
-use crate::{
-    Error, Notes,
-    argument::{ADVERTISE, LISTEN},
-    files::contexts,
-    site::{SiteClient, api::SiteStatus},
-};
-
-pub use self::host::Host;
+use crate::argument::{ADVERTISE, LISTEN};
+use crate::files::contexts;
+use crate::site::SiteClient;
+use crate::site::api::SiteStatus;
+use crate::{Error, Notes};
 
 /// Variable with the advertised host. It wins over the context.
 pub const VARIABLE: &str = "WEFT_ADVERTISE";
@@ -43,6 +38,9 @@ pub const PROBE_TIME: Duration = Duration::from_secs(2);
 const SET_HOST: &str = "save the name or IP address of this machine with `weft context save NAME \
                         --advertise HOST`, or set WEFT_ADVERTISE";
 const SET_SITE_HOST: &str = "start the site with `weft up --host HOST`, or set WEFT_ADVERTISE";
+
+/// Maximum length of a name in the DNS.
+const NAME_BYTES_MAX: usize = 253;
 
 /// Selects the sockets of services, and their addresses for partners.
 #[derive(Clone, Debug)]
@@ -285,6 +283,70 @@ pub fn without_login(url: &str) -> String {
     format!("{scheme}://{host}{rest}")
 }
 
+/// A name in lower case, or an IP address; IPv6 in brackets. Never an unspecified address.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Host(String);
+
+impl Host {
+    pub fn is_ipv6(&self) -> bool {
+        self.0.starts_with('[')
+    }
+
+    /// Whether the host means another machine on each machine.
+    pub fn is_local(&self) -> bool {
+        is_local(&self.0)
+    }
+
+    /// The addresses for other machines, in a fixed order with IPv4 first. Omits loopback, to which
+    /// many systems resolve their own name.
+    async fn resolve(&self, port: u16) -> Vec<SocketAddr> {
+        let found = lookup_host(format!("{self}:{port}")).await.into_iter().flatten();
+        let mut addresses = Vec::from_iter(found.filter(|address| !is_local_ip(address.ip())));
+        addresses.sort_unstable();
+        addresses.dedup();
+        addresses
+    }
+}
+
+/// Whether a name or an IP address leads only to the machine that uses it.
+fn is_local(host: &str) -> bool {
+    let name = host.trim_end_matches('.');
+    parse_ip(host).map_or(name == "localhost" || name.ends_with(".localhost"), is_local_ip)
+}
+
+fn is_local_ip(ip: IpAddr) -> bool {
+    let ip = ip.to_canonical();
+    ip.is_loopback() || ip.is_unspecified()
+}
+
+fn parse_ip(text: &str) -> Option<IpAddr> {
+    text.trim_matches(['[', ']']).parse().ok()
+}
+
+impl FromStr for Host {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        let text = text.trim();
+        let is_name = text.len() <= NAME_BYTES_MAX
+            && text.contains(|c: char| c.is_ascii_alphabetic())
+            && text.chars().all(|c| c.is_ascii_alphanumeric() || "-._".contains(c));
+        match parse_ip(text).map(|ip| ip.to_canonical()) {
+            Some(ip) if ip.is_unspecified() => Err("expected an address that others can reach"),
+            Some(IpAddr::V6(ip)) => Ok(Self(format!("[{ip}]"))),
+            Some(ip) => Ok(Self(ip.to_string())),
+            None if is_name => Ok(Self(text.to_ascii_lowercase())),
+            None => Err("expected a name or an IP address without a port, such as a.example"),
+        }
+    }
+}
+
+impl fmt::Display for Host {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
 /// A normalized URL without its login.
 struct UrlParts<'a> {
     scheme: &'a str,
@@ -305,5 +367,94 @@ impl<'a> UrlParts<'a> {
         };
         let (host, rest) = place.split_at(end.unwrap_or(place.len()));
         Self { scheme, host, rest }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::cell::RefCell;
+
+    use weft_core::digest::NodeId;
+
+    use super::*;
+    use crate::Note;
+
+    const LOCAL: &str = "http://127.0.0.1:4811";
+
+    thread_local!(static NOTES: RefCell<String> = const { RefCell::new(String::new()) });
+
+    fn advertiser(host: Option<&str>, node: &str, kind: NetworkKind) -> Advertiser {
+        fn keep(note: Note<'_>) {
+            NOTES.with_borrow_mut(|notes| notes.push_str(note.text));
+        }
+        Advertiser::new(host, &NodeClient::new(node).unwrap(), kind, Notes::to(&keep)).unwrap()
+    }
+
+    #[test]
+    fn an_endpoint_that_partners_cannot_reach_warns_on_a_real_network() {
+        use NetworkKind::{Public, Test};
+        for (host, node, kind, listen, place, step) in [
+            (None, LOCAL, Test, "127.0.0.1:7", "127.0.0.1:7", None),
+            (None, LOCAL, Public, "127.0.0.1:7", "127.0.0.1:7", Some("--listen 0.0.0.0:7")),
+            (None, "http://a.example", Test, "0.0.0.0:7", "127.0.0.1:7", Some("--advertise")),
+            (None, LOCAL, Public, "192.0.2.1:7", "192.0.2.1:7", None),
+            (Some("localhost"), LOCAL, Public, "[::]:7", "127.0.0.1:7", Some("--advertise")),
+            (Some("A.example"), LOCAL, Test, "10.0.0.1:7", "a.example:7", None),
+            (Some("a.example"), LOCAL, Test, "127.0.0.1:7", "a.example:7", Some("0.0.0.0:7")),
+            (Some("fd00::1"), LOCAL, Test, "0.0.0.0:7", "[fd00::1]:7", Some("'[::]:7'")),
+            (Some("fd00::1"), LOCAL, Public, "[::]:7", "[fd00::1]:7", None),
+        ] {
+            let socket = PeerAddress { id: NodeId([7; 32]), address: listen.parse().unwrap() };
+            let endpoint = advertiser(host, node, kind).reader_endpoint(socket);
+            assert_eq!(format!("{}:{}", endpoint.host, endpoint.port), place);
+            let notes = NOTES.take();
+            assert!(
+                step.map_or(notes.is_empty(), |step| notes.contains(step)),
+                "{listen}: {notes}"
+            );
+        }
+    }
+
+    #[tokio::test]
+    async fn services_listen_in_the_family_of_the_host() {
+        for (host, listen) in [
+            (None, "127.0.0.1:4812"),
+            (Some("192.0.2.1"), "0.0.0.0:4812"),
+            (Some("fd00::1"), "[::]:4812"),
+        ] {
+            let advertiser = advertiser(host, LOCAL, NetworkKind::Public);
+            assert_eq!(advertiser.listen(SELLER).await.to_string(), listen);
+        }
+    }
+
+    #[tokio::test]
+    async fn an_offer_has_the_advertised_address_with_the_port_of_the_socket() {
+        let bound = "0.0.0.0:7".parse().unwrap();
+        let behind_nat = advertiser(Some("192.0.2.1"), LOCAL, NetworkKind::Public);
+        assert_eq!(
+            behind_nat.offer_addresses(bound).await.unwrap(),
+            ["192.0.2.1:7".parse().unwrap()]
+        );
+        let without_ipv4 = advertiser(Some("fd00::1"), LOCAL, NetworkKind::Test);
+        assert!(without_ipv4.offer_addresses(bound).await.is_err());
+    }
+
+    #[tokio::test]
+    async fn a_line_has_no_password_and_no_node_that_is_local_to_its_sender() {
+        for (url, kind, line) in [
+            (
+                "https://u:secret@a.example/b@c",
+                NetworkKind::Public,
+                "x --node https://a.example/b@c",
+            ),
+            ("http://[fd00::1]:7", NetworkKind::Public, "x --node 'http://[fd00::1]:7'"),
+            ("http://127.0.0.1:7", NetworkKind::Test, "x --node http://127.0.0.1:7"),
+            (LOCAL, NetworkKind::Test, "x"),
+            ("http://[::1]:7", NetworkKind::Public, "x"),
+        ] {
+            let node = NodeClient::new(url).unwrap();
+            assert_eq!(advertiser(None, url, kind).with_node(&node, "x").await, line);
+        }
+        assert!(NOTES.take().contains("partners cannot reach http://[::1]:7"));
     }
 }
