@@ -4,7 +4,6 @@
 //! system clock therefore neither delays timers nor fires them all at once. This clock only
 //! measures durations: each time that leaves the node comes from [`WallClock`].
 
-mod ledger_offset;
 mod step_rule;
 mod wall;
 

@@ -4,56 +4,54 @@ pub(crate) mod expiries;
 mod keys;
 pub(super) mod ledger_state;
 pub(super) mod retention;
-pub(super) mod wait;
 
-use std::{
-    any::Any,
-    sync::{Arc, OnceLock},
-    time::{Duration, Instant},
-};
+use std::any::Any;
+use std::sync::{Arc, OnceLock};
+use std::time::{Duration, Instant};
 
 use axum::http::StatusCode;
-use tokio::{
-    sync::{Semaphore, watch},
-    task::spawn_blocking,
-};
-use weft_client::host::Currency;
-use weft_core::{
-    address::Address,
-    digest::{NodeId, TxId},
-    genesis::Genesis,
-    machine::{By, Input, Status, SubmitRefusal},
-    time::Span,
-    units::CommitIndex,
-};
+use serde::Deserialize;
+use tokio::sync::broadcast::error::RecvError;
+use tokio::sync::{Semaphore, broadcast, watch};
+use tokio::task::spawn_blocking;
+use tokio::time::timeout_at;
+use weft_client::host::{Currency, TxStatus};
+use weft_core::address::Address;
+use weft_core::digest::{BodyId, NodeId, TxId};
+use weft_core::genesis::Genesis;
+use weft_core::machine::{By, Input, Status, SubmitRefusal};
+use weft_core::time::Span;
+use weft_core::units::CommitIndex;
 use weft_net::Net;
 use weft_storage::{Store, read_for_client};
 
-use crate::{
-    api::{
-        http::problem::{ApiResult, Problem},
-        services::{
-            authenticator::Authenticator, authenticity::ListFilter, body_locks::BodyLocks,
-            final_bodies::FinalBodies, market::MarketServices, operator::OperatorAuth,
-            private_series::PrivateSeries, proof_of_work::WorkPool, purchases::Purchases,
-            quota::Quota, visitors::VisitorBudget,
-        },
-        views::tx_status::AsOf,
-    },
-    clock::{Clock, WallClock},
-    ops::{
-        config::{ApiConfig, HistoryUrl, MachineConfig},
-        health::{COMMIT_PAUSE_MAX, SITE_COMMIT_PAUSE_MAX, StopCause},
-        metrics::Metrics,
-        retention::DiskMonitor,
-    },
-    pipeline::{
-        activity::MachineActivity, checks::Checks, feed::Feed, indexer::IndexHandle, queue::Queue,
-        split_link::SplitLink, submit::Submitter,
-    },
-    recent::Recent,
-    stop::StopSignal,
-};
+use crate::api::http::problem::{ApiResult, Problem};
+use crate::api::services::authenticator::Authenticator;
+use crate::api::services::authenticity::ListFilter;
+use crate::api::services::body_locks::BodyLocks;
+use crate::api::services::final_bodies::FinalBodies;
+use crate::api::services::market::MarketServices;
+use crate::api::services::operator::OperatorAuth;
+use crate::api::services::private_series::PrivateSeries;
+use crate::api::services::proof_of_work::WorkPool;
+use crate::api::services::purchases::Purchases;
+use crate::api::services::quota::Quota;
+use crate::api::services::visitors::VisitorBudget;
+use crate::api::views::tx_status::{AsOf, lacks_compute_budget};
+use crate::clock::{Clock, WallClock};
+use crate::ops::config::{ApiConfig, HistoryUrl, MachineConfig};
+use crate::ops::health::{COMMIT_PAUSE_MAX, SITE_COMMIT_PAUSE_MAX, StopCause};
+use crate::ops::metrics::Metrics;
+use crate::ops::retention::DiskMonitor;
+use crate::pipeline::activity::MachineActivity;
+use crate::pipeline::checks::Checks;
+use crate::pipeline::feed::{Feed, Finality};
+use crate::pipeline::indexer::IndexHandle;
+use crate::pipeline::queue::Queue;
+use crate::pipeline::split_link::SplitLink;
+use crate::pipeline::submit::Submitter;
+use crate::recent::Recent;
+use crate::stop::StopSignal;
 
 /// State of the node that the handlers read.
 pub(crate) struct Api {
@@ -216,6 +214,29 @@ impl Api {
         Ok(*answer.downcast().expect("the answer has the type that `read` returns"))
     }
 
+    /// Waits until a body has its outcome, needs another attachment, or the deadline passes.
+    /// Returns its status.
+    pub(crate) async fn await_outcome(
+        &self,
+        body: BodyId,
+        finals: &mut FinalityWait,
+    ) -> ApiResult<TxStatus> {
+        loop {
+            let as_of = self.as_of();
+            let tx_status = self.read(move |store| {
+                let attachments = store.attachments(&body);
+                (!attachments.is_empty(), as_of.body_status(store, &attachments))
+            });
+            let (is_here, tx_status) = tx_status.await?;
+            // The node attaches a body again that lacked compute budget.
+            let needs_client = tx_status.needs_attachment() && !lacks_compute_budget(&tx_status);
+            let done = !is_here || tx_status.is_settled() || needs_client;
+            if done || finals.next(&body).await.is_none() {
+                return Ok(tx_status);
+            }
+        }
+    }
+
     /// Not generic, because each type of task would get its own copy of tokio's task code.
     async fn read_boxed(&self, read: BoxedRead) -> ApiResult<Box<dyn Any + Send>> {
         let store = self.checks.store.clone();
@@ -224,5 +245,56 @@ impl Api {
         answer.map_err(|error| {
             Problem::new(StatusCode::SERVICE_UNAVAILABLE, "store", error.to_string())
         })
+    }
+}
+
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
+pub(crate) struct WaitParams {
+    /// `attached` (default): respond once the body is on disk. `committed`: respond once the body
+    /// has an outcome, or without one after some 20 s.
+    #[cfg_attr(test, param(inline))]
+    pub(crate) wait: Option<Wait>,
+}
+
+/// The state to wait for.
+#[derive(Clone, Copy, PartialEq, Eq, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Wait {
+    /// Stored on disk at this node.
+    Attached,
+    /// Ordered by a commit, with an outcome.
+    Committed,
+}
+
+/// A subscription to finality events, and the deadline of the wait.
+pub(crate) struct FinalityWait {
+    events: broadcast::Receiver<Finality>,
+    until: Instant,
+}
+
+impl FinalityWait {
+    /// Starts the wait if the client asked for an outcome.
+    pub(crate) fn begin(api: &Api, wait: Option<Wait>) -> Option<Self> {
+        let patience = Duration::from_millis(api.config.submit_timeout_ms);
+        let wanted = wait == Some(Wait::Committed);
+        wanted.then(|| Self { events: api.feed.finality(), until: Instant::now() + patience })
+    }
+
+    /// Waits for an event that may concern `body`. Returns `None` after the deadline.
+    async fn next(&mut self, body: &BodyId) -> Option<()> {
+        loop {
+            let event = timeout_at(self.until.into(), self.events.recv()).await.ok()?;
+            match event {
+                Ok(Finality::Committed { leaves, .. }) => {
+                    if leaves.iter().any(|leaf| leaf.body == *body) {
+                        return Some(());
+                    }
+                }
+                Ok(Finality::Stale(_)) | Err(RecvError::Lagged(_)) => return Some(()),
+                Err(RecvError::Closed) => return None,
+            }
+        }
     }
 }

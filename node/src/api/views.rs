@@ -3,7 +3,6 @@
 //! Ids are 64 lower-case hexadecimal digits, positions are decimal strings, and times are
 //! milliseconds since the Unix epoch.
 
-mod agreement;
 pub(super) mod device;
 pub(super) mod governance;
 pub(super) mod market;

@@ -4,21 +4,22 @@
 //! time before the step, so that the node continues to sign and nothing expires early.
 //!
 //! Invariant: a refusal is in the file `clock.toml` before anybody learns of it.
+//!
+//! The ledger offset is a lasting difference between the times of new commits and the node's time.
+//!
+//! The first commits after a halt or a clock step have the time of older checkpoints, so a
+//! difference counts only if it lasts.
 
-use std::{
-    fs,
-    io::{self, ErrorKind},
-    path::{Path, PathBuf},
-    sync::Mutex,
-};
+use std::fs;
+use std::io::{self, ErrorKind};
+use std::path::{Path, PathBuf};
+use std::sync::Mutex;
 
+use weft_client::host::CLOCK_DIFFERENCE_MAX;
 use weft_core::time::{Span, Time};
 
-use super::{
-    Clock,
-    ledger_offset::LedgerOffset,
-    step_rule::{Refusal, STEP_MAX, STEP_MIN_MS, Sample, StepRule},
-};
+use super::Clock;
+use super::step_rule::{Refusal, STEP_MAX, STEP_MIN_MS, Sample, StepRule};
 use crate::lock::lock;
 
 const FILE: &str = "clock.toml";
@@ -26,6 +27,9 @@ const FILE: &str = "clock.toml";
 const SAVE_PERIOD: Span = Span::from_secs(60);
 /// Largest difference between the system clock and the time that a confirmation names.
 const CONFIRMATION_AGE_MAX: Span = Span::from_secs(600);
+
+/// Time for which all commits must differ.
+const LASTING: Span = Span::from_secs(10);
 
 /// The clocks of a node at one instant.
 #[derive(Clone, Copy, Debug, Default)]
@@ -162,6 +166,26 @@ impl WallClock {
     }
 }
 
+#[derive(Debug, Default)]
+pub(super) struct LedgerOffset {
+    /// Steady time of the first commit that differed.
+    since: Option<Time>,
+    /// How far the ledger time is ahead, in milliseconds; 0 without a lasting difference.
+    pub(super) lasting_ms: i64,
+}
+
+impl LedgerOffset {
+    /// Notes a commit with the time `ledger`, which the node executed at its time `own`.
+    fn note(&mut self, ledger: Time, own: Time, steady: Time) {
+        let offset_ms = ledger.as_millis().checked_signed_diff(own.as_millis()).unwrap_or(i64::MAX);
+        if u128::from(offset_ms.unsigned_abs()) <= CLOCK_DIFFERENCE_MAX.as_millis() {
+            *self = Self::default();
+        } else if steady.since(*self.since.get_or_insert(steady)) >= LASTING {
+            self.lasting_ms = offset_ms;
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -177,5 +201,16 @@ mod tests {
         assert!(wall.read().refusal_text().is_some());
         assert!(wall.accept(at(20_003)).unwrap().refusal_text().is_none());
         assert!(wall.now() >= at(20_003) && !dir.path().join(FILE).exists());
+    }
+
+    #[test]
+    fn only_a_lasting_difference_counts() {
+        let (mut offset, at) = (LedgerOffset::default(), |s: u64| Time::from_millis(s * 1_000));
+        let commits = [(0, 100), (101, 101), (50, 111), (60, 121), (200, 122), (123, 123)];
+        let seen = commits.map(|(ledger, own)| {
+            offset.note(at(ledger), at(own), at(own));
+            offset.lasting_ms / 1_000
+        });
+        assert_eq!(seen, [0, 0, 0, -61, 78, 0]);
     }
 }

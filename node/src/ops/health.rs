@@ -2,23 +2,20 @@
 //!
 //! Invariant: each failed check names the cause and the next step.
 
-mod clock;
-mod progress;
-mod validator;
-
 use weft_client::host::{Readiness, ReadinessCheck as Check};
-use weft_core::{
-    committee::{Author, Committee},
-    digest::NodeId,
-    machine::{SplitStatus, Status, SubmissionStatus},
-    time::{Span, Time},
-    units::CommitIndex,
+use weft_core::committee::{Author, Committee};
+use weft_core::digest::NodeId;
+use weft_core::machine::{
+    By, Signing, SplitStatus, Status, SubmissionStatus, SyncStatus, WaitsFor,
 };
+use weft_core::time::{Span, Time};
+use weft_core::units::CommitIndex;
 use weft_storage::{Stats, StoreError};
 
-use self::progress::sync_progress;
-use super::{history, peer_check::describe_wait, split};
+use super::peer_check::describe_wait;
+use super::{history, split};
 use crate::clock::ClockState;
+use crate::ops::peer_check::describe_missing_chain;
 
 /// Longest time to handle one group of inputs before the machine counts as hanging.
 const GROUP_TIME_MAX: Span = Span::from_secs(10);
@@ -351,6 +348,124 @@ impl HealthSnapshot<'_> {
              disk; /v1/evidence has the proof"
         );
         Check::passed("evidence", detail)
+    }
+
+    /// A ledger time that is ahead passes with its next step: after a clock was set back, only
+    /// waiting helps, and a load balancer must not remove all nodes meanwhile.
+    fn clock(&self) -> Check {
+        if let Some(refusal) = self.clocks.refusal_text() {
+            return Check::failed("clock", refusal);
+        }
+        let offset_ms = self.clocks.ledger_offset_ms;
+        let seconds = offset_ms.unsigned_abs() / 1_000;
+        if offset_ms > 0 {
+            let detail = format!(
+                "the ledger time is {seconds} s ahead of the system clock; synchronize the clock \
+                 by NTP; if it is right, the ledger time stands still until the clock reaches it"
+            );
+            return Check::passed("clock", detail);
+        }
+        // The checks `sync` and `finality` report old commits.
+        let is_current = self.status.sync.is_none()
+            && self.behind().is_none()
+            && self.now.since(self.committed_at) <= self.commit_pause_max;
+        if offset_ms < 0 && is_current {
+            let detail = format!(
+                "the ledger time is {seconds} s behind the system clock; synchronize the clock by \
+                 NTP; if it is right, check /readyz of the validators"
+            );
+            return Check::failed("clock", detail);
+        }
+        Check::passed("clock", "the node follows the system clock")
+    }
+
+    fn validator(&self) -> Check {
+        if let Some(wait) = describe_wait(&self.submissions)
+            && self.status.signing != Signing::Alarmed
+        {
+            return Check::failed("validator", wait);
+        }
+        match self.status.signing {
+            Signing::Follower => Check::passed(
+                "validator",
+                "not a validator: this node's key is not in the committee",
+            ),
+            Signing::Asking { .. } | Signing::Observer if self.submissions.awaits_epoch => {
+                let detail = "signing paused: the disk lacked rounds that this validator signed; \
+                              a new epoch starts 30 s after the last data from a peer; keep the \
+                              peers running";
+                Check::failed("validator", detail)
+            }
+            Signing::Active => Check::passed("validator", "signs checkpoints"),
+            Signing::Asking { .. } if self.split.has_stopped => Check::failed(
+                "validator",
+                "signing paused: other validators report a recovery; see the check `recovery`",
+            ),
+            Signing::Asking { .. } if self.split.is_asking => {
+                Check::failed("validator", split::ASKING)
+            }
+            Signing::Asking { .. } if self.is_starting_epoch() => {
+                Check::passed("validator", "starts a new epoch")
+            }
+            Signing::Asking { answered, quorum } => {
+                let detail = format!(
+                    "recovering its last signed round from the other validators: {answered} of \
+                     {quorum} needed answers; start the others and let UDP reach them, then \
+                     signing resumes"
+                );
+                Check::failed("validator", detail)
+            }
+            Signing::Observer if self.submissions.lacks_chain => {
+                Check::failed("validator", describe_missing_chain(&self.submissions))
+            }
+            Signing::Observer => {
+                let detail = match self.status.signs_from {
+                    None => "signing paused: the disk lacks checkpoints that this validator \
+                             signed; start all other validators and let UDP reach them, then \
+                             signing resumes"
+                        .to_owned(),
+                    Some(from) => format!(
+                        "signing paused: the disk lacks checkpoints that this validator signed; \
+                         signing resumes at round {}, the committee is at round {}; wait, and \
+                         restart no other validator meanwhile",
+                        from.count(),
+                        self.status.round.count()
+                    ),
+                };
+                Check::failed("validator", detail)
+            }
+            Signing::Alarmed => {
+                let detail = "consensus safety violation: validator stopped signing; do not \
+                              restart the node, keep its data directory and log, and tell the \
+                              other operators";
+                Check::failed("validator", detail)
+            }
+        }
+    }
+}
+
+/// Progress of state sync, and the reason for a pause.
+fn sync_progress(sync: &SyncStatus, now: Time) -> String {
+    let SyncStatus { by, at, to, parts, waits_for, .. } = sync;
+    let waits_for = match waits_for {
+        WaitsFor::Answers => "waiting for peers to answer".into(),
+        WaitsFor::Disk => "waiting for the disk".into(),
+        WaitsFor::Offer => "waiting for a peer that offers a snapshot".into(),
+        WaitsFor::Commits(index) => {
+            format!("no connected peer has commit {index}: connect to an archive node")
+        }
+        WaitsFor::Snapshot(index) => format!("no connected peer has the snapshot of {index}"),
+    };
+    if *to == *at && *parts == 0 {
+        return format!("syncing from commit {at}; {waits_for}");
+    }
+    let speed = sync.commits_per_second(now);
+    let done = format!("at commit {at} of {to}, {speed} commits/s");
+    match by {
+        By::Commits => format!("syncing commit by commit: {done}; {waits_for}"),
+        By::Snapshot => {
+            format!("syncing from a snapshot: {parts} ledger parts missing, {done}; {waits_for}")
+        }
     }
 }
 

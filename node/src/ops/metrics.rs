@@ -3,49 +3,69 @@
 //! One registry per node, so that several nodes can run in one process. Names are
 //! `weft_<quantity>_<unit>`; counters end in `_total`. All label values come from the code: no
 //! input from clients or peers becomes a label.
+//!
+//! Each series of an error counter starts at zero, so that `rate` sees its first event.
 
 mod disk;
-mod errors;
 mod expanded_keys;
 mod gauges;
 mod links;
 mod open_files;
 mod time;
 
-use std::{
-    fmt,
-    sync::Mutex,
-    time::{Duration, Instant},
-};
+use std::fmt;
+use std::sync::Mutex;
+use std::time::{Duration, Instant};
 
-use prometheus_client::{
-    encoding::{EncodeLabelSet, text},
-    metrics::{
-        counter::Counter,
-        family::Family,
-        gauge::Gauge,
-        histogram::{Histogram, exponential_buckets},
-    },
-    registry::Registry,
-};
-use weft_core::{
-    commit::Leaf,
-    digest::TxId,
-    machine::{Fault, Input, Signing, Source},
-    message::Message,
-    time::Time,
-};
+use prometheus_client::encoding::{EncodeLabelSet, text};
+use prometheus_client::metrics::counter::Counter;
+use prometheus_client::metrics::family::Family;
+use prometheus_client::metrics::gauge::Gauge;
+use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
+use prometheus_client::registry::Registry;
+use weft_core::commit::Leaf;
+use weft_core::digest::TxId;
+use weft_core::machine::{Fault, Input, Signing, Source};
+use weft_core::message::Message;
+use weft_core::time::Time;
+
+use self::gauges::GaugeMetrics;
+use crate::lock::lock;
+use crate::ops::throughput::{Throughput, ThroughputSample, ThroughputView};
+use crate::recent::Recent;
 
 pub(crate) use self::gauges::Gauges;
-use self::{errors::fault_kind, gauges::GaugeMetrics};
-use crate::{
-    lock::lock,
-    ops::throughput::{Throughput, ThroughputSample, ThroughputView},
-    recent::Recent,
-};
 
 /// Transactions per generation whose attachment time is remembered: more than are unordered.
 const AGES_MAX: usize = 1 << 16;
+
+/// Reasons for which a transaction of any source fails its checks.
+const REFUSALS: [&str; 9] =
+    ["too_long", "malformed", "network", "scheme", "anchor", "work", "key", "seal", "proof"];
+
+/// Further reasons for local submissions.
+const LOCAL_REFUSALS: [&str; 7] = [
+    "unknown_parent",
+    "unknown_key",
+    "behind",
+    "anchor_order",
+    "enough_attachments",
+    "crowded",
+    "disk_full",
+];
+
+/// The values of [`fault_kind`].
+const FAULTS: [&str; 9] = [
+    "malformed",
+    "oversized",
+    "misplaced",
+    "refused",
+    "bad_checkpoint",
+    "unwanted_key",
+    "too_many_requests",
+    "empty_answer",
+    "bad_answer",
+];
 
 /// The label `kind`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
@@ -259,6 +279,18 @@ impl Metrics {
         text::encode(&mut out, &lock(&self.registry)).expect("a string takes any text");
         out
     }
+
+    fn create_error_series(&self) {
+        for kind in FAULTS {
+            self.faults.get_or_create(&Kind { kind }).inc_by(0);
+        }
+        let checked = ["local", "gossip", "answer"].map(|source| (source, REFUSALS.as_slice()));
+        for (source, reasons) in checked.into_iter().chain([("local", LOCAL_REFUSALS.as_slice())]) {
+            for reason in reasons {
+                self.refusals.get_or_create(&RefusalLabels { source, reason }).inc_by(0);
+            }
+        }
+    }
 }
 
 /// Label of the source of a transaction.
@@ -302,11 +334,26 @@ const fn input_kind(input: &Input) -> &'static str {
     }
 }
 
+const fn fault_kind(fault: &Fault) -> &'static str {
+    match fault {
+        Fault::Malformed(_) => "malformed",
+        Fault::Oversized { .. } => "oversized",
+        Fault::Misplaced { .. } => "misplaced",
+        Fault::Refused(_) => "refused",
+        Fault::BadCheckpoint(_) => "bad_checkpoint",
+        Fault::UnwantedKey => "unwanted_key",
+        Fault::TooManyRequests { .. } => "too_many_requests",
+        Fault::EmptyAnswer => "empty_answer",
+        Fault::BadAnswer => "bad_answer",
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
+    use crate::ops::metrics::Gauges;
 
     const DASHBOARD: &str =
         include_str!(concat!(env!("CARGO_MANIFEST_DIR"), "/../deploy/grafana/weft.json"));
@@ -354,5 +401,12 @@ mod tests {
         let named: BTreeSet<&str> = named.filter(|name| !name.is_empty()).collect();
         assert!(named.len() > 8, "the file was read: {named:?}");
         assert!(named.is_subset(&kinds), "{:?} do not exist", named.difference(&kinds));
+    }
+
+    #[test]
+    fn error_counters_are_zero_before_the_first_event() {
+        let text = Metrics::new("0").encode(&Gauges::default());
+        assert!(text.contains("weft_faults_total{kind=\"bad_answer\"} 0\n"));
+        assert!(text.contains("weft_refusals_total{source=\"gossip\",reason=\"seal\"} 0\n"));
     }
 }

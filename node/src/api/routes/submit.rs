@@ -28,22 +28,13 @@ use weft_tls::Client;
 
 use super::table::{Routes, routes};
 use crate::{
-    api::{
-        context::{
-            Api, SharedApi,
-            wait::{FinalityWait, WaitParams},
-        },
-        http::{
-            params::{Octets, Params},
-            problem::{ApiResult, Problem},
-        },
-        services::{
-            proof_of_work::{PoolFull, random},
-            pruned::{is_body_pruned, is_consumer_pruned},
-            visitors::Visitor,
-        },
-        views::Submitted,
-    },
+    api::context::{Api, FinalityWait, SharedApi, WaitParams},
+    api::http::params::{Octets, Params},
+    api::http::problem::{ApiResult, Problem},
+    api::services::proof_of_work::{PoolFull, random},
+    api::services::pruned::{is_body_pruned, is_consumer_pruned},
+    api::services::visitors::Visitor,
+    api::views::Submitted,
     pipeline::submit::Pending,
 };
 

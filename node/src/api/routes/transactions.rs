@@ -20,24 +20,15 @@ use weft_core::{
 use weft_storage::Store;
 
 use super::table::{Routes, routes};
-use crate::api::{
-    context::{
-        Api, SharedApi,
-        wait::{FinalityWait, WaitParams},
-    },
-    http::{
-        ClientProtocol,
-        params::{Cursor, Paging, Params, Segment, page},
-        problem::{ApiResult, Problem},
-    },
-    services::{
-        authenticity::{authenticate, stored_body},
-        members::{Located, locate_body, locate_transaction},
-        pruned::{is_body_pruned, is_transaction_pruned},
-        reader::Reader,
-    },
-    views::TransactionView,
-};
+use crate::api::context::{Api, FinalityWait, SharedApi, WaitParams};
+use crate::api::http::ClientProtocol;
+use crate::api::http::params::{Cursor, Paging, Params, Segment, page};
+use crate::api::http::problem::{ApiResult, Problem};
+use crate::api::services::authenticity::{authenticate, stored_body};
+use crate::api::services::members::{Located, locate_body, locate_transaction};
+use crate::api::services::pruned::{is_body_pruned, is_transaction_pruned};
+use crate::api::services::reader::Reader;
+use crate::api::views::TransactionView;
 
 const OCTETS: &str = "application/octet-stream";
 

@@ -1,27 +1,24 @@
 //! JSON representation of payloads, by kind.
+//!
+//! A reading for an agreement is shown as a reading.
 
 use serde::Serialize;
 use weft_client::host::{ChannelTerms, OfferTerms, TransferOutput, describe_operation};
-use weft_core::{
-    address::NetworkKind,
-    machine::LogEntry,
-    tx::{self, Body, CallInput, Payload, Transfer},
-};
+use weft_core::address::NetworkKind;
+use weft_core::digest::ModuleId;
+use weft_core::machine::LogEntry;
+use weft_core::tx::{self, Body, CallInput, Payload, Transfer};
 
-use super::{
-    Content,
-    agreement::AgreementPayload,
-    device::{DevicePayload, RecoveryPayload},
-    governance::{ApprovalPayload, ProposalPayload},
-    market::{
-        ChannelReference, ClaimPayload, ClosePayload, OfferReference, TopUpPayload, channel_terms,
-        offer_terms,
-    },
-    operation::{
-        BundlePayload, CountPayload, DescribedOfferPayload, OfferUpdatePayload, SelectorPayload,
-    },
-    text_or_hex,
+use super::device::{DevicePayload, RecoveryPayload};
+use super::governance::{ApprovalPayload, ProposalPayload};
+use super::market::{
+    ChannelReference, ClaimPayload, ClosePayload, OfferReference, TopUpPayload, channel_terms,
+    offer_terms,
 };
+use super::operation::{
+    BundlePayload, CountPayload, DescribedOfferPayload, OfferUpdatePayload, SelectorPayload,
+};
+use super::{Content, text_or_hex};
 
 /// Payload of a body.
 #[derive(Debug, Serialize)]
@@ -228,4 +225,40 @@ pub(crate) struct NextKey {
     key: String,
     /// Signature scheme.
     scheme: &'static str,
+}
+
+/// Operation on a module or an agreement.
+#[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub(crate) struct AgreementPayload {
+    /// The operation in one line, for people.
+    summary: String,
+    /// Id of the agreement.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    agreement: Option<String>,
+    /// Id of the published or proposed module.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    module: Option<String>,
+    /// Declared fuel.
+    fuel: u32,
+}
+
+impl AgreementPayload {
+    pub(crate) fn of(body: &Body, kind: NetworkKind) -> Self {
+        let (agreement, module) = match &body.payload {
+            Payload::ModulePublication(module) => (None, Some(ModuleId::of(&module.code))),
+            Payload::AgreementProposal(proposal) => (Some(body.id()), Some(proposal.spec.module)),
+            Payload::AgreementCall(call) => (Some(call.agreement), None),
+            Payload::AgreementSettlement(vote) => (Some(vote.agreement), None),
+            Payload::AgreementVote(vote) => (Some(vote.settlement.agreement), None),
+            Payload::AgreementTopUp(more) => (Some(more.agreement), None),
+            _ => (None, None),
+        };
+        Self {
+            summary: body.payload.describe_agreement(kind).unwrap_or_default(),
+            agreement: agreement.map(|id| id.to_string()),
+            module: module.map(|id| id.to_string()),
+            fuel: body.payload.fuel(),
+        }
+    }
 }

@@ -4,7 +4,6 @@
 //! removed, even before its bond returns.
 
 mod did;
-mod effects;
 mod event;
 mod grants;
 mod proofs;

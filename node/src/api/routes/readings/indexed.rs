@@ -24,22 +24,13 @@ use weft_storage::{
 
 use super::{PAGE_BYTES, selection::Selection};
 use crate::{
-    api::{
-        context::{
-            Api,
-            wait::{FinalityWait, Wait},
-        },
-        http::{
-            params::Cursor,
-            problem::{ApiResult, Problem},
-        },
-        services::{
-            final_bodies::{FinalBodies, FinalBody},
-            members::read_body,
-            pruned::pruned_before,
-            resolution::Resolver,
-        },
-    },
+    api::context::{Api, FinalityWait, Wait},
+    api::http::params::Cursor,
+    api::http::problem::{ApiResult, Problem},
+    api::services::final_bodies::{FinalBodies, FinalBody},
+    api::services::members::read_body,
+    api::services::pruned::pruned_before,
+    api::services::resolution::Resolver,
     pipeline::indexer::{Coverage, NameIndex, confirmation_time, rules_at},
 };
 
