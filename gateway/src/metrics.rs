@@ -1,28 +1,27 @@
 //! Prometheus metrics of the gateway, recorded at its interfaces.
 //!
 //! Names are `weft_gateway_<subject>_<unit>`. Labels never contain values that a device chooses.
+//!
+//! The times of the bodies in flight show that a node accepts bodies and makes none final.
 
 mod expiries;
-mod in_flight;
 
-use std::sync::Mutex;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
 
-use prometheus_client::{
-    encoding::{EncodeLabelSet, text},
-    metrics::{counter::Counter, family::Family, gauge::Gauge},
-    registry::Registry,
-};
+use prometheus_client::encoding::{EncodeLabelSet, text};
+use prometheus_client::metrics::counter::Counter;
+use prometheus_client::metrics::family::Family;
+use prometheus_client::metrics::gauge::Gauge;
+use prometheus_client::registry::Registry;
 use weft_client::host::commands::CommandResult;
 use weft_core::time::{Span, Time};
 
-pub(crate) use self::in_flight::{Flight, FlightTimes};
-use crate::{
-    device::DeviceName,
-    lock::lock,
-    queue::QueueStats,
-    resources::ResourceMetrics,
-    upload::{Accepted, Refusal, SIGNED_BODY},
-};
+use crate::device::DeviceName;
+use crate::lock::lock;
+use crate::queue::QueueStats;
+use crate::resources::ResourceMetrics;
+use crate::upload::{Accepted, Refusal, SIGNED_BODY};
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct Reason {
@@ -281,6 +280,36 @@ impl Metrics {
     }
 }
 
+/// Number of bodies in flight, by the time at which their flight began.
+#[derive(Clone, Default)]
+pub(crate) struct FlightTimes(Arc<Mutex<BTreeMap<Time, usize>>>);
+
+/// The flight of one body, which ends with the drop.
+pub(crate) struct Flight {
+    times: FlightTimes,
+    since: Time,
+}
+
+impl FlightTimes {
+    pub(crate) fn begin(&self, now: Time) -> Flight {
+        *lock(&self.0).entry(now).or_default() += 1;
+        Flight { times: self.clone(), since: now }
+    }
+
+    fn oldest(&self) -> Option<Time> {
+        lock(&self.0).keys().next().copied()
+    }
+}
+
+impl Drop for Flight {
+    fn drop(&mut self) {
+        let mut times = lock(&self.times.0);
+        if let Some(count) = times.remove(&self.since).filter(|count| *count > 1) {
+            times.insert(self.since, count - 1);
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -306,5 +335,16 @@ mod tests {
             assert!(!used.is_empty());
             assert_eq!(used.iter().find(|name| !served.contains(name)), None);
         }
+    }
+
+    #[test]
+    fn the_oldest_flight_counts_until_its_last_body_ends() {
+        let times = FlightTimes::default();
+        let flights = [1, 1, 2].map(|ms| times.begin(Time::from_millis(ms)));
+        let after = flights.map(|flight| {
+            drop(flight);
+            times.oldest().map(Time::as_millis)
+        });
+        assert_eq!(after, [Some(1), Some(2), None]);
     }
 }

@@ -6,47 +6,40 @@
 //! Invariant: a token ends for good once the node shows its device as disabled, sold, retired or
 //! with a new key.
 //!
+//! A login asks the signer once, because a device waits for the answer.
+//!
 //! Left out on purpose: a login without a node. Stored tokens stay valid during an outage.
 
-use std::{
-    collections::VecDeque,
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::collections::VecDeque;
+use std::sync::{Arc, Mutex, OnceLock};
+use std::time::Duration;
 
 use aws_lc_rs::rand;
-use tokio::{
-    sync::{Mutex as AsyncMutex, OnceCell},
-    task::spawn_blocking,
-    time::Instant,
+use tokio::sync::{Mutex as AsyncMutex, OnceCell};
+use tokio::task::spawn_blocking;
+use tokio::time::Instant;
+use weft_client::host::NodeClient;
+use weft_client::peer::{
+    Applicant, Credentials, Identity, PeerError, Refusal, Refused, Responder, Verifier,
 };
-use weft_client::{
-    host::NodeClient,
-    peer::{Applicant, Credentials, Identity, PeerError, Refusal, Refused, Responder, Verifier},
-};
-use weft_core::{
-    address::Address,
-    codec::{encode_blob, encode_text},
-    device::{Device, DeviceState},
-    digest::KeyId,
-    epoch::Trust,
-    keys::{HostVerifier, Sign as _},
-    time::Span,
-};
+use weft_core::address::Address;
+use weft_core::codec::{encode_blob, encode_text};
+use weft_core::device::{Device, DeviceState};
+use weft_core::digest::KeyId;
+use weft_core::epoch::Trust;
+use weft_core::keys::{HostVerifier, KeyError, PublicKey, Sign, SignFailure, Signature};
+use weft_core::time::Span;
 
-use super::login_key::LoginKey;
-use crate::{
-    account::GatewayAccount,
-    agreements::ReportedStreams,
-    clock::Clock,
-    config::DevicesConfig,
-    device::{DeviceDirectory, DeviceName, Login, Logins, Token},
-    lock::lock,
-    metrics::Metrics,
-    queue::{CurrentStore, StoreError},
-    tick::next_tick,
-    upload,
-};
+use crate::account::GatewayAccount;
+use crate::agreements::ReportedStreams;
+use crate::clock::Clock;
+use crate::config::DevicesConfig;
+use crate::device::{DeviceDirectory, DeviceName, Login, Logins, Token};
+use crate::lock::lock;
+use crate::metrics::Metrics;
+use crate::queue::{CurrentStore, StoreError};
+use crate::tick::next_tick;
+use crate::upload;
 
 /// Lifetime of a token.
 const TOKEN_TIME: Span = Span::from_secs(24 * 3_600);
@@ -355,6 +348,42 @@ impl LoginService {
         let written = spawn_blocking(move || current.store()?.set_login(&address, login.as_ref()));
         let written = written.await.unwrap_or(Err(StoreError::Stopped));
         written.inspect_err(|error| tracing::warn!(%error, "cannot store a login")).is_ok()
+    }
+}
+
+/// A key that keeps the cause of its failure.
+pub(super) struct LoginKey<'a> {
+    key: &'a dyn Sign,
+    failure: OnceLock<SignFailure>,
+}
+
+impl<'a> LoginKey<'a> {
+    pub(super) fn new(key: &'a dyn Sign) -> Self {
+        Self { key, failure: OnceLock::new() }
+    }
+
+    /// Converts the error of a handshake. Of a failed signer, a device learns only the missing
+    /// permission.
+    fn explain(&self, error: PeerError) -> LoginError {
+        let Some(failure) = self.failure.get() else { return error.into() };
+        tracing::warn!(%failure, "cannot sign a login");
+        match failure.is_refusal {
+            true => LoginError::Forbidden(failure.cause.clone()),
+            false => LoginError::Unavailable("its key does not sign"),
+        }
+    }
+}
+
+impl Sign for LoginKey<'_> {
+    fn public_key(&self) -> &PublicKey {
+        self.key.public_key()
+    }
+
+    fn sign(&self, message: &[u8]) -> Result<Signature, KeyError> {
+        self.key.sign_once(message).map_err(|failure| {
+            self.failure.get_or_init(|| failure);
+            KeyError::Signing { scheme: self.public_key().scheme() }
+        })
     }
 }
 

@@ -2,4 +2,3 @@
 
 pub(crate) mod ledger;
 pub(crate) mod login;
-mod login_key;

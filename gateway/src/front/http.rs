@@ -10,11 +10,14 @@
 //! [`payments`] relays proofs to devices, and [`queries`] serves private streams to their readers.
 //!
 //! Invariant: 201 is sent after the message is stored durably.
+//!
+//! Cross-origin resource sharing (CORS) admits the origins of `http.cors_origins`.
+//!
+//! A listed page needs the same tokens as each other client. The management routes refuse pages.
 
 mod admin;
 mod commands;
 mod control;
-mod cors;
 mod encoding;
 mod epcis;
 mod handshake;
@@ -29,64 +32,52 @@ mod scrape;
 mod unread_body;
 mod websocket;
 
-use std::{
-    sync::{
-        Arc, Mutex,
-        atomic::{AtomicBool, Ordering},
-    },
-    time::Duration,
-};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
-use axum::{
-    Router,
-    extract::{Path, RawQuery, State},
-    http::{
-        HeaderMap, HeaderValue, StatusCode,
-        header::{CACHE_CONTROL, CONTENT_LENGTH, CONTENT_TYPE, RETRY_AFTER, WWW_AUTHENTICATE},
-    },
-    middleware::{from_fn, map_request_with_state},
-    response::{IntoResponse, Response},
-    routing::{get, post},
+use axum::Router;
+use axum::extract::{Path, RawQuery, Request, State};
+use axum::http::header::{
+    CACHE_CONTROL, CONTENT_LENGTH, CONTENT_TYPE, RETRY_AFTER, WWW_AUTHENTICATE,
 };
+use axum::http::{HeaderMap, HeaderValue, StatusCode};
+use axum::middleware::{Next, from_fn, from_fn_with_state, map_request_with_state};
+use axum::response::{IntoResponse, Response};
+use axum::routing::{get, post};
 use futures_util::StreamExt as _;
-use hyper::{
-    server::conn::http1,
-    service::{Service as _, service_fn},
-};
-use hyper_util::{
-    rt::{TokioIo, TokioTimer},
-    service::TowerToHyperService,
-};
+use hyper::server::conn::http1;
+use hyper::service::{Service as _, service_fn};
+use hyper_util::rt::{TokioIo, TokioTimer};
+use hyper_util::service::TowerToHyperService;
 use serde_json::{Value, json};
-use tokio::{
-    io::{AsyncRead, AsyncWrite},
-    sync::{Mutex as AsyncMutex, watch},
-    time::{sleep, timeout},
-};
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::sync::{Mutex as AsyncMutex, watch};
+use tokio::time::{sleep, timeout};
+use weft_tls::cors::{Origin, Policy};
 use weft_tls::{
     Accepted, Client, ConnectionHandler, ConnectionSlots, file_shortage, only_probes,
     wait_until_set,
 };
 
-pub(crate) use self::payments::PaymentProofs;
 use super::mqtt::Mqtt;
-use crate::{
-    account::{AccountProblem, GatewayAccount},
-    admission::login::LoginService,
-    clock::Clock,
-    control::Control,
-    decode::FormatError,
-    device::{DeviceName, OperatorToken},
-    epcis::Epcis,
-    final_wait::{FinalWait, InvalidWait, UNKNOWN_MESSAGE, requested_wait},
-    hosted::Front,
-    ingest::Ingest,
-    management::Management,
-    metrics::Metrics,
-    queue::{Backlog, CurrentStore},
-    repeats::StoredPoints,
-    upload::{MessageId, Refusal},
-};
+use crate::account::{AccountProblem, GatewayAccount};
+use crate::admission::login::LoginService;
+use crate::clock::Clock;
+use crate::control::Control;
+use crate::decode::FormatError;
+use crate::device::{DeviceName, OperatorToken};
+use crate::epcis::Epcis;
+use crate::final_wait::{FinalWait, InvalidWait, UNKNOWN_MESSAGE, requested_wait};
+use crate::hosted::Front;
+use crate::ingest::Ingest;
+use crate::management::Management;
+use crate::metrics::Metrics;
+use crate::queue::{Backlog, CurrentStore};
+use crate::repeats::StoredPoints;
+use crate::upload::{MessageId, Refusal};
+
+pub(crate) use self::payments::PaymentProofs;
 
 /// Timeout for the first request header of a connection.
 const FIRST_HEAD_TIME: Duration = Duration::from_secs(10);
@@ -102,6 +93,12 @@ const FULL_PAUSE: Duration = Duration::from_secs(10);
 
 /// Maximum length of a request header, in bytes.
 const HEAD_BYTES: usize = 16 * 1024;
+
+/// The wildcard does not cover `authorization`.
+const POLICY: Policy = Policy {
+    methods: "GET, POST, PUT, PATCH, DELETE",
+    headers: "authorization, content-type, idempotency-key, *",
+};
 
 /// State shared by all routes.
 pub(crate) struct Http {
@@ -171,6 +168,14 @@ impl HttpHandler {
     pub(crate) fn behind(self, front: Option<&Front>, ingest: &Arc<Ingest>) -> Self {
         let Some(front) = front else { return self };
         Self(front(self.0).layer(map_request_with_state(ingest.clone(), queries::mark_writer)))
+    }
+
+    /// Lets pages of `origins` call all routes.
+    pub(crate) fn allow_origins(self, origins: &[Origin]) -> Self {
+        if origins.is_empty() {
+            return self;
+        }
+        Self(self.0.layer(from_fn_with_state(Arc::from(origins), apply)))
     }
 }
 
@@ -394,4 +399,8 @@ fn problem_response(
         headers.insert(RETRY_AFTER, HeaderValue::from(wait.as_secs().max(1)));
     }
     response
+}
+
+async fn apply(State(origins): State<Arc<[Origin]>>, request: Request, next: Next) -> Response {
+    POLICY.apply(&origins, request, next).await
 }

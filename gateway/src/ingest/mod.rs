@@ -3,9 +3,10 @@
 //!
 //! Invariant: only authenticated devices can submit messages, and a message is acknowledged only
 //! once it is stored durably.
+//!
+//! Quota and queue accept all messages of a bulk submission, or none.
 
 mod bridge_topics;
-mod bulk;
 pub(crate) mod history;
 mod privacy;
 mod records;
@@ -14,38 +15,35 @@ mod signed;
 mod submission;
 mod time_field;
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    future::poll_fn,
-    sync::{Arc, Mutex, OnceLock},
-    task::{Context, Poll, ready},
-    time::Duration,
-};
+use std::collections::{BTreeMap, BTreeSet};
+use std::future::poll_fn;
+use std::sync::{Arc, Mutex, OnceLock};
+use std::task::{Context, Poll, ready};
+use std::time::Duration;
 
 use futures_util::FutureExt as _;
-use tokio::{
-    sync::{Mutex as AsyncMutex, mpsc, oneshot},
-    task::JoinHandle,
-    time::{sleep, timeout},
-};
-use weft_core::{digest::BodyId, tx::NetworkId};
+use tokio::sync::{Mutex as AsyncMutex, mpsc, oneshot};
+use tokio::task::JoinHandle;
+use tokio::time::{sleep, timeout};
+use weft_core::digest::BodyId;
+use weft_core::tx::NetworkId;
 use weft_formats::series::DeclarationError;
 
 use self::privacy::PrivacyFilter;
-use crate::{
-    agreements::ReportedStreams,
-    clock::Clock,
-    config::SealMode,
-    device::{DeviceDirectory, DeviceName, DeviceProblems},
-    final_wait::Waiters,
-    lock::lock,
-    metrics::Metrics,
-    private::ChunkStore,
-    queue::{Backlog, ConfirmedAcks, Content, Incoming, Packing, SyncPacer},
-    repeats::KnownTimes,
-    signed::{Finding, Lookup},
-    upload::{Accepted, Refusal, Upload},
+use crate::agreements::ReportedStreams;
+use crate::clock::Clock;
+use crate::config::SealMode;
+use crate::device::{DeviceDirectory, DeviceName, DeviceProblems, Mishap};
+use crate::final_wait::Waiters;
+use crate::lock::lock;
+use crate::metrics::Metrics;
+use crate::private::ChunkStore;
+use crate::queue::{
+    Backlog, ConfirmedAcks, Content, Incoming, Packing, Store, SyncPacer, check_quota,
 };
+use crate::repeats::KnownTimes;
+use crate::signed::{Finding, Lookup};
+use crate::upload::{Accepted, Delivery, MessageId, Refusal, Upload};
 
 /// Maximum wait for the writer. Sufficient for all devices reconnecting at once; a slower disk has
 /// failed.
@@ -305,5 +303,53 @@ impl Ingest {
             Err(refusal) => self.metrics.refused(refusal),
         }
         Poll::Ready(result)
+    }
+
+    /// Checks that the quota of `device` and the queue have room for all `contents`. Blocks.
+    pub(crate) fn admit_all(
+        &self,
+        queue: &Store,
+        device: &DeviceName,
+        contents: &[Content],
+    ) -> Result<(), Refusal> {
+        if contents.is_empty() {
+            return Ok(());
+        }
+        let sizes = Vec::from_iter(contents.iter().map(Content::bytes));
+        let check = || {
+            let settings = self.devices.device(device).filter(|device| device.enabled);
+            check_quota(queue, device, &settings.ok_or(Refusal::Login)?, &sizes, self.clock.now())?;
+            self.has_room(&sizes).then_some(()).ok_or(Refusal::Full { retry_after: BUSY_PAUSE })
+        };
+        check().inspect_err(|refusal| {
+            self.refused(refusal);
+            if let Refusal::Quota { what, .. } = refusal {
+                self.problems.note(device, Mishap::Quota(what));
+            }
+        })
+    }
+
+    /// Stores admitted messages durably and in order, and returns their numbers. After an error, a
+    /// part can be stored, and the writer has none of the messages left.
+    pub(crate) async fn store_all(
+        &self,
+        device: &DeviceName,
+        contents: Vec<Content>,
+    ) -> Result<Vec<MessageId>, Refusal> {
+        let mut answers = Vec::new();
+        for content in contents {
+            // The writer still counts the usage.
+            let (incoming, pending) =
+                Incoming::unmetered(device.clone(), content, Delivery::Untracked);
+            let incoming = Incoming { is_admitted: true, ..incoming };
+            self.queue.send(incoming).await.map_err(|_| Refusal::Storage)?;
+            answers.push(Pending(pending));
+        }
+        self.pacer.hurry();
+        let mut results = Vec::new();
+        for pending in answers {
+            results.push(self.accepted(pending).await.map(|accepted| accepted.id));
+        }
+        results.into_iter().collect()
     }
 }

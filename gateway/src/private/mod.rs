@@ -12,7 +12,6 @@
 //! file publishes it.
 
 mod chunks;
-mod deletion;
 mod purge;
 mod rules;
 pub(crate) mod series;

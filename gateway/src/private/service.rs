@@ -24,7 +24,10 @@ use weft_sealed::{
 };
 use weft_tls::wait_until_set;
 
-use super::{ChunkConsumer, ChunkStore, deletion::Deleter, upkeep::Upkeep};
+use super::{
+    ChunkConsumer, ChunkStore,
+    upkeep::{Deleter, Upkeep},
+};
 use crate::{
     clock::Clock,
     device::{EndpointSeed, REGISTRY_POLL_PERIOD},

@@ -9,29 +9,29 @@
 //! Invariant: a device has at most one batch in flight, and its bodies are submitted one after
 //! another, so its messages reach the ledger in order. Only a report to an agreement sorts them.
 //!
+//! After the system clock was set, the times of arrival of waiting messages are corrected.
+//!
 //! Left out on purpose: clocks and the disk. Time is an argument, and the scheduler holds only
 //! numbers.
 
 mod bundles;
-mod clock_steps;
 mod interval;
 
-use std::{
-    collections::{BTreeMap, BTreeSet, VecDeque},
-    ops::Bound,
-    time::Duration,
-};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::ops::Bound;
+use std::time::Duration;
 
-use weft_core::time::Time;
+use weft_core::time::{Span, Time};
 use weft_sealed::access::FLEET_READINGS_MAX;
 
-pub(crate) use self::bundles::ScheduledMember;
-use self::{bundles::Traffic, interval::Gathered};
+use self::bundles::Traffic;
+use self::interval::Gathered;
 use super::{Content, Entry, has_derived_name, member_of};
-use crate::{
-    device::{DeviceName, EventStream},
-    upload::MessageId,
-};
+use crate::clock::Clock;
+use crate::device::{DeviceName, EventStream};
+use crate::upload::MessageId;
+
+pub(crate) use self::bundles::ScheduledMember;
 
 /// Maximum age of the oldest message of a live device, in milliseconds.
 const LIVE_BELOW_MS: u64 = 30_000;
@@ -404,6 +404,43 @@ impl Backlog {
             bytes: self.bytes,
             devices: BTreeSet::from_iter(firsts.iter().map(|(device, _)| device)).len(),
             oldest: firsts.iter().map(|(_, first)| first.received).min(),
+        }
+    }
+
+    /// Corrects the timestamps after a step of the system clock.
+    pub(crate) fn follow_clock(&mut self, clock: &Clock) {
+        if let Some(step_ms) = clock.take_step() {
+            self.shift(step_ms, clock.now());
+        }
+    }
+
+    /// Gives a stored message its corrected time of arrival. Returns the packing for a further
+    /// reading of its device.
+    pub(crate) fn correct(&self, entry: &mut Entry) -> Packing {
+        if let Some(queue) = self.queues.get(entry.flow())
+            && let Ok(at) = queue.waiting.binary_search_by_key(&entry.id, |one| one.id)
+            && let Some(waiting) = queue.waiting.get(at)
+        {
+            entry.received = waiting.received;
+        }
+        let is_batched = self.queues.get(&entry.device).is_some_and(|queue| queue.is_batched);
+        if is_batched { Packing::Batch } else { Packing::Single }
+    }
+
+    /// Corrects times of arrival after the clock was set by `step_ms`. The clock now shows `now`,
+    /// so messages of the last two seconds arrived after the step.
+    fn shift(&mut self, step_ms: i64, now: Time) {
+        let after = now.before(Span::from_secs(2))..=now;
+        // A pause must not grow by a step back.
+        self.queues.values_mut().for_each(|queue| queue.not_before = Time::ZERO);
+        self.gathered.not_before = Time::ZERO;
+        let queued = self.queues.values_mut().flat_map(|queue| &mut queue.waiting);
+        for waiting in queued.chain(self.gathered.messages_mut()) {
+            waiting.held_until = Time::ZERO;
+            if !after.contains(&waiting.received) {
+                let shifted = waiting.received.as_millis().saturating_add_signed(step_ms);
+                waiting.received = Time::from_millis(shifted);
+            }
         }
     }
 }

@@ -5,8 +5,9 @@
 //!
 //! Invariant: one task per company handles its captures in turn, and completes a capture whose
 //! client has disconnected.
+//!
+//! The valid records of a document are packed as texts, so that only one is a tree at a time.
 
-mod packed;
 mod pending;
 mod plan;
 mod preview;
@@ -14,37 +15,36 @@ mod recovery;
 #[cfg(test)]
 mod tests;
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
+use std::time::Duration;
 
 use data_encoding::HEXLOWER;
-use tokio::{
-    sync::{mpsc, oneshot},
-    task::JoinSet,
-    time::timeout,
-};
-use weft_core::{
-    codec::Encode as _,
-    device::AccountRef,
-    market::batch::Reading,
-    time::Time,
-    tx::{ContentType, StreamName},
-};
+use tokio::sync::{mpsc, oneshot};
+use tokio::task::JoinSet;
+use tokio::time::timeout;
+use weft_core::codec::Encode as _;
+use weft_core::device::AccountRef;
+use weft_core::market::batch::Reading;
+use weft_core::time::Time;
+use weft_core::tx::{ContentType, StreamName};
+use weft_trace::{Fault, Invalid, Record};
 
-pub(crate) use self::{packed::PackedRecords, plan::CaptureCounts, preview::EventPreview};
-use self::{
-    pending::PendingRecords,
-    plan::CapturePlanner,
-    recovery::{BUSY, recover},
-};
-use super::{EpcisError, Permit, blocking, indexer::Indexer};
-use crate::{
-    device::DeviceName,
-    queue::Content,
-    upload::{Refusal, delivery_key},
-};
+use self::pending::PendingRecords;
+use self::plan::CapturePlanner;
+use self::recovery::{BUSY, recover};
+use super::indexer::Indexer;
+use super::{EpcisError, Permit, blocking};
+use crate::device::DeviceName;
+use crate::queue::Content;
+use crate::upload::{Refusal, delivery_key};
+
+pub(crate) use self::{plan::CaptureCounts, preview::EventPreview};
 
 /// Interval at which an idle task frees indexed records, or repeats a failed recovery.
 const IDLE_PERIOD: Duration = Duration::from_secs(5);
+
+/// Most records of a document. Only master data without attributes is small enough for more.
+const RECORDS_MAX: usize = 1 << 17;
 
 /// The captures of one company. Dropping this handle ends the task and the indexer.
 pub(crate) struct Captures {
@@ -144,6 +144,45 @@ impl Captures {
         let (answer, result) = oneshot::channel();
         self.commands.send(command(answer)).await.map_err(|_| Refusal::Storage)?;
         result.await.map_err(|_| Refusal::Storage)?
+    }
+}
+
+/// Records in the order of their document.
+#[derive(Default)]
+pub(crate) struct PackedRecords(Vec<PackedRecord>);
+
+struct PackedRecord {
+    reading: Box<[u8]>,
+    is_declaration: bool,
+}
+
+impl PackedRecords {
+    /// Validates a document. Blocks.
+    pub(crate) fn parse(document: &[u8]) -> Result<Self, Invalid> {
+        let mut packed = Self::default();
+        weft_trace::read_document(document, |record| packed.push(&record))?;
+        Ok(packed)
+    }
+
+    fn push(&mut self, record: &Record) -> Result<(), Invalid> {
+        if self.0.len() == RECORDS_MAX {
+            let reason = format!("more than {RECORDS_MAX} records; split the document");
+            let faults = vec![Fault { pointer: String::new(), reason }];
+            return Err(Invalid { faults, is_too_large: true });
+        }
+        let is_declaration = record.event().is_some_and(|event| event.is_declaration());
+        self.0.push(PackedRecord { reading: record.to_reading([0; 16]).into(), is_declaration });
+        Ok(())
+    }
+
+    fn iter(&self) -> impl ExactSizeIterator<Item = &PackedRecord> {
+        self.0.iter()
+    }
+}
+
+impl PackedRecord {
+    fn unpack(&self) -> Result<Record, Invalid> {
+        Record::from_reading(&self.reading)
     }
 }
 

@@ -3,7 +3,6 @@
 //! Invariant: a chunk, its index entries and its cursor are one write. Nothing is ever deleted, and
 //! the store has the only copy of followed events after a revocation. All methods may block.
 
-mod evidence;
 mod index;
 mod records;
 #[cfg(test)]

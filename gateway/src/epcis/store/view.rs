@@ -1,16 +1,25 @@
 //! Views of the trace store: the records that one query or trace may see.
 //!
 //! Invariant: a view reads one snapshot, so a trace sees each chunk completely or not at all.
+//!
+//! The evidence of a trace is its readings with their Merkle paths, and the proofs of their
+//! batches.
+//!
+//! Invariant: a trace file has no reading that the trace does not name.
 
+use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
 use fjall::{Guard, Readable as _, Snapshot};
+use weft_core::commit::merkle::Path;
 use weft_core::tx::StreamName;
-use weft_trace::{Company, Entry, IndexKey, Lookup, Order, Record, Scan};
+use weft_trace::{
+    Company, Entry, FileBatch, FileReading, IndexKey, Lookup, Order, Record, Scan, Trace, TraceFile,
+};
 
+use super::index::{MAIN_PARTITION, entry_key};
 use super::{
-    EpcisError, READING, StoredReading, TraceStore,
-    index::{MAIN_PARTITION, entry_key},
+    CHUNK, EpcisError, Origin, PROOF, PostedBatch, READING, StoredReading, TraceStore, position_key,
 };
 use crate::lock::lock;
 
@@ -81,5 +90,33 @@ impl Lookup for View<'_> {
             recorded: reading.time.as_millis().cast_signed(),
             proved: !lock(&self.store.unproved).contains(&(number, position - u64::from(item))),
         }))
+    }
+}
+
+impl View<'_> {
+    /// Returns the file of a trace over this view.
+    pub(crate) fn trace_file(&self, trace: &Trace) -> Result<TraceFile, EpcisError> {
+        let store = self.store;
+        let mut file = TraceFile::new(trace);
+        let mut wanted = BTreeSet::from_iter(trace.evidence.iter().copied());
+        while let Some(position) = wanted.pop_first() {
+            let first = position - u64::from(store.read::<StoredReading>(READING, position)?.item);
+            let (origin, readings) = store.chunk(first)?;
+            let mut proven = Vec::new();
+            for ((item, reading), path) in (0_u16..).zip(&readings).zip(Path::all(&readings)) {
+                let at = first + u64::from(item);
+                if at == position || wanted.remove(&at) {
+                    proven.push(FileReading::new(item, reading, &path));
+                }
+            }
+            // A file names a company by the two values that its proofs show.
+            let issuer = store.read::<PostedBatch>(CHUNK, first)?.issuer.text(store.kind);
+            let Origin { stream, name, .. } = store.origin(origin)?;
+            let (device, _) = stream.as_str().split_once('/').unwrap_or_default();
+            let company = Company { id: format!("{issuer}/{device}"), name };
+            let proof = store.records.get(position_key(PROOF, first))?;
+            file.batches.push(FileBatch::new(&company, proof.as_deref(), proven));
+        }
+        Ok(file)
     }
 }

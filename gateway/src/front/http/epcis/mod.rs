@@ -1,32 +1,30 @@
 //! EPCIS routes: a subset of the REST binding of EPCIS 2.0, and traces (docs/reference/epcis.md).
 //!
 //! Invariant: each handler takes a [`Caller`], and so reaches the store of one company only.
+//!
+//! A large response keeps its place in the budget until the client has read it.
 
 mod caller;
 mod capture;
 mod events;
-mod held_response;
 mod parameters;
 mod problem;
 mod trace;
 
 use std::sync::Arc;
 
-use axum::{
-    Router,
-    http::header::CACHE_CONTROL,
-    middleware::map_response,
-    response::{IntoResponse, Response},
-    routing::{get, post},
-};
+use axum::Router;
+use axum::body::{Body, Bytes, to_bytes};
+use axum::http::header::CACHE_CONTROL;
+use axum::middleware::map_response;
+use axum::response::{IntoResponse, Response};
+use axum::routing::{get, post};
 use weft_core::time::Time;
 
-use self::{
-    caller::Caller,
-    held_response::hold_until_read,
-    problem::{Problem, ProblemKind},
-};
+use self::caller::Caller;
+use self::problem::{Problem, ProblemKind};
 use super::Http;
+use crate::epcis::Permit;
 
 /// Path of all routes.
 pub(super) const ROOT: &str = "/epcis";
@@ -55,6 +53,17 @@ pub(super) fn routes() -> Router<Arc<Http>> {
         .layer(map_response(add_headers))
 }
 
+struct HeldBody {
+    bytes: Bytes,
+    _permit: Permit,
+}
+
+impl AsRef<[u8]> for HeldBody {
+    fn as_ref(&self) -> &[u8] {
+        &self.bytes
+    }
+}
+
 fn unknown_path() -> Problem {
     let detail = "path not found; below /epcis/DEVICE, use /capture, /events, /events/ID, \
                   /epcs/ID/events or /trace/ID";
@@ -69,4 +78,11 @@ async fn add_headers(response: Response) -> impl IntoResponse {
 
 fn time_text(time: Time) -> String {
     weft_trace::format_time(time.as_millis().cast_signed())
+}
+
+/// Ties `permit` to the memory of a complete response.
+async fn hold_until_read(response: Response, permit: Permit) -> Response {
+    let (head, body) = response.into_parts();
+    let bytes = to_bytes(body, usize::MAX).await.expect("the body is in memory");
+    Response::from_parts(head, Body::from(Bytes::from_owner(HeldBody { bytes, _permit: permit })))
 }
