@@ -5,7 +5,6 @@
 pub(crate) mod caller;
 pub(crate) mod last_use;
 pub(crate) mod local;
-mod operators;
 mod origins;
 pub(crate) mod readers;
 pub(crate) mod table;

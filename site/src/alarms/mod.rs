@@ -8,7 +8,6 @@
 mod definition;
 mod delivery;
 mod erasures;
-mod facts;
 mod feed;
 mod forgotten;
 mod health;
@@ -33,10 +32,21 @@ pub(crate) mod views;
 use std::collections::BTreeSet;
 
 use futures_util::future::join_all;
+use serde_json::{Value, json};
 use weft_client::host::machine_time;
 use weft_registry::DeviceRecord;
 use weft_sdk::{Error, ErrorKind};
+use weft_text::format::span;
 use weft_watch::{Event, Finding, Report, Sensor};
+
+use self::outbox::Notification;
+use self::state::State;
+use crate::api::readings::parse_filter;
+use crate::journal::{self, Entry, Fact, Facts, digest, of_stream};
+use crate::readings::follow::Positions;
+use crate::site::Site;
+use crate::values::Descriptions;
+use rule::Rule;
 
 pub use self::{
     definition::{
@@ -50,21 +60,12 @@ pub use self::{
 };
 pub(crate) use self::{
     erasures::{forget_erased, forget_erased_in},
-    facts::facts,
     feed::rewind,
     mail::{ATTACHMENT_BYTES_MAX, Attachment, Mail},
     receivers::Receivers,
     shared::{SharedErasures, all_readings_of, forget_shared, without_shared},
     store::AlarmStore,
     tasks::{run, stop},
-};
-use self::{outbox::Notification, state::State};
-use crate::{
-    api::readings::parse_filter,
-    journal::{self, Entry},
-    readings::follow::Positions,
-    site::Site,
-    values::Descriptions,
 };
 
 pub(crate) async fn add(site: &Site, new: NewRule) -> Result<ListedRule, Error> {
@@ -226,6 +227,11 @@ pub(crate) async fn translate_rules(site: &Site) {
     }
 }
 
+pub(crate) fn facts(site: &Site) -> Facts {
+    let state = site.alarms.state();
+    state.rules().iter().map(|rule| (rule.definition.name.clone(), fact(rule))).collect()
+}
+
 /// Lets a new rule find the sensors that are silent or beyond their limit already. Returns whether
 /// their readings could be read.
 async fn start(site: &Site, definition: &Definition, devices: &[DeviceRecord]) -> bool {
@@ -243,4 +249,32 @@ async fn start(site: &Site, definition: &Definition, devices: &[DeviceRecord]) -
 
 fn now() -> u64 {
     machine_time().as_millis()
+}
+
+fn fact(rule: &Rule) -> Fact {
+    let definition = &rule.definition;
+    let reminded = rule.reminders.as_ref().map_or(&[][..], |reminders| &reminders.receivers);
+    let mut value = json!({
+        "stream": definition.stream,
+        "fields": definition.fields,
+        "tags": Vec::from_iter(definition.tags.iter().map(|(name, _)| name)),
+        "#tag_values": digest(&definition.tags),
+        "receivers": labels(&rule.receivers),
+        "#receiver_details": digest(&(&rule.receivers, reminded)),
+        "remind_every": rule.reminders.as_ref().map(|reminders| span(reminders.every_ms)),
+        "reminded": labels(reminded),
+        "paused_until": rule.incidents.paused_until,
+    });
+    if let Value::Object(members) = &mut value
+        && let Value::Object(when) = json!(definition.when)
+    {
+        members.extend(when);
+    }
+    of_stream(Fact::new(&definition.name, value), &definition.stream)
+}
+
+/// The name of each receiver, or else its kind. Even the host of a URL can be its secret.
+fn labels(receivers: &[Receiver]) -> Vec<Value> {
+    let label = |stored: Value| stored.get("name").or(stored.get("kind")).cloned();
+    receivers.iter().filter_map(|receiver| label(json!(receiver))).collect()
 }
