@@ -1,28 +1,37 @@
 //! `weft token`: manages the reader tokens of a site, or those in the data directories of nodes.
 //!
 //! Invariant: a token is printed once, after all selected nodes have its digest.
+//!
+//! A network folder, a configuration file or a data directory selects the nodes.
 
-mod nodes;
 mod site;
 
-use std::{collections::BTreeSet, io::ErrorKind, path::PathBuf};
+use std::collections::BTreeSet;
+use std::fs;
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
 
 use clap::Subcommand;
 use jiff::tz::TimeZone;
 use serde_json::{Value, json};
 use weft_client::host::{StreamPattern, machine_time, time_text};
 use weft_core::time::Time;
+use weft_node::NodeSettings;
 use weft_node::tokens::{ReaderToken, Scope, TokenFileError, TokenName, TokenStore};
 
-use self::nodes::NodeSelection;
-use crate::{
-    failure::{Exit, Failure},
-    output::Output,
-    print::list::List,
-};
+use crate::args::environment;
+use crate::failure::{Exit, Failure};
+use crate::output::Output;
+use crate::print::list::List;
 
 const COLUMNS: [&str; 4] = ["TOKEN", "VALID", "READS", "NODES"];
 const NO_TOKENS: &str = "no tokens; create one with `weft token new NAME --read PATTERN`";
+
+/// The folder of `weft dev`.
+const DEV_FOLDER: &str = "weft-dev";
+
+const NEXT: &str = "select the folder of `weft dev` or `weft init` with --dir DIR, or one node \
+                    with --config FILE or --data-dir DIR";
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
@@ -207,4 +216,62 @@ impl From<TokenFileError> for Failure {
         };
         Self::failed(error).next(next)
     }
+}
+
+#[derive(Debug, clap::Args)]
+#[group(multiple = false)]
+struct NodeSelection {
+    /// Folder of `weft dev` or `weft init`: selects all its nodes [default: your site, or else
+    /// weft-dev]
+    #[arg(long, value_name = "DIR")]
+    dir: Option<PathBuf>,
+    /// Configuration file of one node
+    #[arg(long, value_name = "FILE")]
+    config: Option<PathBuf>,
+    /// Data directory of one node
+    #[arg(long, value_name = "DIR")]
+    data_dir: Option<PathBuf>,
+}
+
+impl NodeSelection {
+    /// Whether no flag selects a node.
+    const fn is_empty(&self) -> bool {
+        self.dir.is_none() && self.config.is_none() && self.data_dir.is_none()
+    }
+
+    /// Returns the data directories of the selected nodes; at least one.
+    fn data_dirs(&self) -> Result<Vec<PathBuf>, Failure> {
+        let dirs = match (&self.config, &self.data_dir) {
+            (Some(file), _) => {
+                vec![NodeSettings::load(Some(file), environment(), &[])?.released.node.data_dir]
+            }
+            (None, Some(dir)) => vec![dir.clone()],
+            (None, None) => network_dirs(self.dir.as_deref().unwrap_or(DEV_FOLDER.as_ref()))?,
+        };
+        let is_of_node = |dir: &Path| dir.join("store").exists() || dir.join("node.key").exists();
+        if let Some(dir) = dirs.iter().find(|dir| !is_of_node(dir)) {
+            let cause = format!("cannot find the store or key of a node in {}", dir.display());
+            return Err(Failure::usage(cause).next(format!("start the node once, or {NEXT}")));
+        }
+        Ok(dirs)
+    }
+}
+
+/// Returns the data directories of all files `nodeN.toml` in a folder.
+fn network_dirs(dir: &Path) -> Result<Vec<PathBuf>, Failure> {
+    let missing = |cause: String| {
+        Failure::usage(format!("no nodes in {}: {cause}", dir.display())).next(NEXT)
+    };
+    let mut dirs = Vec::new();
+    for entry in fs::read_dir(dir).map_err(|error| missing(error.to_string()))? {
+        let entry = entry.map_err(|error| missing(error.to_string()))?;
+        let name = entry.file_name();
+        let index = name.to_str().and_then(|name| name.strip_prefix("node")?.strip_suffix(".toml"));
+        if index.is_some_and(|index| index.bytes().all(|byte| byte.is_ascii_digit())) {
+            dirs.push(NodeSettings::load(Some(&entry.path()), [], &[])?.released.node.data_dir);
+        }
+    }
+    dirs.sort();
+    dirs.dedup();
+    if dirs.is_empty() { Err(missing("node0.toml is missing".to_owned())) } else { Ok(dirs) }
 }

@@ -7,9 +7,8 @@ use weft_node::tokens::Scope;
 use weft_sdk::{Client, Settings};
 
 use super::{
-    Action, COLUMNS, NO_TOKENS, NewToken, expiry,
-    nodes::{DEV_FOLDER, NodeSelection},
-    read_text, row, show_removed, until_text,
+    Action, COLUMNS, DEV_FOLDER, NO_TOKENS, NewToken, NodeSelection, expiry, read_text, row,
+    show_removed, until_text,
 };
 use crate::{failure::Failure, output::Output, print::list::List, target::open_client};
 
