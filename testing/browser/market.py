@@ -148,6 +148,7 @@ def check_file(screen: Screen) -> None:
     expect(page.locator("main")).to_contain_text(re.compile(r"[23]\d readings cost \d+ credits"))
     click(page, "Buy")
     expect_text(page, "Bought.")
+    assert figure(page, "count") == 24
     assert [int(row["level"]) for row in download_rows(page)] == list(range(24, 48))
     page.get_by_text("Name this seller").click()
     page.get_by_label("Name in this browser").fill("Waterworks")

@@ -49,7 +49,8 @@ interface Functions {
   } & SignatureTerms): number;
   /** Each returns the reason for a refusal. */
   signatureOfOffer(request: SignatureTerms): string | null;
-  signatureOfReading(request: Marked & { sensorSignature: string }): string | null;
+  signatureOfReading(request: Marked & { sensorSignature: string }):
+    { text: string; endsPurchase: boolean } | null;
   buyerStep(request: { handle: number; now: number; input: BuyerInput }): BuyerOutput;
   cells(texts: string[]): string[];
   channelChange(request: Validity & { id: string; expiry?: number }): string;

@@ -19,7 +19,7 @@ use weft_text::{error::TextError, labels::OTHER_FORM};
 use crate::{
     addresses::is_about_other_form,
     argument::{NODES, TOKEN},
-    site::finder,
+    site::{ONLY_PURCHASES, finder},
 };
 
 /// The kind of an error. Its number is the exit code of the program `weft`.
@@ -203,6 +203,10 @@ impl From<ClientError> for Error {
             (ClientError::Unreachable { .. }, _) => failure.next(format!(
                 "run `weft dev` for a local network, or select a node with {NODES:#}"
             )),
+            (ClientError::Refused(problem), _) if problem.detail == ONLY_PURCHASES => failure.next(
+                "a customer uses `weft market`, and names accounts by the addresses that `weft \
+                 market list` shows; the site's own users select its main port",
+            ),
             (ClientError::Refused(problem), _) if problem.code == codes::UNAUTHORIZED => {
                 failure.next(format!("set WEFT_TOKEN or {TOKEN}; `weft token new` creates a token"))
             }

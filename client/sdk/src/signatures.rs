@@ -38,6 +38,20 @@ pub(crate) fn require(demand: Option<Demand>, stream: &str, mark: Mark) -> Resul
     verdict.map_err(|fault| refusal(stream, fault))
 }
 
+/// The note of a purchase about the readings with these `marks` that it does not pass on.
+pub(crate) fn describe_left_out(
+    demand: Option<Demand>,
+    marks: impl Iterator<Item = Mark>,
+) -> Option<String> {
+    let demand = demand?;
+    let mut faults = marks.filter_map(|mark| demand.check(mark).err());
+    let first = faults.next()?;
+    Some(match faults.count() {
+        0 => format!("1 reading is left out: {first}"),
+        further => format!("{} readings are left out, the first because {first}", further + 1),
+    })
+}
+
 /// The address of the sensor that has signed a reading.
 pub fn sensor_text(mark: Mark, kind: NetworkKind) -> Option<String> {
     mark.sensor().map(|sensor| sensor.text(kind))

@@ -24,6 +24,7 @@ mod out;
 mod pay;
 mod pending_chunk;
 mod settings;
+mod signature_terms;
 mod terms_request;
 
 use std::{collections::BTreeMap, sync::Arc};
@@ -34,7 +35,6 @@ use weft_core::{
     time::{Span, Time},
     units::Amount,
 };
-use weft_formats::signed::Demand;
 
 use self::{counter_writer::CounterWriter, pending_chunk::PendingChunk};
 use crate::{
@@ -46,6 +46,8 @@ use crate::{
     window::{WINDOW_MAX, Window},
 };
 
+#[doc(hidden)]
+pub use self::signature_terms::SignatureTerms;
 pub use self::{
     counter::Counter,
     input::{Input, Ticket},
@@ -94,8 +96,9 @@ pub struct Buyer {
     released: u32,
     /// `None` for a buyer without a purchase machine.
     guard: Option<RepeatGuard>,
-    /// The signatures that each reading needs. Those that a chunk has are verified in any case.
-    demand: Option<Demand>,
+    signatures: SignatureTerms,
+    /// The first delivered chunk that has failed the demand of the user.
+    unmet_demand: Option<u64>,
     is_stopping: bool,
     has_ended: bool,
     now: Time,
@@ -148,7 +151,8 @@ impl Buyer {
             is_net: false,
             released: 0,
             guard: None,
-            demand: None,
+            signatures: SignatureTerms::default(),
+            unmet_demand: None,
             is_stopping: false,
             has_ended: false,
             now: Time::ZERO,
@@ -178,10 +182,10 @@ impl Buyer {
         self.released = index;
     }
 
-    /// Ends the purchase with [`EndReason::Cheated`] at the first chunk that fails `demand`.
+    /// Ends the purchase with [`EndReason::Cheated`] at the first chunk that fails `terms`.
     #[doc(hidden)]
-    pub const fn require_signatures(&mut self, demand: Option<Demand>) {
-        self.demand = demand;
+    pub const fn require_signatures(&mut self, terms: SignatureTerms) {
+        self.signatures = terms;
     }
 
     /// Stops before a batch that `guard` knows, and after a chunk that only repeats readings.
@@ -272,7 +276,15 @@ impl Buyer {
         // Callers continue after many reasons, and a seller could take such a payment each time.
         let is_lost =
             self.released > self.counter.paid && !matches!(reason, EndReason::Cheated { .. });
-        out.events.push(Event::Ended(if is_lost { self.loss_of_released() } else { reason }));
+        let reason = match self.unmet_demand {
+            _ if is_lost => self.loss_of_released(),
+            // A missing key is the graver news.
+            Some(sequence) if self.counter.unkeyed.is_empty() => {
+                EndReason::Cheated { sequence, reason: out::UNMET_DEMAND, lost: Amount::ZERO }
+            }
+            _ => reason,
+        };
+        out.events.push(Event::Ended(reason));
         self.writer.require_write();
         self.close(Refusal::new(code, expected), out);
     }

@@ -9,7 +9,7 @@ use weft_core::{
     },
     units::Amount,
 };
-use weft_formats::signed::{self, SignatureFault};
+use weft_formats::signed::{self, Mark, SignatureFault};
 
 use super::{
     Buyer, Code, Connection, Counter, EndReason, Event, Exposure, Out, ToSeller,
@@ -264,11 +264,17 @@ impl Buyer {
             return;
         };
         let opened = open(batch, &key.key, &pending.chunk.ciphertext).and_then(|chunk| {
-            self.check_signatures(&chunk).map_err(|fault| OpenError::Garbage(fault.text()))?;
-            Ok(chunk)
+            let marks = self.check_signatures(&chunk);
+            Ok((chunk, marks.map_err(|fault| OpenError::Garbage(fault.text()))?))
         });
         match opened {
-            Ok(chunk) => self.deliver_chunk(at, paid, chunk, out),
+            Ok((chunk, marks)) => {
+                if self.signatures.fails_demand(chunk.without_blinding(), &marks) {
+                    self.unmet_demand.get_or_insert(paid.sequence);
+                    self.is_stopping = true;
+                }
+                self.deliver_chunk(at, paid, chunk, out);
+            }
             Err(reason) => {
                 let sequence = paid.sequence;
                 let lost = self.exposed();
@@ -281,11 +287,11 @@ impl Buyer {
         }
     }
 
-    fn check_signatures(&self, chunk: &Chunk) -> Result<(), SignatureFault> {
+    fn check_signatures(&self, chunk: &Chunk) -> Result<Vec<Mark>, SignatureFault> {
         let stream = self.settings.wanted.listing.offer.stream.as_str();
         let marks = signed::check_chunk(stream, chunk, &DeviceVerifier)?;
-        let Some(demand) = self.demand else { return Ok(()) };
-        marks.into_iter().try_for_each(|mark| demand.check(mark))
+        self.signatures.check_promise(&marks)?;
+        Ok(marks)
     }
 
     /// Reports the readings of a decrypted chunk, and continues to pay.

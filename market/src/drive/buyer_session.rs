@@ -25,7 +25,6 @@ use weft_core::{
     },
     time::Backoff,
 };
-use weft_formats::signed::Demand;
 
 use super::{
     batch_lookup::look_up_batch,
@@ -41,7 +40,7 @@ use super::{
     retry::retry_transient,
 };
 use crate::{
-    buyer::{Buyer, Counter, Event, Input, Out, PurchaseOptions, Settings, Ticket},
+    buyer::{Buyer, Counter, Event, Input, Out, PurchaseOptions, Settings, SignatureTerms, Ticket},
     frame::ToBuyer,
     hello::{EXPORTER_LABEL, Exporter},
     purchase::RepeatGuard,
@@ -198,8 +197,8 @@ impl BuyerSession {
 
     /// As [`Buyer::require_signatures`].
     #[doc(hidden)]
-    pub const fn require_signatures(&mut self, demand: Option<Demand>) {
-        self.buyer.require_signatures(demand);
+    pub const fn require_signatures(&mut self, terms: SignatureTerms) {
+        self.buyer.require_signatures(terms);
     }
 
     /// As [`Buyer::set_guard`].

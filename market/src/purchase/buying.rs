@@ -213,6 +213,14 @@ impl PurchaseRun {
             return;
         }
         let is_complete = self.is_stopping || self.order.readings == Some(0);
+        if let Some(chunk) = self.note_earlier_refusal()
+            && !is_complete
+            && !self.is_selected(chunk)
+        {
+            self.pause = Some(self.reason.to_string());
+            self.phase = Phase::Review;
+            return;
+        }
         let spent = self.spending.total();
         let limit = self.order.limit;
         let is_at_limit = spent.0.saturating_add(self.spending.price.0) > limit.0;
@@ -233,6 +241,27 @@ impl PurchaseRun {
             }
         };
         self.phase = Phase::Ended(End::Bought(reason));
+    }
+
+    /// The chunk that the last session has refused for its signatures, if an earlier run has paid
+    /// for it. That loss is not one of this run.
+    fn note_earlier_refusal(&mut self) -> Option<u64> {
+        let is_refusal = self.reason.signature_fault().is_some() && !self.reason.is_unmet_demand();
+        match &mut self.reason {
+            EndReason::Cheated { sequence, lost, .. } if is_refusal && self.may_give_up => {
+                *lost = Amount::ZERO;
+                Some(*sequence)
+            }
+            _ => None,
+        }
+    }
+
+    /// A live purchase selects each chunk, so that no restart pays a dishonest seller again.
+    fn is_selected(&self, chunk: u64) -> bool {
+        match &self.order.selection {
+            Selection::Period { chunks, .. } => chunks.iter().any(|run| run.contains(&chunk)),
+            Selection::Live { .. } => true,
+        }
     }
 
     pub(super) fn handle_failure(&mut self, cause: String, is_transient: bool) {
@@ -562,6 +591,10 @@ impl PurchaseRun {
             EndReason::Silent { .. } if self.may_give_up && facts.is_listed()? => {
                 let first = first_for_sale(facts, lacking)?;
                 if first > lacking { self.skip_to(first) } else { NextAction::End }
+            }
+            // The refused chunk of an earlier run must block neither other periods nor a refund.
+            EndReason::Cheated { sequence, .. } if channel.awaits_key() && *sequence == lacking => {
+                NextAction::SkipTo(lacking.saturating_add(1))
             }
             // The seller can still claim a payment that was taken back, and could take one in each
             // further session. An honest seller that has lost a paid chunk looks the same if the

@@ -39,8 +39,8 @@ pub enum GapCause {
 
 impl Gap {
     /// The cause for chunks that the seller has, and that a session has passed.
-    pub const UNDELIVERED: &str =
-        "no key or no proof arrived, or another copy of this directory has bought them";
+    pub const UNDELIVERED: &str = "no key, proof or valid signature arrived, or another copy of \
+                                   this directory has bought them";
 
     /// A gap about which the seller has said nothing.
     pub const fn unplaced(chunks: Range<u64>) -> Self {

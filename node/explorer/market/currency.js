@@ -27,3 +27,17 @@ export function money(units) {
   if (BigInt(units) === 1n && currencyName === UNNAMED) return "1 base unit";
   return `${amount(units)} ${currencyName}`;
 }
+
+/**
+ * As `money`, with the exact real value if the shop states one.
+ * @param {bigint} units
+ */
+export function moneyWithValue(units) {
+  const [, whole, fraction = "", code] = /^(\d+)(?:\.(\d+))? (.+)$/.exec(shop.value ?? "") ?? [];
+  if (!whole) return money(units);
+  const digits = String(BigInt(whole + fraction) * units).padStart(fraction.length + 1, "0");
+  const point = digits.length - fraction.length;
+  const decimals = digits.slice(point).replace(/0+$/, "");
+  const value = digits.slice(0, point) + (decimals && `.${decimals.padEnd(2, "0")}`);
+  return `${money(units)} (${value} ${code})`;
+}

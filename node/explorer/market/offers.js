@@ -150,7 +150,8 @@ export function sellerState({ id, addresses }) {
 
 /** @param {Offer} offer */
 export const freshness = ({ activity }) => el("span", { class: "note", title: "From the ledger" },
-  activity ? ["Newest batch: ", relativeTime(activity.committed)]
+  activity ? ["Newest reading: ", relativeTime(activity.last_reading),
+    "; newest batch: ", relativeTime(activity.committed)]
     : "This node does not show the newest batch");
 
 /** @param {Offer} offer */

@@ -5,7 +5,7 @@
 
 import { requestPersistence } from "./backup.js";
 import { library, sentence } from "./buyer.js";
-import { currencyName, money, shop } from "./currency.js";
+import { currencyName, money, moneyWithValue, shop } from "./currency.js";
 import { el, panel, replace, table } from "../shared/dom.js";
 import { saveFile } from "../shared/download.js";
 import { json } from "../shared/node.js";
@@ -31,6 +31,11 @@ class Purchase {
   /** @type {Reading[]} */
   newest = [];
   count = 0;
+  /**
+   * The period of the last purchase, to which count, chart and table are limited.
+   * @type {import("./period.js").Period | undefined}
+   */
+  shown;
   /** Number of the readings with a verified signature of their sensor. */
   signed = 0;
   spent = 0n;
@@ -69,10 +74,20 @@ class Purchase {
   }
 
   async load() {
-    const { spent, locked, readings } = await this.client.bought(this.offer);
+    const { spent, locked, readings } = await this.bought(this.shown);
     Object.assign(this, { spent, locked, count: readings.length, newest: readings.slice(-DRAWN) });
     this.signed = readings.filter(({ sensor }) => sensor).length;
     this.draw();
+  }
+
+  /**
+   * A chunk is kept whole, also if some of its readings fail the visitor's demand.
+   * @param {import("./period.js").Period | undefined} period
+   */
+  async bought(period) {
+    const kept = await this.client.bought(this.offer, period);
+    if (!this.demand.checked) return kept;
+    return { ...kept, readings: kept.readings.filter(({ signature }) => signature === "signed") };
   }
 
   /** Asks the seller what it has. Until then, a click could wait for readings that never come. */
@@ -101,7 +116,9 @@ class Purchase {
       if (!isWanted()) return;
       const isPart = period !== ALL && Boolean(quote?.price);
       replace(this.message, quote && describePrice(quote),
-        isPart && " They are sold in chunks, which can reach beyond the period.");
+        isPart && " They are sold in chunks, which can reach beyond the period.",
+        Boolean(quote?.price) && quote?.isPartlySigned && " The sensor has signed only some " +
+          "readings of this offer, and a chunk shows which ones only after its payment.");
       if (!this.hasOwnLimit) this.limit.value = String(suggestLimit(quote));
     } catch (error) {
       const explanation = await this.explain(error);
@@ -123,7 +140,9 @@ class Purchase {
           `${money(this.minDeposit)}. Add ${money(this.minDeposit - balance)} or more` +
           `${shop.seller ? " to your prepaid credit" : ""}.`;
       }
+      this.shown = period === ALL ? undefined : period;
       await this.load();
+      let inPeriod = 0;
       const readings = this.client.purchase(this.offer, {
         ...period, firstChunk: "next", signal,
         sensorSignature: this.demand.checked ? "any" : undefined,
@@ -134,14 +153,19 @@ class Purchase {
         onPaid: (spent) => this.update({ spent }),
       });
       try {
-        for await (const reading of readings) if (!period) this.add(reading);
+        for await (const reading of readings) {
+          if (period) inPeriod++;
+          else this.add(reading);
+        }
       } catch (error) {
         if (!signal.aborted) throw error;
         if (signal.reason === "left") return "";
       }
       const complete = quote?.supply === "loading" ? "Bought the published part." : "Bought.";
       const ending = signal.aborted ? "Stopped." : period ? complete : "The limit is reached.";
-      return `${ending} ${await this.refund()}`;
+      const hasPeriod = this.shown && quote && !signal.aborted;
+      const surplus = hasPeriod ? describeSurplus(quote, inPeriod) : "";
+      return `${ending}${surplus} ${await this.refund()}`;
     });
   }
 
@@ -160,7 +184,7 @@ class Purchase {
   /** Saves the readings of the selected range of dates, or else all. */
   async save() {
     const period = this.period.dates.hidden ? undefined : this.period.read();
-    const { readings } = await this.client.bought(this.offer, period);
+    const { readings } = await this.bought(period);
     const text = await (await library()).toCsv(readings);
     saveFile(`weft-${this.offer.slice(0, 8)}.csv`, new Blob([text], { type: "text/csv" }));
   }
@@ -216,17 +240,30 @@ class Purchase {
     this.stopButton.hidden = !this.running && this.locked === 0n;
     this.stopButton.textContent = this.running ? "Stop" : `Take back ${amount(this.locked)}`;
     this.saveButton.hidden = this.count === 0;
-    replace(this.totals, el("b", { class: "spent" }, amount(this.spent)),
-      el("span", {}, `${currencyName} spent`),
-      el("b", { class: "count" }, whole(this.count)), el("span", {}, "readings bought"),
-      this.signed > 0 && [el("b", { class: "signed" }, whole(this.signed)),
-        el("span", {}, "signed by the sensor")]);
+    replace(this.totals, figure("spent", amount(this.spent), `${currencyName} spent`),
+      figure("count", whole(this.count), this.shown ? "readings in the period" : "readings bought"),
+      this.signed > 0 && figure("signed", whole(this.signed), "signed by the sensor"));
     const rows = this.newest.slice(-LISTED).reverse().map((reading) =>
       [moment(Number(reading.time)), untrusted(valuesOf(reading)),
         SIGNERS[reading.signature ?? "unsigned"]]);
     replace(this.readings, this.count > 0 && [sparkline(this.newest, "Bought"),
       table("Bought readings", [["Time", ""], ["Values", "wide"], ["Signed by", ""]], rows)]);
   }
+}
+
+/** @type {(name: string, value: string, label: string) => HTMLElement} */
+const figure = (name, value, label) =>
+  el("span", { class: "figure" }, el("b", { class: name }, value), ` ${label}`);
+
+/**
+ * @param {Quote} quote
+ * @param {number} inPeriod
+ */
+function describeSurplus({ readings, newReadings }, inPeriod) {
+  if (newReadings === 0 || readings <= inPeriod) return "";
+  return ` The ${whole(inPeriod)} readings of the period came in whole chunks with ` +
+    `${whole(readings)} readings, of which you have paid for ${whole(newReadings)} now. ` +
+    "You keep the others, and never pay for them again.";
 }
 
 /**
@@ -256,7 +293,7 @@ function describePrice({ readings, newReadings, prunedReadings, price }) {
   if (newReadings === 0) return "You have bought these readings already. They cost nothing.";
   const further = newReadings < readings ? "further " : "";
   const noun = newReadings === 1 ? "reading costs" : "readings cost";
-  return `${whole(newReadings)} ${further}${noun} ${money(price)}.`;
+  return `${whole(newReadings)} ${further}${noun} ${moneyWithValue(price)}.`;
 }
 
 /** @param {Reading} reading */
@@ -282,7 +319,8 @@ export async function purchasePanel(client, offer, listed, onChange) {
   const element = panel("Buy", "paid directly to the seller", el("div", { class: "inside" },
     el("form", { class: "controls", onsubmit },
       listed && [...purchase.period.elements, el("label", {}, "Spend at most", purchase.limit),
-        listed.profile?.sensor && el("label", {}, "Only signed by the sensor", purchase.demand),
+        listed.profile?.sensor &&
+          el("label", { class: "check" }, purchase.demand, "Only signed by the sensor"),
         purchase.buyButton],
       purchase.stopButton, purchase.saveButton),
     purchase.message, purchase.gaps, purchase.terms, purchase.totals, purchase.readings));

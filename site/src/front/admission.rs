@@ -16,7 +16,7 @@ use weft_registry::{OperatorToken, TokenHash, parse_address};
 use weft_sdk::{
     Error,
     site::{
-        LOGIN_PREFIX,
+        LOGIN_PREFIX, ONLY_PURCHASES,
         api::SiteProblem,
         credentials::{CredentialKind, LoginRole, ROLE_CODE},
     },
@@ -125,10 +125,7 @@ pub(super) fn refuse_buyer(request: &Request) -> Option<Response> {
     let method = if request.method() == Method::OPTIONS { &Method::GET } else { request.method() };
     match table::find(method, request.uri().path()) {
         Ok(row) if row.has(Principal::Buyer) => None,
-        Ok(_) => {
-            let detail = "this port of the site serves only purchases; its market page is /market";
-            Some(problem(StatusCode::UNAUTHORIZED, codes::UNAUTHORIZED, detail))
-        }
+        Ok(_) => Some(problem(StatusCode::UNAUTHORIZED, codes::UNAUTHORIZED, ONLY_PURCHASES)),
         Err(unlisted) => Some(not_served(Part::Node, &unlisted)),
     }
 }

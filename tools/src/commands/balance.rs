@@ -23,17 +23,33 @@ pub(crate) struct Args {
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let client = args.account.client(&args.target, output)?;
     let balance = client.internal().balance(args.account.named()).await?;
-    let locks = balance.locked.as_ref().map(locks_text).unwrap_or_default();
+    let mut locks = String::new();
+    if let Some(locked) = &balance.locked {
+        let is_customer = !locked.complete
+            && args.account.named().is_none()
+            && client.node().currency().await.account.is_some_and(|shop| shop != locked.address);
+        locks = locks_text(locked, if is_customer { Scope::Market } else { Scope::All });
+    }
     output.show(&balance, || text(&balance.account) + &locks)
 }
 
-fn locks_text(locked: &AccountLocks) -> String {
-    if locked.locks.is_empty() && locked.complete {
+/// The locks about which the text speaks.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Scope {
+    All,
+    /// A shop shows its customers only these, and lets them make no others.
+    Market,
+}
+
+fn locks_text(locked: &AccountLocks, scope: Scope) -> String {
+    if locked.locks.is_empty() && (locked.complete || scope == Scope::Market) {
         return String::new();
     }
     let total = grouped(Amount(locked.total));
     let mut text = format!("\nlocked   {total} beside the balance");
-    if !locked.complete {
+    if scope == Scope::Market {
+        text += ", in the market";
+    } else if !locked.complete {
         text += ", or more: the node cut the list, or needs a reader token for agreements";
     }
     for Lock { kind, id, amount, until, name, .. } in &locked.locks {

@@ -42,15 +42,38 @@ export async function toReadings(
   return all;
 }
 
-/** Fails unless each reading meets the demand. An earlier purchase may have had none. */
+/** The reason for which each reading fails the demand; `null` for one that meets it. */
+async function signatureFaults(readings: PaidReading[], sensorSignature: string) {
+  const kindOf = ({ signature, sensor }: PaidReading) => `${signature} ${sensor}`;
+  const faults = new Map<string, { text: string; endsPurchase: boolean } | null>();
+  for (const [kind, { signature, sensor }] of new Map(readings.map((it) => [kindOf(it), it]))) {
+    faults.set(kind, await call("signatureOfReading", { signature, sensor, sensorSignature }));
+  }
+  return readings.map((reading) => faults.get(kindOf(reading)) ?? null);
+}
+
+/** Fails if a reading rules out the demand on its period. An earlier purchase may have had none. */
 export async function requireSignatures(
   readings: PaidReading[], sensorSignature: string,
 ): Promise<void> {
-  const kinds = new Map(readings.map((one) => [`${one.signature} ${one.sensor}`, one]));
-  for (const { signature, sensor } of kinds.values()) {
-    const fault = await call("signatureOfReading", { signature, sensor, sensorSignature });
-    if (fault) throw new RefusedError("sensor_signature", `${fault}; select another period`);
-  }
+  const fault = (await signatureFaults(readings, sensorSignature)).find((it) => it?.endsPurchase);
+  if (!fault) return;
+  const next = "select another period, or accept readings without that signature";
+  throw new RefusedError("sensor_signature", `${fault.text}; ${next}`);
+}
+
+/** Leaves out the readings that fail the demand, with a note. */
+export async function selectSigned(
+  readings: PaidReading[], sensorSignature: string | undefined, onNote: (note: string) => void,
+): Promise<PaidReading[]> {
+  if (sensorSignature === undefined) return readings;
+  const faults = await signatureFaults(readings, sensorSignature);
+  const signed = readings.filter((_, at) => !faults[at]);
+  const first = faults.find((fault) => fault);
+  const count = readings.length - signed.length;
+  if (first && count === 1) onNote(`1 reading is left out: ${first.text}`);
+  else if (first) onNote(`${count} readings are left out, the first because ${first.text}`);
+  return signed;
 }
 
 /** Each reading once, sorted by time. The periods select by measurement, and by message. */

@@ -51,13 +51,20 @@ const ANSWER_MS = 20_000;
 /** The steps that wait for a stopped seller. A request to a node has its own retries. */
 const SELLER_STEPS = ["stock", "run", "batchOf"];
 
-const UNDELIVERED = "no key or no proof arrived, or another copy of this directory has bought them";
+const UNDELIVERED =
+  "no key, proof or valid signature arrived, or another copy of this directory has bought them";
+
+const PARTLY_SIGNED = "the sensor has signed only some readings of this offer, and a chunk shows " +
+  "which ones only after its payment; the purchase stops after the first chunk with others";
 
 const COMPLETE: Ending = { code: "stopped", text: "no further key can arrive" };
 
 export class Buyer {
   readonly channels: Channels;
+  /** The times to which `sensorSignature` applies. Default: all. */
+  demandedTimes?: Range;
   private listed?: Listing;
+  private hasWarned = false;
   private guard?: string;
   /** Kept, so that a seller cannot take its promise back during the purchase. */
   private sensor?: OfferSensor;
@@ -78,6 +85,11 @@ export class Buyer {
   /** Fails if the offer is not listed. */
   async listing(): Promise<Listing> {
     return this.listed ?? this.lookUp();
+  }
+
+  /** Whether the offer promises the signature of its sensor for only some readings. */
+  get isPartlySigned(): boolean {
+    return this.sensor?.partial ?? false;
   }
 
   /** Pursues a goal, and yields each chunk after the store has it. */
@@ -263,11 +275,17 @@ export class Buyer {
     return this.listed ??= { seller, proofs: new Proofs(nodes, seller, committee, signal) };
   }
 
-  /** Fails if the offer cannot meet the demand of the user. */
-  private async signatureTerms(): Promise<SignatureTerms> {
+  /** Fails if the offer cannot meet the demand of the user, and warns if it may not. */
+  private async signatureTerms(times = this.demandedTimes): Promise<SignatureTerms> {
     await this.listing();
-    const terms = { sensor: this.sensor, sensorSignature: this.options.sensorSignature };
+    const { sensor, options: { sensorSignature, onNote } } = this;
+    const period = times && { since: times[0], until: times[1] };
+    const terms = { sensor, sensorSignature, period };
     const fault = await call("signatureOfOffer", terms);
+    if (sensorSignature !== undefined && sensor?.partial && !this.hasWarned) {
+      this.hasWarned = true;
+      onNote(PARTLY_SIGNED);
+    }
     if (!fault) return terms;
     // A subscription waits, because a new offer names its sensor only after its first chunk.
     const code = this.options.terms ? "refused" : "sensor_signature";
@@ -316,7 +334,8 @@ export class Buyer {
     const handle = await call("buyerStart", {
       ...goal, ...await proofs.trusted(), offer: seller.offer, channel: keeper.channel, level,
       signer: await this.ledger.poster.signer(signal), exposure: exposure?.toString(),
-      ...goal.machine !== undefined && await this.signatureTerms(),
+      // A session that only fetches keys asks for no readings.
+      ...goal.machine !== undefined && await this.signatureTerms(deadline && [0, 0]),
     });
     const ticksMax = BigInt(goal.spendMax) / BigInt(keeper.channel.price);
     const session = new Session({

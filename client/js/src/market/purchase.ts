@@ -6,7 +6,7 @@ import type { Bytes } from "../bytes.js";
 import { NotFoundError, RefusedError, UsageError } from "../errors.js";
 import type { CallOptions } from "../http.js";
 import { call } from "../wasm.js";
-import { requireSignatures, sortedReadings, toReadings } from "./batches.js";
+import { requireSignatures, selectSigned, sortedReadings, toReadings } from "./batches.js";
 import { Buyer, requireRegular } from "./buyer.js";
 import { type Ledger, fetchDepositMin } from "./channels.js";
 import { StreamStores, lockStream } from "./held.js";
@@ -33,8 +33,8 @@ export interface PurchaseOptions extends StoreOptions, TrustOptions, PeriodOptio
   /** Required signer of the readings: the gateway, or the device per batch or per message. */
   level?: "gateway" | "batch" | "message";
   /**
-   * Requires that a sensor has signed each reading itself: `"any"`, or its address. The signatures
-   * that an offer promises are verified in any case.
+   * Requires that a sensor has signed each reading itself: `"any"`, or its address. A reading whose
+   * time is not signed is left out. The signatures that an offer promises are verified in any case.
    */
   sensorSignature?: string;
   /** Most that a dishonest seller can take without a key. Default: the price of one chunk. */
@@ -61,6 +61,8 @@ export interface Quote {
   /** The least amount that a purchase locks. Its unused part returns. */
   minDeposit?: bigint;
   supply?: Supply;
+  /** Set if the sensor has signed only some readings. A chunk shows which after its payment. */
+  isPartlySigned?: boolean;
   /** Times of the first and the last reading that the seller has, in any period. */
   earliest?: Date;
   latest?: Date;
@@ -88,7 +90,7 @@ export async function* purchase(
 ): AsyncGenerator<PaidReading, void> {
   const limit = String(toAmount("maxSpend", options?.maxSpend));
   const period = toPeriod(options);
-  const { signal, onNote = console.warn } = options;
+  const { signal, sensorSignature, onNote = console.warn, onGap = onNote } = options;
   const exposure = options.exposure ? toAmount("exposure", options.exposure) : undefined;
   const id = offerId(offer);
   const stores = await Stores.of(ledger, options);
@@ -107,13 +109,25 @@ export async function* purchase(
     if (kept.others.length > 0) await keeper.save({});
     if (typeof wanted === "number") {
       for await (const chunk of buyLive(buyer, wanted, limit)) {
-        yield* await toReadings(stream, chunk);
+        yield* await selectSigned(await toReadings(stream, chunk), sensorSignature, onGap);
       }
       return onNote(`the spending limit is reached: spent ${keeper.spent} of at most ${limit}`);
     }
     const cost = await buyer.reach({ kind: "quote", times: wanted });
     await requireBuyable(cost, limit);
+    const selection = seller.selectsByMessage ? { sent: wanted } : { measured: wanted };
+    const readKept = async () => {
+      const readings = await sortedReadings(stream, kept.chunks(), selection);
+      if (sensorSignature !== undefined) await requireSignatures(readings, sensorSignature);
+      return readings;
+    };
+    // Nothing more is paid for a period that would be refused.
+    if (sensorSignature !== undefined && cost.newReadings > 0) await readKept();
+    buyer.demandedTimes = wanted;
     const ending = await buyer.reach({ kind: "period", chunks: cost.chunks, limit: cost.limit });
+    if (ending.code === "sensor_signature") {
+      await readKept().catch((unmet) => endChannel(buyer).then(() => Promise.reject(unmet)));
+    }
     await handleEnding(buyer, ending);
     if (!await endChannel(buyer)) onNote("the rest of the deposit returns within 25 hours");
     for (const gap of await requireDelivered(keeper, cost, held.guard, kept.chunks())) {
@@ -123,11 +137,7 @@ export async function* purchase(
       buyer.reportGap(
         "readings can be missing at an edge of the period, where the seller lacks chunks");
     }
-    const selection = seller.selectsByMessage ? { sent: wanted } : { measured: wanted };
-    const readings = await sortedReadings(stream, kept.chunks(), selection);
-    const { sensorSignature } = options;
-    if (sensorSignature !== undefined) await requireSignatures(readings, sensorSignature);
-    yield* readings;
+    yield* await selectSigned(await readKept(), sensorSignature, onGap);
   } finally {
     await Promise.all([lock?.close(), keeper.store.close()]);
   }
@@ -156,6 +166,7 @@ export async function quote(
     spent: BigInt(cost.spent),
     minDeposit: BigInt(await fetchDepositMin(ledger, signal)),
     supply: stock.supply,
+    ...(buyer.isPartlySigned && { isPartlySigned: true }),
     ...(stock.readings > 0 && span),
   };
 }

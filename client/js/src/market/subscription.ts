@@ -7,7 +7,7 @@ import { sleep } from "../backoff.js";
 import type { PaidReading } from "../buy.js";
 import { UsageError, WeftError, hasCode, isTransient } from "../errors.js";
 import { call } from "../wasm.js";
-import { toReadings } from "./batches.js";
+import { selectSigned, toReadings } from "./batches.js";
 import { fetchCurrency } from "./currency.js";
 import { type Ledger, fetchDepositMin } from "./channels.js";
 import { listOffers, toTerms } from "./offers.js";
@@ -252,7 +252,8 @@ class Subscription {
     if (this.deliveries.length === 0) await this.pause();
     for (const { stream, chunk, finish } of [...this.deliveries]) {
       this.throwIfEnded();
-      yield* await toReadings(stream, chunk);
+      const { sensorSignature, onNote } = this.context.options;
+      yield* await selectSigned(await toReadings(stream, chunk), sensorSignature, onNote);
       this.deliveries.shift();
       finish(true);
     }

@@ -19,15 +19,19 @@ export interface ListedOffer {
     place?: { lat: number; lon: number }; licence?: string; url?: string; sensor?: OfferSensor;
   };
   manufacturer?: string;
-  activity?: { committed: number; price_per_day: number | null };
+  activity?: { committed: number; last_reading: number; price_per_day: number | null };
   shop?: Record<"seller" | "contact" | "price" | "price_per_day", string | null>;
 }
 
 /** The sensor that signs the readings of an offer. `partial`: the offer also has other readings. */
 export interface OfferSensor { address: string; partial?: boolean }
 
-/** The sensor that an offer names, and the demand of the user. */
-export interface SignatureTerms { sensor?: OfferSensor; sensorSignature?: string }
+/** The sensor that an offer names, and the demand of the user on the readings of a period. */
+export interface SignatureTerms {
+  sensor?: OfferSensor;
+  sensorSignature?: string;
+  period?: { since: number; until: number };
+}
 
 export type Mark = "signed" | "undated" | "unsigned";
 

@@ -121,6 +121,17 @@ pub async fn account(node: &NodeClient, text: &str, key: Option<&Path>) -> Resul
     Ok(resolver.account(text).await?.text(resolver.kind))
 }
 
+/// As [`account`]. A visitor knows a shop only by the name that its node states, so that name
+/// counts too. An own label takes precedence.
+pub async fn seller(node: &NodeClient, text: &str, key: Option<&Path>) -> Result<String, Error> {
+    let shop = node.currency().await;
+    let is_shop = shop.seller.as_deref() == Some(text) && labels::find(text)?.is_none();
+    match shop.account {
+        Some(address) if is_shop => Ok(address),
+        _ => account(node, text, key).await,
+    }
+}
+
 impl Sensor {
     fn published(PublishedName { name, owner, device, signer, .. }: PublishedName) -> Option<Self> {
         let gateway = (signer != device.address).then_some(signer);

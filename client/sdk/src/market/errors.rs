@@ -151,10 +151,15 @@ pub(super) fn from_end(reason: &EndReason) -> Error {
         EndReason::NotAsSealed { .. } | EndReason::Broken(_) => {
             failure.next("the chunk was not paid; choose another offer")
         }
+        EndReason::Cheated { .. } if reason.is_unmet_demand() => {
+            failure.with_code(SignatureFault::CODE).next(format!(
+                "repeat the command, or omit {SENSOR_SIGNATURE} to accept such readings"
+            ))
+        }
         EndReason::Cheated { .. } if reason.signature_fault().is_some() => {
             failure.with_code(SignatureFault::CODE).next(
-                "nothing further was paid; recover the rest of the deposit with `weft market \
-                 withdraw CHANNEL`",
+                "nothing further was paid; `weft market withdraw CHANNEL`, or --refund for a \
+                 subscription, gives up this chunk and returns the rest of the deposit",
             )
         }
         EndReason::Cheated { .. } | EndReason::Silent { .. } => {

@@ -4,7 +4,7 @@ use std::{collections::HashSet, ops::Range, time::Duration};
 
 use tokio::time::{sleep, timeout};
 use weft_client::host::{
-    content::signed::Mark,
+    content::signed::{Mark, SignatureFault},
     machine_time,
     market::{Budget, MarketError, PeriodPrice, post},
     time_text::{self, TimeZone},
@@ -33,11 +33,12 @@ use super::{
     purchase::OfferBuyer,
     report_repeats,
     subscription::refund::SubscribedChannel,
+    trust::BatchTrust,
 };
 use crate::{
     Error, ErrorKind, Notes,
     argument::{FIRST_CHUNK, MAX_SPEND, NODES, SINCE, UNTIL},
-    signatures::require,
+    signatures::{describe_left_out, require},
 };
 
 /// Time in which a seller sends the keys of paid chunks before a refund.
@@ -86,6 +87,9 @@ impl OfferBuyer {
     /// Asks the seller for the price of the readings at `times`. Locks nothing.
     pub async fn quote(&self, times: Range<Time>) -> Result<PeriodPrice, Error> {
         self.find_held().await.map_err(|error| self.name_export(error))?;
+        if !times.is_empty() {
+            self.warn_of_unsigned().await?;
+        }
         self.holding_buyer().quote(self.offer, times).await.map_err(|error| match error {
             MarketError::Enquire(TermsRequestError::Refused(EndReason::Refused(Refusal {
                 code: Code::Malformed,
@@ -152,23 +156,27 @@ impl OfferBuyer {
         let listing = self.listing().await?;
         let file = self.file(&listing);
         let budget = Budget { from: None, readings: None, ..budget };
-        let mut purchase = self.buy(budget, Some(price.clone())).await?;
-        while purchase.next().await?.is_some() {}
+        self.require_kept_signatures(&file, &price, &times)?;
+        let mut purchase =
+            self.buy_within(budget, Some(price.clone()), Some(times.clone())).await?;
+        let bought = purchase.finish().await;
         let has_channel = purchase.stream.channel() != BodyId::ZERO;
         drop(purchase);
+        if let Err(error) = bought {
+            if error.code() == Some(SignatureFault::CODE)
+                && let Err(unmet) = self.require_kept_signatures(&file, &price, &times)
+            {
+                self.refund(None).await?;
+                return Err(unmet);
+            }
+            return Err(error);
+        }
         if has_channel {
             self.refund(None).await?;
         }
-        let stream = file.stream.clone();
-        let mut all = Vec::new();
+        self.require_bought(&price)?;
         let mut seen = SeenReadings::for_export();
-        let tally = self.read_delivered(file.clone(), &price, |kept| {
-            if let Some(time_ms) = first_time(&stream, &kept.reading, &times)
-                && seen.admit(kept.batch, &kept.reading)
-            {
-                all.push((time_ms, kept));
-            }
-        })?;
+        let (tally, mut all) = self.read_period(&file, &price, &times, &mut seen)?;
         self.require_complete(&listing, &tally).await?;
         if price.borders_gap && all.is_empty() {
             let cause = "the seller has no readings in this period, and may have deleted them";
@@ -181,21 +189,65 @@ impl OfferBuyer {
             self.notes.note_with(text, &[("code", "borders_gap".into())]);
         }
         report_repeats(self.notes, &seen);
+        if let Some(note) = describe_left_out(self.demand, all.iter().map(|one| one.mark)) {
+            self.notes
+                .note_with(&format!("note: {note}"), &[("code", SignatureFault::CODE.into())]);
+        }
+        all.retain(|one| require(self.demand, &file.stream, one.mark).is_ok());
+        Ok(all)
+    }
+
+    /// Fails if a kept reading at `times` rules out the demand, so that nothing more is paid for
+    /// a period that would be refused.
+    fn require_kept_signatures(
+        &self,
+        own: &BoughtFile,
+        price: &PeriodPrice,
+        times: &Range<Time>,
+    ) -> Result<(), Error> {
+        if self.demand.is_some() && price.new_readings > 0 {
+            self.read_period(own, price, times, &mut SeenReadings::for_export())?;
+        }
+        Ok(())
+    }
+
+    /// The kept readings of `price` with a measurement at `times`, sorted and marked.
+    fn read_period(
+        &self,
+        own: &BoughtFile,
+        price: &PeriodPrice,
+        times: &Range<Time>,
+        seen: &mut SeenReadings,
+    ) -> Result<(PeriodTally, Vec<KeptReading>), Error> {
+        let mut all = Vec::new();
+        let tally = self.read_delivered(own.clone(), price, |kept| {
+            if let Some(time_ms) = first_time(&own.stream, &kept.reading, times)
+                && seen.admit(kept.batch, &kept.reading)
+            {
+                all.push((time_ms, kept));
+            }
+        })?;
         all.sort_by_key(|(time_ms, kept)| (*time_ms, kept.chunk, kept.place));
-        self.mark(file, all.into_iter().map(|(_, kept)| kept).collect())
+        Ok((tally, self.mark(own, all.into_iter().map(|(_, kept)| kept).collect())?))
     }
 
     /// Verifies the signatures of `kept`, of which earlier purchases can have bought some without
     /// a demand. Readings beyond the period, in its first and last chunk, are not among them.
-    fn mark(&self, own: BoughtFile, mut kept: Vec<KeptReading>) -> Result<Vec<KeptReading>, Error> {
+    fn mark(
+        &self,
+        own: &BoughtFile,
+        mut kept: Vec<KeptReading>,
+    ) -> Result<Vec<KeptReading>, Error> {
         let batches = HashSet::<BodyId>::from_iter(kept.iter().map(|one| one.batch));
         let mut marks = KeptMarks::default();
-        for file in own.of_other_offers().iter().chain([&own]) {
+        for file in own.of_other_offers().iter().chain([own]) {
             marks.add(file, |batch| batches.contains(&batch))?;
         }
         for one in &mut kept {
             one.mark = marks.get(one.batch, one.place);
-            require(self.demand, &own.stream, one.mark)?;
+            if self.demand.is_some_and(|demand| demand.ends_purchase(one.mark)) {
+                require(self.demand, &own.stream, one.mark)?;
+            }
         }
         Ok(kept)
     }
@@ -206,6 +258,7 @@ impl OfferBuyer {
         listing: &Listing,
         price: &PeriodPrice,
     ) -> Result<(), Error> {
+        self.require_bought(price)?;
         let tally = self.read_delivered(self.file(listing), price, drop)?;
         self.require_complete(listing, &tally).await
     }
@@ -228,14 +281,8 @@ impl OfferBuyer {
         Ok(())
     }
 
-    /// Passes the readings in `own` and in the files of the stream's other offers to `visit`, and
-    /// counts those of `price`.
-    fn read_delivered(
-        &self,
-        own: BoughtFile,
-        price: &PeriodPrice,
-        mut visit: impl FnMut(KeptReading),
-    ) -> Result<PeriodTally, Error> {
+    /// Fails unless each chunk of `price` is paid, or given up.
+    fn require_bought(&self, price: &PeriodPrice) -> Result<(), Error> {
         let buyer = self.holding_buyer();
         for run in &price.chunks {
             let unbought = buyer.records().unbought(&self.offer, run.clone());
@@ -245,6 +292,17 @@ impl OfferBuyer {
                 return Err(Error::new(ErrorKind::Refused, cause).next("repeat it for a new price"));
             }
         }
+        Ok(())
+    }
+
+    /// Passes the readings in `own` and in the files of the stream's other offers to `visit`, and
+    /// counts those of `price`.
+    fn read_delivered(
+        &self,
+        own: BoughtFile,
+        price: &PeriodPrice,
+        mut visit: impl FnMut(KeptReading),
+    ) -> Result<PeriodTally, Error> {
         let guard = self.held.get().map(|held| held.guard.clone()).unwrap_or_default();
         let mut tally = PeriodTally::new(price.chunks.clone(), price.readings, guard);
         for file in own.of_other_offers().into_iter().chain([own]) {
@@ -273,7 +331,7 @@ impl OfferBuyer {
         {
             let cause = error.cause();
             self.notes.note(&format!(
-                "note: no refund at once, because a paid chunk has not arrived: {cause}"
+                "note: no refund at once, because a paid chunk is still open: {cause}"
             ));
             return Ok(closed);
         }
@@ -318,9 +376,8 @@ impl OfferBuyer {
             awaits => awaits?,
         };
         let nothing = self.quote(Time::ZERO..Time::ZERO).await?;
-        let mut purchase = self.buy(Budget::of(u64::MAX), Some(nothing)).await?;
-        while purchase.next().await?.is_some() {}
-        Ok(())
+        let never = Some(Time::ZERO..Time::ZERO);
+        self.buy_within(Budget::of(u64::MAX), Some(nothing), never).await?.finish().await
     }
 }
 
@@ -374,7 +431,9 @@ pub async fn withdraw(market: &MarketContext, channel: BodyId, notes: Notes) -> 
                 "this directory has not opened the channel, or its subscription still runs",
             ));
         }
-        OfferBuyer::with_account(offer, market, context, None, notes)
+        // A shop shows its customers the proofs of batches, but no transactions.
+        let trust = BatchTrust::default().load(&context.node, &market.genesis_file(offer)).await?;
+        OfferBuyer::with_account(offer, market, context, trust, notes)
             .await?
             .refund(Some(channel))
             .await

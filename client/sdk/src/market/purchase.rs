@@ -11,13 +11,13 @@ use std::{
 use tokio::{sync::OnceCell, task::spawn_blocking, time::sleep};
 use weft_client::host::{
     Currency, NodeClient,
-    content::signed::Demand,
+    content::signed::{Demand, SignatureFault},
     market::{
         Budget, BuyerEndpoint, HttpLedger, MarketBuyer, MarketError, PeriodPrice, PurchaseEvent,
         PurchasedReading, StreamPurchase,
     },
 };
-use weft_core::{digest::BodyId, epoch::Trust, market::objects::Listing};
+use weft_core::{digest::BodyId, epoch::Trust, market::objects::Listing, time::Time};
 use weft_market::{
     buyer::EndReason,
     drive::{GroupCommitWriter, Ledger as _, LedgerError, OpenError},
@@ -40,8 +40,12 @@ use super::{
     trust::BatchTrust,
 };
 use crate::{
-    ChangeResult, Error, ErrorKind, Notes, argument::MAX_SPEND, ids::IdKind,
-    network::params_in_force, session::once::resumable,
+    ChangeResult, Error, ErrorKind, Notes,
+    argument::{MAX_SPEND, SENSOR_SIGNATURE},
+    ids::IdKind,
+    network::params_in_force,
+    session::once::resumable,
+    signatures::{describe_left_out, require},
 };
 
 /// Pause between two requests to a stopped seller, before the first session.
@@ -53,6 +57,8 @@ pub struct Purchase {
     /// Whether a rest that buys no chunk counts as the spending limit, also after a payment. A
     /// command ends with the code `channel_used` instead.
     pub ends_at_limit: bool,
+    /// Readings that fail this demand are kept, but not returned.
+    demand: Option<Demand>,
     files: ChunkFiles,
     file: BoughtFile,
     gaps: GapNotes,
@@ -146,7 +152,16 @@ impl OfferBuyer {
     /// Buys only readings whose signatures meet `demand`.
     #[must_use]
     pub fn demanding(self, demand: Option<Demand>) -> Self {
-        Self { buyer: self.buyer.demanding(demand), demand, ..self }
+        Self { demand, ..self }
+    }
+
+    /// Warns, before any payment, of an offer that promises a signature for only some readings.
+    pub(super) async fn warn_of_unsigned(&self) -> Result<(), Error> {
+        let sensor = self.context.ledger.sensor(self.offer).await.map_err(MarketError::from)?;
+        if sensor.is_some_and(|sensor| sensor.partial) {
+            self.notes.note_with(&partly_signed_warning(), &[("code", "partly_signed".into())]);
+        }
+        Ok(())
     }
 
     /// Buys the chunks of `period`, or without one from the position of the directory on.
@@ -154,6 +169,21 @@ impl OfferBuyer {
         &self,
         budget: Budget,
         period: Option<PeriodPrice>,
+    ) -> Result<Purchase, Error> {
+        // The quote of a period has warned already.
+        if self.demand.is_some() && period.is_none() {
+            self.warn_of_unsigned().await?;
+        }
+        let purchase = self.buy_within(budget, period, None).await?;
+        Ok(Purchase { demand: self.demand, ..purchase })
+    }
+
+    /// As [`Self::buy`], for a caller that itself selects the readings at `times`.
+    pub(super) async fn buy_within(
+        &self,
+        budget: Budget,
+        period: Option<PeriodPrice>,
+        times: Option<Range<Time>>,
     ) -> Result<Purchase, Error> {
         let Self { offer, context, notes, .. } = self;
         if self.is_subscribed {
@@ -182,7 +212,7 @@ impl OfferBuyer {
                 note.report(*notes);
             }
         }
-        let buyer = self.holding_buyer();
+        let buyer = self.holding_buyer().demanding(self.demand, times);
         let open = async {
             let opened = buyer.buy(*offer, budget, period).await;
             context.lock.share().await?;
@@ -209,6 +239,7 @@ impl OfferBuyer {
         Ok(Purchase {
             stream,
             ends_at_limit: false,
+            demand: None,
             files,
             file,
             gaps: self.gaps.clone(),
@@ -286,6 +317,12 @@ impl Purchase {
         })
     }
 
+    /// Buys to the end, for a caller that reads the kept chunks.
+    pub(super) async fn finish(&mut self) -> Result<(), Error> {
+        while self.next().await?.is_some() {}
+        Ok(())
+    }
+
     async fn next_reading(&mut self) -> Result<Option<PurchasedReading>, Error> {
         self.report_gap().await;
         while let Some(event) = self.stream.next().await {
@@ -296,7 +333,13 @@ impl Purchase {
             match event {
                 Ok(PurchaseEvent::Reading(bought)) => {
                     self.files.add(&self.stream, &bought)?;
-                    return Ok(Some(*bought));
+                    if let Some(note) = describe_chunk_demand(self.demand, &self.stream, &bought) {
+                        self.notes.note_with(&note, &[("code", SignatureFault::CODE.into())]);
+                    }
+                    let mark = self.stream.mark(bought.place);
+                    if require(self.demand, &self.file.stream, mark).is_ok() {
+                        return Ok(Some(*bought));
+                    }
                 }
                 Ok(PurchaseEvent::Gap { from, to }) => {
                     self.unreported = Some(from..to);
@@ -358,6 +401,26 @@ impl ChunkFiles {
         }
         self.readings.add(bought.chunk, bought.batch, purchase.chunk())
     }
+}
+
+pub(super) fn partly_signed_warning() -> String {
+    format!(
+        "warning: the sensor has signed only some readings of this offer, and a chunk shows which \
+         ones only after its payment; {SENSOR_SIGNATURE} stops after the first chunk with others"
+    )
+}
+
+/// The note about the readings of the current chunk that fail `demand`, if `bought` is its first.
+pub(super) fn describe_chunk_demand(
+    demand: Option<Demand>,
+    purchase: &StreamPurchase,
+    bought: &PurchasedReading,
+) -> Option<String> {
+    if bought.place > 0 {
+        return None;
+    }
+    let marks = (0..purchase.chunk().len()).map(|place| purchase.mark(place));
+    Some(format!("note: chunk {}: {}", bought.chunk, describe_left_out(demand, marks)?))
 }
 
 pub(super) fn file_of(

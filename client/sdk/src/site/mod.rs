@@ -27,3 +27,7 @@ pub use self::{
 
 /// Start of each login token. No other kind of token has it.
 pub const LOGIN_PREFIX: &str = "login_";
+
+/// The refusal of the buyers' port, which no token changes.
+pub const ONLY_PURCHASES: &str =
+    "this port of the site serves only purchases; its market page is /market";

@@ -17,9 +17,9 @@ use weft_core::{
     market::{batch::Reading, objects::Listing},
     units::Amount,
 };
-use weft_formats::signed::{self, Demand, Mark, SignatureFault};
+use weft_formats::signed::{self, Mark, SignatureFault};
 use weft_market::{
-    buyer::{EndReason, Event, PurchaseOptions},
+    buyer::{EndReason, Event, PurchaseOptions, SignatureTerms},
     drive::{BuyerChannel, BuyerSession, BuyerSessionEvent, Dial, GroupCommitWriter, Ledger},
     purchase::{Answer, End, Goal, Order, PurchaseMachine, Selection, SessionPlan, Step},
     store::{BuyerRecords, FjallStore, Store},
@@ -45,6 +45,7 @@ pub struct StreamPurchase {
     budget: Budget,
     listing: Listing,
     is_net: bool,
+    signatures: SignatureTerms,
     ready: VecDeque<PurchaseEvent>,
     /// The readings of the last chunk, and its blinding.
     chunk: Vec<Reading>,
@@ -115,9 +116,11 @@ impl StreamPurchase {
         let listing = buyer.ledger.listing(offer).await?.ok_or(MarketError::NoOffer)?;
         let sensor = buyer.ledger.sensor(offer).await?;
         // Read once, so that a seller cannot take its promise back during the purchase.
-        buyer.demand = Demand::of_purchase(sensor.as_ref(), buyer.demand).map_err(|fault| {
-            refused(SignatureFault::CODE, &format!("{fault}; nothing was locked"))
-        })?;
+        let times = buyer.demanded_times.take();
+        let signatures =
+            SignatureTerms::new(sensor.as_ref(), buyer.demand, times).map_err(|fault| {
+                refused(SignatureFault::CODE, &format!("{fault}; nothing was locked"))
+            })?;
         let limit = Amount(budget.max);
         let guard = mem::take(&mut buyer.guard);
         let order =
@@ -128,6 +131,7 @@ impl StreamPurchase {
             state: State::Ended,
             listing,
             is_net: buyer.ledger.is_net(offer).await?,
+            signatures,
             buyer,
             budget,
             ready: VecDeque::new(),
@@ -311,7 +315,7 @@ impl StreamPurchase {
         let _extension = keep_open(ledger.clone(), channel.channel.clone());
         let mut session = BuyerSession::new(options, channel, key, ledger, dial, writer);
         session.set_guard(plan.guard);
-        session.require_signatures(self.buyer.demand);
+        session.require_signatures(self.signatures.clone());
         session.restore_released(plan.released);
         session.stop_before(plan.stop_before.unwrap_or(u64::MAX));
         if self.is_net {

@@ -23,6 +23,8 @@ pub struct MarketBuyer {
     pub(super) dial: Arc<dyn Dial>,
     pub(super) guard: RepeatGuard,
     pub(super) demand: Option<Demand>,
+    /// The times to which that demand applies. `None` stands for all.
+    pub(super) demanded_times: Option<Range<Time>>,
 }
 
 /// The price of the readings in a period, as the seller states it. A purchase pays no more.
@@ -64,7 +66,8 @@ impl MarketBuyer {
         ledger: Arc<dyn Ledger>,
         dial: Arc<dyn Dial>,
     ) -> Self {
-        Self { records, writer, key, ledger, dial, guard: RepeatGuard::inactive(), demand: None }
+        let guard = RepeatGuard::inactive();
+        Self { records, writer, key, ledger, dial, guard, demand: None, demanded_times: None }
     }
 
     /// Pays for nothing that the directory has from other purchases.
@@ -75,11 +78,11 @@ impl MarketBuyer {
         Self { records, guard: held.guard, ..self }
     }
 
-    /// Buys only readings whose signatures meet `demand`.
+    /// Stops after a chunk in which a reading at `times` lacks the signature of `demand`.
     #[doc(hidden)]
     #[must_use]
-    pub fn demanding(self, demand: Option<Demand>) -> Self {
-        Self { demand, ..self }
+    pub fn demanding(self, demand: Option<Demand>, times: Option<Range<Time>>) -> Self {
+        Self { demand, demanded_times: times, ..self }
     }
 
     /// The records of the purchases.

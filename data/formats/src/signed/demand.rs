@@ -44,7 +44,7 @@ impl Demand {
         Self { sensor, accepts_undated: false }
     }
 
-    /// The demand on each chunk of an offer with the sensor `named`, for a user who has `wanted`.
+    /// The promise of an offer with the sensor `named`. Fails if the offer rules out `wanted`.
     ///
     /// An offer that promises signatures is held to them without being asked. Otherwise its seller
     /// could change a value, and leave the signature out.
@@ -56,13 +56,19 @@ impl Demand {
             return wanted.map_or(Ok(None), |_| Err(SignatureFault::NotOffered));
         };
         if named.partial {
-            return Ok(wanted);
+            return Ok(None);
         }
         let sensor = parse_address(&named.address).ok_or(SignatureFault::Malformed)?;
         if let Some(wanted) = wanted {
             wanted.check(Mark::Signed(sensor))?;
         }
-        Ok(Some(Self { sensor: Some(sensor), accepts_undated: wanted.is_none() }))
+        Ok(Some(Self { sensor: Some(sensor), accepts_undated: true }))
+    }
+
+    /// Whether a reading with this mark ends a purchase. An undated one is only left out, because
+    /// an honest sensor can have a wrong clock.
+    pub fn ends_purchase(self, mark: Mark) -> bool {
+        Self { accepts_undated: true, ..self }.check(mark).is_err()
     }
 
     /// Fails unless a reading with this mark meets the demand.

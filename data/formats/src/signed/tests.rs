@@ -261,15 +261,18 @@ fn a_purchase_accepts_only_what_both_the_offer_and_the_user_allow() {
         (None, None, Ok([true; 4])),
         (None, any, Err(SignatureFault::NotOffered)),
         (Some(&whole), None, Ok([true, true, false, false])),
-        (Some(&whole), any, Ok([true, false, false, false])),
+        (Some(&whole), any, Ok([true, true, false, false])),
         (Some(&whole), pinned, Err(SignatureFault::OtherSensor)),
         (Some(&partial), None, Ok([true; 4])),
-        (Some(&partial), any, Ok([true, false, true, false])),
-        (Some(&partial), pinned, Ok([false, false, true, false])),
+        (Some(&partial), any, Ok([true; 4])),
+        (Some(&partial), pinned, Ok([true; 4])),
     ] {
         let accepts = |demand: Option<Demand>| {
             marks.map(|mark| demand.is_none_or(|demand| demand.check(mark).is_ok()))
         };
         assert_eq!(Demand::of_purchase(named, wanted).map(accepts), accepted, "{named:?}");
     }
+    let ends = |sensor| marks.map(|mark| Demand::signed_by(sensor).ends_purchase(mark));
+    assert_eq!(ends(None), [false, false, false, true]);
+    assert_eq!(ends(Some(other)), [true, true, false, true]);
 }

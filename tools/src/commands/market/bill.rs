@@ -105,7 +105,7 @@ fn row_lines(rows: &[BillRow]) -> Vec<String> {
 fn total_lines(rows: &[BillRow], currency: &Currency) -> Vec<String> {
     let sum = |part: fn(&BillRow) -> u128| rows.iter().map(part).fold(0, u128::saturating_add);
     let parts = [
-        (sum(|row| row.undelivered), "paid, but no readings have arrived"),
+        (sum(|row| row.undelivered), "paid, but the readings are missing or were refused"),
         (sum(|row| row.lapsed), "not claimed in time, and returned to the buyer"),
         (sum(|row| row.unconfirmed), "not claimed yet, or the node has pruned the claim"),
     ];

@@ -47,6 +47,7 @@ use weft_text::{
     parse::{parse_level, time_zone},
 };
 
+use super::offers::with_money;
 use crate::{
     args::market::ContextArgs, failure::Failure, files::destination::Destination, output::Output,
     print::table::wide::write_table, signals::shutdown_signal,
@@ -302,7 +303,7 @@ async fn buy_period(
 fn describe(price: &PeriodPrice, currency: &Currency) -> String {
     let all = price.readings;
     let new = price.new_readings;
-    let amount = currency.amount(grouped(price.price));
+    let amount = with_money(currency.amount(grouped(price.price)), price.price.0, currency);
     let unproved = price.pruned_readings;
     let mut parts = vec![match (all, new) {
         (0, _) if unproved > 0 => "no reading can be bought at this node".to_owned(),

@@ -87,7 +87,7 @@ async fn search(args: &ListArgs, target: &Target, output: Output) -> Result<Foun
     let client = target.library(None, output)?;
     let mut wanted = OfferSearch::default();
     if let Some(text) = &args.seller {
-        wanted.seller = Some(client.internal().account(text).await?);
+        wanted.seller = Some(client.internal().seller(text).await?);
     }
     wanted.words = args.words.join(" ");
     wanted.unit.clone_from(&args.unit);
@@ -203,7 +203,12 @@ fn activity(activity: OfferActivity, currency: &Currency) -> String {
         .price_per_day
         .map(|it| with_money(currency.amount(grouped(Amount(it))), it, currency));
     let per_day = per_day.map(|price| format!(", about {price} per day"));
-    format!("on the ledger: newest batch {age} ago{}", per_day.unwrap_or_default())
+    let reading = match now_ms().checked_sub(activity.last_reading) {
+        Some(age_ms) => format!("of {} ago", span(age_ms)),
+        None => format!("dated {}", date(activity.last_reading)),
+    };
+    let per_day = per_day.unwrap_or_default();
+    format!("on the ledger: newest batch {age} ago, with a last reading {reading}{per_day}")
 }
 
 fn signer(sensor: &OfferSensor, manufacturer: Option<&str>) -> String {
@@ -219,7 +224,7 @@ fn signer(sensor: &OfferSensor, manufacturer: Option<&str>) -> String {
     )
 }
 
-fn with_money(text: String, amount: u64, currency: &Currency) -> String {
+pub(super) fn with_money(text: String, amount: u64, currency: &Currency) -> String {
     match currency.in_money(amount) {
         Some(money) => format!("{text} ({money})"),
         None => text,

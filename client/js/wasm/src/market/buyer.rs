@@ -81,7 +81,7 @@ pub(crate) fn start(request: Argument<'_>) -> Answer {
     let settings = Settings { network: NetworkId(network), channel, wanted };
     let mut buyer = Buyer::new(settings, chain, Arc::new(key::open(signer)?.0), counter);
     buyer.restore_released(released);
-    buyer.require_signatures(signatures::demand(request)??);
+    buyer.require_signatures(signatures::terms(request)??);
     if let Some(machine) = machine
         && let Step::Session(plan) = with_machine(machine, PurchaseMachine::next_step)?
     {

@@ -4,8 +4,9 @@ use serde_json::Value;
 use weft_core::{address::NetworkKind, keys::DeviceVerifier, market::batch::Chunk};
 use weft_formats::{
     offer::Sensor,
-    signed::{self, Demand, Mark, SignatureFault},
+    signed::{self, Mark, SignatureFault},
 };
+use weft_market::buyer::SignatureTerms;
 
 use crate::{
     Answer,
@@ -14,21 +15,26 @@ use crate::{
     range::wanted_demand,
 };
 
-/// The demand on each chunk, from the `sensor` of an offer and the user's `sensorSignature`.
-pub(super) fn demand(request: Argument<'_>) -> Answer<Result<Option<Demand>, SignatureFault>> {
+/// The terms from the `sensor` of an offer, and from the user's `sensorSignature` and `period`.
+pub(super) fn terms(request: Argument<'_>) -> Answer<Result<SignatureTerms, SignatureFault>> {
     let named = match request.field("sensor").optional() {
         Some(it) => Some(Sensor::new(it.field("address").text()?.to_owned(), it.has("partial"))),
         None => None,
     };
-    Ok(Demand::of_purchase(named.as_ref(), wanted_demand(request)?))
+    let period = match request.field("period").optional() {
+        Some(it) => Some(it.field("since").time()?..it.field("until").time()?),
+        None => None,
+    };
+    Ok(SignatureTerms::new(named.as_ref(), wanted_demand(request)?, period))
 }
 
 /// Returns why an offer cannot meet the demand of the user, or null.
 pub(super) fn offer_fault(request: Argument<'_>) -> Answer {
-    Ok(demand(request)?.err().map(SignatureFault::text).into())
+    Ok(terms(request)?.err().map(SignatureFault::text).into())
 }
 
-/// Returns why a kept reading does not meet the demand of the user, or null.
+/// Returns why a kept reading does not meet the demand of the user, and whether that
+/// ends a purchase. Null for a reading that meets it.
 pub(super) fn reading_fault(request: Argument<'_>) -> Answer {
     let sensor = || parse_address(request.field("sensor").text()?);
     let mark = match request.field("signature").text()? {
@@ -36,8 +42,10 @@ pub(super) fn reading_fault(request: Argument<'_>) -> Answer {
         "undated" => Mark::Undated(sensor()?),
         _ => Mark::Unsigned,
     };
-    let fault = wanted_demand(request)?.and_then(|demand| demand.check(mark).err());
-    Ok(fault.map(SignatureFault::text).into())
+    let Some(demand) = wanted_demand(request)? else { return Ok(Value::Null) };
+    let Err(fault) = demand.check(mark) else { return Ok(Value::Null) };
+    let ends_purchase = demand.ends_purchase(mark);
+    Ok(object(vec![("text", fault.text().into()), ("endsPurchase", ends_purchase.into())]))
 }
 
 /// The sensor of a chunk with the mark of each reading. `None` without signatures.

@@ -37,6 +37,7 @@ use super::Internal;
 use crate::{
     Client, Error, ErrorKind, Notes,
     account::{address_of, open_unlocked},
+    devices::resolver,
     query::proof,
     session::once,
     site::{
@@ -178,6 +179,11 @@ impl Internal<'_> {
         self.end_credential(&format!("hook/{HOOK_NAME}")).await
     }
 
+    /// The address of a seller, also from the name of its shop.
+    pub async fn seller(&self, text: &str) -> Result<String, Error> {
+        resolver::seller(&self.client.node, text, self.client.key()).await
+    }
+
     /// The node with a token for the key's own payments. `None` unless the client is a visitor of a
     /// site, and has a key.
     pub(super) async fn node_of_customer(&self) -> Result<Option<(NodeClient, String)>, Error> {
@@ -210,6 +216,8 @@ impl Internal<'_> {
 
     /// Stores all missing proofs, and compares each stored one with the shop's ledger.
     pub async fn payment_proofs(&self, directory: &Path) -> Result<Vec<KeptProof>, Error> {
+        // A shop that is not up yet states no currency, and would look like any other node.
+        self.client.node.commit(None).await?;
         let (node, address) = self.node_of_customer().await?.ok_or_else(|| {
             Error::usage("only a customer of a site's shop keeps these proofs").next(
                 "pass the shop with --node, and your key; otherwise use `weft statement` and \

@@ -21,7 +21,7 @@ use weft_market::{
     store::{FjallStore, Store, StoreError, SubscriptionRecords, SubscriptionState},
     subscription::{Action, BudgetMonth, Funds, Planner, STREAMS_MAX, TaskEnd},
 };
-use weft_text::{files::beside, format::date, labels};
+use weft_text::{files::beside, format::date};
 
 use super::{
     DeliveredChunk, SubscribeOptions,
@@ -260,13 +260,7 @@ async fn find_catalogue(
     let pattern = parse_positional("pattern", pattern, str::parse::<StreamFilter>)?;
     let node = market.node.clone();
     let kind = node.kind().await?;
-    let shop = node.currency().await;
-    // A visitor knows a shop only by the name that its node states. An own label takes precedence.
-    let is_shop = shop.seller.as_deref() == Some(seller) && labels::find(seller)?.is_none();
-    let seller = match shop.account {
-        Some(account) if is_shop => account,
-        _ => resolver::account(&node, seller, market.key.as_deref()).await?,
-    };
+    let seller = resolver::seller(&node, seller, market.key.as_deref()).await?;
     let seller = addresses::parse(&seller, kind, |error| Error::usage(error).during(SELLER))?;
     Ok(Catalogue { node, seller: seller.text(kind), pattern })
 }

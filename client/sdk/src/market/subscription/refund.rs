@@ -54,7 +54,8 @@ impl SubscribedChannel {
         };
         if awaits_key {
             return Err(Error::failed(
-                "a paid chunk has not arrived; `weft market subscribe` with --refund fetches it",
+                "a paid chunk is missing or was refused; `weft market subscribe` with --refund \
+                 settles it",
             ));
         }
         let results = buyer.refund(offer, Some(channel)).await?;

@@ -140,6 +140,11 @@ impl Reports {
         self.report_offer(Repeat::CODE, offer, &text);
     }
 
+    /// Reports a note about the sensor signatures of `offer`.
+    pub(super) fn report_signatures(&self, code: &str, offer: &OfferTerms, note: &str) {
+        self.report_offer(code, offer, &format!("{note} (stream {:?})", offer.stream));
+    }
+
     pub(super) fn report_end(&self, Funds { spent, locked, .. }: Funds) {
         let budget = self.money(self.terms.budget);
         let mut text = format!("spent {} of {budget} this month", grouped(spent));

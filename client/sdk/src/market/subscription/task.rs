@@ -16,7 +16,7 @@ use tokio::{
     time::{sleep, timeout},
 };
 use weft_client::host::{
-    content::signed::Demand,
+    content::signed::{Demand, SignatureFault},
     machine_time,
     market::{
         Budget, BuyerEndpoint, HttpLedger, MarketBuyer, MarketError, PurchaseEvent, StreamPurchase,
@@ -48,10 +48,10 @@ use crate::{
         bought_file::BoughtFile,
         context::subscribed_stem,
         gap_notes::{GapNote, GapNotes},
-        purchase::{ChunkFiles, file_of},
+        purchase::{ChunkFiles, describe_chunk_demand, file_of, partly_signed_warning},
         stream_lock::{OTHER_RECORDS, StreamLock, refuse_typescript},
     },
-    signatures::sensor_text,
+    signatures::{require, sensor_text},
 };
 
 /// Time for the seller's answers about the start and the backlog of a stream.
@@ -236,7 +236,14 @@ impl Task {
 
         let from = context.records.first_chunk(self.offer, held.start)?;
         let budget = Budget { level: context.level, from, ..Budget::of(limit.0) };
-        let buyer = self.buyer().holding(held).demanding(context.demand);
+        if context.demand.is_some() {
+            let sensor = context.ledger.sensor(self.offer).await.map_err(MarketError::from)?;
+            if sensor.is_some_and(|sensor| sensor.partial) {
+                let warning = partly_signed_warning();
+                context.reports.report_signatures("partly_signed", &self.terms, &warning);
+            }
+        }
+        let buyer = self.buyer().holding(held).demanding(context.demand, None);
         let has_opened = context.has_opened.lock().await;
         let first_opening = (!*has_opened).then_some(has_opened);
         let purchase = buyer.buy(self.offer, budget, None).await?;
@@ -282,8 +289,13 @@ impl Task {
             match event.transpose()? {
                 Some(PurchaseEvent::Reading(bought)) => {
                     files.add(&purchase, &bought)?;
+                    let demand = self.context.demand;
+                    if let Some(note) = describe_chunk_demand(demand, &purchase, &bought) {
+                        reports.report_signatures(SignatureFault::CODE, &self.terms, &note);
+                    }
                     let mark = purchase.mark(bought.place);
-                    readings.push(SubscribedReading {
+                    let is_last = bought.place + 1 == purchase.chunk().len();
+                    let reading = SubscribedReading {
                         signature: mark.name(),
                         sensor: sensor_text(mark, self.context.ledger.kind()),
                         stream: file.stream.clone(),
@@ -294,8 +306,11 @@ impl Task {
                             None
                         },
                         bought: *bought,
-                    });
-                    if readings.len() == purchase.chunk().len() {
+                    };
+                    if require(demand, &file.stream, mark).is_ok() {
+                        readings.push(reading);
+                    }
+                    if is_last {
                         self.hand_over(mem::take(&mut readings)).await?;
                         self.report_funds().await?;
                     }

@@ -116,12 +116,50 @@ fn a_stranger_buys_one_day_with_the_signatures_of_a_private_sensor() {
     stranger.await_output(&today, r#""signature":"unsigned""#);
     stranger.run(&format!("{today} --sensor-signature any")).fails(6, &["lacks the signature"]);
     partner.await_output("share", "failed");
+    let now_s = SystemTime::UNIX_EPOCH.elapsed().unwrap().as_secs();
+    board.measure(3, now_s..now_s + 3);
+    pass_unsigned_chunk(&site, &buy, &period(&day), stored.len());
 
     // An erasure cuts the chunk of the day, and takes only the signature of its own message.
     let first_s = board.recorded[0].0 / 1_000;
     site.run(&format!("device erase attic {} --yes", period(&(first_s..first_s + 1)))).ok();
     let read = format!("read acme/{STREAM} {} --sensor-signature {sensor} --json", period(&day));
     assert_eq!(values(&rows(&partner.run(&read).ok())), stored);
+}
+
+/// A new customer meets the bare reading with a demand. It blocks nothing that comes after it.
+fn pass_unsigned_chunk(site: &TestSite, buy: &str, day: &str, day_readings: usize) {
+    site.flush();
+    let user = TestSite::stopped();
+    let shop = format!("--node http://127.0.0.1:{}", site.port + 7);
+    let address = user.value(&format!("address {shop}"))["address"].take();
+    site.run(&format!("send {} 100000", address.as_str().unwrap())).ok();
+    let customer = Stranger { user, shop };
+    let buy = format!("{buy} --sensor-signature any");
+
+    let stopped = customer.run(&format!("{buy} --from 0"));
+    assert!(!stopped.out.contains("unsigned") && !stopped.err.contains("lost"), "{stopped:?}");
+    let channel = channel_of(&stopped);
+    stopped.fails(4, &["only some readings", "1 reading is left out", "continues behind"]);
+    assert_eq!(rows(&customer.run(&format!("{buy} --limit 1")).ok())[0]["signature"], "signed");
+    withdraw_at_once(&customer, &channel, &customer.shop);
+    assert_eq!(rows(&customer.run(&format!("{buy} {day}")).ok()).len(), day_readings);
+    let balance = customer.run("balance").ok();
+    assert!(!balance.contains("or more"), "{balance}");
+}
+
+fn channel_of(purchase: &Ended) -> String {
+    let mut channels = purchase.err.lines().filter_map(|line| line.strip_prefix("channel "));
+    channels.next_back().expect(&purchase.err).to_owned()
+}
+
+#[track_caller]
+fn withdraw_at_once(customer: &Stranger, channel: &str, node: &str) {
+    let withdrawn = customer.user.run(&format!("market withdraw {channel} {node}"));
+    let is_late =
+        ["no refund at once", "has not closed"].iter().any(|it| withdrawn.err.contains(it));
+    assert!(!is_late, "{withdrawn:?}");
+    withdrawn.ok();
 }
 
 fn buy_day(stranger: &Stranger, buy: &str, sensor: &str, expected: &[(u64, String)]) {
@@ -177,11 +215,15 @@ fn refuse_changed_values(site: &TestSite, stranger: &Stranger, sensor: &str) {
         let buy = format!("market buy {} --from 0 --max 5000 {node}", cheat.offer);
         let refused = stranger.user.run(&buy);
         assert_eq!(rows(&refused.out).len(), cheat.true_readings, "{refused:?}");
+        let channel = channel_of(&refused);
         let (_, lost) = refused.err.split_once("; lost ").expect(&refused.err);
         let lost: usize = lost.split(' ').next().unwrap().parse().unwrap();
         refused.fails(4, &["chunk 1 was paid but is refused", cause]);
         // A second try pays nothing either.
-        stranger.user.run(&buy).fails(4, &[cause]);
+        let repeated = stranger.user.run(&buy);
+        assert!(!repeated.err.contains("; lost"), "{repeated:?}");
+        repeated.fails(4, &["stays refused", cause]);
         assert_eq!(cheat.paid_readings(), cheat.true_readings + lost);
+        withdraw_at_once(stranger, &channel, &node);
     }
 }
