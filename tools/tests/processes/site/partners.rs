@@ -13,7 +13,7 @@ fn one_ticket_adds_a_partner_who_reads_only_the_shared_sensor() {
     acme.publish(&freezer, "-1");
     acme.publish(&vault, SECRET);
     let ticket = acme.value("invite carrier")["code"].as_str().unwrap().to_owned();
-    let carrier = TestSite::start(&format!("--join {ticket}"));
+    let mut carrier = TestSite::start(&format!("--join {ticket}"));
     let third = TestSite::stopped();
     third.run(&format!("up --port {} --join {ticket}", third.port)).fails(4, &["was used"]);
     assert_eq!(carrier.value("balance")["balance"], "100000000");
@@ -36,6 +36,8 @@ fn one_ticket_adds_a_partner_who_reads_only_the_shared_sensor() {
     assert!(has_text(&acme.folder(), SECRET));
     assert!(!has_text(carrier.home.path(), SECRET));
     check_equal_names(&acme, &freezer, &carrier);
+    // The site checks each share that a partner follows every 2 s, which would add to the count.
+    carrier.kill();
     check_requests_of_a_share(&acme);
 }
 
