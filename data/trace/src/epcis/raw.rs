@@ -4,7 +4,7 @@
 
 use std::fmt;
 
-use serde::de::{Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
+use serde::de::{Deserialize, Deserializer, Error, MapAccess, SeqAccess, Visitor};
 use serde_json::{Value, value::RawValue};
 
 use super::{
@@ -45,7 +45,7 @@ pub(super) struct Frame<'a>([Option<RawJson<'a>>; FRAME_FIELDS.len()]);
 type Visit<'v, 'a> = &'v mut dyn FnMut(usize, RawJson<'a>) -> Result<(), Invalid>;
 
 impl<'a> RawJson<'a> {
-    /// Accepts the same bytes as a parser of trees.
+    /// Accepts the same bytes as a parser of trees, except for one reserved name.
     pub(super) fn parse(bytes: &'a [u8]) -> Result<Self, Invalid> {
         let bytes = json_bytes(bytes)?;
         serde_json::from_slice::<ValueCount>(bytes).map_err(invalid_json)?;
@@ -213,9 +213,12 @@ impl<'a> Visitor<'a> for ValueCount {
         Ok(self)
     }
 
-    /// Under this name, serde_json parses a string as a further tree.
-    fn visit_str<E>(self, text: &str) -> Result<Self, E> {
-        Ok(if text == "$serde_json::private::RawValue" { Self(VALUES_MAX) } else { self })
+    /// Under this name, serde_json parses a string as a further tree, or refuses the object.
+    fn visit_str<E: Error>(self, text: &str) -> Result<Self, E> {
+        if text == "$serde_json::private::RawValue" {
+            return Err(E::custom(format_args!("the name {text} is reserved")));
+        }
+        Ok(self)
     }
 
     fn visit_seq<A: SeqAccess<'a>>(mut self, mut elements: A) -> Result<Self, A::Error> {

@@ -12,9 +12,10 @@ use super::{
     CONTEXT, EVENT_BYTES_MAX, Facts, Fields as _, Invalid, derived_id,
     digest::digest,
     normal::normal_form,
+    raw::RawJson,
     schema::{MASTER_DATA, READING},
     set,
-    validate::{check, check_event, invalid_json, json_bytes},
+    validate::{check, check_event},
 };
 use crate::{Id, format_time, vocabulary::local_name};
 
@@ -84,8 +85,7 @@ impl Record {
             let reason = format!("{} bytes exceed {READING_BYTES_MAX}", bytes.len());
             return Err(Invalid::too_large(reason));
         }
-        let mut reading: Value =
-            serde_json::from_slice(json_bytes(bytes)?).map_err(invalid_json)?;
+        let mut reading = RawJson::parse(bytes)?.tree()?;
         check(&reading, &READING)?;
         let mut take = |name| reading.get_mut(name).map(Value::take);
         let content = match (take("event"), take("masterData")) {

@@ -25,14 +25,20 @@ fn no_part_of_a_document_becomes_a_large_tree() {
         (document(&format!(r#""type":{many}"#)), "/type", false),
         (document(&format!(r#""@context":{many}"#)), "/epcisBody/eventList/0", true),
         (events(&format!(r#"{{"x":{many}}}"#)), "/epcisBody/eventList/0", true),
-        (events(&hidden), "/epcisBody/eventList/0", true),
         (document(&format!(r#""eventTime":1,"x":{many}"#)), "", true),
     ] {
         let invalid = parse_document(text.as_bytes()).unwrap_err();
         assert_eq!((&*invalid.faults[0].pointer, invalid.is_too_large), (pointer, is_too_large));
     }
+    let invalid = parse_document(events(&hidden).as_bytes()).unwrap_err();
+    assert!(invalid.to_string().contains("is reserved"), "{invalid}");
     let reading = format!(r#"{{"salt":"","context":{many},"event":{}}}"#, shipping(json!({})));
     assert!(Record::from_reading(reading.as_bytes()).unwrap_err().is_too_large);
+    // A query could not copy such an event into its answer.
+    let named = Record::from_event(shipping(json!({"x:y": {"a": 1, "b": 1}}))).unwrap();
+    let reading = String::from_utf8(named.to_reading([0; 16])).unwrap();
+    let reading = reading.replace(r#""b":"#, r#""$serde_json::private::RawValue":"#);
+    assert!(Record::from_reading(reading.as_bytes()).is_err());
     let extended = document(&format!(r#""x:extension":{many}"#));
     assert_eq!(parse_document(extended.as_bytes()).unwrap().len(), 1);
 }
