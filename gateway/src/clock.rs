@@ -18,7 +18,7 @@ use weft_core::time::{Span, Time};
 use crate::lock::lock;
 
 /// 2001-01-01. Clocks that were never set start in 1970, 1980 or 2000.
-const SET_SINCE: Time = Time::from_millis(978_307_200_000);
+const SET_SINCE: Time = weft_formats::signed::CLOCK_SET_SINCE;
 
 /// Smallest change of the system clock that counts as a step, in milliseconds.
 const STEP_MIN_MS: u64 = 1_000;

@@ -8,7 +8,8 @@ import { counted, topicOf } from "./wording.js";
 
 /**
  * @typedef {{stream?: string, since: number, until: number}} Span
- * @typedef {{stream: string, readings: number, since: number, until: number}} LostProof
+ * @typedef {{stream: string, readings: number, signatures: number,
+ *   since: number, until: number}} LostProof
  */
 
 const TIME = new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeStyle: "medium" });
@@ -47,7 +48,9 @@ function confirmErasure(device, span, lost) {
         + " and the other readings of the same messages."),
       ...lost.slice(0, STREAMS_SHOWN).map((it) => el("p", { class: "notice" },
         `The proof of ${counted(it.readings, "other reading")} of `, untrusted(it.stream),
-        ` is lost too, ${during(it)}.`)),
+        ` is lost too, ${during(it)}.`,
+        it.signatures > 0
+          && ` So is the sensor's signature of ${counted(it.signatures, "reading")}.`)),
       more > 0 && el("p", { class: "notice" }, `So is that in ${counted(more, "further stream")}.`),
       note(lost.length ? "A later report of those times is incomplete, so save your reports first."
         : "No other reading loses its proof. A later report of the erased span is incomplete."),

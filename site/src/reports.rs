@@ -144,6 +144,7 @@ pub(crate) async fn preview_erasure(
         all.extend(lost.map(|lost| LostProof {
             stream,
             readings: lost.readings,
+            signatures: lost.signatures,
             since: lost.times.start,
             until: lost.times.end,
         }));

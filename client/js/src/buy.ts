@@ -27,7 +27,7 @@ export interface PaidReading extends Content {
   batch: string;
   /**
    * Of `purchase`, `subscribe` and `bought`: whether the sensor has signed value and time itself,
-   * or only the value because it had no clock.
+   * or only the value because its clock was unset or ahead.
    */
   signature?: "signed" | "undated" | "unsigned";
   /** Address of the sensor that has signed. */

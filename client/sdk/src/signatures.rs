@@ -1,12 +1,44 @@
 //! Sensor signatures for all readers: the user's demand, its errors, and the marks in rows.
 
+use tokio::sync::OnceCell;
 use weft_client::host::{
     FinalReading,
     content::signed::{Demand, Mark, SignatureFault},
 };
-use weft_core::address::NetworkKind;
+use weft_core::address::{Address, NetworkKind};
 
-use crate::{Error, ErrorKind, argument::SENSOR_SIGNATURE, devices::names::resolve_offline};
+use crate::{
+    Error, ErrorKind,
+    argument::SENSOR_SIGNATURE,
+    devices::names::resolve_offline,
+    site::{SiteClient, api::ListedShare},
+};
+
+/// The demands with which a site has accepted shares. They also hold for the queries of its users,
+/// which read from the owner's gateway.
+pub(crate) struct AcceptedDemands {
+    site: SiteClient,
+    shares: OnceCell<Vec<ListedShare>>,
+}
+
+impl AcceptedDemands {
+    pub(crate) fn new(site: SiteClient) -> Self {
+        Self { site, shares: OnceCell::new() }
+    }
+
+    /// The demand on the device at `address`. Only the first call asks the site.
+    pub(crate) async fn of_device(&self, address: &str) -> Result<Option<Demand>, Error> {
+        let shares = self.shares.get_or_try_init(|| Box::pin(self.site.get(&["shares"]))).await?;
+        let mut own = shares.iter().filter(|share| share.address == address);
+        parse_demand(own.find_map(|share| share.copy.as_ref()?.sensor_signature.as_deref()))
+    }
+}
+
+impl std::fmt::Debug for AcceptedDemands {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.debug_struct("AcceptedDemands").finish_non_exhaustive()
+    }
+}
 
 /// Reads `any`, or the address or label of a sensor.
 pub fn parse_demand(text: Option<&str>) -> Result<Option<Demand>, Error> {
@@ -22,20 +54,37 @@ pub fn parse_demand(text: Option<&str>) -> Result<Option<Demand>, Error> {
 
 /// The error for readings of `stream` that a reader refuses.
 pub(crate) fn refusal(stream: &str, fault: SignatureFault) -> Error {
+    described_refusal(stream, fault, fault.text())
+}
+
+/// The error for readings that fail `demand`. `signer` has signed them.
+pub(crate) fn unmet(
+    demand: Demand,
+    stream: &str,
+    fault: SignatureFault,
+    signer: Option<Address>,
+) -> Error {
+    described_refusal(stream, fault, &demand.explain(fault, signer))
+}
+
+fn described_refusal(stream: &str, fault: SignatureFault, reason: &str) -> Error {
     let next = match fault {
         SignatureFault::Malformed | SignatureFault::Changed | SignatureFault::OtherStream => {
             "do not rely on these readings, and tell their owner".to_owned()
         }
+        SignatureFault::OtherSensor => {
+            "ask the owner for the address of the sensor, which `weft device show` names".to_owned()
+        }
         _ => format!("select another period, or omit {SENSOR_SIGNATURE}"),
     };
-    let cause = format!("{stream:?} is refused: {fault}");
+    let cause = format!("{stream:?} is refused: {reason}");
     Error::new(ErrorKind::NotProven, cause).with_code(SignatureFault::CODE).next(next)
 }
 
 /// Fails unless a reading of `stream` with this mark meets `demand`.
 pub(crate) fn require(demand: Option<Demand>, stream: &str, mark: Mark) -> Result<(), Error> {
-    let verdict = demand.map_or(Ok(()), |demand| demand.check(mark));
-    verdict.map_err(|fault| refusal(stream, fault))
+    let Some(demand) = demand else { return Ok(()) };
+    demand.check(mark).map_err(|fault| unmet(demand, stream, fault, mark.sensor()))
 }
 
 /// The note of a purchase about the readings with these `marks` that it does not pass on.

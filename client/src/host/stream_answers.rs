@@ -108,7 +108,7 @@ pub struct FinalReading {
     /// Ledger time of the commit.
     pub committed: u64,
     /// For a private or bought reading with a verified signature of its sensor: `signed`, or
-    /// `undated` if the sensor had no clock and its site has set the time.
+    /// `undated` if the clock of the sensor was wrong and its site has set the time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub signature: Option<String>,
     /// With `signature`: the address of the sensor.

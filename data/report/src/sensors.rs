@@ -43,7 +43,7 @@ pub struct Sensor {
     pub address: String,
     /// Number of its readings.
     pub readings: usize,
-    /// Number of those that it has signed without a time.
+    /// Number of those whose time the site has set.
     pub undated: usize,
     /// The account that has published the key as that of a device which it has made.
     pub manufacturer: Option<String>,
@@ -125,6 +125,12 @@ impl Signatures {
         })
     }
 
+    /// A sensor that has signed, and that `demand` does not accept.
+    pub fn other_sensor(&self, demand: Demand) -> Option<Address> {
+        let mut accounts = self.sensors.iter().map(|sensor| sensor.account);
+        accounts.find(|account| demand.check(Mark::Signed(*account)).is_err())
+    }
+
     fn add(&mut self, mark: Mark, trust: &Trust) {
         let Some(account) = mark.sensor() else {
             self.unsigned += 1;
@@ -146,7 +152,7 @@ impl Signatures {
     }
 
     /// `None` unless a sensor has signed. An unsigned reading among signed ones is a warning,
-    /// because that is how a changed value would look.
+    /// because that is how a changed value would look. So is an undated one among dated ones.
     pub fn finding(&self) -> Option<Finding> {
         if self.sensors.is_empty() {
             return None;
@@ -158,7 +164,7 @@ impl Signatures {
             let own = grouped(sensor.readings);
             text += &format!("The sensor {} has signed {own} of {all} itself", sensor.address);
             if sensor.undated > 0 {
-                text += &format!(", {} of them without a time", grouped(sensor.undated));
+                text += &format!(", but the site has set the time of {}", grouped(sensor.undated));
             }
             text += &match &sensor.manufacturer {
                 Some(address) => format!(". The manufacturer {address} vouches for its key. "),
@@ -175,6 +181,8 @@ impl Signatures {
             text += &format!("{unsigned} no signature of a sensor. ");
         }
         text += "Signatures do not prove completeness: the owner can leave messages out.";
-        Some(Finding { topic: "Signatures", text, is_warning: self.unsigned > 0 })
+        let undated: usize = self.sensors.iter().map(|sensor| sensor.undated).sum();
+        let is_warning = self.unsigned > 0 || (1..signed).contains(&undated);
+        Some(Finding { topic: "Signatures", text, is_warning })
     }
 }

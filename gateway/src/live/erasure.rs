@@ -1,17 +1,22 @@
-//! Preview of an erasure: the readings that would stay, but lose their proof.
+//! Preview of an erasure: the readings that would stay, but lose their proof or signature.
 //!
 //! A proof opens a whole chunk. So a chunk from which one reading is erased proves no other one.
+//! Likewise, the signature of a sensor covers a whole message.
 //! Queued readings count too, because they are about to share a chunk.
 
 use std::{ops::Range, sync::Arc};
 
-use super::{LiveError, LiveReadings, reader::LiveReader};
+use super::{
+    LiveError, LiveReadings,
+    reader::{LiveReader, QUEUE_POSITION},
+};
 use crate::{
     private::{
         QueryError,
         series::{Found, Scope},
     },
     queue::Content,
+    upload::MessageId,
 };
 
 /// Readings that lose their proof.
@@ -19,7 +24,10 @@ use crate::{
 pub struct LostProof {
     /// Their number.
     pub readings: u64,
-    /// The span of their times, in ms.
+    /// Number of readings that lose the signature of their sensor. An earlier erasure can have
+    /// taken their proof.
+    pub signatures: u64,
+    /// The span of the times of both, in ms.
     pub times: Range<u64>,
 }
 
@@ -61,6 +69,7 @@ fn preview(
         Ok::<_, QueryError>(())
     })?;
     let mut lost = add_survivors(None, &queued, erased);
+    lost = add_unsigned(lost, &queued_messages(reader, &queued)?, erased);
     for entry in reader.entries_of(&scope.stream, 0..u64::MAX)? {
         // A message of an import is a chunk of its own.
         let Content::History { stream, readings, .. } = entry?.content else { continue };
@@ -74,6 +83,7 @@ fn preview(
         if is_all_erased || !segment.extent.overlaps(erased) {
             continue;
         }
+        lost = add_unsigned(lost, &stored_messages(reader, scope, segment.chunks.clone())?, erased);
         let mut places = Vec::new();
         reader.scanner.visit(
             scope,
@@ -91,12 +101,76 @@ fn preview(
     Ok(lost)
 }
 
+/// The rows of the signed messages among `queued`. Each message counts as a chunk.
+fn queued_messages(reader: &LiveReader, queued: &[Place]) -> Result<Vec<Place>, QueryError> {
+    let store = reader.live.queue()?.store()?;
+    let mut places = Vec::new();
+    let mut message = 0..0;
+    for &Place { item, time, .. } in queued {
+        let id = item - QUEUE_POSITION - 1;
+        if let Some(last) = store.message_end(MessageId(id)) {
+            message = id..last.0 + 1;
+        }
+        if message.contains(&id) {
+            places.push(Place { chunk: message.start, item, time });
+        }
+    }
+    Ok(places)
+}
+
+/// As [`queued_messages`], for final chunks.
+fn stored_messages(
+    reader: &LiveReader,
+    Scope { stream, since }: &Scope,
+    mut chunks: Range<u64>,
+) -> Result<Vec<Place>, QueryError> {
+    let scanner = &reader.scanner;
+    let mut places = Vec::new();
+    let mut number = 0;
+    while !chunks.is_empty() {
+        let page = scanner.wait(scanner.store.read_remaining(stream, *since, chunks.clone()))?;
+        for chunk in page.chunks {
+            let readings = Vec::from_iter(chunk.readings.into_iter().map(|(_, reading)| reading));
+            for (_, message) in chunk.signatures.messages(&readings) {
+                number += 1;
+                for (item, reading) in (0..).zip(message.readings()) {
+                    let rows = Found::all_of(&stream.name, reading, item);
+                    places.extend(rows.map(|row| Place {
+                        chunk: number,
+                        item,
+                        time: row.decoded.time,
+                    }));
+                }
+            }
+        }
+        if page.next <= chunks.start {
+            break;
+        }
+        chunks.start = page.next;
+    }
+    Ok(places)
+}
+
+fn add_unsigned(
+    lost: Option<LostProof>,
+    places: &[Place],
+    erased: &Range<u64>,
+) -> Option<LostProof> {
+    survivors(places, erased).fold(lost, |lost, time| {
+        let lost = widen(lost, time);
+        Some(LostProof { signatures: lost.signatures + 1, ..lost })
+    })
+}
+
 fn add_survivors(
     lost: Option<LostProof>,
     places: &[Place],
     erased: &Range<u64>,
 ) -> Option<LostProof> {
-    survivors(places, erased).fold(lost, |lost, time| Some(add(lost, time)))
+    survivors(places, erased).fold(lost, |lost, time| {
+        let lost = widen(lost, time);
+        Some(LostProof { readings: lost.readings + 1, ..lost })
+    })
 }
 
 /// The times of the readings that stay in a chunk that loses others. A message is erased whole.
@@ -107,11 +181,10 @@ fn survivors(places: &[Place], erased: &Range<u64>) -> impl Iterator<Item = u64>
     messages.filter(move |message| !is_hit(message)).flatten().map(|place| place.time)
 }
 
-fn add(lost: Option<LostProof>, time: u64) -> LostProof {
-    let LostProof { readings, times } =
-        lost.unwrap_or(LostProof { readings: 0, times: time..time });
-    let times = times.start.min(time)..times.end.max(time.saturating_add(1));
-    LostProof { readings: readings + 1, times }
+fn widen(lost: Option<LostProof>, time: u64) -> LostProof {
+    let lost = lost.unwrap_or(LostProof { readings: 0, signatures: 0, times: time..time });
+    let times = lost.times.start.min(time)..lost.times.end.max(time.saturating_add(1));
+    LostProof { times, ..lost }
 }
 
 #[cfg(test)]

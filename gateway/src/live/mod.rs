@@ -257,6 +257,15 @@ impl LiveReadings {
         Some(PrivateStream { device, name: StreamName::parse(name).ok()? })
     }
 
+    /// The address of the sensor that has last signed private readings of the device `name`.
+    pub async fn sensor(&self, name: &DeviceName) -> Result<Option<Address>, LiveError> {
+        let Some(device) = self.0.context.devices.claim(name) else { return Ok(None) };
+        let read = move |reader: &LiveReader| -> Result<_, QueryError> {
+            Ok(reader.live.queue()?.store()?.sensor(device)?)
+        };
+        Ok(self.with_reader(move |reader| Ok(read(reader)?)).await?.flatten())
+    }
+
     /// Whether new readings of the stream `name` are private.
     pub(crate) fn is_private(&self, name: &str) -> bool {
         name.split_once('/').is_some_and(|(device, _)| self.0.context.devices.is_private(device))

@@ -19,7 +19,7 @@ use crate::{
 };
 
 /// Position of the first row of the queue. Of equal times, these rows are newer than any chunk.
-const QUEUE_POSITION: u64 = 1 << 63;
+pub(super) const QUEUE_POSITION: u64 = 1 << 63;
 
 pub(super) struct LiveReader {
     pub(super) live: LiveReadings,

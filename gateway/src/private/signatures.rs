@@ -61,13 +61,10 @@ impl ChunkContent {
         Ok(chunk)
     }
 
-    /// Adds the signature for the next readings, unless the gateway has replaced a wrong time.
+    /// Adds the signature for the next readings, unless the gateway has changed their content.
     fn sign(&mut self, mut message: Message, unit: &[(&Entry, &Reading)]) {
         let stored = || unit.iter().map(|(_, reading)| *reading);
-        let dated = stored().zip(message.readings()).find(|(one, signed)| one.time != signed.time);
-        if let Some(arrival) = dated.map(|(one, _)| one.time) {
-            message.date(arrival);
-        }
+        message.date(stored().map(|reading| reading.time));
         if stored().eq(message.readings()) {
             self.signatures.add(self.readings.len(), &message);
         } else {

@@ -57,6 +57,13 @@ impl Store {
         self.records.get(key(PIN, &device.to_bytes()))?.map(|value| decode(&value)).transpose()
     }
 
+    /// Returns the address of the key that has last signed readings of `device`.
+    pub(crate) fn sensor(&self, device: AccountRef) -> Result<Option<Address>, StoreError> {
+        let Some(pin) = self.pin(device)? else { return Ok(None) };
+        let used = self.used_sequences(Signer { issuer: pin.issuer(), device })?;
+        Ok(used.map(|used| used.sensor()))
+    }
+
     pub(crate) fn used_sequences(
         &self,
         signer: Signer,

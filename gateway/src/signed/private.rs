@@ -143,7 +143,18 @@ impl Finding {
     }
 }
 
+impl Pin {
+    pub(crate) const fn issuer(self) -> Address {
+        self.issuer
+    }
+}
+
 impl UsedSequences {
+    /// The address by which readers know the key of the last body.
+    pub(crate) const fn sensor(&self) -> Address {
+        Address::of(self.key)
+    }
+
     /// The number of these sequences that the account has also used on the `ledger`.
     pub(super) fn count_published(&self, ledger: &Account) -> u64 {
         let public = used_ranges(ledger);

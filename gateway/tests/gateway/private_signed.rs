@@ -215,8 +215,47 @@ async fn a_forgery_and_a_second_signer_are_refused_and_changed_readings_lose_the
     let (texts, marks): (Vec<_>, Vec<_>) = site.stop().await.into_iter().unzip();
     assert_eq!(texts[..3], ["21.4", "1", "2"]);
     assert!(!texts[3].contains("hunter22"), "{texts:?}");
-    let unsigned = Mark::Unsigned;
-    assert_eq!(marks, [Mark::Signed(sensor), Mark::Undated(sensor), unsigned, unsigned]);
+    let undated = Mark::Undated(sensor);
+    assert_eq!(marks, [Mark::Signed(sensor), undated, undated, Mark::Unsigned]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_replaced_time_keeps_the_signature_of_the_whole_message() {
+    let site = Site::start().await;
+    let mut board = Board::new(&site.network, 20);
+    let sensor = board.sender.address();
+    site.sync(&mut board).await;
+    let now = machine_time();
+    let in_2000 = Time::from_millis(960_000_000_000);
+    for time in [in_2000, now, now + Span::from_secs(7_200), now + Span::from_secs(40_000_000)] {
+        board.record("1", time);
+    }
+    site.sync(&mut board).await;
+    let named = site.gateway.live().sensor(&"hall".parse().unwrap()).await.unwrap();
+    assert_eq!(named, Some(sensor));
+    let marks = Vec::from_iter(site.stop().await.into_iter().map(|(_, mark)| mark));
+    let undated = Mark::Undated(sensor);
+    assert_eq!(marks, [undated, Mark::Signed(sensor), undated, undated]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_preview_of_an_erasure_counts_the_rest_of_each_touched_message() {
+    let site = Site::start().await;
+    let mut board = Board::new(&site.network, 20);
+    let start = 1_700_000_000_000;
+    for message in [0..4, 4..7] {
+        message.for_each(|ms| board.record("1", Time::from_millis(start + ms)));
+        site.sync(&mut board).await;
+    }
+    let live = site.gateway.live();
+    let signatures = async || {
+        let lost = live.preview_erasure("hall/temp", start + 1..start + 2).await.unwrap();
+        lost.unwrap().signatures
+    };
+    assert_eq!(signatures().await, 3);
+    site.gateway.queue().flush().await.unwrap();
+    assert_eq!(signatures().await, 3);
+    site.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -32,7 +32,8 @@ pub struct CutChunk {
 
 impl CutChunk {
     /// Opens all readings of `chunk`.
-    pub(super) fn of(chunk: &ReleasedChunk) -> Result<Self, OpenError> {
+    #[doc(hidden)]
+    pub fn of(chunk: &ReleasedChunk) -> Result<Self, OpenError> {
         let (readings, signatures) = chunk.open_signed()?;
         let readings = (0..).zip(readings).collect();
         Ok(Self { body: chunk.body, batch: chunk.batch.clone(), readings, signatures })

@@ -87,6 +87,9 @@ pub(super) struct Overview {
 pub(super) struct DeviceDetails {
     #[serde(flatten)]
     summary: DeviceSummary,
+    /// The address of the key that has last signed private readings.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    sensor: Option<String>,
     alarms: OpenAlarms,
     rules: Vec<ListedRule>,
 }
@@ -175,8 +178,13 @@ pub(super) async fn show(
 ) -> Answer<DeviceDetails> {
     let Query(selection) = selection.map_err(Error::usage)?;
     let record = find_record(&site, &name).await?;
+    let sensor = site.parts()?.live.sensor(&record.name).await.map_err(Error::failed)?;
+    let sensor = match sensor {
+        Some(sensor) => Some(sensor.text(site.node_client().kind().await.map_err(Error::from)?)),
+        None => None,
+    };
     let summary = Summarizer::new(&site, &selection, STREAMS_MAX).own(record, &selection).await?;
-    Ok(Json(add_alarms(&site, summary)))
+    Ok(Json(DeviceDetails { sensor, ..add_alarms(&site, summary) }))
 }
 
 pub(super) async fn show_shared(
@@ -203,7 +211,7 @@ fn add_alarms(site: &Site, mut summary: DeviceSummary) -> DeviceDetails {
     for NewestReading { stream, tags, values, limits, .. } in &mut summary.streams {
         limits.extend(values.iter().map(|it| views::limits_of(&rules, stream, tags, &it.name)));
     }
-    DeviceDetails { summary, alarms, rules }
+    DeviceDetails { summary, sensor: None, alarms, rules }
 }
 
 impl DeviceSummary {

@@ -184,6 +184,7 @@ impl Keeper<'_> {
         {
             let mut progress = lock(&received.progress);
             progress.streams.retain(|number, _| kept.contains(number));
+            progress.omissions.retain(|(number, _), _| kept.contains(number));
             progress.refused.retain(|number, _| !refusals.contains_key(number));
         }
         if !self.is_clean {

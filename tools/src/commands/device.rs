@@ -187,7 +187,7 @@ pub(crate) async fn run(mut args: Args, output: Output) -> Result<(), Failure> {
         Action::Pair(args) => pairing::pair(args, output).await,
         Action::Login(args) => pairing::login(args, output).await,
         Action::Presence(args) => pairing::presence(&registry()?, args, output).await,
-        Action::Show(args) => show::show(&registry()?, args, output).await,
+        Action::Show(args) => show::show(client, &registry()?, args, output).await,
         Action::History(args) => show::history(&registry()?, args, output).await,
         Action::Key(args) => owner::key(&registry()?, args, output).await,
         Action::Sell(args) => owner::sell(gateway, &registry()?, args, output).await,

@@ -44,7 +44,7 @@ pub(crate) struct Args {
     #[arg(long, requires = "device", conflicts_with_all = ["receiver", "end", "decline"])]
     accept: bool,
     /// With --accept: copy only readings that are signed by their sensor: `any`, or its address.
-    /// The copy begins again, and stops at another reading
+    /// The copy begins again, and your queries leave out other readings too
     #[arg(long, value_name = "ADDRESS", requires = "accept")]
     sensor_signature: Option<String>,
     /// With PARTNER/DEVICE: delete this site's copy of that shared device, and keep none

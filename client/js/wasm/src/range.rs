@@ -57,7 +57,9 @@ fn sensors(range: &ProvenRange<'_>, demand: Option<Demand>, kind: NetworkKind) -
     for entry in &range.readings {
         let marks = signed::check_entry(range.stream.as_str(), entry, &DeviceVerifier)?;
         if let Some(demand) = demand {
-            marks.iter().try_for_each(|mark| demand.check(*mark))?;
+            for mark in &marks {
+                demand.check(*mark).map_err(|fault| demand.explain(fault, mark.sensor()))?;
+            }
         }
         if let Some(sensor) = marks.into_iter().find_map(Mark::sensor)
             && !sensors.contains(&sensor)

@@ -92,8 +92,8 @@ pub struct BoughtReading {
     pub chunk: u64,
     /// The index within the chunk.
     pub place: usize,
-    /// `signed` if the sensor has signed value and time, `undated` if it had no clock and its site
-    /// has set the time, and otherwise `unsigned`.
+    /// `signed` if the sensor has signed value and time, `undated` if its clock was wrong and its
+    /// site has set the time, and otherwise `unsigned`.
     pub signature: &'static str,
     /// The address of the sensor that has signed.
     pub sensor: Option<String>,

@@ -9,6 +9,7 @@ use crate::{
     Error, ErrorKind,
     files::contexts,
     query::{Query, ReadOptions, is_sealed, own_site::OwnSite, sealed_advice},
+    signatures::AcceptedDemands,
 };
 
 /// The readings of a query, oldest first. It fetches them page by page.
@@ -64,6 +65,8 @@ impl Client {
         let mut query =
             Query::new(self.node.clone(), stream, options, self.settings.key.clone()).await?;
         query.private.registry = self.registry_path();
+        query.private.accepted =
+            self.internal().site().map(|site| std::sync::Arc::new(AcceptedDemands::new(site)));
         query.site = self.internal().site().map(|client| {
             let has_key_of_login = contexts::active().is_ok_and(|it| it.key == self.settings.key);
             OwnSite { client, is_trusted: has_key_of_login && self.settings.committee.is_none() }

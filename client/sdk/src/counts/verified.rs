@@ -30,7 +30,7 @@ use crate::{
     argument::{Argument, COMMITTEE, SINCE, UNTIL},
     devices::names::resolve_offline,
     files::committee_file,
-    signatures::{parse_demand, refusal},
+    signatures::{parse_demand, refusal, unmet},
 };
 
 /// The trusted committee, and the statement that a range proof must make.
@@ -179,7 +179,8 @@ impl RangeCheck {
 
     fn compare_signatures(&self, stream: &str, signatures: &Signatures) -> Result<(), Error> {
         let Some(demand) = parse_demand(self.sensor_signature.as_deref())? else { return Ok(()) };
-        signatures.require(demand).map_err(|fault| refusal(stream, fault))
+        let refuse = |fault| unmet(demand, stream, fault, signatures.other_sensor(demand));
+        signatures.require(demand).map_err(refuse)
     }
 
     /// Verifies a report. The required times are measurement times, and need complete evidence.

@@ -10,7 +10,7 @@ use weft_client::host::{
     TimeQuery,
     content::{
         self, Decoded,
-        signed::{self, Mark, Signatures},
+        signed::{self, Demand, Mark, Signatures},
     },
 };
 use weft_core::{
@@ -41,6 +41,9 @@ pub(crate) const CUT_NOTE: &str = "note: some readings are not proved: others in
 
 /// A session that reads chunks.
 pub struct ChunkReader {
+    /// [`Self::next`] leaves out the readings that fail this demand.
+    pub(super) selection: Option<Demand>,
+    has_noted_selection: bool,
     gateway: Arc<RemoteGateway>,
     device: Address,
     query: ChunkQuery,
@@ -128,6 +131,8 @@ impl ChunkReader {
             window: Time::ZERO..Time::from_millis(u64::MAX),
             erased: Vec::new(),
             gap_end: 0,
+            selection: None,
+            has_noted_selection: false,
             notes,
         })
     }
@@ -154,11 +159,25 @@ impl ChunkReader {
         end: u64,
     ) -> Result<Option<(PostedBatch, Vec<OpenedReading>)>, Error> {
         while let Some(event) = self.next_event(end).await? {
-            if let ReaderEvent::Chunk(posted, readings) = event {
+            if let ReaderEvent::Chunk(posted, mut readings) = event {
+                self.select(&mut readings);
                 return Ok(Some((*posted, readings)));
             }
         }
         Ok(None)
+    }
+
+    fn select(&mut self, readings: &mut Vec<OpenedReading>) {
+        let Some(demand) = self.selection else { return };
+        let count = readings.len();
+        readings.retain(|opened| demand.check(opened.mark).is_ok());
+        if readings.len() < count && !mem::replace(&mut self.has_noted_selection, true) {
+            self.notes.note(&format!(
+                "note: readings of {} are left out, because they lack the signature with which \
+                 your site has accepted the share",
+                self.query.stream
+            ));
+        }
     }
 
     /// The erased spans, which a gateway states first. Only for a new session.

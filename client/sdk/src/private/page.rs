@@ -34,7 +34,7 @@ use crate::{
         ALL_ISSUERS,
         newest::{NewestRows, group_of},
     },
-    signatures::{add_mark, require},
+    signatures::{AcceptedDemands, add_mark, require},
 };
 
 /// Readings that a query selects in memory: those of `last`, and bought ones.
@@ -60,6 +60,8 @@ pub struct PrivateAccess {
     pub requires_proofs: bool,
     /// The signatures of their sensor that all readings need.
     pub demand: Option<Demand>,
+    /// The demands with which the user's site has accepted shares. `demand` replaces them.
+    pub(crate) accepted: Option<Arc<AcceptedDemands>>,
     /// The directory with bought readings.
     pub market: PathBuf,
     /// The owner in a name of the form `OWNER/DEVICE/STREAM`.
@@ -95,6 +97,7 @@ impl PrivateAccess {
             registry: default_registry(),
             requires_proofs: false,
             demand: None,
+            accepted: None,
             market: DIRECTORY_DEFAULT.into(),
             owner: None,
             place: None,
@@ -221,10 +224,16 @@ impl PrivateAccess {
         query: &TimeQuery,
         kind: NetworkKind,
     ) -> Result<Option<ChunkReader>, Error> {
-        let reader = match access.read(first, false).await {
+        let mut reader = match access.read(first, false).await {
             Err(AccessClientError::Denied(Denial::NoStream)) => return Ok(None),
             reader => reader?,
         };
+        if let Some(accepted) = &self.accepted
+            && self.demand.is_none()
+            && self.share.is_none()
+        {
+            reader.selection = accepted.of_device(&access.device.id.text(kind)).await?;
+        }
         let is_other = query.issuer.as_ref().is_some_and(|it| *it != reader.issuer().text(kind));
         Ok((self.share.is_some() || !is_other).then_some(reader))
     }

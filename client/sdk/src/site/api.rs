@@ -454,6 +454,9 @@ pub struct CopyStatus {
     pub since: Option<u64>,
     /// Approximate size on disk.
     pub bytes: u64,
+    /// The demand of [`CopyChoice`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sensor_signature: Option<String>,
 }
 
 impl CopyStatus {

@@ -43,6 +43,9 @@ pub struct JournalChunks {
 pub struct LostProof {
     pub stream: String,
     pub readings: u64,
+    /// Number of readings that lose the signature of their sensor.
+    #[serde(default)]
+    pub signatures: u64,
     /// The time of the first one, and the time after the last one.
     pub since: u64,
     pub until: u64,

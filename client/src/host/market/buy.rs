@@ -17,7 +17,10 @@ use weft_core::{
     market::{batch::Reading, objects::Listing},
     units::Amount,
 };
-use weft_formats::signed::{self, Mark, SignatureFault};
+use weft_formats::{
+    offer::Sensor,
+    signed::{self, Mark, SignatureFault},
+};
 use weft_market::{
     buyer::{EndReason, Event, PurchaseOptions, SignatureTerms},
     drive::{BuyerChannel, BuyerSession, BuyerSessionEvent, Dial, GroupCommitWriter, Ledger},
@@ -119,7 +122,9 @@ impl StreamPurchase {
         let times = buyer.demanded_times.take();
         let signatures =
             SignatureTerms::new(sensor.as_ref(), buyer.demand, times).map_err(|fault| {
-                refused(SignatureFault::CODE, &format!("{fault}; nothing was locked"))
+                let signer = sensor.as_ref().and_then(Sensor::account);
+                let reason = buyer.demand.map_or(fault.to_string(), |it| it.explain(fault, signer));
+                refused(SignatureFault::CODE, &format!("{reason}; nothing was locked"))
             })?;
         let limit = Amount(budget.max);
         let guard = mem::take(&mut buyer.guard);

@@ -14,6 +14,8 @@ pub struct Demand {
     sensor: Option<Address>,
     /// Whether [`Mark::Undated`] suffices.
     accepts_undated: bool,
+    /// The form in which the user has written `sensor`.
+    kind: NetworkKind,
 }
 
 /// Reason to refuse readings.
@@ -41,7 +43,7 @@ pub enum SignatureFault {
 impl Demand {
     /// The demand of a user: value and time of each reading are signed, by `sensor` if it is given.
     pub const fn signed_by(sensor: Option<Address>) -> Self {
-        Self { sensor, accepts_undated: false }
+        Self { sensor, accepts_undated: false, kind: NetworkKind::Public }
     }
 
     /// The promise of an offer with the sensor `named`. Fails if the offer rules out `wanted`.
@@ -62,7 +64,7 @@ impl Demand {
         if let Some(wanted) = wanted {
             wanted.check(Mark::Signed(sensor))?;
         }
-        Ok(Some(Self { sensor: Some(sensor), accepts_undated: true }))
+        Ok(Some(Self { accepts_undated: true, ..Self::signed_by(Some(sensor)) }))
     }
 
     /// Whether a reading with this mark ends a purchase. An undated one is only left out, because
@@ -83,6 +85,20 @@ impl Demand {
             },
         }
     }
+
+    /// The `fault` in words. Names both sensors if `signer` is not the required one.
+    pub fn explain(self, fault: SignatureFault, signer: Option<Address>) -> String {
+        match (fault, signer, self.sensor) {
+            (SignatureFault::OtherSensor, Some(signer), Some(required)) => {
+                format!(
+                    "{fault}: {} instead of {}",
+                    signer.text(self.kind),
+                    required.text(self.kind)
+                )
+            }
+            _ => fault.to_string(),
+        }
+    }
 }
 
 impl FromStr for Demand {
@@ -94,7 +110,9 @@ impl FromStr for Demand {
             return Ok(Self::signed_by(None));
         }
         let sensor = parse_address(text).ok_or("expected the address of a sensor, or any")?;
-        Ok(Self::signed_by(Some(sensor)))
+        let is_test = Address::parse(text, NetworkKind::Test).is_ok();
+        let kind = if is_test { NetworkKind::Test } else { NetworkKind::Public };
+        Ok(Self { kind, ..Self::signed_by(Some(sensor)) })
     }
 }
 

@@ -12,7 +12,8 @@ use weft_core::{
     units::Sequence,
 };
 
-use crate::clock::TIME_MIN;
+/// 2001-01-01. An earlier time comes from a clock that was never set.
+pub const CLOCK_SET_SINCE: Time = Time::from_millis(978_307_200_000);
 
 /// A body with readings of one stream, and the signature of its sensor.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -35,7 +36,7 @@ pub(super) struct Envelope {
     pub(super) signature: Signature,
 }
 
-/// The signed time of a reading that the site has dated: zero, or the value of a counter.
+/// The signed time of a reading that the site has dated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Undated {
     index: u16,
@@ -44,7 +45,13 @@ struct Undated {
 
 /// Whether `time` can come from a clock that was set.
 pub(super) fn is_date(time: Time) -> bool {
-    time >= TIME_MIN
+    time >= CLOCK_SET_SINCE
+}
+
+/// Whether a site may give a reading the time `stored` in place of the `signed` one: the clock of
+/// the sensor was never set, or was ahead. So an old reading cannot be passed off as a new one.
+fn may_replace(signed: Time, stored: Time) -> bool {
+    !is_date(signed) || stored < signed
 }
 
 impl Message {
@@ -93,13 +100,14 @@ impl Message {
         &self.readings
     }
 
-    /// Gives the time `arrival` to each reading from a clock that was never set.
-    pub fn date(&mut self, arrival: Time) {
+    /// Gives the readings the `times` that the site stores, where readers accept such a change.
+    pub fn date(&mut self, times: impl IntoIterator<Item = Time>) {
         let undated = &mut self.envelope.undated;
-        for (index, reading) in (0..).zip(&mut self.readings) {
-            if !is_date(reading.time) && !undated.iter().any(|known| known.index == index) {
+        for ((index, reading), time) in (0..).zip(&mut self.readings).zip(times) {
+            let is_new = || !undated.iter().any(|known| known.index == index);
+            if time != reading.time && may_replace(reading.time, time) && is_new() {
                 undated.push(Undated { index, time: reading.time });
-                reading.time = arrival;
+                reading.time = time;
             }
         }
     }
@@ -116,15 +124,18 @@ impl Envelope {
         stream == signed || stream.split_once('/').is_some_and(|(_, rest)| rest == signed)
     }
 
-    /// The `delivered` readings with the times that the sensor has signed.
-    pub(super) fn as_signed(&self, delivered: &[Reading]) -> Vec<Reading> {
+    /// The `delivered` readings with the times that the sensor has signed. `None` if the site has
+    /// replaced a time that it must keep.
+    pub(super) fn as_signed(&self, delivered: &[Reading]) -> Option<Vec<Reading>> {
         let mut readings = delivered.to_vec();
         for undated in &self.undated {
-            if let Some(reading) = readings.get_mut(usize::from(undated.index)) {
-                reading.time = undated.time;
+            let index = usize::from(undated.index);
+            if !may_replace(undated.time, delivered.get(index)?.time) {
+                return None;
             }
+            readings.get_mut(index)?.time = undated.time;
         }
-        readings
+        Some(readings)
     }
 
     /// The id of the body with the readings `signed`. `None` if this envelope cannot have them.
@@ -196,12 +207,7 @@ impl Encode for Undated {
 
 impl Decode for Undated {
     fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let undated = Self { index: reader.u16()?, time: Time::decode(reader)? };
-        // Otherwise a site could move each reading to another time.
-        if is_date(undated.time) {
-            return Err(DecodeError::NotCanonical { field: "undated", rule: "before 2000" });
-        }
-        Ok(undated)
+        Ok(Self { index: reader.u16()?, time: Time::decode(reader)? })
     }
 }
 

@@ -33,7 +33,7 @@ pub(crate) use self::demand::parse_address;
 use self::message::Envelope;
 pub use self::{
     demand::{Demand, SignatureFault},
-    message::Message,
+    message::{CLOCK_SET_SINCE, Message},
 };
 
 /// Maximum length of the content of a record, in bytes.
@@ -55,7 +55,8 @@ pub struct Signatures {
 pub enum Mark {
     /// This sensor has signed stream, time and content.
     Signed(Address),
-    /// This sensor has signed stream and content without a clock. The time is that of the site.
+    /// This sensor has signed stream and content, but its clock was unset or ahead. The time is
+    /// that of the site.
     Undated(Address),
     /// The chunk has no signature for the reading.
     Unsigned,
@@ -95,15 +96,16 @@ fn mark_readings(
     for (first, envelope) in &record.entries {
         let items = *first..first + envelope.count();
         let delivered = readings.get(items.clone()).ok_or(SignatureFault::Malformed)?;
-        let signed = envelope.as_signed(delivered);
+        let signed = envelope.as_signed(delivered).ok_or(SignatureFault::Changed)?;
         let body = envelope.body_id(&signed).ok_or(SignatureFault::Changed)?;
         let verdict = verify.verify(&record.key, body.as_bytes(), &envelope.signature);
         verdict.map_err(|_| SignatureFault::Changed)?;
         if !envelope.is_for(stream) {
             return Err(SignatureFault::OtherStream);
         }
-        for (mark, reading) in marks.iter_mut().skip(items.start).zip(&signed) {
-            let is_dated = message::is_date(reading.time);
+        let versions = signed.iter().zip(delivered);
+        for (mark, (signed, delivered)) in marks.iter_mut().skip(items.start).zip(versions) {
+            let is_dated = message::is_date(signed.time) && signed.time == delivered.time;
             *mark = if is_dated { Mark::Signed(sensor) } else { Mark::Undated(sensor) };
         }
     }

@@ -77,11 +77,17 @@ fn seal(key: &DeviceKey, uploads: &[Upload]) -> Sealed {
             }
         };
         let mut message = sign(key, content).unwrap();
-        marks.extend(message.readings().iter().map(|reading| match reading.time.as_millis() {
-            0..1_000 => Mark::Undated(address(key)),
-            _ => Mark::Signed(address(key)),
-        }));
-        message.date(ARRIVAL);
+        let mut times = Vec::new();
+        for Reading { time, .. } in message.readings() {
+            let is_right = (CLOCK_SET_SINCE..ARRIVAL).contains(time);
+            marks.push(if is_right {
+                Mark::Signed(address(key))
+            } else {
+                Mark::Undated(address(key))
+            });
+            times.push(if is_right { *time } else { ARRIVAL });
+        }
+        message.date(times);
         assert_eq!(Message::from_bytes(&message.to_bytes()).as_ref(), Ok(&message));
         signatures.add(readings.len(), &message);
         readings.extend_from_slice(message.readings());
@@ -96,7 +102,12 @@ impl Sealed {
 }
 
 fn reading() -> impl Strategy<Value = Reading> {
-    let time = prop_oneof![1 => 0..1_000_u64, 5 => 1_700_000_000_000..1_700_000_000_009_u64];
+    let time = prop_oneof![
+        1 => 0..1_000_u64,
+        1 => Just(CLOCK_SET_SINCE.as_millis() - 1),
+        1 => 1_900_000_000_000..1_900_000_000_009_u64,
+        8 => 1_700_000_000_000..1_700_000_000_009_u64,
+    ];
     (time, "[0-9]{0,2}").prop_map(|(ms, value)| text(ms, &value))
 }
 
@@ -193,14 +204,16 @@ proptest! {
 }
 
 #[test]
-fn a_dated_reading_cannot_pose_as_undated() {
+fn an_old_reading_cannot_pose_as_a_new_one() {
     let stated = 1_700_000_000_000_u64;
     let mut sealed = seal(&key(1), &[Upload::Batch(vec![text(stated, "4")])]);
     sealed.readings[0].time = ARRIVAL;
     let list = sealed.record.bytes.len() - Scheme::MlDsa44.signature_bytes() - 3;
     let undated = [[1, 0, 0, 0].as_slice(), &stated.to_le_bytes()].concat();
     sealed.record.bytes.splice(list..list + 2, undated);
-    assert_eq!(sealed.check(), Err(SignatureFault::Malformed));
+    assert_eq!(sealed.check(), Err(SignatureFault::Changed));
+    sealed.readings[0].time = Time::from_millis(stated - 1);
+    assert_eq!(sealed.check(), Ok(vec![Mark::Undated(address(&key(1)))]));
 }
 
 #[test]
@@ -244,7 +257,12 @@ fn a_demand_names_the_reason_of_each_refusal() {
     assert_eq!(faults, [None, Some(OtherSensor), Some(Undated), Some(Unsigned), Some(Cut)]);
     assert_eq!(Demand::signed_by(None).check(Mark::Signed(other)), Ok(()));
     assert_eq!(" ANY ".parse(), Ok(Demand::signed_by(None)));
-    assert_eq!(own.text(NetworkKind::Test).parse(), Ok(Demand::signed_by(Some(own))));
+    for kind in [NetworkKind::Public, NetworkKind::Test] {
+        let demand: Demand = own.text(kind).parse().unwrap();
+        assert_eq!(demand.check(Mark::Signed(own)), Ok(()));
+        let both = format!(": {} instead of {}", other.text(kind), own.text(kind));
+        assert!(demand.explain(OtherSensor, Some(other)).ends_with(&both));
+    }
     assert!("barn".parse::<Demand>().is_err());
 }
 

@@ -247,7 +247,7 @@ async fn the_preview_of_an_erasure_is_the_same_before_and_after_the_proof() {
     }
     let live = gateway.live();
     let preview = async || live.preview_erasure("hall/t", start..start + 1).await.unwrap();
-    let lost = Some(LostProof { readings: 2, times: start + 1..start + 3 });
+    let lost = Some(LostProof { readings: 2, signatures: 0, times: start + 1..start + 3 });
     assert_eq!(preview().await, lost);
     flush(&gateway).await;
     assert_eq!(preview().await, lost);

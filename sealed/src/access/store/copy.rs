@@ -37,6 +37,8 @@ pub enum CopiedPart {
     Unproved(Box<ReleasedChunk>),
     /// Some readings of a chunk.
     Cut(Box<CutChunk>),
+    /// The readings of a chunk that the copy wants, if any. Its body is zero without a proof.
+    Selected(Box<CutChunk>),
     /// The owner releases no reading of the chunks below `end`.
     Gap {
         /// Sequence of the next chunk.
@@ -58,7 +60,7 @@ impl CopiedPart {
     pub fn last(&self) -> Option<Time> {
         match self {
             Self::Proved(chunk) | Self::Unproved(chunk) => Some(chunk.batch.last),
-            Self::Cut(chunk) => Some(chunk.batch.last),
+            Self::Cut(chunk) | Self::Selected(chunk) => Some(chunk.batch.last),
             Self::Gap { .. } => None,
         }
     }
@@ -67,7 +69,7 @@ impl CopiedPart {
     pub fn bytes(&self) -> u64 {
         let content = match self {
             Self::Proved(chunk) | Self::Unproved(chunk) => chunk.ciphertext.len(),
-            Self::Cut(chunk) => chunk.bytes(),
+            Self::Cut(chunk) | Self::Selected(chunk) => chunk.bytes(),
             Self::Gap { .. } => 0,
         };
         stored_bytes(1, content as u64)
@@ -76,7 +78,7 @@ impl CopiedPart {
     fn sequences(&self, next: u64) -> Range<u64> {
         let sequence = match self {
             Self::Proved(chunk) | Self::Unproved(chunk) => chunk.batch.chunk,
-            Self::Cut(chunk) => chunk.batch.chunk,
+            Self::Cut(chunk) | Self::Selected(chunk) => chunk.batch.chunk,
             Self::Gap { end } => return next..*end,
         };
         sequence..sequence.saturating_add(1)
@@ -196,6 +198,7 @@ impl Records {
                 state.arrivals_end = number + 1;
             }
             next = sequences.end;
+            let is_selected = matches!(part, CopiedPart::Selected(_));
             let remnant = match part {
                 CopiedPart::Proved(chunk) => {
                     let ReleasedChunk { body, batch, key: secret, ciphertext } = *chunk;
@@ -205,15 +208,16 @@ impl Records {
                     continue;
                 }
                 CopiedPart::Unproved(chunk) => Some(CutChunk::of(&chunk).map_err(damaged)?),
-                CopiedPart::Cut(chunk) => Some(*chunk),
+                CopiedPart::Cut(chunk) | CopiedPart::Selected(chunk) => Some(*chunk),
                 CopiedPart::Gap { .. } => None,
             };
             let remnant = remnant.filter(|chunk| !chunk.readings.is_empty());
             // In its stored form, which is what its deletion subtracts.
             state.bytes += stored_bytes(1, remnant.as_ref().map_or(0, CutChunk::bytes) as u64);
-            Gap { sequences, is_erased: remnant.is_some() }.put(&key, &mut writes);
+            Gap { sequences, is_erased: is_selected || remnant.is_some() }.put(&key, &mut writes);
             if let Some(chunk) = remnant {
-                put_remnant(&key, CutChunk { body: BodyId::ZERO, ..chunk }, &mut writes)?;
+                let body = if is_selected { chunk.body } else { BodyId::ZERO };
+                put_remnant(&key, CutChunk { body, ..chunk }, &mut writes)?;
             }
         }
         stream.set_length(next, &mut writes);

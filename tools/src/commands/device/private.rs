@@ -157,8 +157,16 @@ async fn describe_lost_proofs(
     for lost in &all {
         let times = time_span(&(Time::from_millis(lost.since)..Time::from_millis(lost.until)));
         let stream = foreign::name(&lost.stream);
-        let count = lost.readings;
-        lines += &format!("unproved   {stream} {times}: {count} other readings lose their proof\n");
+        if let count @ 1.. = lost.readings {
+            lines +=
+                &format!("unproved   {stream} {times}: {count} other readings lose their proof\n");
+        }
+        if let count @ 1.. = lost.signatures {
+            lines += &format!(
+                "unsigned   {stream}: {count} other readings lose the signature of their sensor, \
+                 so readers and buyers who demand it do not get them\n"
+            );
+        }
     }
     Ok(match all.is_empty() {
         true => "unproved   no other reading; a later report of the span is incomplete".to_owned(),

@@ -25,6 +25,7 @@ use weft_core::{
 };
 use weft_registry::DeviceRecord;
 use weft_sdk::{
+    Client,
     devices::{Ledger, PAGE, await_proof, registry::RegistryAccess, try_for_each},
     files::committee_file,
 };
@@ -53,6 +54,7 @@ pub(super) struct ShowArgs {
 }
 
 pub(super) async fn show(
+    client: impl FnOnce() -> Result<Client, Failure>,
     registry: &RegistryAccess,
     args: ShowArgs,
     output: Output,
@@ -72,7 +74,13 @@ pub(super) async fn show(
         (Some(device), None) => {
             let device = ledger.device(device).await?;
             let record = manager.record_of(&device, &ledger).await;
-            show_device(&ledger, &device, record.as_ref(), output).await
+            let sensor = match &record {
+                Some(record) if record.private || record.was_private => {
+                    client()?.internal().sensor_of(&record.name).await?
+                }
+                _ => None,
+            };
+            show_device(&ledger, &device, record.as_ref(), sensor, output).await
         }
     }
 }
@@ -94,6 +102,7 @@ async fn show_device(
     ledger: &Ledger,
     device: &Device,
     record: Option<&DeviceRecord>,
+    sensor: Option<String>,
     output: Output,
 ) -> Result<(), Failure> {
     let mut signs_for_itself = false;
@@ -115,10 +124,16 @@ async fn show_device(
             }
             None => String::new(),
         };
-        lines.push(format!("name       {name}\nsigned by  {}{state}", ledger.named(&signer)));
+        // That account signs only the batches of a sensor that signs its own readings.
+        let role = if sensor.is_some() { "issuer   " } else { "signed by" };
+        lines.push(format!("name       {name}\n{role}  {}{state}", ledger.named(&signer)));
         fields.insert("name".to_owned(), json!(name));
         fields.insert("signer".to_owned(), json!(account));
         fields.extend(confirmed.map(|at| ("signer_confirmed".to_owned(), json!(at.as_millis()))));
+    }
+    if let (Some(sensor), Some(fields)) = (sensor, value.as_object_mut()) {
+        lines.push(format!("sensor     {sensor} signs the readings"));
+        fields.insert("sensor".to_owned(), json!(sensor));
     }
     if let (Some(record), Some(fields)) = (record, value.as_object_mut()) {
         fields.extend(record_fields(record).map(|(key, value)| (key.to_owned(), value)));

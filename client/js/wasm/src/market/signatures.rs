@@ -30,7 +30,10 @@ pub(super) fn terms(request: Argument<'_>) -> Answer<Result<SignatureTerms, Sign
 
 /// Returns why an offer cannot meet the demand of the user, or null.
 pub(super) fn offer_fault(request: Argument<'_>) -> Answer {
-    Ok(terms(request)?.err().map(SignatureFault::text).into())
+    let Err(fault) = terms(request)? else { return Ok(Value::Null) };
+    let named = request.field("sensor").optional();
+    let signer = named.and_then(|it| parse_address(it.field("address").text().ok()?).ok());
+    Ok(wanted_demand(request)?.map_or(fault.to_string(), |it| it.explain(fault, signer)).into())
 }
 
 /// Returns why a kept reading does not meet the demand of the user, and whether that
@@ -45,7 +48,8 @@ pub(super) fn reading_fault(request: Argument<'_>) -> Answer {
     let Some(demand) = wanted_demand(request)? else { return Ok(Value::Null) };
     let Err(fault) = demand.check(mark) else { return Ok(Value::Null) };
     let ends_purchase = demand.ends_purchase(mark);
-    Ok(object(vec![("text", fault.text().into()), ("endsPurchase", ends_purchase.into())]))
+    let text = demand.explain(fault, mark.sensor());
+    Ok(object(vec![("text", text.into()), ("endsPurchase", ends_purchase.into())]))
 }
 
 /// The sensor of a chunk with the mark of each reading. `None` without signatures.

@@ -199,6 +199,19 @@ impl Internal<'_> {
         }
     }
 
+    /// The address of the sensor that signs the private readings of `device`. Only a site names it.
+    pub async fn sensor_of(&self, device: &DeviceName) -> Result<Option<String>, Error> {
+        #[derive(serde::Deserialize)]
+        struct Details {
+            sensor: Option<String>,
+        }
+        let Some(site) = self.site() else { return Ok(None) };
+        match site.get::<Details>(&["devices", device.as_str()]).await {
+            Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+            details => Ok(details?.sensor),
+        }
+    }
+
     /// The readings that an erasure would leave without a proof. Only a site can name them.
     pub async fn preview_erasure(
         &self,

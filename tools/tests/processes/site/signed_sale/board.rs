@@ -63,6 +63,14 @@ impl Board {
         }
     }
 
+    /// Records one reading for each time that the clock shows, and delivers them together.
+    pub(super) fn deliver(&mut self, times_s: &[u64]) {
+        for time_s in times_s {
+            assert!(self.run(&format!("record {STREAM} {}", value_at(*time_s)), *time_s, 0));
+        }
+        assert!(self.run(&self.send.clone(), times_s[0], 0));
+    }
+
     /// Returns whether the power has lasted.
     fn run(&mut self, arguments: &str, time_s: u64, cut_at: u64) -> bool {
         let mut command = Command::new(self.folder.path().join("journal"));

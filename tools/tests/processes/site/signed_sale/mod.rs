@@ -86,6 +86,7 @@ fn a_stranger_buys_one_day_with_the_signatures_of_a_private_sensor() {
     assert!(board.power_cuts >= count / 6, "only {} power cuts", board.power_cuts);
     let sensor = &board.address();
     site.flush();
+    assert_eq!(site.value("device show attic")["sensor"], **sensor);
 
     // A reading whose write was cut may have arrived too.
     let mut stored = values(&rows(&site.run(&format!("read {STREAM} --since 5d --json")).ok()));
@@ -108,23 +109,54 @@ fn a_stranger_buys_one_day_with_the_signatures_of_a_private_sensor() {
     share_and_report(&site, &partner, sensor, &day, &stored);
     refuse_changed_values(&site, &stranger, sensor);
 
+    // A clock that is ahead breaks neither the promise of the offer nor the partner's copy.
+    let now_s = SystemTime::UNIX_EPOCH.elapsed().unwrap().as_secs();
+    let today = format!("{buy} {}", period(&(today_s..today_s + 2 * DAY_S)));
+    board.deliver(&[now_s, now_s + 7_200]);
+    site.flush();
+    stranger.await_output(&today, r#""signature":"undated""#);
+    stranger.await_output("market list", "each reading is signed by the sensor");
+    partner.await_output("doctor", "the copy leaves out the newest readings");
+
     // Each holder of the device's token can still send a bare reading.
     site.publish(&device, "19.5");
     site.flush();
     stranger.await_output("market list", "some readings are signed by the sensor");
-    let today = format!("{buy} {}", period(&(today_s..today_s + 2 * DAY_S)));
     stranger.await_output(&today, r#""signature":"unsigned""#);
     stranger.run(&format!("{today} --sensor-signature any")).fails(6, &["lacks the signature"]);
-    partner.await_output("share", "failed");
-    let now_s = SystemTime::UNIX_EPOCH.elapsed().unwrap().as_secs();
-    board.measure(3, now_s..now_s + 3);
+    board.deliver(&[now_s + 1]);
+    site.flush();
+    continue_copy(&site, &partner, now_s);
+    board.measure(3, now_s + 2..now_s + 5);
     pass_unsigned_chunk(&site, &buy, &period(&day), stored.len());
 
     // An erasure cuts the chunk of the day, and takes only the signature of its own message.
     let first_s = board.recorded[0].0 / 1_000;
-    site.run(&format!("device erase attic {} --yes", period(&(first_s..first_s + 1)))).ok();
+    let erase = site.run(&format!("device erase attic {} --yes", period(&(first_s..first_s + 1))));
+    assert!(format!("{erase:?}").contains("lose the signature of their sensor"), "{erase:?}");
+    erase.ok();
     let read = format!("read acme/{STREAM} {} --sensor-signature {sensor} --json", period(&day));
     assert_eq!(values(&rows(&partner.run(&read).ok())), stored);
+
+    let owner = site.value("address")["address"].take();
+    let owner = owner.as_str().unwrap();
+    partner.run(&format!("share acme/attic --accept --sensor-signature {owner}")).ok();
+    partner.await_output("doctor", &format!("{sensor} instead of {owner}"));
+}
+
+/// Of the readings since `now_s`, the partner gets only the two with a signed time.
+fn continue_copy(site: &TestSite, partner: &TestSite, now_s: u64) {
+    let since = period(&(now_s..now_s + DAY_S));
+    assert_eq!(rows(&site.run(&format!("read {STREAM} {since} --json")).ok()).len(), 4);
+    let read = rows(&partner.run(&format!("read acme/{STREAM} {since} --json")).ok());
+    let signed = [now_s, now_s + 1].map(|time_s| (time_s * 1_000, value_at(time_s)));
+    assert_eq!(values(&read), signed);
+    // The warning ends once the copy has the later reading.
+    let start = Instant::now();
+    while partner.run("doctor").out.contains("the copy leaves out") {
+        assert!(start.elapsed() < DEADLINE, "the copy has stopped");
+        sleep(Duration::from_millis(200));
+    }
 }
 
 /// A new customer meets the bare reading with a demand. It blocks nothing that comes after it.
@@ -165,7 +197,7 @@ fn withdraw_at_once(customer: &Stranger, channel: &str, node: &str) {
 fn buy_day(stranger: &Stranger, buy: &str, sensor: &str, expected: &[(u64, String)]) {
     let own = stranger.user.value("address")["address"].take();
     let other = format!("{buy} --sensor-signature {}", own.as_str().unwrap());
-    stranger.run(&other).fails(4, &["another sensor", "nothing was locked"]);
+    stranger.run(&other).fails(4, &[&format!("{sensor} instead of"), "nothing was locked"]);
 
     let quote = json(&stranger.run(&format!("{buy} --quote --json")).ok());
     let bought = rows(&stranger.run(&format!("{buy} --sensor-signature {sensor}")).ok());
@@ -202,7 +234,7 @@ fn share_and_report(
     assert!(fs::read_to_string(site.home.path().join("day.html")).unwrap().contains(&finding));
     let owner = site.value("address")["address"].take();
     let other = format!("verify day.html --sensor-signature {}", owner.as_str().unwrap());
-    site.run(&other).fails(6, &["another sensor"]);
+    site.run(&other).fails(6, &[&format!("{sensor} instead of")]);
 }
 
 fn refuse_changed_values(site: &TestSite, stranger: &Stranger, sensor: &str) {
