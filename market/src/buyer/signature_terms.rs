@@ -13,6 +13,10 @@ use weft_formats::{
 
 use crate::purchase::measured_times;
 
+/// Chunks in a row whose readings a demand can all leave out as undated before the buyer stops.
+/// A sensor without a clock would otherwise use up the budget and deliver nothing.
+const UNDATED_CHUNKS_MAX: u32 = 3;
+
 /// The rules for the marks of a chunk. The signatures that it has are verified in any case.
 #[derive(Clone, Debug, Default)]
 pub struct SignatureTerms {
@@ -20,6 +24,7 @@ pub struct SignatureTerms {
     demanded: Option<Demand>,
     /// The times of the readings that the user has asked for. `None` stands for all.
     period: Option<Range<Time>>,
+    undated_chunks: u32,
 }
 
 impl SignatureTerms {
@@ -29,7 +34,8 @@ impl SignatureTerms {
         demanded: Option<Demand>,
         period: Option<Range<Time>>,
     ) -> Result<Self, SignatureFault> {
-        Ok(Self { promised: Demand::of_purchase(named, demanded)?, demanded, period })
+        let promised = Demand::of_purchase(named, demanded)?;
+        Ok(Self { promised, demanded, period, undated_chunks: 0 })
     }
 
     pub(super) fn check_promise(&self, marks: &[Mark]) -> Result<(), SignatureFault> {
@@ -37,11 +43,17 @@ impl SignatureTerms {
         marks.iter().try_for_each(|mark| promised.check(*mark))
     }
 
-    /// Whether a reading that the user has asked for lacks the demanded signature.
-    pub(super) fn fails_demand(&self, readings: &[Reading], marks: &[Mark]) -> bool {
+    /// Whether the demand ends the purchase after this chunk, which is the next one.
+    pub(super) fn fails_demand(&mut self, readings: &[Reading], marks: &[Mark]) -> bool {
         let Some(demanded) = self.demanded else { return false };
+        if marks.iter().all(|mark| matches!(mark, Mark::Undated(_))) {
+            self.undated_chunks = self.undated_chunks.saturating_add(1);
+        } else {
+            self.undated_chunks = 0;
+        }
         let mut marked = readings.iter().zip(marks);
         marked.any(|(reading, mark)| demanded.ends_purchase(*mark) && self.is_asked_for(reading))
+            || self.undated_chunks >= UNDATED_CHUNKS_MAX
     }
 
     fn is_asked_for(&self, reading: &Reading) -> bool {
@@ -79,12 +91,26 @@ mod tests {
             (Some(at(30)..at(31)), true),
             (Some(at(31)..at(99)), false),
         ] {
-            let some = terms(true, period.clone());
+            let mut some = terms(true, period.clone());
             assert_eq!(some.fails_demand(&readings, &marks), fails, "{period:?}");
             assert_eq!(some.check_promise(&marks), Ok(()));
             let all = terms(false, period);
             assert_eq!(all.check_promise(&marks), Err(SignatureFault::Unsigned));
             assert_eq!(all.check_promise(&marks[..2]), Ok(()));
         }
+    }
+
+    #[test]
+    fn a_demand_stops_paying_for_a_sensor_without_a_clock() {
+        let sensor = Address::of(KeyId([7; 32]));
+        let named = Sensor::new(sensor.text(NetworkKind::Test), false);
+        let demand = Some(Demand::signed_by(None));
+        let mut terms = SignatureTerms::new(Some(&named), demand, None).unwrap();
+        let chunk =
+            [Reading { time: Time::ZERO, content_type: ContentType::TEXT, bytes: "1".into() }];
+        let undated = Mark::Undated(sensor);
+        let marks = [undated, undated, Mark::Signed(sensor), undated, undated, undated];
+        let stops = marks.map(|mark| terms.fails_demand(&chunk, &[mark]));
+        assert_eq!(stops, [false, false, false, false, false, true]);
     }
 }
