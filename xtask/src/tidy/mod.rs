@@ -46,6 +46,7 @@ const RULES: &[Rule] = &[
     packages::directions,
     packages::folders,
     packages::versions,
+    packages::doctests,
     modules::dead_files,
     modules::docs_first,
     pages::files,

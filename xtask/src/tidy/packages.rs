@@ -1,4 +1,4 @@
-//! Rules for manifests: adapters use `core`, not each other, and versions agree.
+//! Rules for manifests: adapters use `core`, not each other, versions agree, and examples run.
 
 use super::source::numbered;
 use super::{Finding, Repo};
@@ -228,6 +228,42 @@ pub(super) fn versions(repo: &Repo) -> Vec<Finding> {
     differing.collect()
 }
 
+/// Finds libraries whose setting `doctest` does not match their comments. A run without examples
+/// still compiles the whole library, and an example that never runs goes out of date.
+pub(super) fn doctests(repo: &Repo) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    for (path, manifest) in &repo.texts {
+        let Some(folder) = path.strip_suffix("Cargo.toml") else { continue };
+        let sources = format!("{folder}src/");
+        let is_in_workspace = manifest.contains("edition.workspace = true");
+        if !is_in_workspace || !repo.texts.contains_key(&format!("{sources}lib.rs")) {
+            continue;
+        }
+        let mut files = repo.texts.iter().filter(|(file, _)| file.starts_with(&sources));
+        let has_examples = files.any(|(_, text)| has_example(text));
+        let text = match (has_examples, manifest.contains("\ndoctest = false")) {
+            (true, true) => "remove `doctest = false`, because the library has examples",
+            (false, false) => "add `doctest = false` to [lib], because the library has no examples",
+            _ => continue,
+        };
+        findings.push(Finding { path: path.clone(), line: 1, text: text.to_owned() });
+    }
+    findings
+}
+
+/// Whether the doc comments of a file contain code that rustdoc compiles.
+fn has_example(text: &str) -> bool {
+    let fences = text.lines().filter_map(|line| {
+        let line = line.trim_start();
+        let comment = line.strip_prefix("///").or_else(|| line.strip_prefix("//!"))?;
+        comment.trim().strip_prefix("```")
+    });
+    // Each second fence closes a block.
+    let mut languages = fences.step_by(2);
+    text.contains("doc = include_str!")
+        || languages.any(|language| ["", "rust", "no_run", "compile_fail"].contains(&language))
+}
+
 /// Line and name of all but the test dependencies.
 fn dependencies(manifest: &str) -> Vec<(usize, &str)> {
     let mut inside = false;
@@ -270,6 +306,23 @@ mod tests {
         let [new, old] = ["version = \"0.2.0\"\n", "version = \"0.1.0\"\n"];
         let repo = Repo::of(&[("Cargo.toml", new), ("a/Cargo.toml", new), ("b/Cargo.toml", old)]);
         assert_eq!(repo.shown(versions), ["b/Cargo.toml:1: write version = \"0.2.0\""]);
+    }
+
+    #[test]
+    fn only_a_library_with_examples_has_a_doctest_run() {
+        let with_run = "edition.workspace = true\n";
+        let without_run = "edition.workspace = true\n[lib]\ndoctest = false\n";
+        let example = "/// ```\n/// run();\n/// ```\n";
+        let drawing = "//! ```text\n//! a -> b\n//! ```\n";
+        for (manifest, source, findings) in [
+            (with_run, example, 0),
+            (with_run, drawing, 1),
+            (without_run, example, 1),
+            (without_run, drawing, 0),
+        ] {
+            let repo = Repo::of(&[("a/Cargo.toml", manifest), ("a/src/lib.rs", source)]);
+            assert_eq!(repo.shown(doctests).len(), findings, "{manifest}{source}");
+        }
     }
 
     #[test]
