@@ -13,7 +13,10 @@ use weft_sdk::{
     account::Account,
     session::{journal::Journal, payment::Payment},
 };
-use weft_text::parse::parse_amount;
+use weft_text::{
+    files::{beside, replace_file},
+    parse::parse_amount,
+};
 
 use crate::{
     account::AccountArgs,
@@ -103,9 +106,7 @@ struct Payments {
 
 impl Payments {
     fn open(key: &Path) -> Self {
-        let mut file = key.as_os_str().to_owned();
-        file.push(".given");
-        let file = PathBuf::from(file);
+        let file = beside(key, ".given");
         let text = weft_durable::read_text(&file).unwrap_or_default();
         Self { file, times: serde_json::from_str(&text).unwrap_or_default() }
     }
@@ -120,9 +121,7 @@ impl Payments {
         self.times.retain(|_, then| now.saturating_sub(*then) < PAUSE_MS);
         self.times.insert(address.to_owned(), now);
         let text = serde_json::to_string_pretty(&self.times).map_err(Failure::failed)?;
-        let file = self.file.display();
-        weft_durable::replace_file(&self.file, text.as_ref())
-            .map_err(|error| Failure::failed(format!("cannot write {file}: {error}")))
+        Ok(replace_file(&self.file, &text)?)
     }
 }
 
