@@ -123,6 +123,7 @@ pub fn named_or_default_key(named: Option<&Path>, notes: Notes) -> Result<PathBu
         None => default_key_file()?,
     };
     if named.is_none() && !path.exists() {
+        // A new key would silently give the user of that site a second, empty account.
         crate::site::finder::unusable_site().map_or(Ok(()), Err)?;
         let seed = Seed::generate(Scheme::MlDsa44)?;
         seed.store(&path)?;
@@ -229,6 +230,8 @@ impl Account {
     /// The same account with the key in the file `path`, to which the account is to rotate.
     pub fn successor(&self, path: &Path, notes: Notes) -> Result<Self, Error> {
         let next = Self::with_next_key(self.address, path, notes)?;
+        // Checked before the lock, because this process already holds that of the current key and
+        // would wait for itself.
         if next.key.public_key() == self.key.public_key() {
             let cause = format!("{} holds the current key of the account", path.display());
             return Err(Error::usage(cause)
@@ -244,6 +247,8 @@ impl Account {
     pub fn with_next_key(address: Address, path: &Path, notes: Notes) -> Result<Self, Error> {
         let key = key_source::open(path)?;
         let id = key.public_key().id();
+        // A key file links to one account only, so a new link would cut the file off from its
+        // present account.
         if ![Address::of(id), address].contains(&address_for(path, &key)?) {
             let cause = format!("{} is the key of another account", path.display());
             return Err(Error::usage(cause).next(
@@ -351,6 +356,7 @@ impl Account {
         let Some(site) = &self.site else { return Ok(None) };
         order.once = once::id().filter(|_| once::summary(&order.payload, poster.kind()).is_some());
         order.confirm_unpaid = once::is_confirmed_unpaid();
+        // A restored site lacks the ids after its backup, but this login may still have the record.
         if let (Some(id), Some(journal)) = (&order.once, self.journal(poster)) {
             order.earlier = journal.find_id_of_any_key(id)?;
         }

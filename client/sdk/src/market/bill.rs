@@ -61,6 +61,7 @@ pub(crate) async fn read_bill(
     }
     lines.extend(stream::iter(lookups).buffer_unordered(LOOKUPS_MAX).try_concat().await?);
 
+    // Each network has its own money, so the amounts of two networks cannot be added.
     if lines.extract_if(.., |line| line.trade.network != constants.network).count() > 0 {
         let warning = "trades in another network are left out; a node of that network shows them";
         bill.warnings.push(warning.to_owned());
@@ -123,6 +124,7 @@ async fn current_lines(
             Entry::Claimed(found.claimed)
         }
         Ok(ended) => Entry::Ended(Some(ended.claimed)),
+        // The node no longer knows the channel, so the amount that was finally claimed is unknown.
         Err(error) if error.problem().is_some_and(|it| matches!(it.status, 404 | 410)) => {
             Entry::Ended(None)
         }

@@ -125,6 +125,8 @@ impl MarketContext {
                 of_offer = Some(dir.clone());
             }
             let claim = records.claims(Some(&channel.id))?.pop();
+            // Several stores can know the channel, and a close with a lower claim would refund the
+            // difference.
             with_claim = with_claim.max(claim.map(|claim| (claim.claim.index, dir)));
         }
         Ok(with_claim.map(|(_, dir)| dir).or(of_offer))

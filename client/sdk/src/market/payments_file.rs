@@ -43,6 +43,7 @@ impl PaymentsFile {
     pub(super) fn handle_claimed(&self, channel: BodyId, ticks: u32) {
         let mut all = self.ticks();
         let channel = channel.to_string();
+        // The buyer can have paid further ticks while the claim was in flight.
         if all.get(&channel).is_some_and(|paid| *paid <= ticks) {
             all.remove(&channel);
         }

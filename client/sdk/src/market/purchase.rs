@@ -233,6 +233,8 @@ impl OfferBuyer {
         }
         let file = self.file(stream.listing());
         let files = ChunkFiles::open(file.clone(), notes)?;
+        // Checked again now that this side's file exists. Of two programs that start together, at
+        // least one then sees the other.
         if can_pay {
             refuse_typescript(&file)?;
         }
@@ -396,6 +398,7 @@ impl ChunkFiles {
         if bought.place > 0 {
             return Ok(());
         }
+        // The blinding first, so that a crash leaves no stored chunk without the means to prove it.
         if let Some(blinding) = purchase.blinding().map(slice::from_ref) {
             self.blindings.add(bought.chunk, bought.batch, blinding)?;
         }

@@ -67,6 +67,7 @@ pub(crate) fn signed_before(
     if record.summary.as_ref() == Some(&summary) {
         return Ok(Some(record.sealed));
     }
+    // The recalled body is that of another call, so its result must not appear in this error.
     once::record(None);
     let id = record.once.unwrap_or_default();
     Err(once::id_used(&id, &record.summary.unwrap_or_default(), &summary))
@@ -146,6 +147,8 @@ impl Change {
             // The copy of a login serves its reports, older programs, and a site that is restored.
             Some(journal) if site.is_some() => account.keep(false, || journal.replace(&record))?,
             Some(journal) => {
+                // The sequence is stored before the body, so that no later call signs a second body
+                // with it.
                 account.remember(poster).await?;
                 let earlier = record.once.as_deref().map_or(Ok(None), |id| journal.find_id(id))?;
                 is_repeat = earlier.is_some();
@@ -234,6 +237,8 @@ impl Change {
                 "the ledger refused transaction {body}, so it had no effect: {}",
                 refusal.detail
             );
+            // Only a site signs a second body under one id. A key file would report this refusal
+            // again.
             let is_void = self.site.is_some() && settled.is_some_and(|settled| settled.void);
             let id = if is_void { "the same" } else { "a new" };
             let again = self.record.once.as_ref().map(|_| format!("; try again with {id} {ONCE}"));
@@ -291,6 +296,8 @@ impl Change {
                 Err(error) if error.kind() == ErrorKind::Unreachable => {
                     failure = self.failed(&error.cause());
                 }
+                // An earlier request may have delivered the body, so this failure leaves the result
+                // open.
                 Err(error) => return Err(self.failed(&error.cause())),
             }
             sleep(PAUSE).await;
@@ -328,6 +335,8 @@ impl Change {
                 self.id = Some(known.id);
                 break;
             }
+            // A declined body has not used its sequence, and can still apply after a change of the
+            // key or of the members. So its result is open, and not refused.
             if let Some(problem) = error.declined() {
                 let declined = self.revocable(&problem.code, &problem.to_string());
                 return Err(match Error::from(error).next_step() {

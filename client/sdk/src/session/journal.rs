@@ -226,6 +226,7 @@ impl Journal {
                     record.settled = Some(Settled::of(id, status));
                     true
                 }
+                // Only the reports end here. The id keeps its body, which may have taken effect.
                 Some(found) => found.verdict == Verdict::Pruned || age > OPEN_AGE_MAX,
                 None => false,
             };
@@ -253,6 +254,8 @@ impl Journal {
     pub(crate) async fn forget_abandoned(&self, node: &NodeClient) -> Result<(), Error> {
         let Some(record) = self.find()? else { return Ok(()) };
         let (Some(id), Some(settled)) = (&record.once, &record.settled) else { return Ok(()) };
+        // A refusal stays, because its caller was told to take a new id and may have paid under
+        // that one.
         if settled.refusal().is_none() {
             let found = node.examine(&self.address, &record.sealed.body, Origin::Journal).await?;
             match found.verdict {
@@ -341,6 +344,8 @@ impl Journal {
     }
 
     fn find_name(&self, name: &str) -> Result<Option<Record>, Error> {
+        // A record enters `done` before it leaves `open`, so reading in this order cannot miss a
+        // record that another process is closing.
         let open = read(&self.folder.join(OPEN).join(name))?;
         Ok(read(&self.folder.join(DONE).join(name))?.or(open))
     }
@@ -397,6 +402,8 @@ impl Journal {
         let write = || {
             if !folder.is_dir() {
                 fs::create_dir_all(&folder)?;
+                // Up to three folders are new, and a power failure would lose the record with any
+                // of them.
                 folder.ancestors().take(3).try_for_each(weft_durable::sync_parent)?;
             }
             weft_durable::replace_file(&path, &serde_json::to_vec_pretty(record)?)
@@ -448,6 +455,7 @@ fn name_of_id(id: &str) -> String {
 
 fn read(path: &Path) -> Result<Option<Record>, Error> {
     match weft_durable::read_text(path) {
+        // A damaged record must not count as missing, or its id would pay a second time.
         Ok(text) => serde_json::from_str(&text).map_err(|error| unusable(path, &error)),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         Err(error) => Err(unusable(path, &error)),

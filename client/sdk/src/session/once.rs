@@ -112,6 +112,7 @@ fn add_result(error: Error) -> Error {
         return error;
     }
     match CALL.with(|call| call.change.get()).filter(|_| error.result().is_none()) {
+        // The error's own next step could advise a retry, which would pay again.
         Some((body, result @ ChangeResult::Applied)) => error
             .during(format!("transaction {body} took effect, but a later step failed"))
             .next(format!("do not repeat it; `weft get {body}` shows it"))
@@ -161,6 +162,7 @@ pub fn summary(payload: &Payload, kind: NetworkKind) -> Option<String> {
             let outputs = outputs.map(|one| format!("{} to {}", one.amount.0, one.to.text(kind)));
             format!("payment of {}", list(outputs.collect()))
         }
+        // A top-up of 0 only extends the channel, so a repeat costs nothing.
         Payload::ChannelTopUp(more) if more.amount > Amount::ZERO => {
             format!("top-up of {} for channel {}", more.amount.0, more.channel)
         }

@@ -64,6 +64,8 @@ impl Payment<'_> {
         poster: &Poster,
         payload: &Payload,
     ) -> Result<Signed, Error> {
+        // A repeat skips the checks below, whose failure would hide that the first call has paid. A
+        // site looks the id up by itself.
         if account.site().is_none()
             && let Some(sealed) = signed_before(account, poster, payload)?
         {

@@ -52,6 +52,8 @@ impl AccountToken {
         let bytes = BASE64URL_NOPAD.decode(token.strip_prefix(PREFIX)?.as_bytes()).ok()?;
         let sealed = SealedBody::from_bytes(&bytes).ok()?;
         let body = &sealed.body;
+        // Without these checks, any signed body from the ledger would serve as a token of its
+        // issuer.
         let is_valid = body.network == inverse(network)
             && body.payload == filler(body.issuer)
             && body.time.as_millis().abs_diff(now.as_millis()) <= VALID_MS;

@@ -99,6 +99,8 @@ impl Internal<'_> {
         let kind = node.kind().await?;
         let key = next.key().public_key().id();
         let rotation = Rotation { address: next.address().text(kind), key, applied: None };
+        // An earlier call may have rotated without learning its result. The old key would then fail
+        // the check below.
         if is_in_force(&next, node, kind).await? {
             next.keep_address(file, kind)?;
             return Ok(rotation);
@@ -123,6 +125,7 @@ impl Internal<'_> {
                 .next("run `weft post` or `weft send` with the current key first"));
         }
         next.keep_address(file, kind)?;
+        // Before the rotation, so that the new key is never in force without the ids that are paid.
         Journal::of(account.stem(), &poster).copy_to(&Journal::of(next.stem(), &poster))?;
         let sealed = poster.seal_draft(|builder, sequence| {
             let draft = builder.rotation(sequence, next.key())?;

@@ -94,6 +94,7 @@ impl Coordinator {
         restores::warn_buyer(&market.dir, notes);
         let account = market.open(notes).await?;
         account.ledger.require_key().await.map_err(MarketError::from)?;
+        // A subscription runs for months, and must not keep other commands from the key.
         account.lock.share().await?;
         let buyer = account.ledger.poster().address();
         let store_dir = market.subscription_dir(&buyer, &catalogue.seller, pattern);
@@ -110,6 +111,7 @@ impl Coordinator {
             ledger = ledger.trusting(trust);
         }
 
+        // Ended offers count too, because their payments and deposits still use the budget.
         let mut bought = Vec::new();
         for listing in records.offers().map_err(store_error)? {
             let funds = records.funds(listing.id).map_err(store_error)?;
@@ -214,6 +216,7 @@ impl Coordinator {
             Action::Store(month) => {
                 let state = SubscriptionState { since: self.context.since, month };
                 self.context.records.put_state(state).map_err(store_error)?;
+                // This lets the paused purchases pay again, so it follows the write.
                 self.context.month_end.send_replace(month.end);
             }
             Action::Probe(offer) => self.spawn(offer, TaskKind::Probe),

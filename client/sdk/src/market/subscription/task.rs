@@ -181,6 +181,8 @@ impl Task {
         let funds = self.context.records.funds(self.offer)?;
         let mark = AwaitedMark::of(&self.context.store_dir, self.offer);
         let end = end.and_then(|end| mark.review(&self.records, self.offer).map(|()| end));
+        // While a paid chunk lacks its key, the lock keeps other commands from buying that chunk
+        // again.
         if funds.exposed == Amount::ZERO {
             self.context.locks.lock().await.remove(&self.offer);
         }
@@ -199,6 +201,8 @@ impl Task {
         let purchase = self.cancel_after(STOP_TIME, Box::pin(self.open(limit))).await?;
         let file = self.context.file(purchase.listing());
         let files = ChunkFiles::open(file.clone(), self.context.notes)?;
+        // Checked again now that this side's file exists, because a TypeScript program can have
+        // started meanwhile.
         refuse_typescript(&file)?;
         let delivered = self.deliver(purchase, files).await;
         // The planner asks for no refund of an empty channel, but its close completes the bill.
@@ -229,6 +233,8 @@ impl Task {
         // The program gets the notes before a stored position passes their chunks.
         self.report_gaps(self.gaps.describe_omissions(&listing, &file, &held, held.start).await)
             .await?;
+        // The offer is stored before its channel opens, because the next start finds the funds of
+        // the budget through the stored offers.
         let records = context.records.clone();
         spawn_blocking(move || records.put_offer(&listing)).await.map_err(Error::failed)??;
         let mark = AwaitedMark::of(&context.store_dir, self.offer);
@@ -366,6 +372,8 @@ impl Task {
 
     async fn close_channels(&self) -> Result<(), TaskError> {
         let buyer = self.buyer();
+        // A close would give up the keys of paid chunks. The purchase of an empty period fetches
+        // them and pays nothing, so it needs no limit.
         if buyer.awaits_key(self.offer).await? {
             let nothing = buyer.quote(self.offer, Time::ZERO..Time::ZERO).await?;
             let budget = Budget { level: self.context.level, ..Budget::of(u64::MAX) };
@@ -445,6 +453,7 @@ impl Task {
     async fn listing(&self) -> Result<Listing, MarketError> {
         let ledger = &self.context.ledger;
         let listing = ledger.listing(self.offer).await?.ok_or(MarketError::NoOffer)?;
+        // The planner has checked price and unit only for the terms that the search returned.
         if terms_of(&listing, ledger.kind()) != self.terms {
             let rule = "the node has listed it with other terms".to_owned();
             return Err(MarketError::Terms { what: "offer", rule });
