@@ -47,6 +47,8 @@ impl AccountLink {
             Ok(text) => text,
             // A service can inherit a home folder that is closed to its user.
             Err(_) if !file.exists() => return Ok(None),
+            // Without its link, a rotated key would silently act for the empty account at its own
+            // address.
             Err(error) => return Err(unusable(&error)),
         };
         let Fields { key, account } =

@@ -186,6 +186,7 @@ pub fn create_new(path: &Path, bytes: &[u8], mode: u32) -> io::Result<()> {
         Err(cause) if cause.kind() != io::ErrorKind::NotFound => return Err(cause),
         _ => {}
     }
+    // A link fails if the path exists, while a rename would replace the key there.
     let written = write_private(&draft, bytes, mode).and_then(|()| fs::hard_link(&draft, path));
     let removed = fs::remove_file(&draft);
     written.and(removed)?;
@@ -193,6 +194,8 @@ pub fn create_new(path: &Path, bytes: &[u8], mode: u32) -> io::Result<()> {
 }
 
 fn write_private(path: &Path, bytes: &[u8], mode: u32) -> io::Result<()> {
+    // The mode is set at the creation, because another user could open the file before a later
+    // change of the mode.
     let mut options = fs::OpenOptions::new();
     options.write(true).create_new(true);
     #[cfg(unix)]

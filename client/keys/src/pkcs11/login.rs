@@ -81,6 +81,7 @@ impl Login {
         tokens.retain(|(slot, token)| is_selected(uri, *slot, token));
         match (tokens.pop(), tokens.len()) {
             (Some(token), 0) => Ok(token),
+            // A guess could present the PIN to the wrong token, and use up one of its tries.
             (Some(_), _) => Err(BackendError::setup(
                 format!("several tokens match the URI; the module has {labels:?}"),
                 "select one with token= or serial=",
@@ -173,6 +174,7 @@ fn read_pin(source: &Path) -> Result<Vec<u8>, BackendError> {
         weft_durable::read_file(source)
     };
     let bytes = bytes.map_err(|error| unusable(&error))?;
+    // A file in UTF-16 has null bytes. Its PIN would be rejected, and use up a try.
     let text = str::from_utf8(&bytes).ok().filter(|text| !text.contains('\0'));
     let text = text.ok_or_else(|| unusable(&"the file has another encoding"))?;
     match text.trim_start_matches('\u{feff}').split(['\r', '\n']).next() {

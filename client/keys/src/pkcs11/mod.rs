@@ -98,6 +98,7 @@ fn generate(session: &Session, uri: &Uri, scheme: Scheme) -> Result<(), BackendE
             return Err(BackendError::setup(cause, "select ml-dsa-44 or ml-dsa-65"));
         }
     };
+    // A token accepts several objects with one name, and the URI would then open neither key.
     if !session.find_objects(&names(uri)).map_err(token_failed)?.is_empty() {
         let cause = format!("the token already has an object {}", uri.key_name());
         return Err(BackendError::setup(cause, "select another name: a key is never replaced"));
