@@ -174,6 +174,7 @@ impl AccessStore {
             access.login_codes.retain(|_, code| code.until > now);
             access.links.retain(|_, link| link.until.is_none_or(|until| until > now));
             let result = change(access)?;
+            // A link ends with its Grant, whichever route has ended that Grant.
             access.links.retain(|grant, _| !access.ending.contains(grant));
             access.prune_origins();
             access.check_size().map(|()| result)

@@ -195,6 +195,7 @@ async fn remove_token(site: &Site, kind: CredentialKind, key: &str) -> Result<()
     } else {
         tokens::remove_file(site, key)?;
     }
+    // The origin goes last, because its mark lets a later attempt finish the removal.
     site.last_uses.forget(kind, key);
     site.access.update(|access| {
         access.forget_origins(kind, key);

@@ -136,6 +136,8 @@ fn list(restored: &Folder, roster: &Roster, replaced: &Path) -> Result<Vec<Strin
             shown.push(payment.describe(&names));
         }
     }
+    // A failed read looks like a missing record, so the list could be incomplete without this
+    // check.
     backup.store.check().and(newer.store.check()).map_err(Error::failed)?;
 
     let mut notes = Vec::new();

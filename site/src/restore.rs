@@ -102,6 +102,7 @@ pub fn restore(
         let draft = Folder::at(draft)?;
         let is_renewing = renewal::resume_restored(&draft)?;
         notes = end_access(&draft, time)?;
+        // The stamps of the replaced folder stay, because nobody can stamp the past again.
         StampStore::of(&draft).adopt(&StampStore::of(folder))?;
         journal::note_restore(&draft, time)?;
         if is_renewing {
@@ -146,6 +147,8 @@ fn end_access(folder: &Folder, time: u64) -> Result<Vec<String>, Error> {
     weft_node::copy::renew(&folder.node()).map_err(|error| cannot_use(&folder.node(), &error))?;
     weft_gateway::hosted::end_tokens(&folder.gateway()).map_err(Error::failed)?;
     backup::record(folder, time)?;
+    // With a new endpoint, the seller also takes a new secret for each stream. Buyers can have the
+    // keys of chunks that the backup lacks.
     remove_file(&folder.market().join(ENDPOINT_FILE))?;
     restores::record(&folder.market(), Time::from_millis(time))?;
     let has_sales = Sales::open(folder)?.update(|stored| {
@@ -167,6 +170,8 @@ fn end_access(folder: &Folder, time: u64) -> Result<Vec<String>, Error> {
             suspension: Some(Suspension::default()),
             ..Access::default()
         };
+        // The lost site may have paid these starting balances after the backup, so the owner
+        // decides.
         access.partners.values_mut().for_each(|partner| partner.is_paid = true);
         Ok(notes)
     })

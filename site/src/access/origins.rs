@@ -74,6 +74,8 @@ impl Access {
             origin = earlier;
         } else if self.logins.contains_key(name) {
             if let Some(creator) = &code_creator {
+                // Otherwise the login that has made the code could end with the one that it
+                // replaces.
                 self.detach(creator, name);
             }
             self.end_login(name);
@@ -102,6 +104,8 @@ impl Access {
                 CredentialKind::Ticket => drop(self.tickets.remove(&origin.key)),
                 CredentialKind::Link => self.end_link(&origin.key),
                 CredentialKind::Hook => self.hook = None,
+                // These tokens are in the stores of node and gateway. The mark lets a later start
+                // finish their removal.
                 CredentialKind::Reader | CredentialKind::Query => origin.is_ended = true,
                 CredentialKind::Login
                 | CredentialKind::Share

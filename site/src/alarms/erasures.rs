@@ -90,6 +90,7 @@ async fn apply(site: &Site, interval_ms: u64) -> Result<(), Error> {
     if is_changed || (has_retention && present.now.abs_diff(applied.now) >= interval_ms) {
         site.alarms.state().erase(&present);
         site.alarms.save().await?;
+        // Only after the write, so that the next call repeats a failed one.
         *applied = present;
     }
     Ok(())

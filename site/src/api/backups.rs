@@ -71,6 +71,8 @@ pub(super) async fn set_key(
 ) -> Answer<BackupStatus> {
     require_lasting(&site)?;
     let earlier = site.backups.state.update(|state| match &state.key {
+        // An unnoticed change would leave the owner with a key that opens none of the later
+        // backups.
         Some(present) if *present != key && !replace => Err(NewBackupKey::refusal(present)),
         _ => Ok(state.set_key(&key, machine_time().as_millis())),
     })?;
@@ -123,6 +125,7 @@ pub(super) async fn download(
     spawn_blocking(move || {
         if let Err(error) = backup.pack_for(&keys, &mut BodyWriter(sender.clone())) {
             tracing::warn!(%error, "a backup is incomplete");
+            // The status has been sent, so only a cut body can tell the client of the failure.
             let _ = sender.blocking_send(Err(error));
         }
     });

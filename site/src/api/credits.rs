@@ -87,6 +87,7 @@ pub(super) async fn change_hook(
     }
     let token = format!("{HOOK_PREFIX}{}", new_secret()?.as_str());
     let is_new = site.access.update(|access| {
+        // A change of the limit keeps the token, which the payment provider has stored.
         if access.hook.is_some() && !renew {
             return Ok(false);
         }

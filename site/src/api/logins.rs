@@ -52,11 +52,13 @@ pub(super) async fn issue_code(
 ) -> Answer<IssuedCode> {
     let known = site.access.get();
     if request.name.is_empty() {
+        // A login replaces the one with its name, so a generated name must be unused.
         let is_free =
             |name: &String| !known.knows_login(name) && !known.login_codes.contains_key(name);
         request.name = (1..).map(|it| format!("login-{it}")).find(is_free).unwrap_or_default();
     }
     request.until.get_or_insert(machine_time().as_millis() + LOGIN_CODE_MS);
+    // Only a ticket pays a starting balance.
     request.balance = Some(0);
     let (issued, code) = new_code(&site, &request, None)?;
     site.access.update(|access| {

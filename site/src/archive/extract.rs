@@ -84,6 +84,7 @@ impl CheckedBackup {
                 set_mode(&path, mode | 0o700)?;
             } else {
                 let mut file = File::create_new(&path)?;
+                // Before the content, which can be a secret key.
                 set_mode(&path, mode)?;
                 io::copy(&mut entry, &mut file)?;
                 file.sync_all()?;

@@ -170,6 +170,7 @@ pub(crate) fn install(
 
 /// Creates a private folder beside `place`.
 fn create_draft_folder(place: &Path) -> io::Result<TempDir> {
+    // The draft lies beside its place, because a rename cannot cross file systems.
     let parent = Path::new(".").join(place.parent().unwrap_or(place));
     create_private_folder(&parent)?;
     let folder = tempfile::Builder::new().prefix(".weft-restore-").tempdir_in(parent)?;

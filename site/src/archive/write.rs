@@ -237,6 +237,8 @@ impl Backup {
                 &name,
                 &mut bytes,
             )?;
+            // The header already states the size, so a shorter content would corrupt the rest of
+            // the archive.
             if bytes.limit() > 0 {
                 return Err(io::Error::other(format!("{} has shrunk; try again", name.display())));
             }
@@ -279,6 +281,7 @@ impl Draft {
     /// Begins the backup `file`, which may replace an earlier one.
     pub(crate) fn create(file: &Path) -> Result<Self, Error> {
         let path = resolve(file).map_err(|error| unwritable(file, &error))?;
+        // A mistyped name must not destroy another file, such as a key.
         if !is_replaceable(&path) {
             return Err(Error::usage(format!("{} exists, and is no backup", file.display()))
                 .next("select another name"));
@@ -341,6 +344,8 @@ fn snapshot_without(folder: &Path, omitted: &[&Path]) -> io::Result<Vec<Snapshot
         let listed = names.clone();
         names.retain(|name| !omitted.contains(&name.as_path()));
         let entries = snapshot_files(&Vec::from_iter(names.iter().map(|name| folder.join(name))));
+        // The snapshot covers only the listed names, so it would lack a file that has appeared
+        // meanwhile.
         if children(folder)? != listed {
             continue;
         }

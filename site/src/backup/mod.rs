@@ -158,6 +158,8 @@ pub async fn download(
             .next("repeat the command, or check the log of the site; no file was changed")
     };
     let mut draft = Draft::create(file)?;
+    // The owner's key is not available here, so a second, temporary key lets this command check the
+    // file.
     let check_key = BackupKey::generate();
     let mut query = vec![("accept", "age".to_owned()), ("check_key", check_key.public().into())];
     if erased == Erased::Keep {

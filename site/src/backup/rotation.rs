@@ -58,6 +58,7 @@ pub(super) fn remember(written: &mut Vec<WrittenFile>, new: WrittenFile) {
 /// The files in `folder` before the newest `keep` that are present. Blocks.
 pub(super) fn dispensable(written: &[WrittenFile], folder: &Path, keep: u16) -> Vec<WrittenFile> {
     let in_folder = written.iter().rev().filter(|file| file.path.parent() == Some(folder));
+    // Absent files do not count towards `keep`, or two disks in turn would each keep too few.
     in_folder.filter(|file| file.is_present()).skip(keep.max(1).into()).cloned().collect()
 }
 

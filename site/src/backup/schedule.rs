@@ -109,9 +109,12 @@ impl Backups {
     /// Writes `backup`, and then deletes the files that it makes dispensable. Blocks.
     fn write(&self, site: &Folder, backup: &Backup, target: &Target) -> Result<(), Error> {
         let Target { file, folder, key } = target;
+        // The name is stored before the write, so that the next attempt finds the draft after a
+        // kill.
         let earlier = self.state.update(|state| Ok(state.begun.replace(file.clone())))?;
         earlier.iter().for_each(|earlier| Draft::remove_abandoned(earlier));
         require_room(site, folder, backup.bytes())?;
+        // The write would replace that backup, which can have other content under the same name.
         if file.symlink_metadata().is_ok() {
             return Err(Error::failed(format!("{} exists", file.display())).next("check the clock"));
         }
@@ -131,6 +134,7 @@ impl Backups {
                 schedule.keep
             }))
         })?;
+        // A file for an earlier key or folder is no reason to delete another backup.
         let Some(keep) = keep else { return Ok(()) };
         for old in rotation::dispensable(&self.state.get().written, folder, keep) {
             fs::remove_file(&old.path).map_err(|error| {

@@ -19,6 +19,7 @@ pub(super) fn leave_out_erased(folder: &Folder, backup: &mut Backup) -> Result<(
     if !super::has_spans(&erasures) || !folder.path().join(STORE).exists() {
         return Ok(());
     }
+    // The seller deletes erased chunks, but their bytes stay in the files of its store.
     let copied = backup.rewrite(Path::new(STORE), &folder.path().join(SCRATCH), |from, to| {
         copy_without_erased(from, to, |stream| spans_of(&erasures, stream)).map_err(Error::failed)
     });

@@ -84,6 +84,8 @@ impl Book {
         if sender == Sender::DryRun {
             return Ok(false);
         }
+        // This also holds an owner's credit, because a replay would otherwise pay each such id
+        // again.
         if let Some(doubt) = doubt {
             return self.defer(entry, &format!("it may be paid already: {doubt}")).map(|()| false);
         }
@@ -105,6 +107,8 @@ impl Book {
     /// Lets a credit wait, which then uses no part of the limit.
     pub(super) fn defer(&mut self, entry: &Entry, cause: &str) -> Result<(), Error> {
         self.release(&entry.id);
+        // Dropping an older entry would lose a customer's payment, while the provider repeats a
+        // refused request.
         if self.waiting() >= WAITING_MAX {
             let cause = format!("{WAITING_MAX} top-ups wait for the owner of the site");
             return Err(Error::new(ErrorKind::Unreachable, cause).next("repeat the request later"));

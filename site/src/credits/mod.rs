@@ -149,6 +149,7 @@ pub(crate) async fn add(
         }
         (_, true) => Sender::DryRun,
     };
+    // The key of a long id contains a space, so an id with a space could collide with it.
     if !(1..=ID_BYTES_MAX).contains(&id.len()) || !id.bytes().all(|it| it.is_ascii_graphic()) {
         return Err(Error::usage("invalid payment id")
             .next(format!("pass 1 to {ID_BYTES_MAX} characters of ASCII, without spaces")));
@@ -228,6 +229,7 @@ async fn settle(site: &Site, credit: &Credit, sender: Sender) -> Result<ListedCr
         // A void body has expired, or has lost its sequence to another signer.
         if !settled.void || collisions > COLLISIONS_MAX {
             let cause = format!("the ledger has refused it: {}", refusal.detail);
+            // The customer has paid, so the credit waits until the owner has removed the cause.
             book.update(|book| book.defer(&entry(), &cause))?;
             break;
         }

@@ -43,6 +43,8 @@ pub(super) fn authenticate(site: &Site, request: &Request) -> Result<Option<Logg
     };
     require_confidential(request)?;
     let token = TokenHash::of(token.as_bytes());
+    // This token is in a file in plain text, so a copy of the folder must not open the site from
+    // elsewhere.
     if is_from_this_machine(request) && token.equals(&site.local_login) {
         return Ok(Some(LoggedIn { name: None, role: LoginRole::Owner, token }));
     }
@@ -142,6 +144,7 @@ async fn sells(site: &Site) -> bool {
 }
 
 fn is_from_this_machine(request: &Request) -> bool {
+    // A proxy on this machine brings each visitor from loopback.
     arrival(request).is_some_and(|it| it.from.is_loopback() && !it.is_forwarded())
 }
 

@@ -99,6 +99,8 @@ async fn holder(site: &Site, token: &str) -> Result<Option<Address>, Error> {
         return Ok(None);
     };
     let account = token.account();
+    // Only the key in force counts, so a rotation also locks the holder of a stolen key out of the
+    // statement.
     let id = node.key_in_force(&account.text(site.plan.kind)).await?.unwrap_or(account.first_key());
     let key = match token.key(id) {
         Some(key) => Some(key.clone()),

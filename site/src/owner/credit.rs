@@ -107,6 +107,7 @@ pub(crate) async fn sign(
     site.history.require_one()?;
     let order = credit.order()?;
     await_current(site).await?;
+    // A credit that the lost site has signed can take effect until it expires.
     if let Some(restored) = site.signer.later.last_restore() {
         let left = (restored + LIFETIME).since(machine_time()).min(LIFETIME);
         sleep(Duration::from_millis(left.as_millis())).await;

@@ -224,6 +224,7 @@ impl LaterPayments {
         for range in ranges {
             has_missing |= self.scan_range(site, range, &mut found).await?;
         }
+        // Programs with the key file share the journal, and a payment with a record has lost no id.
         if !found.is_empty() {
             let mut unrecorded = found.iter().map(|it| it.body).collect();
             super::journal(site).await?.remove_recorded(&mut unrecorded);
@@ -329,6 +330,8 @@ impl Listed {
         self.payments.retain(|payment| is_kept(payment.found_at, now));
         let known = BTreeSet::from_iter(self.payments.iter().map(|it| it.body.clone()));
         self.payments.extend(found.filter(|payment| !known.contains(&payment.body)));
+        // A payment that is not listed cannot be compared, so each new id then needs a
+        // confirmation.
         if is_pruned || self.payments.len() > LISTED_MAX {
             self.pruned_at = Some(now);
         }

@@ -132,6 +132,8 @@ impl Signer {
 impl OwnerSigner for Site {
     fn sign(&self, order: Order) -> Reply<'_, Signed> {
         Box::pin(async move {
+            // A caller could otherwise take the id of a customer's top-up before that top-up
+            // arrives.
             order.once.as_deref().into_iter().try_for_each(credit::refuse_id)?;
             sign(self, order).await
         })
@@ -179,6 +181,7 @@ impl OwnerSigner for Site {
             match self.find(id).await?.map(|record| record.sealed.body.payload) {
                 None => Ok(()),
                 Some(Payload::DeviceClaim(_)) => journal(self).await?.forget(id),
+                // A freed id of a payment would pay again.
                 Some(_) => Err(Error::usage(format!("the id {id:?} is not that of a claim"))),
             }
         })
@@ -230,6 +233,7 @@ async fn sign(site: &Site, mut order: Order) -> Result<Signed, Error> {
     let is_guarded = order.once.is_some() && moves_money(&order.payload);
     let mut lock = SigningLock::acquire(site).await?;
     loop {
+        // A known id is answered also while the ledger catches up. Only a new body has to wait.
         if let Some(signed) = lock.recall(&order).await? {
             // A restore can undo the registration, without which no later body takes effect.
             let is_orphan = signed.settled.is_none() && !signed.sealed.body.sequence.registers();
@@ -244,6 +248,7 @@ async fn sign(site: &Site, mut order: Order) -> Result<Signed, Error> {
         if !is_guarded || *site.signer.is_current.borrow() {
             break;
         }
+        // Other changes can sign during the wait, so the loop then looks the id up again.
         drop(lock);
         await_current(site).await?;
         lock = SigningLock::acquire(site).await?;
@@ -346,6 +351,7 @@ impl<'a> SigningLock<'a> {
             return Ok(Reserved { first: first.0, count: 1 });
         }
         self.counter = first.0.saturating_add(count.into());
+        // Stored before the caller gets the sequences, so that a restart gives none of them twice.
         self.account.store_next(self.poster.genesis(), self.counter)?;
         Ok(Reserved { first: first.0, count })
     }
@@ -395,6 +401,8 @@ impl<'a> SigningLock<'a> {
                 let ledger_time = Time::from_millis(commit.as_ref().map_or(0, |it| it.time));
                 let is_credit = order.once.as_deref().is_some_and(credit::is_id);
                 let lifetime = if is_credit { credit::LIFETIME } else { LIFETIME };
+                // The ledger judges the expiry, so a clock that is behind must not shorten the
+                // lifetime.
                 draft = draft.expires(machine_time().max(ledger_time) + lifetime);
             }
             if needs_beacon && let Some(beacon) = commit.and_then(|commit| commit.beacon()) {
@@ -412,6 +420,8 @@ impl<'a> SigningLock<'a> {
         if body.issuer != self.poster.issuer() || body.network != self.poster.network() {
             return None;
         }
+        // The summary follows from the signed body, because the caller's text could name another
+        // payment.
         let summary = once::summary(&body.payload, self.site.plan.kind);
         let mut record = Record::new(sealed.clone(), summary, Some(id.to_owned()));
         record.settled.clone_from(settled);
@@ -432,6 +442,7 @@ impl<'a> SigningLock<'a> {
         let mut attempts = Vec::new();
         let mut findings = Vec::new();
         for record in &records {
+            // Also for a stored result, which a restore or a rejoin can have undone.
             let found = record.examine(self.poster.node(), &self.site.owner).await?;
             attempts.push(Attempt {
                 is_same_call: record.summary == summary,

@@ -96,6 +96,8 @@ async fn sweep(site: &Site) -> Result<(), Error> {
         }
         let found = record.examine(site.node_client(), &site.owner).await?;
         let settled = match found.verdict {
+            // Closing deletes a record without an id, and the scan would then take the payment for
+            // that of a lost site.
             Verdict::Applied if !is_scanned => continue,
             Verdict::Applied | Verdict::Refused(_) => Some(Settled::of(found.id, found.status)),
             Verdict::Pruned => None,

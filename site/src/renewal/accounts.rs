@@ -30,12 +30,14 @@ use crate::site::Site;
 
 /// Makes the new key of the account `secret` due, or notes that the account is lost.
 pub(super) async fn renew(site: &Site, secret: Secret) -> Result<(), Error> {
+    // An outdated ledger could name a key that is no longer in force.
     require_current(site).await?;
     let folder = &site.plan.folder;
     let new = key_file(&new_keys(folder)?, secret).expect("an account has a key file");
     let account = address_of(Some(&new))?;
     let in_force = key_in_force(site, account).await?;
     if in_force != key_id(&new)? {
+        // No file here has the key in force, so somebody else has rotated the account first.
         let Some(signer) = find_key(site, secret, in_force) else {
             keep_replaced(folder, &new)?;
             return site.renewal.file.update(|stages| {
@@ -88,6 +90,7 @@ async fn rotate(
             _ => poster.count_from(Sequence(1)).await,
         }
     }
+    // The site's signer assigns the owner's sequences, so the rotation collides with no payment.
     if secret == Secret::OwnerKey {
         poster.count_from(Sequence(site.reserve(1).await?.first)).await;
     }

@@ -119,6 +119,7 @@ pub(super) fn create(site: &Site, secret: Secret, request: &Request) -> Result<(
     if secret == Secret::NodeKey {
         return Ok(());
     }
+    // The account keeps its address, which the new key alone does not show.
     let link = AccountLink { key: key_id(&file)?, account: address_of(Some(&present))? };
     let path = account_file::path(&file);
     link.store(&path, site.plan.kind).map_err(|error| cannot_use(&path, &error))
@@ -151,6 +152,7 @@ pub(crate) fn install(folder: &Folder, accepts_rollback: bool) -> Result<(), Err
         // The owner may move the reserve's key away while another step still waits.
         key_file(&new, secret).iter().try_for_each(|key| remove_file(key))?;
     }
+    // These keys look unconfirmed, but after a rollback of the disk the ledger can have them.
     for secret in file.get().in_stage(Stage::Created) {
         key_file(&new, secret).iter().try_for_each(|key| keep_replaced(folder, key))?;
     }

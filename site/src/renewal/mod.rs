@@ -170,6 +170,7 @@ impl Stages {
 
     fn confirm(&mut self) {
         for secret in self.in_stage(Stage::Created) {
+            // Neither the ledger nor a member has to accept these secrets first.
             let is_local = matches!(secret, Secret::Tokens | Secret::Authority);
             self.secrets.insert(secret, if is_local { Stage::Due } else { Stage::Confirmed });
         }

@@ -45,6 +45,7 @@ pub(crate) async fn plan(site: &Site, request: &Request) -> Result<Plan, Error> 
     plan.add_authority(request);
     plan.add_node_key(site, request).await?;
     plan.add_remains(site).await?;
+    // A confirmed key can be in force already, so a second renewal must not replace its file.
     for secret in site.renewal.progress().open {
         plan.renews.retain(|other| *other != secret);
         let name = secret.name();

@@ -141,6 +141,7 @@ impl Record {
                 has_returned || reuses > known.reuses
             });
             let mut device = known.unwrap_or_default();
+            // A damaged `profiles.toml` reads as 0, and its repair must not look like a reuse.
             device.reuses = device.reuses.max(reuses);
             if is_new {
                 device.is_successor |= device.claim.is_some();
@@ -179,10 +180,13 @@ impl Record {
 
     /// Leaves the new device `name` out of all present tokens and Grants.
     pub(super) fn add(&mut self, name: &str, addition: &Addition) {
+        // The clock always rises, or a token from before the addition could cover the device after
+        // a step back of the machine's time.
         self.clock = addition.time.max(self.clock + 1);
         let device = self.devices.entry(name.to_owned()).or_default();
         device.added = self.clock;
         device.added_on_ledger = addition.ledger_time;
+        // The owner has extended these Grants to the earlier device with this name.
         device.inherited_grants.clear();
         if device.is_successor {
             device.taken_over = addition.time;
