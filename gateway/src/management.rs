@@ -87,6 +87,7 @@ impl Management {
         let reported = self.reported.clone();
         self.read(move |registry| {
             let result = task(registry);
+            // Also after a failure, because the task may have written some of its files.
             devices.reload_all();
             reported.reload_file();
             result

@@ -213,6 +213,8 @@ impl<'a> DeviceFollower<'a> {
                 Err(error) if error.has_code(codes::RETIRED) => {
                     break None;
                 }
+                // This answer says nothing about the device, so its block and its login stay as
+                // they are.
                 Err(error) => {
                     if warns {
                         tracing::warn!(%error, address, "cannot read a device of claimed.toml");

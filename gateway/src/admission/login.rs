@@ -125,6 +125,7 @@ impl LoginService {
         let store = current.store()?;
         let now = clock.now();
         let mut stored = store.logins()?;
+        // A name belongs to the login that is applied last, which must be the newest one.
         stored.sort_by_key(|(_, login)| login.expiry);
         for (address, login) in stored {
             if owners.contains(&login.owner) && now < login.expiry {
@@ -186,6 +187,7 @@ impl LoginService {
         id: &HandshakeId,
         finish: &[u8],
     ) -> Result<Vec<u8>, LoginError> {
+        // The responder is taken out, so a replayed Finish gets no second token.
         let responder = lock(&self.handshakes)
             .iter_mut()
             .rfind(|one| one.id == *id && one.start.elapsed() < HANDSHAKE_TIME)
@@ -313,6 +315,7 @@ impl LoginService {
     ) -> Result<(DeviceName, Token), Refusal> {
         let short = || address.get(..NAME_CHARACTERS)?.parse().ok();
         let name = self.devices.claimed_name(device).or_else(short).ok_or(Refusal::Declined)?;
+        // The operator's decision overrules the ledger, on which the device is still enabled.
         if self.devices.registry().devices.get(&name).is_some_and(|entry| !entry.enabled) {
             return Err(Refusal::Declined);
         }
@@ -344,6 +347,8 @@ impl LoginService {
         self.devices.set_login(address, login);
         let _writing = self.writing.lock().await;
         let current = self.current.clone();
+        // Read again under the lock, because another call can have changed the login during the
+        // wait.
         let login = self.devices.logins().get(&address).cloned();
         let written = spawn_blocking(move || current.store()?.set_login(&address, login.as_ref()));
         let written = written.await.unwrap_or(Err(StoreError::Stopped));

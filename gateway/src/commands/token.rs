@@ -76,6 +76,7 @@ impl Commands {
         let mut secret = [0; 32];
         let current = self.current.clone();
         rand::fill(&mut secret).map_err(|_| CommandRefusal::Storage)?;
+        // The secret is on disk before its first token leaves, or a restart would void that token.
         let stored = spawn_blocking(move || current.store()?.set_token_secret(secret));
         stored.await.unwrap_or(Err(StoreError::Stopped)).map(|()| secret).map_err(|error| {
             tracing::error!(%error, "cannot store the secret of command tokens");

@@ -233,6 +233,7 @@ impl DeviceDirectory {
             return Ok(());
         };
         let listed = BTreeSet::from_iter(devices.into_iter().map(String::from));
+        // New names become private at once, even if the profiles cannot be read below.
         lock(&self.private_names).present.extend(listed.iter().cloned());
         *lock(&self.endpoint) = Some((listen, seed));
         // A change writes the profiles first, so they are at least as new as the list.
@@ -296,6 +297,8 @@ impl DeviceDirectory {
 
     /// Returns the hash under which the gateway stores `token` of the device `name`.
     pub(crate) fn token_hash(&self, name: &str, token: &[u8]) -> TokenHash {
+        // With the prefix, a gateway that lacks `private.toml` refuses the token, instead of
+        // publishing the readings.
         let prefix = if self.is_private(name) { TOKEN_PREFIX } else { &[] };
         TokenHash::of(&[prefix, token].concat())
     }

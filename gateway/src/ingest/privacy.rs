@@ -30,6 +30,7 @@ impl PrivacyFilter {
         if !self.devices.is_private(name.as_str()) {
             return Ok(self.mark_for_fleet(name, content, now));
         }
+        // A body that the device has signed would put its reading on the ledger in plain text.
         let Content::Reading { stream, content_type, time, bytes } = content else {
             let cause = "the device has just become private; send the message again";
             return Err(FormatError::Private { cause });

@@ -35,6 +35,8 @@ pub(crate) async fn purge_erased(store: &PrivateStore, queue: Arc<Store>) -> Res
     if !store.purge().await? || !spawn_blocking(move || queue.purge()).await?? {
         return Err("the disk lacks the room to rewrite the stores".into());
     }
+    // The marks end only after both stores are rewritten, so a failure or a crash repeats the
+    // purge.
     store.mark_purged(Deletion::Erasure).await?;
     store.mark_purged(Deletion::Expiry).await?;
     tracing::info!("deleted readings are purged from the files");

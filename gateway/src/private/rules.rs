@@ -71,6 +71,7 @@ impl DeletionRules {
         let mut retentions = Vec::new();
         for Retention { claim, keep_ms, erased, .. } in content.devices.values() {
             let address = parse_address(&claim.address).expect("the load has checked the address");
+            // The rules name one generation, so the buyer of a device does not inherit them.
             let device = AccountRef { address, generation: claim.generation };
             retentions.extend(keep_ms.map(|ms| (device, Span::from_millis(ms))));
             if !erased.is_empty() {

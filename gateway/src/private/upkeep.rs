@@ -204,6 +204,7 @@ impl Upkeep<'_> {
     async fn is_of_earlier_owner(&self, stream: &PrivateStream) -> bool {
         let Ok(kind) = self.host.kind().await else { return false };
         match self.host.node.device(&stream.device.address.text(kind)).await {
+            // A node that lags can show an earlier generation, which must erase nothing.
             Ok(device) => device.generation > stream.device.generation,
             Err(error) => error.has_code(codes::RETIRED),
         }
@@ -239,6 +240,8 @@ impl<'a> Deleter<'a> {
         chunks.wait_until_checked().await;
         let mut rules = chunks.rules.retentions.subscribe();
         loop {
+            // Taken before the run, so that no backup is answered by a run that began before its
+            // call.
             let callers = std::mem::take(&mut *lock(&chunks.due_callers));
             if !callers.is_empty() {
                 self.next_expiry = Instant::now();
@@ -263,6 +266,7 @@ impl<'a> Deleter<'a> {
         let Upkeep { store, host, chunks, .. } = self.upkeep;
         let _deleting = chunks.deleting.lock().await;
         let now = Instant::now();
+        // Each run sweeps again, because a reading of an erased span can arrive late.
         for device in store.devices_with_erasures().await? {
             self.delete(device, None).await?;
         }

@@ -192,6 +192,8 @@ async fn change_device(
     let devices = http.management.devices.clone();
     let changed = http.management.change(move |registry| {
         if change.enabled == Some(true) {
+            // Announced first, or the site would take the returning device for a new one and
+            // withhold its shares.
             devices.tell_site(|rights| rights.note_enabling(&name))?;
         }
         change.apply(registry, &name)?;

@@ -67,6 +67,7 @@ pub(super) fn remove(
     };
     let has_credential = !edits.is_empty() || bytes.len() < length;
     apply(edits, bytes);
+    // The token can appear under any name and in any format, also in binary data.
     mask(bytes, token);
     has_credential
 }
@@ -95,6 +96,7 @@ fn text_edits(bytes: &[u8], bare: Secrecy) -> Vec<Edit> {
 
 fn apply(mut edits: Vec<Edit>, bytes: &mut Vec<u8>) {
     edits.sort_by_key(|(span, _)| span.start);
+    // From the end, because a replacement can change the length and so move the later spans.
     for (span, replacement) in edits.into_iter().rev() {
         bytes.splice(span, replacement);
     }
