@@ -210,6 +210,8 @@ impl Disk {
             bodies.extend(self.add(attached, adopted, extent.totals, &mut records));
         }
         if drops.is_some() {
+            // In the same write as the deletions, or the next start would take pruned entries for
+            // lost ones.
             records.insert(&self.records, record::EXTENT, extent.to_bytes());
         }
         for key in &batch.keys {

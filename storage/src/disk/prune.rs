@@ -70,15 +70,21 @@ impl Disk {
             if placed.position == entry.position {
                 let mut successor = self.lowest_further_attachment(&at, &entry.body, &stays)?;
                 if successor.is_none() {
+                    // The batch attaches this body again without storing it, so the stored body
+                    // must stay.
                     successor = coming.get(&entry.body).copied();
                     pruned.adopted.extend(successor);
                 }
                 self.relist(&entry.body, &placed, successor, records);
+                // Also for a body that stays, because `relist` writes it anew and the old value is
+                // dead.
                 self.turnover.add_pruned(placed.stored_bytes);
             }
             self.remove(&record, &placed.body, records);
             pruned.left = totals;
         }
+        // The scan passes over a missing entry, so only the count shows that the log ends too
+        // early.
         if pruned.left.transactions() != below.0 {
             return Err(ReadError::Missing("the log"));
         }

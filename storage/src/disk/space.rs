@@ -88,6 +88,7 @@ impl Disk {
             }
         }
         let fragmented = self.fragmented_files();
+        // With fewer fragmented files, a compaction rewrites none and frees none of their bytes.
         let is_relocated = fragmented.len() >= RELOCATED_PART;
         let stale = fragmented.iter().filter(|_| is_relocated).map(|file| file.stale_bytes).sum();
         let pruned = self.turnover.pruned_bytes.load(Ordering::Relaxed);

@@ -85,6 +85,7 @@ impl TimeIndex {
             let scanned = self.rows_of(&at, &series, &(sweep.row..RowOrder::at(sweep.horizon)));
             let mut rows: Vec<Row> = scanned.take(limit).collect::<Result<_, _>>()?;
             let resume = rows.last().filter(|_| rows.len() == limit).map(|last| last.order);
+            // The time only bounds the scan. A late reading has an old time in a commit that stays.
             rows.retain(|row| row.order.position.commit() < sweep.lowest);
             let is_listed = rows.is_empty() || self.remove(&name, series, &rows)?;
             if let Some(last) = resume.filter(|_| is_listed) {
