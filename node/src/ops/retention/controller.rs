@@ -79,11 +79,16 @@ impl Controller {
         let floor = (history.lowest, history.first);
         let is_exceeded = self.policy.is_exceeded(space);
         let used_bytes = space.used_bytes;
+        // Pruning only writes tombstones, so without a compaction it would delete readings and free
+        // nothing.
         let can_compact = !self.policy.archive && space.free_bytes >= space.compaction_bytes;
         self.phase = match self.phase {
             _ if excess == 0 || !can_compact => self.finish(),
+            // A cycle compacts first, because dead data alone can explain the excess.
             Phase::Idle(until) if is_exceeded && until <= now => Phase::Compacting(None),
             Phase::Compacting(Some(_)) if !is_exceeded => self.finish(),
+            // The last request has freed nothing, so further ones could delete the whole history in
+            // vain.
             Phase::Compacting(Some(request)) if used_bytes >= request.used_bytes => {
                 return self.handle_failure(now);
             }
@@ -99,6 +104,8 @@ impl Controller {
                 Phase::Pruning(PruneRequest { floor, rose_at: Some(history.committed), ..request })
             }
             Phase::Pruning(request) if request.is_resting(history.committed) => {
+                // The store grows during the request, which must not make a useful compaction look
+                // like a failure.
                 let used_bytes = used_bytes.max(request.used_bytes);
                 Phase::Compacting(Some(PruneRequest { used_bytes, ..request }))
             }

@@ -92,6 +92,8 @@ impl UnfundedShare {
             is_exempt || archive.account(address).is_some_and(|it| it.balance >= FUNDED_MIN)
         };
         let has_owner = || archive.device(&body.issuer).is_some_and(|it| has_funds(&it.owner));
+        // Anybody can name a funded account as the issuer, so the funds count only for an authentic
+        // body.
         (has_funds(&body.issuer) || has_owner())
             && archive.authenticate(body, attachments).is_some()
     }

@@ -204,6 +204,7 @@ impl<I: Indexer> Thread<I> {
             let confirmed = read_for_client(&*self.store, |store| {
                 confirmation_time(store, &Archive::new(store).record(lowest)?)
             })?;
+            // A pruned reading can be dated after its commit, so the sweep must reach that far.
             let after = |time| time + CLOCK_AHEAD_MAX + Span::from_millis(1);
             let open = Some(I::begin_sweep(lowest, confirmed.map_or(RowOrder::END.time, after)));
             *sweeps = SweepSchedule { open, lowest, due: began + I::SWEEP_PAUSE };
