@@ -178,14 +178,7 @@ pub fn create_new(path: &Path, bytes: &[u8], mode: u32) -> io::Result<()> {
     let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty());
     let directory = parent.unwrap_or(Path::new("."));
     fs::create_dir_all(directory)?;
-    let mut draft = path.as_os_str().to_owned();
-    draft.push(format!(".draft-{}", std::process::id()));
-    let draft = PathBuf::from(draft);
-    // Left over by a crashed process with the same id.
-    match fs::remove_file(&draft) {
-        Err(cause) if cause.kind() != io::ErrorKind::NotFound => return Err(cause),
-        _ => {}
-    }
+    let draft = weft_durable::draft_of(path);
     // A link fails if the path exists, while a rename would replace the key there.
     let written = write_private(&draft, bytes, mode).and_then(|()| fs::hard_link(&draft, path));
     let removed = fs::remove_file(&draft);
@@ -225,6 +218,20 @@ mod tests {
         assert!(matches!(other.store(&path), Err(KeyFileError::Exists { .. })));
         assert_eq!(Seed::load(&path).unwrap(), seed);
         assert_eq!(fs::read_dir(path.parent().unwrap()).unwrap().count(), 1, "no draft is left");
+    }
+
+    #[test]
+    fn of_concurrent_writers_only_the_one_whose_bytes_are_stored_succeeds() {
+        let dir = tempfile::tempdir().unwrap();
+        for round in 0..20 {
+            let path = &dir.path().join(format!("{round}.key"));
+            let winners: Vec<u8> = std::thread::scope(|scope| {
+                let write = |byte: u8| move || create_new(path, &[byte], 0o600).map(|()| byte);
+                let writers = [1, 2, 3, 4].map(|byte| scope.spawn(write(byte)));
+                writers.into_iter().filter_map(|writer| writer.join().unwrap().ok()).collect()
+            });
+            assert_eq!(fs::read(path).unwrap(), winners);
+        }
     }
 
     #[test]

@@ -2,10 +2,9 @@
 
 use std::{
     fs::{self, File},
+    hash::{BuildHasher as _, RandomState},
     io::{self, Write as _},
-    path::Path,
-    process,
-    sync::atomic::{AtomicU64, Ordering},
+    path::{Path, PathBuf},
 };
 
 /// Creates or replaces a file. A reader, and a start after a crash, find the old or the new bytes.
@@ -18,6 +17,14 @@ pub fn replace_private_file(path: &Path, bytes: &[u8]) -> io::Result<()> {
     replace_with(path, true, |file| file.write_all(bytes))
 }
 
+/// Returns a name `NAME.new-*` for a draft of `path`, which no concurrent writer gets.
+#[doc(hidden)]
+pub fn draft_of(path: &Path) -> PathBuf {
+    // Not the id of the process, because two containers on one volume can have the same.
+    let number = RandomState::new().hash_one(path);
+    path.with_added_extension(format!("new-{number:016x}"))
+}
+
 /// As [`replace_file`], where `write` fills the draft `NAME.new-*` and can set its owner or lock.
 /// Concurrent writers have different drafts.
 pub fn replace_with(
@@ -25,17 +32,13 @@ pub fn replace_with(
     is_private: bool,
     write: impl FnOnce(&mut File) -> io::Result<()>,
 ) -> io::Result<()> {
-    static DRAFTS: AtomicU64 = AtomicU64::new(0);
-    let number = DRAFTS.fetch_add(1, Ordering::Relaxed);
-    let draft = path.with_added_extension(format!("new-{}-{number}", process::id()));
+    let draft = draft_of(path);
     let mut options = File::options();
     options.write(true).create_new(true);
     if is_private {
         #[cfg(unix)]
         std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
     }
-    // A crashed process with the same id can have left this draft.
-    let _ = fs::remove_file(&draft);
     let mut file = options.open(&draft)?;
     let replaced =
         write(&mut file).and_then(|()| file.sync_all()).and_then(|()| rename(&draft, path));

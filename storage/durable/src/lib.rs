@@ -29,7 +29,7 @@ pub use self::{
 };
 pub use self::{
     directory::{DirectoryError, LockedDirectory},
-    file::{rename, replace_file, replace_private_file, replace_with, sync_parent},
+    file::{draft_of, rename, replace_file, replace_private_file, replace_with, sync_parent},
     open_files::{FilePermit, OpenFiles, out_of_files_text},
     read::{read_file, read_text},
     snapshot::{SnapshotEntry, snapshot_files},
