@@ -264,7 +264,7 @@ impl QueueHandle {
             return Ok(());
         }
         self.chunks.apply_rules().await?;
-        self.chunks.delete_due().await;
+        self.chunks.delete_due().await?;
         let _deleting = self.chunks.deleting.lock().await;
         let store = self.chunks.open().await.map_err(|error| self.chunks.report(&error))?;
         let queue = self.current.store().map_err(|error| error.to_string())?;

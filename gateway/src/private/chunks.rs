@@ -71,7 +71,7 @@ pub(crate) struct ChunkStore {
     /// Held during each deletion and purge, so that a purge covers each deletion that marked it.
     pub(crate) deleting: AsyncMutex<()>,
     /// Each caller of [`Self::delete_due`] waits for the end of a run that begins after its call.
-    pub(super) due_callers: Mutex<Vec<oneshot::Sender<()>>>,
+    pub(super) due_callers: Mutex<Vec<oneshot::Sender<Result<(), String>>>>,
     pub(super) due_wanted: Notify,
     /// The streams that the seller of a site follows while it has no buyer.
     pub(crate) unbought: Mutex<BTreeSet<StreamName>>,
@@ -235,14 +235,15 @@ impl ChunkStore {
 
     /// Deletes the readings of retired devices and beyond a retention now. Does nothing before the
     /// first contact with the node, which knows the devices and the time.
-    pub(crate) async fn delete_due(&self) {
-        if self.is_checked() && self.service.get().is_some_and(|it| it.strong_count() > 0) {
-            let (done, waiting) = oneshot::channel();
-            lock(&self.due_callers).push(done);
-            self.due_wanted.notify_one();
-            // The run drops the sender at its end.
-            let _ = waiting.await;
+    pub(crate) async fn delete_due(&self) -> Result<(), String> {
+        let is_served = self.service.get().is_some_and(|it| it.strong_count() > 0);
+        if !self.is_checked() || !is_served {
+            return Ok(());
         }
+        let (done, waiting) = oneshot::channel();
+        lock(&self.due_callers).push(done);
+        self.due_wanted.notify_one();
+        waiting.await.map_err(|_| "the gateway has stopped".to_owned())?
     }
 
     /// Returns the text of an error. Stops the gateway if the store has stopped, because only a

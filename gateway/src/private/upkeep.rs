@@ -243,17 +243,21 @@ impl<'a> Deleter<'a> {
             // Taken before the run, so that no backup is answered by a run that began before its
             // call.
             let callers = std::mem::take(&mut *lock(&chunks.due_callers));
+            let mut erased = Ok(());
             if !callers.is_empty() {
                 self.next_expiry = Instant::now();
-                if let Err(error) = self.upkeep.erase_once(self.consumer).await {
-                    tracing::error!(cause = chunks.report(&error), "cannot erase chunks");
-                }
+                erased = self.upkeep.erase_once(self.consumer).await;
             }
             let retentions = rules.borrow_and_update().clone();
-            if let Err(error) = self.run_once(&retentions).await {
-                tracing::error!(cause = chunks.report(&error), "cannot delete private readings");
+            let deleted = self.run_once(&retentions).await;
+            let result = deleted.and(erased).map_err(|error| chunks.report(&error));
+            if let Err(cause) = &result {
+                tracing::error!(cause = cause.as_str(), "cannot delete private readings");
             }
-            drop(callers);
+            for caller in callers {
+                // A backup can have been cancelled meanwhile.
+                let _ = caller.send(result.clone());
+            }
             tokio::select! {
                 _ = rules.changed() => self.next_expiry = Instant::now(),
                 () = chunks.due_wanted.notified() => {}
