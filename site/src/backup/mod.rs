@@ -25,6 +25,7 @@ use tokio::{
     task::spawn_blocking,
     time::{sleep, timeout},
 };
+use weft_core::time::Time;
 use weft_gateway::{GatewayFiles, hosted::purge_stopped};
 use weft_registry::OperatorToken;
 use weft_registry::Retentions;
@@ -135,7 +136,7 @@ pub fn copy_with_erased(folder: &Folder, file: &Path) -> Result<WrittenBackup, E
 }
 
 fn write(folder: &Folder, file: &Path, erased: Erased) -> Result<WrittenBackup, Error> {
-    let backup = folder.as_owner(|| take(folder, erased, || {}))?;
+    let backup = folder.as_owner(|| take(folder, erased, None, || {}))?;
     let key = folder.as_owner(|| Ok(BackupState::open(folder)?.get().key.clone()))?;
     let bytes = backup.write_checked(file, key.as_ref())?;
     let recorded = folder.as_owner(|| record(folder, backup.manifest.time));
@@ -200,11 +201,14 @@ pub(crate) async fn take_running(site: &Site, erased: Erased) -> Result<Backup, 
     if !site.sales.get().offered.is_empty() {
         sleep(SEAL_TIME).await;
     }
+    // A retention counts by the ledger's time, so that a wrong clock deletes nothing.
+    let now = Time::from_millis(site.node_client().status().await?.finality.time);
     let folder = site.plan.folder.clone();
     // A journal that takes no entries must not prevent the backup.
     let history = timeout(FLUSH_TIME, site.alarms.hold_history()).await.ok();
     let pause = (site.sales.pause(), history);
-    spawn_blocking(move || take(&folder, erased, || drop(pause))).await.map_err(Error::failed)?
+    let taken = spawn_blocking(move || take(&folder, erased, Some(now), || drop(pause)));
+    taken.await.map_err(Error::failed)?
 }
 
 /// Removes the erased readings from the files of a stopped site. Opens no store of a site without
@@ -239,8 +243,14 @@ fn not_purged(cause: impl std::fmt::Display) -> Error {
     )
 }
 
-/// Takes the snapshot, calls `resume`, and then purges the seller's store. Blocks.
-fn take(folder: &Folder, erased: Erased, resume: impl FnOnce()) -> Result<Backup, Error> {
+/// Takes the snapshot, calls `resume`, and then purges the seller's store. Retentions apply only
+/// with `now`, which a stopped site lacks. Blocks.
+fn take(
+    folder: &Folder,
+    erased: Erased,
+    now: Option<Time>,
+    resume: impl FnOnce(),
+) -> Result<Backup, Error> {
     // The copies of one backup must stay out of the snapshot of another.
     static TAKING: Mutex<()> = Mutex::new(());
     let _taking = TAKING.lock().unwrap_or_else(PoisonError::into_inner);
@@ -250,7 +260,8 @@ fn take(folder: &Folder, erased: Erased, resume: impl FnOnce()) -> Result<Backup
     resume();
     shared::leave_out(folder, shared, &mut backup)?;
     if erased == Erased::Purge {
-        sold::leave_out_erased(folder, &mut backup).map_err(|error| not_purged(error.cause()))?;
+        sold::leave_out_erased(folder, &mut backup, now)
+            .map_err(|error| not_purged(error.cause()))?;
     }
     Ok(backup)
 }

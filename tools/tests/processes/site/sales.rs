@@ -23,7 +23,7 @@ impl Visitor {
 
     /// Buys the last hour into `dir` until it has `last`, and returns all values.
     fn buy(&self, offer: &str, dir: &str, last: &str) -> String {
-        let line = format!("market buy {offer} --since 1h --max 5000 --dir {dir} --csv out.csv");
+        let line = format!("market buy {offer} --since 3h --max 5000 --dir {dir} --csv out.csv");
         let file = self.user.home.path().join("out.csv");
         let start = Instant::now();
         loop {
@@ -134,12 +134,16 @@ fn a_restored_site_sells_after_a_confirmation_and_nothing_twice() {
 
 #[test]
 #[ignore = "long"]
-fn a_backup_has_no_erased_chunk_of_an_ended_sale_and_sells_the_others() {
+fn a_backup_has_no_erased_or_expired_chunk_of_an_ended_sale_and_sells_the_others() {
     use weft_market::store::{FjallStore, Store as _, Table};
 
     let mut site = TestSite::start("");
     site.publish(&site.add_sensor("erased"), "11");
     site.publish(&site.add_sensor("kept"), "22");
+    let expired = site.add_sensor("expired");
+    site.run("device set expired --time-field at").ok();
+    let earlier_s = weft_client::host::machine_time().as_millis() / 1_000 - 7_200;
+    site.publish(&expired, &format!(r#"{{"a":33,"at":{earlier_s}}}"#));
     let visitor = Visitor::of(&site);
     let sell = |site: &TestSite, stream| {
         let sale = site.value(&format!("market sell {stream} --price 2 --site"));
@@ -148,6 +152,9 @@ fn a_backup_has_no_erased_chunk_of_an_ended_sale_and_sells_the_others() {
     visitor.buy(&sell(&site, "erased/temp"), "first", "11");
     let offer = sell(&site, "kept/temp");
     visitor.buy(&offer, "first", "22");
+    visitor.buy(&sell(&site, "expired/temp"), "first", "33");
+    site.run("market end expired/temp").ok();
+    site.run("device retention expired 1h --yes").ok();
     site.run("market end erased/temp").ok();
     site.run("device erase erased --since 1h --yes").ok();
     site.run("backup site after.backup").ok();
@@ -157,7 +164,7 @@ fn a_backup_has_no_erased_chunk_of_an_ended_sale_and_sells_the_others() {
     let backup = std::fs::read(site.home.path().join("after.backup")).unwrap();
     let ciphertexts = store.list(Table::Ciphertext, &[], 9).unwrap();
     let is_in_backup = |bytes: &[u8]| backup.windows(bytes.len()).any(|window| window == bytes);
-    assert_eq!(ciphertexts.len(), 2);
+    assert_eq!(ciphertexts.len(), 3);
     assert_eq!(ciphertexts.iter().filter(|(_, bytes)| is_in_backup(bytes)).count(), 1);
     drop(store);
 
