@@ -87,14 +87,17 @@ pub fn restore(
         lock = Some(folder.as_owner(|| folder.lock()).map_err(|error| error.next(advice))?);
     }
     // Windows renames no folder with an open file.
-    lock.take_if(|_| cfg!(windows));
+    if cfg!(windows) {
+        drop(lock.take());
+    }
     let owner = fs::metadata(folder.path()).ok();
     let time = backup.manifest.time;
     let later_members =
         folder.as_owner(|| Ok(read_optional(&folder.members()).unwrap_or_default()))?;
-    let later_backups = folder.as_owner(|| Ok(BackupState::open(folder).ok()))?.map(|it| it.get());
-    let later_reports = folder.as_owner(|| Ok(ScheduledReports::open(folder).ok()))?;
-    let later_credits = folder.as_owner(|| Ok(Credits::open(folder).ok()))?;
+    let mut later_backups =
+        folder.as_owner(|| Ok(BackupState::open(folder).ok()))?.map(|it| it.get());
+    let mut later_reports = folder.as_owner(|| Ok(ScheduledReports::open(folder).ok()))?;
+    let mut later_credits = folder.as_owner(|| Ok(Credits::open(folder).ok()))?;
     let later_account = folder.as_owner(|| Ok(account_of(folder)))?;
     let mut notes = Vec::new();
     let mut roster = Arc::default();
@@ -102,8 +105,16 @@ pub fn restore(
         let draft = Folder::at(draft)?;
         let is_renewing = renewal::resume_restored(&draft)?;
         notes = end_access(&draft, time)?;
-        // The stamps of the replaced folder stay, because nobody can stamp the past again.
-        StampStore::of(&draft).adopt(&StampStore::of(folder))?;
+        // The backup key, waiting top-ups, reports and stamps of another site do not apply here.
+        let is_same_site = later_account.is_none() || later_account == account_of(&draft);
+        if is_same_site {
+            // The stamps of the replaced folder stay, because nobody can stamp the past again.
+            StampStore::of(&draft).adopt(&StampStore::of(folder))?;
+        } else {
+            later_backups = None;
+            later_reports = None;
+            later_credits = None;
+        }
         journal::note_restore(&draft, time)?;
         if is_renewing {
             notes.push(
@@ -115,10 +126,7 @@ pub fn restore(
         roster = restore_members(&draft, later_members.as_deref(), &mut notes)?;
         notes.extend(restore_backups(&draft, time, later_backups.as_deref())?);
         notes.extend(ScheduledReports::open(&draft)?.restore(later_reports.as_ref())?);
-        // This site must not pay the waiting top-ups of another shop.
-        let is_same_shop = later_account.is_none() || later_account == account_of(&draft);
-        let later_credits = if is_same_shop { later_credits.as_ref() } else { None };
-        notes.extend(Credits::open(&draft)?.restore(later_credits)?);
+        notes.extend(Credits::open(&draft)?.restore(later_credits.as_ref())?);
         if AlarmStore::open(&draft).is_ok_and(|alarms| alarms.has_rules()) {
             notes.push(
                 "note: the alarm rules of the backup apply at once, also those that you have \

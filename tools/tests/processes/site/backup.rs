@@ -180,3 +180,17 @@ impl TestSite {
         }
     }
 }
+
+#[test]
+#[ignore = "long"]
+fn a_restore_over_another_site_does_not_take_its_backup_key() {
+    let mut lost = TestSite::start("");
+    let file = back_up(&lost);
+    lost.kill();
+    let mut trial = TestSite::start("");
+    trial.run("backup key trial.key").ok();
+    trial.kill();
+    trial.run(&format!("restore {file} --replace")).ok();
+
+    TestSite::stopped().run(&format!("restore {}", back_up(&trial))).ok();
+}
