@@ -1,10 +1,11 @@
-//! Ports, folders, child processes and an HTTP client, for tests and benchmarks.
+//! Ports, folders, child processes, waits and an HTTP client, for tests and benchmarks.
 
 mod folders;
 #[cfg(feature = "http")]
 mod http;
 mod ports;
 mod process;
+mod wait;
 
 #[cfg(feature = "http")]
 pub use self::http::http_client;
@@ -12,4 +13,5 @@ pub use self::{
     folders::copy_folder,
     ports::{base_port, reserve_address, reserve_node_ports},
     process::ChildProcess,
+    wait::{DEADLINE, WAIT, Wait},
 };
