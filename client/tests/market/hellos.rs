@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use tokio::time::sleep;
 use weft_core::{codec::Decode as _, digest::BodyId, keys::Sign as _, market::terms::Unit};
 use weft_market::{
     drive::{ChannelSurvey, Ledger as _, SellerService, SellerSession},
@@ -13,7 +12,7 @@ use weft_market::{
 
 use crate::{
     FROM_START, run,
-    sale::{POLL, Sale},
+    sale::{Sale, WAIT},
 };
 
 const EXPORTER: [u8; 32] = [5; 32];
@@ -71,9 +70,7 @@ async fn a_restarted_seller_refuses_a_channel_whose_close_is_in_flight() {
     let (mut session, _) = greet(&sale.service, hello.clone(), PATIENCE).await;
     assert!(session.is_welcomed() && !session.is_closed());
     session.exchange(vec![ToSeller::Error(Refusal::REFUND)], PATIENCE).await;
-    while sale.ledger.state().closes == 0 {
-        sleep(POLL).await;
-    }
+    WAIT.until_async(async || sale.ledger.state().closes > 0).await;
     assert!(session.is_closed());
     assert_eq!(greet(&sale.restart().await, hello, PATIENCE).await.1, Some(Code::Closed));
 }

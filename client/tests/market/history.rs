@@ -2,7 +2,6 @@
 
 use std::{ops::Range, sync::Arc};
 
-use tokio::time::sleep;
 use weft_client::host::market::{Budget, BuyerEndpoint, MarketBuyer, PeriodPrice};
 use weft_core::{
     market::{
@@ -22,7 +21,7 @@ use crate::{
     FROM_START,
     ledger::DUST,
     receive, run,
-    sale::{POLL, Sale},
+    sale::{Sale, WAIT},
 };
 
 const ALL_TIMES: Range<Time> = Time::ZERO..Time::from_millis(u64::MAX);
@@ -48,13 +47,11 @@ async fn buy_all(sale: &Sale) -> String {
 
 /// Waits until the seller stores the proofs of exactly so many chunks, up to chunk `last`.
 async fn await_proofs(sale: &Sale, count: usize, last: u64) {
-    loop {
+    WAIT.until_async(async || {
         let proofs = sale.seller.store().list(Table::Purchase, &[], usize::MAX).unwrap();
-        if proofs.len() == count && proofs.last().unwrap().0 == last.to_be_bytes() {
-            return;
-        }
-        sleep(POLL).await;
-    }
+        proofs.len() == count && proofs.last().unwrap().0 == last.to_be_bytes()
+    })
+    .await;
 }
 
 #[tokio::test]
@@ -137,9 +134,7 @@ async fn a_pack_is_quoted_at_the_times_of_its_records_also_from_an_earlier_store
         let reading = Reading { time: at(99), content_type: ContentType::SENML_JSON, bytes };
         sale.service.publish(reading).await.unwrap();
     }
-    while quote(&sale).await.readings < 4 {
-        sleep(POLL).await;
-    }
+    WAIT.until_async(async || quote(&sale).await.readings >= 4).await;
     let check = async |service: &SellerService| {
         for (times, chunks) in [(5..6, 0..1), (10..21, 0..2), (11..20, 0..0), (31..100, 0..0)] {
             let mut request = PeriodRequest::all(sale.listing.id);

@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use tokio::{sync::broadcast, time::sleep};
+use tokio::sync::broadcast;
 use weft_client::host::{
     machine_time,
     market::{Budget, BuyerEndpoint, MarketError, SellerEndpoint, StreamPurchase},
@@ -26,10 +26,12 @@ use weft_market::{
     seal::ChunkLimits,
     store::{BuyerRecords, MemoryStore, SellerRecords, Store, Table, WriteBatch},
 };
+use weft_testing::{DEADLINE, Wait};
 
 use crate::ledger::MemoryLedger;
 
 pub(crate) const POLL: Duration = Duration::from_millis(10);
+pub(crate) const WAIT: Wait = Wait::new(DEADLINE, POLL);
 
 pub(crate) struct Sale {
     pub(crate) ledger: Arc<MemoryLedger>,
@@ -109,15 +111,18 @@ impl Sale {
 
     /// Waits until the ledger has paid out all payments, and lets time pass until the seller knows.
     pub(crate) async fn advance(&self, minutes: u64) {
-        while self.service.revenue().await.unwrap().iter().any(|one| one.claimed != one.worth) {
-            self.service.claim(None).await.unwrap();
-            sleep(POLL).await;
-        }
+        WAIT.until_async(async || {
+            let revenue = self.service.revenue().await.unwrap();
+            let is_paid = revenue.iter().all(|one| one.claimed == one.worth);
+            if !is_paid {
+                self.service.claim(None).await.unwrap();
+            }
+            is_paid
+        })
+        .await;
         self.ledger.state().advance(minutes);
         let time = self.ledger.state().time;
-        while self.ledger.state().seen < time {
-            sleep(POLL).await;
-        }
+        WAIT.until_async(async || self.ledger.state().seen >= time).await;
     }
 
     pub(crate) async fn buy(&self, budget: Budget) -> Result<StreamPurchase, MarketError> {

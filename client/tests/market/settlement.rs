@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use tokio::time::sleep;
 use weft_client::host::market::Budget;
 use weft_core::{codec::Reader, market::terms::Unit, time::Time};
 use weft_market::{
@@ -12,7 +11,7 @@ use weft_market::{
 
 use crate::{
     DAY, FROM_START, receive, run,
-    sale::{POLL, Sale},
+    sale::{Sale, WAIT},
 };
 
 /// A stopped seller with three paid ticks, of which it has claimed `claimed`.
@@ -76,9 +75,7 @@ async fn a_running_seller_reports_a_lapse() {
     let mut events = service.events();
     let SellerServiceEvent::Trouble(text) = events.recv().await.unwrap() else { panic!() };
     assert!(text.contains("lapsed: 2 paid units"), "{text}");
-    while !sale.seller.opened().unwrap().is_empty() {
-        sleep(POLL).await;
-    }
+    WAIT.until_async(async || sale.seller.opened().unwrap().is_empty()).await;
 }
 
 /// The sample has each record as table, key and value: two claimed ticks of 500, and an expiry.

@@ -8,11 +8,9 @@ use weft_core::{
     digest::KeyId,
 };
 use weft_gateway::{Gateway, device::Token};
+use weft_testing::WAIT;
 
-use crate::{
-    fleet::until,
-    support::{TestNetwork, get, post, unreachable_node},
-};
+use crate::support::{TestNetwork, get, post, unreachable_node};
 
 struct Operator {
     gateway: Gateway,
@@ -150,7 +148,7 @@ async fn a_damaged_or_vanished_file_fails_the_health_check() {
     let health = async || get(&operator.gateway, "/healthz", "").await;
     let names = ["claimed.toml", "inputs.toml", "private.toml", "reports.toml", "trace.toml"];
     names.iter().for_each(|name| fs::write(network.path(name), "=").unwrap());
-    until(async || {
+    WAIT.until_async(async || {
         let (status, text) = health().await;
         status == 503 && names.iter().all(|name| text.contains(name))
     })
@@ -161,7 +159,7 @@ async fn a_damaged_or_vanished_file_fails_the_health_check() {
     network.change(|registrar| {
         registrar.store_private(&weft_gateway::PrivateDevices::generate().unwrap()).unwrap();
     });
-    until(async || health().await.0 == 200).await;
+    WAIT.until_async(async || health().await.0 == 200).await;
     fs::remove_file(network.path("devices.toml")).unwrap();
     let (status, text) = health().await;
     assert!(status == 503 && text.starts_with("devices.toml has vanished"), "{text}");

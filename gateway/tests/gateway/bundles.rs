@@ -14,9 +14,10 @@ use weft_core::{
 };
 use weft_gateway::{Clock, Gateway, config::BundleMode};
 use weft_node::config::Readers;
+use weft_testing::WAIT;
 
 use crate::{
-    fleet::{Fleet, address, address_text, apply, key, until, upgrade, write_claims},
+    fleet::{Fleet, address, address_text, apply, key, upgrade, write_claims},
     restore::copy,
     support::{final_receipt, open, post_final, readings, texts, unreachable_node},
 };
@@ -100,14 +101,14 @@ async fn bundles_and_confirmations_begin_at_the_upgrade_and_survive_a_restore() 
     assert_eq!(bodies(&finish((&gateway, api), &devices, "old", &sent).await), 3 * BURST);
 
     upgrade(api, PROTOCOL_BUNDLES).await;
-    until(async || is_confirmed(api, "a", 20).await).await;
+    WAIT.until_async(async || is_confirmed(api, "a", 20).await).await;
     publish(&fleet, "b", 22).await;
     publish(&fleet, "b", 21).await;
-    until(async || is_confirmed(api, "b", 21).await).await;
+    WAIT.until_async(async || is_confirmed(api, "b", 21).await).await;
     assert!(!is_confirmed(api, "b", 22).await, "the name belongs to another device");
     // On a slow machine, the readings of a burst can arrive too rarely.
     let mut topics = (0..).map(|round| format!("new{round}"));
-    until(async || {
+    WAIT.until_async(async || {
         let topic = topics.next().unwrap();
         let sent = burst(&gateway, &devices, &topic).await;
         let found = finish((&gateway, api), &devices, &topic, &sent).await;
@@ -163,7 +164,7 @@ async fn a_new_key_delivers_the_backlog_of_an_account_without_sequences() {
     let rotation = KeyRotate::new(holder.network(), &holder.issuer(), last, &key(10)).unwrap();
     apply(&holder, Payload::KeyRotate(rotation)).await;
     let rotated = api.network().await.unwrap().last_commit.index;
-    until(async || api.tips().await.unwrap().anchor.index.0 >= rotated).await;
+    WAIT.until_async(async || api.tips().await.unwrap().anchor.index.0 >= rotated).await;
     let config = network.config(api.url());
     let new_key = key(10).public_key().id();
     Gateway::choose_account(&config, new_key, address(GATEWAY), NetworkKind::Test).unwrap();

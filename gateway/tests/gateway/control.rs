@@ -12,9 +12,10 @@ use weft_core::{
     codec::Encode as _, keys::HostVerifier, time::Time, tx::DeviceClaim, units::Sequence,
 };
 use weft_gateway::{Clock, Gateway, device::OperatorToken};
+use weft_testing::WAIT;
 
 use crate::{
-    fleet::{address, address_text, key, until, write_claims},
+    fleet::{address, address_text, key, write_claims},
     links::{CoapLink, MqttLink},
     support::{TestNetwork, unreachable_node},
 };
@@ -83,7 +84,7 @@ async fn only_the_operator_asks_and_only_the_asked_device_answers() {
     let mut link = CoapLink::open(&gateway, "a", &token).await;
     let (answer, ()) = tokio::join!(operator.ask("a", topic, &nonce), async {
         let mut request = None;
-        until(async || {
+        WAIT.until_async(async || {
             request = link.receive("presence").await;
             request.is_some()
         })

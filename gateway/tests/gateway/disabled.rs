@@ -20,9 +20,10 @@ use weft_core::{
 };
 use weft_gateway::Gateway;
 use weft_node::config::Readers;
+use weft_testing::WAIT;
 
 use crate::{
-    fleet::{Fleet, address_text, key, until, write_claims},
+    fleet::{Fleet, address_text, key, write_claims},
     support::{final_receipt, get, post, unreachable_node},
 };
 
@@ -37,7 +38,7 @@ async fn post_body(gateway: &Gateway, token: &str, body: Vec<u8>) -> String {
 
 async fn until_held(gateway: &Gateway, count: usize) {
     let line = format!("weft_gateway_held_bodies {count}\n");
-    until(async || get(gateway, "/metrics", "").await.1.contains(&line)).await;
+    WAIT.until_async(async || get(gateway, "/metrics", "").await.1.contains(&line)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -115,7 +116,7 @@ async fn a_disabled_device_stays_refused_after_a_restart_without_a_node() {
     for (operation, expected) in [(DISABLE, 401), (DeviceOperation::Enable, 201), (DISABLE, 401)] {
         fleet.update(20, operation).await;
         let gateway = network.gateway(fleet.api.url()).await;
-        until(async || status(&gateway).await == expected).await;
+        WAIT.until_async(async || status(&gateway).await == expected).await;
         gateway.shutdown().await;
         assert_eq!(offline_status().await, expected);
     }
@@ -164,13 +165,13 @@ async fn a_disabled_device_is_blocked_although_its_first_read_reaches_a_lagging_
     let has_asked = |end: &str| proxy.requests.lock().unwrap().iter().any(|it| it.ends_with(end));
     let status = async || post(&gateway, "/up/a/t", &token, &[], "1").await.0;
 
-    until(async || has_asked("kinds=devices")).await;
+    WAIT.until_async(async || has_asked("kinds=devices")).await;
     proxy.requests.lock().unwrap().clear();
     fleet.update(20, DISABLE).await;
-    until(async || has_asked(&device)).await;
+    WAIT.until_async(async || has_asked(&device)).await;
     assert_eq!(status().await, 201, "the answers do not show the change yet");
     proxy.old_answers.lock().unwrap().clear();
-    until(async || status().await == 401).await;
+    WAIT.until_async(async || status().await == 401).await;
     gateway.shutdown().await;
     fleet.node.shutdown().await;
 }

@@ -3,9 +3,9 @@
 use std::{fs, path::PathBuf};
 
 use weft_gateway::{Gateway, GatewayFiles, PrivateDevices, device::Registrar};
+use weft_testing::WAIT;
 
 use crate::{
-    fleet::until,
     private::{closed_store, private_device},
     support::{TestNetwork, get, post, unreachable_node},
 };
@@ -34,8 +34,10 @@ async fn start(network: &TestNetwork) -> (Gateway, GatewayFiles, String) {
     let mut config = network.config(&unreachable_node());
     config.gateway.key_file = network.path("key");
     let (files, gateway) = (GatewayFiles::of(&config), network.gateway_with(config).await);
-    until(async || fs::read_to_string(network.path("gateway/used")).unwrap().contains("store/"))
-        .await;
+    WAIT.until_async(async || {
+        fs::read_to_string(network.path("gateway/used")).unwrap().contains("store/")
+    })
+    .await;
     (gateway, files, token)
 }
 
@@ -110,7 +112,8 @@ async fn a_running_gateway_keeps_vanished_files_and_stops_without_a_store() {
     for name in FILES[..8].iter().chain(&["gateway.used"]) {
         fs::remove_file(network.path(name)).unwrap();
     }
-    until(async || get(&gateway, "/metrics", "").await.1.contains("missing_files 8")).await;
+    WAIT.until_async(async || get(&gateway, "/metrics", "").await.1.contains("missing_files 8"))
+        .await;
     let (status, receipt) = post(&gateway, "/up/hall/temp", &token, &[], "1").await;
     assert!(
         status < 300 && receipt.is_null(),

@@ -1,8 +1,7 @@
 //! Test environment of protocol 4: one node, and an owner with claimed devices.
 
-use std::{fs, sync::Arc, time::Instant};
+use std::{fs, sync::Arc};
 
-use tokio::time::{Duration, sleep};
 use weft_client::{
     Builder,
     host::{Attach, FinalOutcome, NewReading, NodeClient, Poster},
@@ -18,6 +17,7 @@ use weft_core::{
     units::{Amount, Sequence},
 };
 use weft_node::{Clock, Node, config::Readers};
+use weft_testing::WAIT;
 
 use crate::support::{DEADLINE, TestNetwork, seed};
 
@@ -41,15 +41,6 @@ pub(crate) fn address(number: u8) -> Address {
 
 pub(crate) fn address_text(number: u8) -> String {
     address(number).text(NetworkKind::Test)
-}
-
-/// Polls until `is_done` returns true.
-pub(crate) async fn until(mut is_done: impl AsyncFnMut() -> bool) {
-    let start = Instant::now();
-    while !is_done().await {
-        assert!(start.elapsed() < DEADLINE, "the condition was not met");
-        sleep(Duration::from_millis(50)).await;
-    }
 }
 
 /// Writes `claimed.toml` with these names and account numbers.
@@ -106,14 +97,14 @@ impl Fleet {
 
 /// Lets the governor switch to `protocol`, and waits until bodies can use it.
 pub(crate) async fn upgrade(api: &NodeClient, protocol: u16) {
-    until(async || api.network().await.unwrap().accepts_proposals).await;
+    WAIT.until_async(async || api.network().await.unwrap().accepts_proposals).await;
     let epoch = async || api.tips().await.unwrap().anchor.round.epoch();
     let before = epoch().await;
     let governor = Poster::open(api.clone(), Arc::new(seed().key().unwrap()), Attach::Here).await;
     let changes = vec![ConfigChange::Protocol(protocol)];
     let upgrade = GovernanceProposal { deadline: Time::ZERO, changes };
     apply(&governor.unwrap(), Payload::GovernanceProposal(upgrade)).await;
-    until(async || epoch().await > before).await;
+    WAIT.until_async(async || epoch().await > before).await;
 }
 
 /// Posts a payload that must take effect, and returns its body.

@@ -5,11 +5,9 @@ use std::{fs, net::UdpSocket};
 use weft_client::host::Cursor;
 use weft_core::{codec::Decode as _, tx::Transaction};
 use weft_gateway::{PrivateDevices, config::SealMode};
+use weft_testing::WAIT;
 
-use crate::{
-    fleet::until,
-    support::{TestNetwork, final_receipt, get, post, readings, unreachable_node},
-};
+use crate::support::{TestNetwork, final_receipt, get, post, readings, unreachable_node};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn queued_readings_of_several_devices_form_one_batch_after_a_restart() {
@@ -70,9 +68,9 @@ async fn only_a_gateway_with_something_to_serve_takes_the_address_for_readers() 
     for seal in [SealMode::Fleet, config.queue.seal] {
         config.queue.seal = seal;
         let gateway = network.gateway_with(config.clone()).await;
-        until(async || !is_free()).await;
+        WAIT.until_async(async || !is_free()).await;
         gateway.shutdown().await;
-        until(async || is_free()).await;
+        WAIT.until_async(async || is_free()).await;
     }
     node.shutdown().await;
 }

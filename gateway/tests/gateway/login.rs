@@ -17,10 +17,11 @@ use weft_core::{
 };
 use weft_gateway::{Clock, Config, Gateway};
 use weft_node::config::Readers;
+use weft_testing::WAIT;
 
 use crate::{
     control::{client, peer},
-    fleet::{Fleet, OWNER, address, address_text, key, until, write_claims},
+    fleet::{Fleet, OWNER, address, address_text, key, write_claims},
     links::{CoapLink, MqttLink},
     mqtt::{end, next, v4_client},
     support::{post, post_final, unreachable_node},
@@ -108,7 +109,7 @@ async fn a_token_ends_for_good_with_a_disable_a_new_key_or_another_owner_list() 
     let new_key = KeyRotate::new(network, &fleet.owner.issuer(), sequence, &key(30)).unwrap();
     fleet.update(20, DeviceOperation::SetKey(new_key)).await;
     let gateway = open(OWNER).await;
-    until(async || status(&gateway, &second).await == 401).await;
+    WAIT.until_async(async || status(&gateway, &second).await == 401).await;
     let third = log_in((&fleet, &gateway), 20, 30).await.unwrap();
     assert_eq!(status(&gateway, &third).await, 201);
     gateway.shutdown().await;
@@ -147,7 +148,7 @@ async fn two_devices_authenticate_each_other_through_both_relays_without_a_node(
     let Fleet { network, node, api, .. } = Fleet::start(Readers::Open, &[20, 21]).await;
     let mut credentials = [Credentials::default(), Credentials::default()];
     for (number, credentials) in (20..).zip(&mut credentials) {
-        until(async || {
+        WAIT.until_async(async || {
             credentials.device = api.device_proof(&address_text(number)).await.ok();
             credentials.device.is_some()
         })

@@ -1,7 +1,5 @@
 //! Offline devices: a body sealed days ago is delivered through another gateway.
 
-use std::time::{Duration, Instant};
-
 use weft_client::{
     host::NodeClient,
     tiny::{Clock as DeviceClock, Device, Flash, FlashError, RECORD_BYTES, SLOTS, Sealed},
@@ -17,8 +15,9 @@ use weft_core::{
 };
 use weft_gateway::{Clock, Gateway};
 use weft_node::Clock as NodeClock;
+use weft_testing::WAIT;
 
-use crate::support::{DEADLINE, TestNetwork, final_receipt, post, readings};
+use crate::support::{TestNetwork, final_receipt, post, readings};
 
 const SEALED: [(&str, &str); 1] = [("content-type", "application/vnd.weft.body")];
 const THREE_DAYS_MS: u64 = 3 * 24 * 3_600_000;
@@ -65,14 +64,8 @@ async fn finished(
 
 /// Returns the proof of `tx` once a quorum has signed it.
 async fn proof(node: &NodeClient, tx: TxId) -> Proof {
-    let start = Instant::now();
-    loop {
-        match node.proof(tx).await {
-            Ok(bytes) => return Proof::from_bytes(&bytes).unwrap(),
-            Err(error) => assert!(start.elapsed() < DEADLINE, "{error}"),
-        }
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
+    let bytes = WAIT.retry_async(async || node.proof(tx).await).await.unwrap();
+    Proof::from_bytes(&bytes).unwrap()
 }
 
 #[tokio::test(flavor = "multi_thread")]

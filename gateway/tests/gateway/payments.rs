@@ -11,9 +11,10 @@ use weft_core::{
 };
 use weft_gateway::Gateway;
 use weft_node::{Clock, config::Readers};
+use weft_testing::WAIT;
 
 use crate::{
-    fleet::{Fleet, OWNER, address, address_text, key, until},
+    fleet::{Fleet, OWNER, address, address_text, key},
     support::{TestNetwork, final_receipt, post, post_final},
 };
 
@@ -47,7 +48,7 @@ async fn a_device_pays_once_and_the_receiver_reads_each_proof_in_order() {
     let (account, mut cursor) = (format!("account={}", address_text(20)), String::new());
     for amount in [5_000, 7_000] {
         let query = format!("{account}&after={cursor}");
-        until(async || ask(&gateway, &token, &query, "").await.status() == 200).await;
+        WAIT.until_async(async || ask(&gateway, &token, &query, "").await.status() == 200).await;
         let mut bytes = Vec::new();
         loop {
             let range = format!("bytes={}-{}", bytes.len(), bytes.len() + 1_023);

@@ -26,9 +26,9 @@ use weft_market::{
     seal,
 };
 use weft_node::{Clock, Node, config::Readers};
+use weft_testing::WAIT;
 
 use crate::{
-    fleet::until,
     live,
     private::{DEVICE, closed_store, private_device},
     support::{TestNetwork, final_receipt, post},
@@ -296,7 +296,7 @@ async fn a_body_on_the_ledger_is_reported_and_blocks_neither_readings_nor_paymen
     let is_reported = async || {
         site.gateway.queue().device_problems().iter().any(|problem| problem.subject == "privacy")
     };
-    until(is_reported).await;
+    WAIT.until_async(is_reported).await;
     board.record("3", machine_time());
     site.sync(&mut board).await;
     let texts = Vec::from_iter(site.stop().await.into_iter().map(|(text, _)| text));
@@ -325,7 +325,7 @@ async fn an_attached_body_of_the_claimed_key_counts_once() {
     let reader = live::reader_token(&site.network, "ann", "hall/*");
     let sums = async |query: &str| live::union::sums(&site.node, query, &reader).await;
     let on_ledger = format!("stream=hall/temp&issuer={sensor}");
-    until(async || sums(&on_ledger).await == ["hall/temp 7.0"]).await;
+    WAIT.until_async(async || sums(&on_ledger).await == ["hall/temp 7.0"]).await;
     assert_eq!(sums("stream=hall/temp").await, ["hall/temp 7.0"]);
     site.gateway.shutdown().await;
     site.node.shutdown().await;

@@ -1,9 +1,9 @@
 //! A gateway returns to a node that began at a snapshot, and lacks its key and its open body.
 
-use std::{fs, sync::Arc, time::Duration};
+use std::{fs, sync::Arc};
 
 use serde_json::Value;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 use weft_client::{
     Builder,
     host::{Attach, Poster},
@@ -21,6 +21,7 @@ use weft_core::{
 };
 use weft_gateway::{Clock, Gateway};
 use weft_storage::{Config, FjallStore, Store as _};
+use weft_testing::WAIT;
 
 use crate::support::{DEADLINE, TestNetwork, final_receipt, get, post, readings, texts};
 
@@ -91,6 +92,16 @@ async fn the_refusal_of_a_second_attachment_does_not_repeat_a_pruned_reading() {
     node.shutdown().await;
 }
 
+/// Returns the receipt at `path` once it is final or refused.
+async fn decided_receipt(gateway: &Gateway, path: &str, token: &str) -> Value {
+    let receipt = WAIT.retry_async(async || {
+        let receipt: Value = serde_json::from_str(&get(gateway, path, token).await.1).unwrap();
+        let is_decided = receipt["state"] == "final" || receipt["state"] == "refused";
+        if is_decided { Ok(receipt) } else { Err(receipt) }
+    });
+    receipt.await.unwrap()
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_device_supplies_its_key_with_a_repeated_registration() {
     let network = TestNetwork::new();
@@ -104,14 +115,7 @@ async fn a_device_supplies_its_key_with_a_repeated_registration() {
         let bytes = draft.seal(&key).unwrap().to_bytes();
         let (_, answer) = post(gateway, "/up/a/sealed", &token, &kind, bytes).await;
         let path = format!("/receipts/a/{}", answer["messages"][0].as_str().unwrap());
-        loop {
-            let receipt: Value =
-                serde_json::from_str(&get(gateway, &path, &token).await.1).unwrap();
-            if receipt["state"] == "final" || receipt["state"] == "refused" {
-                return receipt;
-            }
-            sleep(Duration::from_millis(50)).await;
-        }
+        decided_receipt(gateway, &path, &token).await
     };
     let (node, client) = network.node().await;
     let gateway = network.gateway(client.url()).await;

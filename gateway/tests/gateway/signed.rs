@@ -13,9 +13,10 @@ use weft_core::{
 };
 use weft_gateway::{Clock, Gateway};
 use weft_node::config::Readers;
+use weft_testing::WAIT;
 
 use crate::{
-    fleet::{Fleet, address, key, until},
+    fleet::{Fleet, address, key},
     mqtt::{next, v4_client},
     support::{final_receipt, get, post, unreachable_node},
 };
@@ -169,9 +170,9 @@ async fn without_a_node_a_body_is_accepted_with_a_doubt_and_its_loss_is_counted(
     let node = site.fleet.api.url().to_owned();
     let site = site.restart(&node).await;
     assert_eq!(site.refuse(&site.body(2, "queued before")).await, json!(["seq_used", 3]));
-    until(async || site.has_metric("weft_gateway_lost_bodies_total 2").await).await;
+    WAIT.until_async(async || site.has_metric("weft_gateway_lost_bodies_total 2").await).await;
     // Skips the pause of the device after a refusal.
-    until(async || {
+    WAIT.until_async(async || {
         site.clock.advance(1_000);
         site.has_metric("weft_gateway_waiting_messages 0").await
     })

@@ -1,11 +1,6 @@
 //! Test environment: a network of one node, a gateway and its devices.
 
-use std::{
-    net::SocketAddr,
-    path::PathBuf,
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::{net::SocketAddr, path::PathBuf, sync::Arc};
 
 use tempfile::TempDir;
 use weft_client::host::{Cursor, NodeClient, Reading};
@@ -20,9 +15,8 @@ use weft_gateway::{
     device::{Device, Registrar, Token},
 };
 use weft_node::{Clock as NodeClock, Node, Seed};
-
-/// Timeout for all waits. Far above the usual duration, for machines under load.
-pub(crate) const DEADLINE: Duration = Duration::from_secs(60);
+pub(crate) use weft_testing::DEADLINE;
+use weft_testing::WAIT;
 
 /// Files and genesis of a network with one node, and the devices of a gateway.
 pub(crate) struct TestNetwork {
@@ -174,15 +168,14 @@ pub(crate) fn unreachable_node() -> String {
 
 /// Returns the readings of `stream` once a node has at least `count` of them.
 pub(crate) async fn readings(node: &NodeClient, stream: &str, count: usize) -> Vec<Reading> {
-    let start = Instant::now();
-    loop {
+    let found = WAIT.retry_async(async || {
         let found = node.readings(stream, Cursor(0), 1_000, None).await.unwrap().items;
-        if found.len() >= count {
-            return found;
+        if found.len() < count {
+            return Err(format!("{} of {count} readings", found.len()));
         }
-        assert!(start.elapsed() < DEADLINE, "{} of {count} readings", found.len());
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
+        Ok(found)
+    });
+    found.await.unwrap()
 }
 
 /// Returns the texts of readings.
@@ -224,17 +217,13 @@ pub(crate) async fn final_receipt(
     location: &str,
     token: &str,
 ) -> serde_json::Value {
-    let start = Instant::now();
-    loop {
+    let receipt = WAIT.retry_async(async || {
         let (status, text) = get(gateway, location, token).await;
         assert_eq!(status, 200, "{text}");
         let receipt: serde_json::Value = serde_json::from_str(&text).unwrap();
-        if receipt["state"] == "final" {
-            return receipt;
-        }
-        assert!(start.elapsed() < DEADLINE, "{receipt}");
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
+        if receipt["state"] == "final" { Ok(receipt) } else { Err(text) }
+    });
+    receipt.await.unwrap()
 }
 
 /// Posts a reading of the device that `stream` begins with, and waits until the reading is final.

@@ -1,17 +1,15 @@
 //! MQTT with packets encoded by hand: backpressure, long messages and refused CONNECT packets,
 //! which client libraries avoid or hide.
 
-use std::time::Duration;
-
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
     net::TcpStream,
-    time::{sleep, timeout},
 };
 use weft_gateway::Gateway;
+use weft_testing::WAIT;
 
 use crate::{
-    support::{DEADLINE, TestNetwork, get, unreachable_node},
+    support::{TestNetwork, get, unreachable_node},
     transports::{CONNACK, connect, read, text},
 };
 
@@ -222,12 +220,7 @@ async fn a_delayed_will_is_stored_only_if_its_session_is_not_resumed() {
     let clean = link_with_will(&gateway, &token, true, 1).await;
     assert_eq!(accepted(&gateway).await, "1", "a clean start ends the earlier session");
     drop(clean);
-    let due = async {
-        while accepted(&gateway).await != "2" {
-            sleep(Duration::from_millis(50)).await;
-        }
-    };
-    timeout(DEADLINE, due).await.unwrap();
+    WAIT.until_async(async || accepted(&gateway).await == "2").await;
 
     // DISCONNECT with the will. The connection closes once the will waits.
     let mut last = link_with_will(&gateway, &token, false, 3_600).await;

@@ -1,8 +1,7 @@
 //! Nodes whose ledger has accounts without their keys, as after a snapshot of an earlier program.
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
-use tokio::time::{sleep, timeout};
 use weft_client::host::{Attach, NewReading, Poster};
 use weft_core::{
     account::Account as State,
@@ -14,13 +13,9 @@ use weft_core::{
     units::Sequence,
 };
 use weft_storage::{Config, FjallStore, Store as _};
+use weft_testing::WAIT;
 
-use crate::support::{
-    World,
-    account::Account,
-    governance::client,
-    http::{Api, PATIENCE},
-};
+use crate::support::{World, account::Account, governance::client, http::Api};
 
 /// Fills the store of node `name` with a floor, with `keys`, and with accounts that have used
 /// sequence 0. Each account is an address with its key in force.
@@ -56,12 +51,8 @@ fn registered(key: &PublicKey) -> (Address, &PublicKey) {
 }
 
 async fn until_missing(api: &Api, count: u64) {
-    let reached = async {
-        while api.get("/v1/status").await.json["missing_keys"] != count {
-            sleep(Duration::from_millis(20)).await;
-        }
-    };
-    timeout(PATIENCE, reached).await.unwrap();
+    let is_reached = async || api.get("/v1/status").await.json["missing_keys"] == count;
+    WAIT.every_ms(20).until_async(is_reached).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

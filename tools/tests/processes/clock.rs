@@ -6,13 +6,13 @@ use std::{
     fs,
     path::Path,
     process::{Command, Stdio},
-    thread,
-    time::{Duration, Instant, SystemTime, UNIX_EPOCH},
+    time::{SystemTime, UNIX_EPOCH},
 };
 
 use serde_json::Value;
+use weft_testing::WAIT;
 
-use crate::support::{DEADLINE, Ended, Nodes, Process, ended, http, json, run, weft};
+use crate::support::{Ended, Nodes, Process, ended, http, json, run, weft};
 
 const HOUR_S: u64 = 3_600;
 
@@ -157,11 +157,8 @@ impl Site {
     fn fresh_ledger_time(&self) -> u64 {
         let finality =
             |name: &str| json(&self.get("/v1/status").1)["finality"][name].as_u64().unwrap();
-        let (start, before) = (Instant::now(), finality("committed"));
-        while finality("committed") < before + 5 {
-            assert!(start.elapsed() < DEADLINE, "no commits");
-            thread::sleep(Duration::from_millis(50));
-        }
+        let before = finality("committed");
+        WAIT.until(|| finality("committed") >= before + 5);
         finality("time") / 1_000
     }
 }

@@ -7,12 +7,13 @@ use std::{
     path::Path,
     sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed},
     thread,
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use serde_json::Value;
+use weft_testing::WAIT;
 
-use crate::support::{DEADLINE, Ended, Process, base_port, http, json, run};
+use crate::support::{Ended, Process, base_port, http, json, run};
 
 const DEVICES: usize = 5;
 const SENDERS: usize = 10;
@@ -57,15 +58,15 @@ fn serve_once(port: u16, (name, token): (&str, &str), arrived: &mut Vec<usize>) 
 
 /// Sends the command `value` until it has a result, and each fifth one again after that.
 fn send(address: &str, token: &str, value: usize) -> String {
-    let (path, start) = (format!("/commands/d{}/set", value % DEVICES), Instant::now());
+    let path = format!("/commands/d{}/set", value % DEVICES);
     let body = format!(r#"{{"value":{value},"id":"{value}","expires":"3s"}}"#);
-    let attempt = || loop {
+    let post = || {
         let answer = http(address, "POST", &path, token, &body).filter(|it| it.0 != 429);
-        if let Some(report) = answer.and_then(|it| serde_json::from_str::<Value>(&it.1).ok()) {
-            return report["result"].as_str().unwrap_or_else(|| panic!("{report}")).to_owned();
-        }
-        assert!(start.elapsed() < DEADLINE);
-        thread::sleep(PAUSE);
+        answer.and_then(|it| serde_json::from_str::<Value>(&it.1).ok()).ok_or("no report")
+    };
+    let attempt = || {
+        let report = WAIT.every_ms(20).retry(post).unwrap();
+        report["result"].as_str().unwrap_or_else(|| panic!("{report}")).to_owned()
     };
     let first = attempt();
     if value.is_multiple_of(5) {
@@ -183,20 +184,16 @@ fn storm(
 
 /// Returns the values in the logs, once all of them are proved.
 fn proved(dir: &Path, at: &str) -> BTreeSet<usize> {
-    let (mut values, start) = (BTreeSet::new(), Instant::now());
+    let mut values = BTreeSet::new();
     for number in 0..DEVICES {
-        loop {
-            let log =
-                weft(dir, &format!("command log d{number} {at} --key weft-dev/demo0.key")).ok();
+        let line = format!("command log d{number} {at} --key weft-dev/demo0.key");
+        let rows = WAIT.every_ms(200).retry(|| {
+            let log = weft(dir, &line).ok();
             let mut rows = Vec::from_iter(log.lines().map(json));
-            if rows.pop().unwrap()["unproved"] == 0 {
-                values.extend(
-                    rows.iter().map(|row| row["value"].as_str().unwrap().parse::<usize>().unwrap()),
-                );
-                break;
-            }
-            assert!(start.elapsed() < DEADLINE, "{log}");
-            thread::sleep(10 * PAUSE);
+            if rows.pop().unwrap()["unproved"] == 0 { Ok(rows) } else { Err(log) }
+        });
+        for row in rows.unwrap() {
+            values.insert(row["value"].as_str().unwrap().parse::<usize>().unwrap());
         }
     }
     let other = format!("command log d0 {at} --key weft-dev/demo0.key --gateway-account d1");

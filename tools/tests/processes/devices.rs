@@ -10,17 +10,16 @@ mod remote;
 mod sharing;
 mod trace;
 
-use std::{
-    fs,
-    path::PathBuf,
-    thread,
-    time::{Duration, Instant},
-};
+use std::{fs, path::PathBuf};
 
 use serde_json::Value;
 use tempfile::TempDir;
+use weft_testing::Wait;
 
-use crate::support::{DEADLINE, Ended, Nodes, Process, base_port, http, json, run};
+use crate::support::{Ended, Nodes, Process, base_port, http, json, run};
+
+/// Most checks run the program, so the pause is longer than usual.
+const WAIT: Wait = weft_testing::WAIT.every_ms(100);
 
 /// Funded accounts of `weft dev`.
 pub(crate) const ANN: &str = "--key weft-dev/demo1.key";
@@ -93,11 +92,8 @@ impl Dev {
     #[track_caller]
     fn until_answer(&self, device: &str, token: &str, status: u16) {
         let address = self.gateway["http"].as_str().unwrap().trim_start_matches("http://");
-        let (path, start) = (format!("/up/{device}/temp"), Instant::now());
-        while http(address, "POST", &path, token, "21").unwrap().0 != status {
-            assert!(start.elapsed() < DEADLINE, "no answer with status {status}");
-            thread::sleep(Duration::from_millis(50));
-        }
+        let path = format!("/up/{device}/temp");
+        WAIT.every_ms(50).until(|| http(address, "POST", &path, token, "21").unwrap().0 == status);
     }
 
     /// Posts a reading with a key file and returns its outcome, or `bad_key` for a refusal.

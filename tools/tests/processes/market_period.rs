@@ -1,16 +1,15 @@
 //! Tests of a seller with a pattern, of periods and subscriptions, and of both statements.
 
-use std::{
-    fs,
-    process::Command,
-    thread::sleep,
-    time::{Duration, Instant},
-};
+use std::{fs, process::Command};
 
 use serde_json::Value;
 use tempfile::TempDir;
+use weft_testing::Wait;
 
-use crate::support::{DEADLINE, Ended, Process, base_port, ended, http, json, run};
+use crate::support::{Ended, Process, base_port, ended, http, json, run};
+
+/// Most checks run the program, so the pause is longer than usual.
+const WAIT: Wait = weft_testing::WAIT.every_ms(100);
 
 const SELLER: &str = "weft-dev/demo1.key";
 const BUYER: &str = "weft-dev/demo0.key";
@@ -71,14 +70,6 @@ fn amount(value: &Value) -> i128 {
     value.as_str().unwrap().parse().unwrap()
 }
 
-fn wait_until(holds: impl Fn() -> bool) {
-    let start = Instant::now();
-    while !holds() {
-        assert!(start.elapsed() < DEADLINE, "the condition does not hold in time");
-        sleep(Duration::from_millis(100));
-    }
-}
-
 /// Reads events until the sales have published `count` readings.
 fn await_readings(seller: &Process, mut count: u64) {
     while count > 0 {
@@ -102,7 +93,7 @@ fn a_stranger_finds_a_stream_and_pays_for_each_reading_of_a_period_once() {
     let offer = seller.json()["offer"].as_str().unwrap().to_owned();
     await_readings(&seller, 601);
     let find = |more: &str| dev.rows(&format!("market list temperature {more}"), BUYER);
-    wait_until(|| !find("--unit Cel --near 52.4,13.1").is_empty());
+    WAIT.until(|| !find("--unit Cel --near 52.4,13.1").is_empty());
     assert!(find("--near 48.1,11.6").is_empty());
 
     // A restart keeps the offer and its price, and sells no row again.
@@ -111,7 +102,7 @@ fn a_stranger_finds_a_stream_and_pays_for_each_reading_of_a_period_once() {
         seller = sell(source);
         assert_eq!(seller.json()["offer"], offer.as_str());
     }
-    wait_until(|| seller.errors().contains("end of input"));
+    WAIT.until(|| seller.errors().contains("end of input"));
     let buy = |since: &str, more: &str| {
         let period = format!("--since 2026-01-01T{since}Z --until 2026-01-01T08:00Z");
         dev.run(&format!("market buy {offer} {period} {more}"), BUYER)
@@ -165,8 +156,8 @@ fn a_pattern_lists_an_ended_stream_only_at_the_request_of_its_owner() {
     let gateway = dev.ready["gateway"]["http"].as_str().unwrap().trim_start_matches("http://");
     for name in ["van/air", "van/gps"] {
         let post = || http(gateway, "POST", &format!("/up/{name}"), &token, "1");
-        wait_until(|| post().is_some_and(|(status, _)| status < 300));
-        wait_until(|| dev.run(&format!("read {name} --sealed"), SELLER).out.contains("stream"));
+        WAIT.until(|| post().is_some_and(|(status, _)| status < 300));
+        WAIT.until(|| dev.run(&format!("read {name} --sealed"), SELLER).out.contains("stream"));
     }
     let listed = || dev.rows("market list --pattern van/#", BUYER);
     let sell = |more: &str| {
@@ -176,7 +167,7 @@ fn a_pattern_lists_an_ended_stream_only_at_the_request_of_its_owner() {
     };
     let refuses = || {
         let seller = dev.sell("van/gps/#");
-        wait_until(|| seller.errors().contains("--relist"));
+        WAIT.until(|| seller.errors().contains("--relist"));
         assert_eq!(seller.wait().code(), Some(5));
         assert!(listed().is_empty());
     };
@@ -187,12 +178,12 @@ fn a_pattern_lists_an_ended_stream_only_at_the_request_of_its_owner() {
     assert!(sell("--days 2").terminate().success());
     let seller = sell("--per chunk");
     let offer = listed()[0]["id"].as_str().unwrap().to_owned();
-    wait_until(|| listed()[0]["profile"]["since"].is_u64());
+    WAIT.until(|| listed()[0]["profile"]["since"].is_u64());
 
     // A running seller closes the channels of the ended offer.
     dev.run(&format!("market buy {offer} --max 1000 --from 0 --limit 1"), BUYER).ok();
     dev.run("market end van/gps", SELLER).ok();
-    wait_until(|| dev.stated(BUYER, "channel", "refund") == 998);
+    WAIT.until(|| dev.stated(BUYER, "channel", "refund") == 998);
     assert!(seller.terminate().success());
     refuses();
 
@@ -216,12 +207,12 @@ fn a_seller_with_a_pattern_sells_each_reading_once_over_kills() {
     let send = |value: u64| {
         for path in ["/up/van/a", "/up/van/b"] {
             let post = || http(gateway, "POST", path, &token, &value.to_string());
-            wait_until(|| post().is_some_and(|(status, _)| status < 300));
+            WAIT.until(|| post().is_some_and(|(status, _)| status < 300));
         }
     };
     send(0);
     for name in ["van/a", "van/b"] {
-        wait_until(|| dev.run(&format!("read {name} --sealed"), SELLER).out.contains("stream"));
+        WAIT.until(|| dev.run(&format!("read {name} --sealed"), SELLER).out.contains("stream"));
     }
     let mut seller = dev.sell("van/#");
     let offers = [(); 2].map(|()| json(&seller.line_with("\"open\""))["offer"].clone());
@@ -290,14 +281,14 @@ fn a_subscription_pays_each_reading_once_over_new_streams_new_prices_and_a_kill(
     let (mut busy, _) = sell("busy", 400);
     publish(&mut busy, &["2", "3", "4", "5", "6"]);
     expect(&buyer, &["2", "3", "4", "5"]);
-    wait_until(|| buyer.errors().contains("budget_used"));
+    WAIT.until(|| buyer.errors().contains("budget_used"));
     assert!(buyer.kill().is_empty());
 
     let buyer = subscribe("--budget 2900 --max-price 400");
-    wait_until(|| buyer.errors().contains("1,901 are spent"));
+    WAIT.until(|| buyer.errors().contains("1,901 are spent"));
     assert!(buyer.kill().is_empty());
     let buyer = subscribe("--budget 9000 --max-price 399 --refund");
-    wait_until(|| buyer.errors().contains("price_too_high"));
+    WAIT.until(|| buyer.errors().contains("price_too_high"));
     assert!(busy.terminate().success());
     let (mut busy, offer) = sell("busy", 7);
     expect(&buyer, &["6"]);
@@ -371,7 +362,7 @@ fn a_chunk_that_a_killed_purchase_has_paid_is_reported_and_not_paid_again() {
     let seller = sell(6);
     seller.json();
     let buyer = start(&subscribe, BUYER);
-    wait_until(|| buyer.errors().contains("are missing: their offer or channel"));
+    WAIT.until(|| buyer.errors().contains("are missing: their offer or channel"));
     assert_eq!(dev.stated(BUYER, "channel", "debit"), 15);
 }
 
@@ -394,8 +385,8 @@ fn a_moved_or_restored_seller_sells_no_reading_twice_and_none_that_is_erased() {
     let gateway = dev.ready["gateway"]["http"].as_str().unwrap().trim_start_matches("http://");
     let send = |value: &str| {
         let post = || http(gateway, "POST", "/up/van/a", &token, value);
-        wait_until(|| post().is_some_and(|(status, _)| status < 300));
-        wait_until(|| dev.run("read van/a", SELLER).out.contains(&format!("\"{value}\"")));
+        WAIT.until(|| post().is_some_and(|(status, _)| status < 300));
+        WAIT.until(|| dev.run("read van/a", SELLER).out.contains(&format!("\"{value}\"")));
     };
     let sell = |count| {
         let seller = dev.sell("van/#");
@@ -429,7 +420,7 @@ fn a_moved_or_restored_seller_sells_no_reading_twice_and_none_that_is_erased() {
     seller.kill();
     let erase = format!("device erase van/a --since 1h --yes {devices}");
     run(dev.dir.path(), &Vec::from_iter(erase.split(' '))).ok();
-    wait_until(|| dev.run("read van/a --since 1h", SELLER).err.contains("erased"));
+    WAIT.until(|| dev.run("read van/a --since 1h", SELLER).err.contains("erased"));
     send("105");
     let (_seller, offer) = sell(1);
     assert_eq!(buy_all(&dev, &offer), (["101", "102", "103", "105"].map(Value::from).into(), 8));

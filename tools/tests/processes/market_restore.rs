@@ -1,15 +1,11 @@
 //! Tests of a seller whose directory is restored, lost or copied, or whose key changes.
 
-use std::{
-    collections::BTreeSet,
-    process::Command,
-    thread,
-    time::{Duration, Instant},
-};
+use std::{collections::BTreeSet, process::Command};
 
 use weft_client::host::Cursor;
+use weft_testing::WAIT;
 
-use crate::support::{DEADLINE, Nodes, Process, base_port, ended, json, run};
+use crate::support::{Nodes, Process, base_port, ended, json, run};
 
 /// Starts a seller, and publishes `readings` as the chunks from `first` on.
 fn sell(nodes: &Nodes, port: u16, first: u64, readings: &[&str]) -> (Process, String) {
@@ -34,12 +30,9 @@ fn gaps(process: &Process) -> Vec<(u64, u64)> {
 }
 
 /// Waits for a note that contains `part`.
+#[track_caller]
 fn notes(process: &Process, part: &str) {
-    let start = Instant::now();
-    while !process.errors().contains(part) {
-        assert!(start.elapsed() < DEADLINE, "no note with {part:?}");
-        thread::sleep(Duration::from_millis(20));
-    }
+    WAIT.every_ms(20).until(|| process.errors().contains(part));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -3,11 +3,12 @@
 use serde_json::json;
 use tokio::join;
 use weft_client::host::commands::{CommandQuery, CommandReport, CommandResult};
+use weft_testing::WAIT;
 
 use super::{Connection, Home, RELAY, command, outcome, send, sign};
 use crate::{
     control::client,
-    fleet::{OWNER, until, write_claims},
+    fleet::{OWNER, write_claims},
     links::CoapLink,
     support::{DEADLINE, post},
     transports::{read, text},
@@ -95,12 +96,12 @@ async fn devices_fetch_over_http_and_coap_and_answer_without_a_reading() {
     assert_eq!(post(&gateway, "/ctl/lock/command", token, &[], "late").await.0, 404);
 
     let mut link = CoapLink::open(&gateway, "lock", token).await;
-    let fetch = until(async || link.take_command().await.is_some_and(|it| it == b"pin"));
+    let fetch = WAIT.until_async(async || link.take_command().await.is_some_and(|it| it == b"pin"));
     assert_eq!(join!(outcome(&gateway, OWNER, command("lock", "pin")), fetch).0, "sent");
     assert_eq!(link.take_command().await, None);
 
     let redefine = async {
-        until(async || super::rights::log(&gateway, OWNER, "lock").await.end == 3).await;
+        WAIT.until_async(async || super::rights::log(&gateway, OWNER, "lock").await.end == 3).await;
         home.change("lock", json!({"commands": {"pin": {"payload": "other"}}}));
     };
     assert_eq!(join!(outcome(&gateway, OWNER, command("lock", "pin")), redefine).0, "redefined");

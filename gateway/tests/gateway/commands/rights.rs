@@ -17,11 +17,12 @@ use weft_core::{
     units::Amount,
 };
 use weft_gateway::Gateway;
+use weft_testing::WAIT;
 
 use super::{GUEST, Home, LOCK, ask, command, outcome, sign};
 use crate::{
     control::client,
-    fleet::{OWNER, address, address_text, apply, key, until},
+    fleet::{OWNER, address, address_text, apply, key},
     support::{DEADLINE, unreachable_node},
 };
 
@@ -70,7 +71,7 @@ async fn a_grant_covers_its_names_and_its_key_and_its_revocation_drops_a_waiting
     drop(lock);
     let _other_topic = home.connect(&gateway, "lock", ("none", 0)).await;
     let revoke = async {
-        until(async || log(&gateway, OWNER, "lock").await.end == 2).await;
+        WAIT.until_async(async || log(&gateway, OWNER, "lock").await.end == 2).await;
         home.revoke(grant).await;
     };
     assert_eq!(join!(open_as(&gateway, (GUEST, GUEST)), revoke).0, "no_grant");
@@ -83,7 +84,7 @@ async fn a_grant_covers_its_names_and_its_key_and_its_revocation_drops_a_waiting
     let (network, next) = (guest.network(), guest.next_sequence().await);
     let rotation = KeyRotate::new(network, &guest.issuer(), next, &key(40)).unwrap();
     apply(&guest, Payload::KeyRotate(rotation)).await;
-    until(async || open_as(&gateway, (GUEST, GUEST)).await == "bad_key").await;
+    WAIT.until_async(async || open_as(&gateway, (GUEST, GUEST)).await == "bad_key").await;
     assert_eq!(open_as(&gateway, (STRANGER, GUEST)).await, "bad_key");
     assert_eq!(open_as(&gateway, (GUEST, 40)).await, "sent");
     home.end(gateway).await;
@@ -115,7 +116,8 @@ async fn a_gateway_without_a_node_decides_from_its_last_state_up_to_the_age_of_t
     home.grant(Some(GUEST), "*").await;
     home.revoke(revoked).await;
     let list = || CommandQuery::List { device: "lock".to_owned() };
-    until(async || ask::<serde_json::Value>(&gateway, STRANGER, list()).await.is_err()).await;
+    WAIT.until_async(async || ask::<serde_json::Value>(&gateway, STRANGER, list()).await.is_err())
+        .await;
     // This refusal waits for a further read, which follows the write of the one before.
     assert_eq!(open_as(&gateway, (STRANGER, STRANGER)).await, "no_grant");
     gateway.shutdown().await;
@@ -144,14 +146,14 @@ async fn a_disabled_or_sold_device_takes_no_command_and_the_seller_keeps_the_log
         let answer = ask::<serde_json::Value>(&gateway, OWNER, list()).await;
         answer.is_err_and(|error| error.has_code(code))
     };
-    until(async || refuses("disabled").await).await;
+    WAIT.until_async(async || refuses("disabled").await).await;
     home.fleet.update(LOCK, DeviceOperation::Enable).await;
     let sale =
         Sale { price: Amount(1), buyer: None, expiry: machine_time() + Span::from_secs(3_600) };
     home.fleet.update(LOCK, DeviceOperation::Sell(Some(sale))).await;
     let purchase = DevicePurchase { device: address(LOCK), limit: Amount(1), key: None };
     apply(&buyer, Payload::DevicePurchase(purchase.into())).await;
-    until(async || refuses("sold").await).await;
+    WAIT.until_async(async || refuses("sold").await).await;
     for account in [OWNER, GUEST, STRANGER] {
         assert_eq!(open_as(&gateway, (account, account)).await, "sold");
     }
@@ -167,7 +169,7 @@ async fn a_sender_at_its_limit_takes_no_place_of_the_owner() {
     assert_eq!(open_as(&gateway, (GUEST, GUEST)).await, "sent");
     let flood = join_all((0..70).map(|_| outcome(&gateway, GUEST, command("lock", "pin"))));
     let owner = async {
-        until(async || log(&gateway, OWNER, "lock").await.refused >= 6).await;
+        WAIT.until_async(async || log(&gateway, OWNER, "lock").await.refused >= 6).await;
         assert_eq!(open_as(&gateway, (OWNER, OWNER)).await, "sent");
         home.change("lock", json!({"commands": {"pin": null}}));
     };

@@ -93,7 +93,7 @@ async fn events_of_an_outage_are_stored_once_and_proved_when_the_node_allows() {
     let closed = |config: &mut weft_node::Config| config.api.readers = Readers::Tokens;
     let (node, api) = network.node_with(Clock::start(), closed).await;
     let gateway = network.gateway(api.url()).await;
-    until(async || packer.get(&gateway, "").await.0 == 200).await;
+    WAIT.until_async(async || packer.get(&gateway, "").await.0 == 200).await;
     let job = shared.capture(&gateway, &events[1..]).await;
     assert_eq!(counts(&job), [1, 1, 2]);
     packer.wait(&gateway, &early).await;
@@ -113,7 +113,7 @@ async fn events_of_an_outage_are_stored_once_and_proved_when_the_node_allows() {
     let scope = Scope { read: Vec::new(), all: true, until: None };
     TokenStore::new(&network.path("node")).add(&token, &scope).unwrap();
     packer.edit(|settings| settings.reader_token = Some(token.as_str().to_owned()));
-    until(async || proved().await == 3).await;
+    WAIT.until_async(async || proved().await == 3).await;
     gateway.shutdown().await;
     node.shutdown().await;
 }

@@ -10,9 +10,10 @@ use weft_gateway::{
     Gateway, PrivateDevices,
     device::{Claim, Claims, Device, DeviceName, Partner, Registrar, Token, TraceSettings},
 };
+use weft_testing::WAIT;
 
 use crate::{
-    fleet::{address_text, until},
+    fleet::address_text,
     support::{TestNetwork, get, post},
 };
 
@@ -85,7 +86,7 @@ impl Company {
 
     async fn wait(&self, gateway: &Gateway, job: &Value) {
         let path = format!("/capture/{}", job["captureID"].as_str().unwrap());
-        until(async || self.get(gateway, &path).await.1["running"] == false).await;
+        WAIT.until_async(async || self.get(gateway, &path).await.1["running"] == false).await;
     }
 
     /// Returns the sorted names of the events of a query.

@@ -49,7 +49,10 @@ async fn follow(fleet: &Fleet, company: &Company, source: &Company, stream: &str
 }
 
 async fn wait_for_source(company: &Company, gateway: &Gateway, state: &str) {
-    until(async || company.get(gateway, "/sources").await.1["sources"][0]["state"] == state).await;
+    WAIT.until_async(async || {
+        company.get(gateway, "/sources").await.1["sources"][0]["state"] == state
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -97,13 +100,14 @@ async fn partners_trace_the_shared_events_until_the_access_ends() {
     let (events, warnings) = shop.trace(&there).await;
     assert!(events == "sent" && warnings.contains("packer: no longer followed"), "{warnings}");
     fleet.update(21, DeviceOperation::Retire).await;
-    until(async || packer.get(&here, "/events").await.0 == 401).await;
+    WAIT.until_async(async || packer.get(&here, "/events").await.0 == 401).await;
     let kept = Company { base: format!("/epcis/{}-1", address_text(21)), ..packer };
     assert_eq!(kept.get(&here, "/events").await.0, 401);
     let token = OperatorToken::beside(&kept.registry).load_or_create().unwrap();
     let operator = Company { token, ..kept };
-    until(async || operator.trace(&here).await.0 == "harvest late own rival sent").await;
-    until(async || operator.trace(&here).await.1.contains("farm: no longer followed")).await;
+    WAIT.until_async(async || operator.trace(&here).await.0 == "harvest late own rival sent").await;
+    WAIT.until_async(async || operator.trace(&here).await.1.contains("farm: no longer followed"))
+        .await;
     assert!(!operator.trace(&here).await.1.contains("source packer"));
     assert_eq!(operator.post(&here, document(&[event("new")])).await.0, 401);
     tokio::join!(here.shutdown(), there.shutdown());
@@ -142,7 +146,7 @@ async fn an_unreachable_source_is_named_and_followed_across_a_loss_of_its_chunks
     let there = open(far.config(fleet.api.url()), 8, &Clock::default()).await;
     let publish = async |name: &str, expected: &str| {
         let here = fleet.network.gateway(fleet.api.url()).await;
-        until(async || farm.get(&here, "").await.0 == 200).await;
+        WAIT.until_async(async || farm.get(&here, "").await.0 == 200).await;
         farm.wait(&here, &farm.capture(&here, &[event(name)]).await).await;
         assert_eq!(farm.query(&here, "/events").await, expected);
         wait_for_source(&shop, &there, "following").await;

@@ -1,21 +1,19 @@
 //! Points and times at a site: repeats of any age, retention policies, lists, and wrong clocks.
 
-use std::{fs, time::Duration};
+use std::fs;
 
 use serde_json::json;
-use tokio::{
-    io::AsyncWriteExt as _,
-    time::{sleep, timeout},
-};
+use tokio::io::AsyncWriteExt as _;
 use weft_client::host::{TimeQuery, machine_time};
 use weft_core::{digest::BodyId, time::Time};
 use weft_gateway::{Gateway, live::LiveQuery};
 use weft_market::store::{Store as _, Table, WriteBatch};
+use weft_testing::WAIT;
 
 use super::{closed_store, flush, read, site, stream, text_reading, with_store};
 use crate::{
     private::private_device,
-    support::{DEADLINE, TestNetwork, post},
+    support::{TestNetwork, post},
     transports,
     wire::{accepted, link, puback, publish},
 };
@@ -113,13 +111,9 @@ async fn an_old_public_point_is_compared_with_the_ledger() {
     assert_eq!(write(&gateway, &token, "", "m w=2 T").await, 1);
     // The delivery keys know only the last request for this point.
     assert_eq!(write(&gateway, &token, "", "m v=1 T").await, 0);
-    let is_final = async {
-        let query = TimeQuery::default();
-        while client.readings_by_time("a/m", &query).await.unwrap().readings.len() < 2 {
-            sleep(Duration::from_millis(50)).await;
-        }
-    };
-    timeout(DEADLINE, is_final).await.unwrap();
+    let query = TimeQuery::default();
+    let count = async || client.readings_by_time("a/m", &query).await.unwrap().readings.len();
+    WAIT.until_async(async || count().await >= 2).await;
     gateway.shutdown().await;
     let gateway = site(&network, Some(&node)).await;
     assert_eq!(write(&gateway, &token, "", "m v=1 T").await, 0);

@@ -22,6 +22,7 @@ use weft_net::{
     Events, FrameDecoder, FromNet, Identity, Net, NetConfig, encode_frame,
     tls::{SERVER_NAME, Tls},
 };
+use weft_testing::Wait;
 pub(crate) use weft_testing::reserve_address;
 
 /// Upper time limit of a step, even on a busy machine.
@@ -35,12 +36,8 @@ pub(crate) async fn soon<T>(what: &str, future: impl Future<Output = T>) -> T {
 }
 
 pub(crate) async fn until(what: &str, holds: impl Fn() -> bool) {
-    soon(what, async {
-        while !holds() {
-            tokio::time::sleep(Duration::from_millis(1)).await;
-        }
-    })
-    .await;
+    let wait = Wait::new(LONG, Duration::from_millis(1));
+    wait.try_until_async(what, async || Ok(holds())).await.expect("the condition holds in time");
 }
 
 pub(crate) fn identity(number: u8) -> Identity {

@@ -1,8 +1,7 @@
 //! The share of unfunded issuers at a node near its disk limit.
 
-use std::time::{Duration, Instant};
-
 use weft_core::{committee::Committee, units::Amount};
+use weft_testing::WAIT;
 
 use super::*;
 use crate::ops::config::ByteSize;
@@ -69,11 +68,8 @@ async fn post_near_the_limit(exempts: Exempt) {
         // A changed figure shows that the node has measured after the funded reading.
         for (is_short, gib) in [(true, 9_u64), (false, 30)] {
             store.short.store(is_short, Ordering::Relaxed);
-            let deadline = Instant::now() + Duration::from_secs(60);
-            while !metrics().await.contains(&format!("weft_disk_free_bytes {}\n", gib << 30)) {
-                assert!(Instant::now() < deadline, "the node does not measure its disk");
-                tokio::time::sleep(Duration::from_millis(20)).await;
-            }
+            let line = format!("weft_disk_free_bytes {}\n", gib << 30);
+            WAIT.every_ms(20).until_async(async || metrics().await.contains(&line)).await;
         }
         assert!(metrics().await.contains("weft_retention_limiting_unfunded 0\n"));
         assert_eq!(post_all(3, 8..16).await, None);

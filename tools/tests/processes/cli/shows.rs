@@ -3,6 +3,7 @@
 use std::{fs, os::unix::fs::PermissionsExt as _};
 
 use serde_json::Value;
+use weft_testing::WAIT;
 
 use crate::support::{Nodes, run};
 
@@ -56,9 +57,8 @@ async fn status_and_doctor_report_the_state_of_a_node() {
 
     // Without its peer, the node reports the problem and the next step.
     assert!(nodes.take(1).terminate().success());
-    while !nodes.client(0).peers().await.unwrap().is_empty() {
-        tokio::time::sleep(std::time::Duration::from_millis(20)).await;
-    }
+    let is_alone = async || nodes.client(0).peers().await.unwrap().is_empty();
+    WAIT.every_ms(20).until_async(is_alone).await;
     let doctor = run(&dir, &["doctor", "--node", &url]);
     for part in ["FAIL   peers", "FAIL   finality", "1 of 2 validators connected, 2 are needed"] {
         assert!(doctor.out.contains(part), "{doctor:?}");

@@ -1,18 +1,16 @@
 //! A step of the clock is a halt of the ledger: an offer and an agreement outlast it.
 
-use std::time::Duration;
-
 use data_encoding::BASE64;
-use tokio::time::{Instant, sleep};
 use weft_client::host::{Attach, machine_time};
 use weft_core::{
     agreement::{Action, Agreement, Step},
     codec::Decode,
     tx::{Bundle, BundleMember, ContentType, Data, Payload, StreamName},
 };
+use weft_testing::WAIT;
 
 use super::Site;
-use crate::support::{DEADLINE, Ended, json, run};
+use crate::support::{Ended, json, run};
 
 const HALT_S: u64 = 20 * 3_600;
 
@@ -66,11 +64,8 @@ async fn an_offer_is_renewed_and_an_agreement_extended_after_a_halt() {
     assert_eq!(before.revision, 0);
 
     site.set_stepped(true);
-    let until = Instant::now() + DEADLINE;
-    while node.detailed_offer(offer).await.unwrap().revision == 0 {
-        assert!(Instant::now() < until, "the offer was not renewed");
-        sleep(Duration::from_millis(100)).await;
-    }
+    let is_renewed = async || node.detailed_offer(offer).await.unwrap().revision != 0;
+    WAIT.every_ms(100).until_async(is_renewed).await;
     assert!(
         node.offer(offer).await.unwrap().offer.expiry > before.listed.offer.expiry + HALT_S * 999
     );

@@ -1,6 +1,6 @@
 //! A running gateway is backed up, loses its disk, and is restored into another folder.
 
-use super::{private::wait_until, *};
+use super::*;
 
 #[test]
 #[ignore = "long"]
@@ -26,10 +26,10 @@ fn a_restored_gateway_keeps_readings_private_and_tells_readers_of_the_gap() {
         format!("device new p --private --claim --listen {address} --devices old/devices.toml");
     let token = dev.field(&format!("{new} {ANN}"), "token");
     let send =
-        |text| wait_until(|| http(&address, "POST", "/up/p/t", &token, text).unwrap().0 == 201);
+        |text| WAIT.until(|| http(&address, "POST", "/up/p/t", &token, text).unwrap().0 == 201);
     let read = |folder: &str| format!("grant read p/t --devices {folder}/devices.toml {ANN}");
     send("a");
-    wait_until(|| dev.run(&read("old")).code == 0);
+    WAIT.until(|| dev.run(&read("old")).code == 0);
     let follower = spawn("follower", &format!("{} --follow --json", read("old")));
     assert_eq!(follower.json()["text"], "a");
     dev.local(&format!("backup gateway backup {}", files("old"))).ok();

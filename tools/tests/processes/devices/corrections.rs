@@ -1,6 +1,6 @@
 //! Corrections of a first choice: show, rename, remove, and the change between private and public.
 
-use super::{private::wait_until, *};
+use super::*;
 
 #[test]
 #[ignore = "long"]
@@ -25,13 +25,13 @@ fn a_device_is_renamed_made_private_made_public_and_removed() {
 
     let private = dev.field(&format!("device set kitchen --private {ANN}"), "token");
     assert_eq!([send(first, "0"), send(&private, "2")], [401, 201]);
-    wait_until(|| read("--since 1h") == "12");
+    WAIT.until(|| read("--since 1h") == "12");
 
     let operator = fs::read_to_string(dev.path("weft-dev/operator.token")).unwrap();
     let remote = format!("--devices {url} --operator-token {}", operator.trim());
     let public = dev.field(&format!("device set kitchen --public {remote}"), "token");
     assert_eq!([send(&private, "0"), send(&public, "3")], [401, 201]);
-    wait_until(|| read("--since 1h") == "123");
+    WAIT.until(|| read("--since 1h") == "123");
     assert_eq!(read("--last 2"), "23");
     let bob = dev.address(BOB);
     let granted = dev.run(&format!("grant create kichen --read kichen/* --to {bob} {ANN}"));

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use super::{private::wait_until, *};
+use super::*;
 
 const HOUR_S: u64 = 3_600;
 
@@ -76,9 +76,9 @@ fn a_grant_has_a_start_and_the_owner_erases_and_expires_readings() {
     gateway.kill();
     let gateway = site.start_gateway(200);
     let own = format!("grant read lab/co2 {ANN}");
-    wait_until(|| site.read(&own).0.len() == 5);
+    WAIT.until(|| site.read(&own).0.len() == 5);
     site.send(40);
-    wait_until(|| site.read(&own).0.len() == 6);
+    WAIT.until(|| site.read(&own).0.len() == 6);
     share_later_readings(&site);
     let gateway = erase(&site, gateway, &own);
 
@@ -91,7 +91,7 @@ fn a_grant_has_a_start_and_the_owner_erases_and_expires_readings() {
         shown.contains("retention  1d") && shown.contains("erased     lab/co2 from"),
         "{shown}"
     );
-    wait_until(|| site.read(&own).0 == [40, 41]);
+    WAIT.until(|| site.read(&own).0 == [40, 41]);
     assert!(site.read(&own).1.contains("erased readings of lab/co2 before"));
     assert!(dev.local("device retention lab forever").ok().contains("retention  forever"));
     gateway.kill();
@@ -141,10 +141,10 @@ fn erase(site: &Site, gateway: Process, own: &str) -> Process {
     assert!(!site.read(&format!("read lab/co2 --since 1d {ANN}")).1.contains("erased"));
     gateway.kill();
     let gateway = site.start_gateway(200);
-    wait_until(|| !site.is_in_files(1));
+    WAIT.until(|| !site.is_in_files(1));
     // The span stays erased for a late reading.
     site.send(2);
     site.send(41);
-    wait_until(|| site.read(own).0 == [0, 3, 4, 40, 41]);
+    WAIT.until(|| site.read(own).0 == [0, 3, 4, 40, 41]);
     gateway
 }

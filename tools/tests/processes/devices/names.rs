@@ -1,12 +1,8 @@
 //! One name for a plain sensor, from its claim to its sale, for its owner and for others.
 
-use std::{
-    thread,
-    time::{Duration, Instant},
-};
-
 use rumqttc::{Client, Event, MqttOptions, Packet, QoS};
 use serde_json::{Value, json};
+use weft_testing::WAIT;
 
 use super::{ACME, ANN, BOB, Dev};
 use crate::support::{DEADLINE, base_port, http, json};
@@ -77,11 +73,7 @@ fn ignore_impostor(dev: &Dev, address: &str, token: &str) {
     assert_eq!(dev.field(&format!("get {}", id.split_at(12).0), "id"), id);
 
     dev.until_answer("box-7", token, 201);
-    let start = Instant::now();
-    while dev.run("read box-7/temp --issuer box-7").out.is_empty() {
-        assert!(start.elapsed() < DEADLINE, "the reading is missing");
-        thread::sleep(Duration::from_millis(50));
-    }
+    WAIT.until(|| !dev.run("read box-7/temp --issuer box-7").out.is_empty());
     for (issuer, text) in
         [("", "21"), (" --issuer ann/box-7", "21"), (" --issuer acme/box-7", "99")]
     {

@@ -49,15 +49,6 @@ impl Story {
     }
 }
 
-#[track_caller]
-pub(super) fn wait_until(mut is_done: impl FnMut() -> bool) {
-    let start = Instant::now();
-    while !is_done() {
-        assert!(start.elapsed() < DEADLINE, "timeout");
-        thread::sleep(Duration::from_millis(100));
-    }
-}
-
 #[test]
 #[ignore = "long"]
 fn a_private_stream_is_shared_audited_and_erased() {
@@ -127,7 +118,7 @@ fn summarise(story: &Story) {
     assert!(watcher.line().ends_with("room=freezer: t=-4 is above -15"));
     let read = |options: &str| dev.lines(&format!("read hall-2/air {options} {ANN}"));
     let count = || dev.run(&format!("read hall-2/air --last 9 {ANN}")).out.lines().count();
-    wait_until(|| count() == 3);
+    WAIT.until(|| count() == 3);
     assert!(read("--mean").iter().map(|row| row["mean"].as_f64()).eq([Some(-11.0), Some(21.0)]));
     let newest =
         |options| Vec::from_iter(read(options).iter().map(|it| it["values"][1]["value"].as_f64()));
@@ -153,7 +144,7 @@ fn share(story: &Story, gateway: Process, grant: &str) -> Process {
     gateway.kill();
     let gateway = story.start_gateway();
     let read = format!("grant read hall-2/temp --grant {grant} --gateway {}", story.endpoint);
-    wait_until(|| dev.run(&format!("{read} --key lab.key")).out.contains(READINGS[1]));
+    WAIT.until(|| dev.run(&format!("{read} --key lab.key")).out.contains(READINGS[1]));
     dev.run(&format!("{read} {BOB}")).fails(4, &["does not allow this account"]);
     dev.run(&format!("grant read hall-2/temp {BOB}")).fails(4, &["does not own", "--grant"]);
     dev.run(&format!("grant read hall-2/door {ANN}")).fails(5, &["no private stream"]);
@@ -180,10 +171,10 @@ fn share(story: &Story, gateway: Process, grant: &str) -> Process {
     assert_eq!(reader.errors().matches("waiting: ").count(), 1, "one note for an outage");
     dev.run(&format!("grant revoke {grant} {ANN}")).ok();
     assert_eq!(story.send(READINGS[3]).0, 201);
-    wait_until(|| reader.errors().contains("was revoked"));
+    WAIT.until(|| reader.errors().contains("was revoked"));
     assert_eq!(reader.kill(), [""; 0]);
     let own = || dev.lines(&format!("grant read hall-2/temp {ANN}"));
-    wait_until(|| own().iter().map(|row| row["text"].clone()).eq(READINGS));
+    WAIT.until(|| own().iter().map(|row| row["text"].clone()).eq(READINGS));
     gateway
 }
 
@@ -192,7 +183,7 @@ fn audit(story: &Story, gateway: Process, lab: &str, grant: &str) -> Process {
     let (dev, receipts) = (&story.dev, format!("grant receipts hall-2 {ANN}"));
     gateway.kill();
     let gateway = story.start_gateway();
-    wait_until(|| dev.lines(&receipts).iter().all(|receipt| receipt["proved"] == true));
+    WAIT.until(|| dev.lines(&receipts).iter().all(|receipt| receipt["proved"] == true));
     let all = dev.lines(&format!("{receipts} --committee weft-dev/genesis.toml"));
     assert!(all.iter().map(|receipt| receipt["number"].clone()).eq(0..all.len()), "{all:?}");
     let first = ["reader", "grant", "purpose", "stream"].map(|field| all[0][field].clone());
@@ -221,7 +212,7 @@ fn erase(story: &Story, gateway: Process) {
     dev.run(&format!("device buy {sensor} --max 1 --new-key new.key {BOB}")).ok();
     dev.run(&format!("grant read hall-2/temp {BOB}")).fails(5, &["no private stream"]);
     dev.run(&format!("grant read hall-2/temp {ANN}")).fails(4, &["does not own"]);
-    wait_until(|| gateway.errors().contains("chunks erased"));
+    WAIT.until(|| gateway.errors().contains("chunks erased"));
     gateway.kill();
     let store = story.store();
     assert_eq!(store.list_between(Table::Single, b"B", b"D", 1).unwrap(), [], "packed chunks");

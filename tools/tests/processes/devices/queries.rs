@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::{private::wait_until, *};
+use super::*;
 
 const HOUR_S: u64 = 3_600;
 
@@ -105,13 +105,13 @@ fn a_query_token_opens_only_what_the_ledger_allows_and_leaves_receipts() {
     site.write(&lab, "door,hidden=tag hidden_t=1");
     [&yard, &shed].into_iter().for_each(|device| site.write(device, "air,hidden=tag hidden_t=1"));
     for (device, owner) in DEVICES {
-        wait_until(|| site.dev.run(&format!("grant token --private {device}/* {owner}")).code == 0);
+        WAIT.until(|| site.dev.run(&format!("grant token --private {device}/* {owner}")).code == 0);
     }
     let owner = site.token(&format!("--private lab/* {ANN}"));
-    wait_until(|| {
+    WAIT.until(|| {
         site.column(&owner, "SELECT count(*) FROM /lab/", 0).as_array().unwrap().len() == 3
     });
-    wait_until(|| site.hours(&owner) == json!([0, 1, 2, 3]));
+    WAIT.until(|| site.hours(&owner) == json!([0, 1, 2, 3]));
     site.expect(&owner, &[0, 1, 2, 3]);
     assert_eq!(site.query(&lab, "SHOW MEASUREMENTS").0, 401);
     isolate(&site);
@@ -135,7 +135,7 @@ fn isolate(site: &Site) {
     assert_eq!(streams(&one_device), json!(["lab/air", "lab/door", "lab/old"]));
     assert_eq!(streams(&all_devices), json!(["lab/air", "lab/door", "lab/old", "yard/air"]));
     let all = site.token(&all_devices);
-    wait_until(|| site.column(&all, r#"SELECT hidden_t FROM "yard/air""#, 1) == json!([1]));
+    WAIT.until(|| site.column(&all, r#"SELECT hidden_t FROM "yard/air""#, 1) == json!([1]));
     assert_eq!(site.column(&all, r#"SELECT * FROM "shed/air""#, 0), json!([]));
 
     let one_stream = site.token(&format!("--private lab/air {ANN}"));
@@ -156,7 +156,7 @@ fn share(site: &Site, lab: &str, owner: &str) {
     assert_eq!(site.column(&reader, "SHOW MEASUREMENTS", 0), json!(["lab/air", "lab/door"]));
     site.expect(&reader, &[2, 3]);
     site.send(lab, 4);
-    wait_until(|| site.hours(&reader) == json!([2, 3, 4]));
+    WAIT.until(|| site.hours(&reader) == json!([2, 3, 4]));
 
     let (since, until) = (site.time(2), site.time(3));
     let erase = format!("device erase lab/air --since {since} --until {until} --yes");
@@ -192,7 +192,7 @@ fn read_backlog(site: &Site, yard: &str) {
         let range = format!("time >= {since}s AND time < {until}s");
         site.column(&token, &format!(r#"SELECT {function}(w) FROM "yard/load" WHERE {range}"#), 1)
     };
-    wait_until(|| select("count", 0, 1) == json!([1]));
+    WAIT.until(|| select("count", 0, 1) == json!([1]));
     for (since, until) in [(0, BACKLOG), (700, 5_300), (BACKLOG - 1, BACKLOG)] {
         assert_eq!(select("sum", since, until), json!([(since..until).sum::<u64>()]));
         assert_eq!(select("last", since, until), json!([until - 1]));

@@ -2,7 +2,7 @@
 
 use std::{ops::Range, process::Command};
 
-use super::{private::wait_until, *};
+use super::*;
 use crate::money::run_locking;
 
 #[test]
@@ -14,11 +14,11 @@ fn a_private_stream_is_read_by_a_colleague_and_sold() {
     let address = dev.gateway["http"].as_str().unwrap().trim_start_matches("http://");
     let send = |values: Range<u32>| {
         for value in values.map(|value| value.to_string()) {
-            wait_until(|| http(address, "POST", "/up/lab/ppm", &token, &value).unwrap().0 == 201);
+            WAIT.until(|| http(address, "POST", "/up/lab/ppm", &token, &value).unwrap().0 == 201);
         }
     };
     send(640..650);
-    wait_until(|| dev.run(&format!("read lab/ppm {ANN}")).out.ends_with(" 649\n"));
+    WAIT.until(|| dev.run(&format!("read lab/ppm {ANN}")).out.ends_with(" 649\n"));
     share_one_line(&dev);
     sell_across_a_crash(&dev, send);
 }

@@ -1,6 +1,6 @@
 //! `weft trace`: from a spreadsheet to the trace file of a partner, with the exit codes.
 
-use super::{private::wait_until, *};
+use super::*;
 
 const EVENTS: &str = "\
 time,step,item,lot,container,logger,share
@@ -47,7 +47,7 @@ fn a_partner_traces_and_proves_the_shared_rows() {
     assert!(dev.local("trace crate-1").ok().contains("(corrected)"));
     let trace = "trace B1217 --company shop --sensors --out b.trace";
     log_temperatures(&dev, gateway);
-    wait_until(|| dev.local(trace).out.contains("2 events of 1 company, 2 proved"));
+    WAIT.until(|| dev.local(trace).out.contains("2 events of 1 company, 2 proved"));
     let shown = dev.local(trace).ok();
     assert!(shown.contains("2 readings  temp min 3  max 9  longest gap 4 hours"), "{shown}");
 
@@ -71,5 +71,5 @@ fn log_temperatures(dev: &Dev, gateway: &str) {
     let (address, token) = (gateway.trim_start_matches("http://"), dev.gateway["token"].as_str());
     http(address, "POST", "/up/thermo-1/temp", token.unwrap(), &Value::from(pack).to_string())
         .unwrap();
-    wait_until(|| dev.run("read thermo-1/temp").out.ends_with("21\n"));
+    WAIT.until(|| dev.run("read thermo-1/temp").out.ends_with("21\n"));
 }

@@ -1,9 +1,8 @@
 //! Tests of `weft committee recover`: lost disks and lost keys.
 
-use std::{
-    fs, thread,
-    time::{Duration, Instant},
-};
+use std::{fs, time::Duration};
+
+use weft_testing::{WAIT, Wait};
 
 use super::{command, field, join, node_id, pay, result, start};
 use crate::support::{DEADLINE, Nodes};
@@ -92,12 +91,8 @@ fn wait_for_stored_certificate(nodes: &Nodes, api: &str) {
         network["last_commit"]["index"].as_u64().unwrap()
     };
     let stored = commit().next_multiple_of(16);
-    let start = Instant::now();
     // The votes for a commit arrive with the next ones.
-    while commit() <= stored + 2 {
-        assert!(start.elapsed() < 2 * DEADLINE, "commit {stored} is not certified");
-        thread::sleep(Duration::from_millis(200));
-    }
+    Wait::new(2 * DEADLINE, Duration::from_millis(200)).until(|| commit() > stored + 2);
 }
 
 /// One command makes the proofs from before and after the recovery valid.
@@ -122,11 +117,9 @@ fn trust_the_recovery(nodes: &Nodes, [before, after]: [&str; 2]) {
 /// The lost machine starts again, and hears of the recovery from the other validator.
 fn return_of_the_replaced_validator(nodes: &mut Nodes) {
     nodes.start(1);
-    let (node, start) = (format!("--node {}", nodes.url(1)), Instant::now());
-    while !command(nodes, &format!("network {node}")).err.contains("recovery has replaced") {
-        assert!(start.elapsed() < DEADLINE, "no command warns");
-        thread::sleep(Duration::from_millis(100));
-    }
+    let node = format!("--node {}", nodes.url(1));
+    let warns = || command(nodes, &format!("network {node}")).err.contains("recovery has replaced");
+    WAIT.every_ms(100).until(warns);
     let doctor = command(nodes, &format!("doctor {node}"));
     assert!(doctor.code == 1 && doctor.out.contains(&node_id(nodes, "net/node0")), "{doctor:?}");
     let receiver = field(nodes, "key show net/demo1.key", "address");

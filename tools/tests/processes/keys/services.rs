@@ -1,11 +1,11 @@
 //! Tests of a validator and a gateway whose key changes, or whose agent fails.
 
-use std::{fs, time::Duration};
+use std::fs;
 
-use tokio::time::{sleep, timeout};
+use weft_testing::WAIT;
 
 use super::{AGENT, address, serve};
-use crate::support::{DEADLINE, Nodes, Process, http, json, run};
+use crate::support::{Nodes, Process, http, json, run};
 
 /// Waits until `service` has logged the start of `count` outages of its key.
 async fn waits_for_key(service: &Process, count: usize) {
@@ -13,12 +13,7 @@ async fn waits_for_key(service: &Process, count: usize) {
         let log = service.errors();
         log.split("key signs again").filter(|part| part.contains("key does not sign")).count()
     };
-    let logged = timeout(DEADLINE, async {
-        while outages() < count {
-            sleep(Duration::from_millis(20)).await;
-        }
-    });
-    logged.await.unwrap();
+    WAIT.every_ms(20).until_async(async || outages() >= count).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -128,12 +123,8 @@ async fn gateway_that_has_posted_for_two_accounts_waits_for_the_choice() {
     fs::remove_file(dir.join("weft-gateway/account")).unwrap();
 
     let (gateway, listener) = start_and_post("/up/k/second");
-    let reported = timeout(DEADLINE, async {
-        while !http(&listener, "GET", "/healthz", "", "").unwrap().1.contains("--account") {
-            sleep(Duration::from_millis(20)).await;
-        }
-    });
-    reported.await.unwrap();
+    let health = || http(&listener, "GET", "/healthz", "", "").unwrap().1;
+    WAIT.every_ms(20).until_async(async || health().contains("--account")).await;
     assert!(gateway.terminate().success());
     let choose = |account| at_node(&["gateway", "--key", "key", "--account", account]);
     let stranger = address(dir, "net/faucet.key");

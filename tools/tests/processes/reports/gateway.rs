@@ -1,16 +1,14 @@
 //! A gateway that reports a stream to an agreement, and publishes the steps over MQTT.
 
-use std::{
-    fs,
-    time::{Duration, Instant},
-};
+use std::{fs, time::Duration};
 
 use rumqttc::{AsyncClient, Event, EventLoop, MqttOptions, Packet, QoS};
 use serde_json::Value;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 use wast::{Wat, parser};
 use weft_client::host::Cursor;
 use weft_core::agreement::{Action, Event as ModuleEvent};
+use weft_testing::WAIT;
 
 use super::Shipment;
 use crate::support::{DEADLINE, Process, http, json};
@@ -188,8 +186,7 @@ async fn loses_no_reading_without_fuel(shipment: &mut Shipment, gateway: &Gatewa
 /// Returns the texts of `box/load` that took effect, once there are `count`.
 async fn applied(shipment: &Shipment, count: usize) -> Vec<String> {
     let node = shipment.nodes.client(0);
-    let start = Instant::now();
-    loop {
+    let applied = WAIT.every_ms(100).retry_async(async || {
         let all = node.readings("box/load", Cursor::START, 10, None).await.unwrap().items;
         let mut texts = Vec::new();
         for reading in all {
@@ -197,10 +194,7 @@ async fn applied(shipment: &Shipment, count: usize) -> Vec<String> {
             texts
                 .extend(reading.content.text.filter(|_| outcome.is_some_and(|it| it.is_applied())));
         }
-        if texts.len() >= count {
-            return texts;
-        }
-        assert!(start.elapsed() < DEADLINE, "{texts:?}");
-        sleep(Duration::from_millis(100)).await;
-    }
+        if texts.len() >= count { Ok(texts) } else { Err(texts) }
+    });
+    applied.await.unwrap()
 }

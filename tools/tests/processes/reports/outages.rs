@@ -10,8 +10,9 @@ use std::{
 use proptest::{prelude::*, strategy::ValueTree as _, test_runner::TestRunner};
 use serde_json::Value;
 use weft_client::host::machine_time;
+use weft_testing::WAIT;
 
-use super::{Shipment, sensors::until};
+use super::Shipment;
 use crate::support::{Nodes, Process, http, json};
 
 const TERMS: &str = "cold-chain --min 0 --max 4 --pay 5000 --arrival-by 3d";
@@ -99,7 +100,7 @@ impl Site {
     fn post(&self, trip: &Trip, sensor: &str, value: &str) {
         let (path, address) = (format!("/up/{}", trip.stream), &self.gateway.as_ref().unwrap().1);
         let payload = format!(r#"{{"sensor_id":"{sensor}","temp":{value},"lat":52.5}}"#);
-        until(|| http(address, "POST", &path, &self.token, &payload).unwrap().0 == 201);
+        WAIT.until(|| http(address, "POST", &path, &self.token, &payload).unwrap().0 == 201);
     }
 
     fn field(&self, line: &str, field: &str) -> Value {
@@ -145,7 +146,7 @@ impl Site {
     /// A statement has the time of its commit, which can be behind the clock of the gateway.
     fn await_ledger_time(&self) {
         let now = Some(machine_time().as_millis());
-        until(|| self.get("/v1/network")["last_commit"]["time"].as_u64() > now);
+        WAIT.until(|| self.get("/v1/network")["last_commit"]["time"].as_u64() > now);
     }
 
     fn texts(&self, stream: &str) -> Vec<String> {
@@ -189,7 +190,7 @@ fn a_trip_ends_as_its_trial_whatever_stage_an_outage_covers() {
     let mut trips = Vec::from_iter((0..=STAGES).map(trip));
     for (stage, trip) in trips.iter_mut().enumerate() {
         site.post(trip, &trip.sensor, "2.5");
-        until(|| !site.texts(&trip.stream).is_empty());
+        WAIT.until(|| !site.texts(&trip.stream).is_empty());
         (0..stage).for_each(|_| site.advance(trip));
     }
 
@@ -207,7 +208,7 @@ fn a_trip_ends_as_its_trial_whatever_stage_an_outage_covers() {
     site.restart();
     link.mend();
     for trip in &trips {
-        until(|| site.published(trip).len() >= trip.values.len());
+        WAIT.until(|| site.published(trip).len() >= trip.values.len());
     }
 
     // The gateway misses the arrival, and must not publish the later values.
@@ -218,9 +219,9 @@ fn a_trip_ends_as_its_trial_whatever_stage_an_outage_covers() {
     }
     link.mend();
     for trip in &trips {
-        until(|| site.texts(&trip.stream).last().is_some_and(|last| last.contains("44.4")));
+        WAIT.until(|| site.texts(&trip.stream).last().is_some_and(|last| last.contains("44.4")));
         site.post(trip, "office", "55.5");
-        until(|| site.texts(&trip.stream).last().is_some_and(|last| last.contains("55.5")));
+        WAIT.until(|| site.texts(&trip.stream).last().is_some_and(|last| last.contains("55.5")));
         site.shipment.run(&format!("agree say {} confirm {BUYER}", trip.id));
         assert_eq!(site.published(trip), trip.values, "{}", trip.stream);
         let result = site.field(&format!("agree show {}", trip.id), "result")["text"].take();
@@ -233,16 +234,16 @@ fn a_trip_ends_as_its_trial_whatever_stage_an_outage_covers() {
 fn follow_each_other(site: &Site, link: &Link) {
     let [mut first, mut second] = [0, 1].map(|_| Trip::new("van/next", "fridge"));
     site.post(&first, "fridge", "2.5");
-    until(|| !site.texts(&first.stream).is_empty());
+    WAIT.until(|| !site.texts(&first.stream).is_empty());
     first.tag = "--tag sensor_id=fridge";
     second.tag = first.tag;
     (0..STAGES).for_each(|_| site.advance(&mut first));
-    until(|| site.published(&first) == ["3.1"]);
+    WAIT.until(|| site.published(&first) == ["3.1"]);
     link.cut();
     site.shipment.run(&format!("agree say {} arrived {BUYER}", first.id)).ok();
     (0..STAGES).for_each(|_| site.advance(&mut second));
     site.measure(&mut second, "14.2");
     link.mend();
-    until(|| site.field(&format!("agree show {}", second.id), "result")["text"] == "violated");
+    WAIT.until(|| site.field(&format!("agree show {}", second.id), "result")["text"] == "violated");
     assert_eq!(site.published(&second), ["3.1", "3.1", "14.2"]);
 }

@@ -1,16 +1,14 @@
 //! Agreements on the JSON payloads of claimed sensors, which a gateway reports by itself.
 
-use std::{
-    fs, thread,
-    time::{Duration, Instant},
-};
+use std::fs;
 
 use serde_json::Value;
 use weft_client::host::machine_time;
+use weft_testing::WAIT;
 
 use crate::{
     devices::{ACME, ANN, BOB, Dev},
-    support::{DEADLINE, http},
+    support::http,
 };
 
 const COLD: &str = "cold-chain --min 0 --max 4 --pay 5000 --arrival-by 3d";
@@ -22,15 +20,6 @@ struct Sensor<'a> {
     token: String,
 }
 
-#[track_caller]
-pub(super) fn until(mut is_done: impl FnMut() -> bool) {
-    let start = Instant::now();
-    while !is_done() {
-        assert!(start.elapsed() < DEADLINE);
-        thread::sleep(Duration::from_millis(50));
-    }
-}
-
 impl<'a> Sensor<'a> {
     fn claim(dev: &'a Dev, name: &'a str, flags: &str) -> Self {
         Self { dev, name, token: dev.field(&format!("device new {name} {flags} {BOB}"), "token") }
@@ -39,12 +28,12 @@ impl<'a> Sensor<'a> {
     fn post(&self, stream: &str, payload: &str) {
         let address = self.dev.gateway["http"].as_str().unwrap().trim_start_matches("http://");
         let path = format!("/up/{}/{stream}", self.name);
-        until(|| http(address, "POST", &path, &self.token, payload).unwrap().0 == 201);
+        WAIT.until(|| http(address, "POST", &path, &self.token, payload).unwrap().0 == 201);
     }
 
     /// Repeats a reading until the gateway has seen the start of the agreement.
     fn post_first(&self, id: &str, stream: &str, payload: &str) {
-        until(|| {
+        WAIT.until(|| {
             self.post(stream, payload);
             tally(self.dev, id)["counted"].as_u64() > Some(0)
         });
@@ -90,7 +79,7 @@ fn declare_tag(dev: &Dev) {
     for (meter, total) in [(11, 3100), (12, 3240), (11, 3110)] {
         post(meter, total);
     }
-    until(|| dev.run("export radio/scm --jsonl").out.lines().count() == 3);
+    WAIT.until(|| dev.run("export radio/scm --jsonl").out.lines().count() == 3);
     let terms = "metered --price 30 --rated 14 --deposit 900 --until 4d --sensor radio/scm \
                  --field Message.Total";
     for tag in ["", " --tag Message.ID=11"] {
@@ -98,18 +87,18 @@ fn declare_tag(dev: &Dev) {
             .fails(4, &["--tag-field Message.ID"]);
     }
     dev.run("device set radio --tag-field Message.ID").ok();
-    until(|| {
+    WAIT.until(|| {
         post(11, 3110);
         dev.run("export radio/scm --jsonl --tag ID=11").out.contains("Total")
     });
     let id = start(dev, &format!("{terms} --tag ID=11"), BOB);
-    until(|| {
+    WAIT.until(|| {
         post(11, 3110);
         tally(dev, &id)["counted"].as_u64() > Some(0)
     });
     post(12, 3245);
     post(11, 3111);
-    until(|| show(dev, &id)["parties"][0]["remaining"] == "870");
+    WAIT.until(|| show(dev, &id)["parties"][0]["remaining"] == "870");
     assert_eq!(tally(dev, &id)["jumps"], 0);
 }
 
@@ -118,7 +107,7 @@ fn change_tag(dev: &Dev, sensor: &Sensor<'_>) {
     let id = start(dev, &format!("{COLD} --sensor box/air --field temp --tag host=a"), BOB);
     sensor.post_first(&id, "air", r#"{"host":"a","temp":2}"#);
     sensor.post("air", r#"{"host":"b","temp":14.2}"#);
-    until(|| show(dev, &id)["alerts"][0]["kind"] == "new_sensor");
+    WAIT.until(|| show(dev, &id)["alerts"][0]["kind"] == "new_sensor");
 }
 
 /// A mix is refused, and a supplier prepares the terms for one of its meters.
@@ -126,7 +115,7 @@ fn select_sensor(dev: &Dev, sensor: &Sensor<'_>) {
     for meter in ["flat-1", "flat-2"] {
         sensor.post("water", &format!(r#"{{"meter_id":"{meter}","total":41}}"#));
     }
-    until(|| dev.run("export box/water --jsonl").ok().contains("flat-2"));
+    WAIT.until(|| dev.run("export box/water --jsonl").ok().contains("flat-2"));
     fs::write(dev.path("water"), dev.run("export box/water --jsonl").ok()).unwrap();
     let terms = "metered --price 400 --rated 2.5 --deposit 9000 --until 5d --field total";
     let differs = r#"meter_id is "flat-1" or "flat-2""#;
@@ -161,10 +150,10 @@ fn stop_and_warn(dev: &Dev, sensor: &Sensor<'_>) {
     let has = |kind: &str| {
         show(dev, &id)["alerts"].as_array().unwrap().iter().any(|it| it["kind"] == kind)
     };
-    until(|| ["unreported", "gap", "unknown_time", "limit_near"].into_iter().all(has));
+    WAIT.until(|| ["unreported", "gap", "unknown_time", "limit_near"].into_iter().all(has));
     dev.run(&format!("device report box/cold {id}")).ok();
     sensor.post("cold", "2.2");
-    until(|| !has("limit_near"));
+    WAIT.until(|| !has("limit_near"));
     dev.run(&format!("device off box {BOB}")).ok();
     assert!(has("disabled"));
     let notes = dev.run(&format!("agree say {id} arrived {ANN}")).err;
@@ -179,16 +168,16 @@ fn ship(dev: &Dev, sensor: &Sensor<'_>) {
     let [foreign, paid, refunded] = [ACME, BOB, BOB].map(|seller| start(dev, &terms, seller));
     sensor.post_first(&refunded, "env", r#"{"temp":3.1,"hum":61}"#);
     sensor.post("env", r#"{"battery":97}"#);
-    until(|| tally(dev, &paid)["ignored"]["the field is missing"] == 1);
+    WAIT.until(|| tally(dev, &paid)["ignored"]["the field is missing"] == 1);
     dev.run(&format!("agree new {terms}erature --to {} {ANN}", dev.address(BOB)))
         .fails(4, &["would never count", "battery, hum, temp"]);
-    until(|| tally(dev, &paid)["counted"] != 0);
+    WAIT.until(|| tally(dev, &paid)["counted"] != 0);
     assert!(dev.run(&format!("agree say {paid} arrived {ANN}")).ok().contains("fulfilled"));
     sensor.post("env", r#"{"temp":14.2,"hum":61}"#);
-    until(|| show(dev, &refunded)["result"]["text"] == "violated");
+    WAIT.until(|| show(dev, &refunded)["result"]["text"] == "violated");
     assert_eq!(tally(dev, &foreign)["counted"], 0, "the owner is no party");
 
-    until(|| dev.run("export box/env").ok().contains("14.2"));
+    WAIT.until(|| dev.run("export box/env").ok().contains("14.2"));
     for format in ["", " --jsonl"] {
         fs::write(dev.path("trip"), dev.run(&format!("export box/env{format}")).ok()).unwrap();
         let trial = dev.local(&format!("agree try {COLD} --field temp --readings trip")).ok();
@@ -203,9 +192,9 @@ fn bill(dev: &Dev, sensor: &Sensor<'_>) {
     let payload = |total: u32| format!(r#"{{"apower":1840.5,"aenergy":{{"total":{total}}}}}"#);
     sensor.post_first(&id, stream, &payload(5_200));
     sensor.post(stream, &payload(900_000));
-    until(|| tally(dev, &id)["jumps"] == 1);
+    WAIT.until(|| tally(dev, &id)["jumps"] == 1);
     sensor.post(stream, &payload(901_000));
-    until(|| show(dev, &id)["parties"][0]["remaining"] == "4970");
+    WAIT.until(|| show(dev, &id)["parties"][0]["remaining"] == "4970");
 }
 
 /// `cold-chain` needs the order of time, and one batch of the queue has at most 64 messages.
@@ -217,13 +206,13 @@ fn sort_backlog(dev: &Dev, sensor: &Sensor<'_>) {
         let ms = first_ms + number;
         format!(r#"{{"n":"temp","t":{}.{:03},"v":2.5}}"#, ms / 1_000, ms % 1_000)
     };
-    until(|| machine_time().as_millis() > first_ms + 100);
+    WAIT.until(|| machine_time().as_millis() > first_ms + 100);
     sensor.post("log", &format!("[{}]", Vec::from_iter((1..=100).rev().map(record)).join(",")));
-    until(|| tally(dev, &id)["counted"].as_u64() > Some(100));
+    WAIT.until(|| tally(dev, &id)["counted"].as_u64() > Some(100));
     assert!(!tally(dev, &id)["ignored"].to_string().contains("newer"));
 
     sensor.post("log", &format!("[{}]", record(0)));
-    until(|| tally(dev, &id)["ignored"]["arrived after a newer reading"] == 1);
+    WAIT.until(|| tally(dev, &id)["ignored"]["arrived after a newer reading"] == 1);
 }
 
 /// A field of a private stream is reported, and its whole readings are evidence.
@@ -233,9 +222,9 @@ fn present_private(dev: &Dev) {
     let whole = start(dev, &format!("{COLD} --sensor {gateway}/safe/temp"), BOB);
     sensor.post("temp", r#"[{"n":"temp","u":"Cel","v":3.5}]"#);
     let read = || dev.run(&format!("grant read safe/temp --json {BOB}")).out;
-    until(|| read().contains("3.5"));
+    WAIT.until(|| read().contains("3.5"));
     fs::write(dev.path("chunks"), read()).unwrap();
-    until(|| tally(dev, &whole)["ignored"].to_string().contains("evidence"));
+    WAIT.until(|| tally(dev, &whole)["ignored"].to_string().contains("evidence"));
     let lines = dev.run(&format!("agree evidence {whole} --chunks chunks {BOB}")).ok();
     assert!(lines.contains("3.5") && !lines.contains("ignored"), "{lines}");
     let wrong = format!("{COLD} --sensor safe/temp --field hum --to {}", dev.address(ANN));

@@ -33,6 +33,7 @@ use std::{
 
 use serde_json::Value;
 use tempfile::TempDir;
+use weft_testing::WAIT;
 
 use crate::support::{DEADLINE, Ended, Process, base_port, http, json, run, weft};
 
@@ -116,14 +117,13 @@ impl TestSite {
     /// Repeats a command until its output has `part`, and returns that output.
     #[track_caller]
     pub(crate) fn await_output(&self, line: &str, part: &str) -> String {
-        let start = Instant::now();
-        loop {
-            let Ended { out, err, .. } = self.run(line);
-            if out.contains(part) {
-                return out;
-            }
-            assert!(start.elapsed() < DEADLINE, "`{line}` never shows {part}: {out}{err}");
-            sleep(Duration::from_millis(200));
+        let shown = WAIT.every_ms(200).retry(|| {
+            let ended = self.run(line);
+            if ended.out.contains(part) { Ok(ended.out) } else { Err(ended) }
+        });
+        match shown {
+            Ok(out) => out,
+            Err(Ended { out, err, .. }) => panic!("`{line}` never shows {part}: {out}{err}"),
         }
     }
 

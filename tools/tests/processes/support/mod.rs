@@ -9,7 +9,6 @@ use std::{
     net::TcpStream,
     path::Path,
     process::{Command, Stdio},
-    time::Duration,
 };
 
 use serde_json::Value;
@@ -17,10 +16,7 @@ use serde_json::Value;
 pub(crate) use nodes::Nodes;
 pub(crate) use process::Process;
 pub(crate) use proxy::{CUT, TIMEOUT, proxy};
-pub(crate) use weft_testing::base_port;
-
-/// Timeout for any step. Long enough for slow machines.
-pub(crate) const DEADLINE: Duration = Duration::from_secs(60);
+pub(crate) use weft_testing::{DEADLINE, base_port};
 
 /// The command `weft` in `dir`, with a clean environment.
 pub(crate) fn weft(dir: &Path, args: &[&str]) -> Command {

@@ -1,15 +1,16 @@
 //! A local network of `weft node` processes.
 
-use std::{collections::BTreeSet, path::Path, pin::pin, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, path::Path, pin::pin, sync::Arc};
 
 use futures_util::StreamExt as _;
 use tempfile::TempDir;
-use tokio::time::{Instant, timeout, timeout_at};
+use tokio::time::{Instant, timeout_at};
 use weft_client::host::{Attach, Cursor, EventFilter, NodeClient, NodeEvent, Poster, Retry};
 use weft_core::{
     digest::{BodyId, TxId},
     keys::{HostKey, Scheme},
 };
+use weft_testing::WAIT;
 
 use super::{DEADLINE, Process, base_port, http, run};
 
@@ -54,13 +55,9 @@ impl Nodes {
     }
 
     pub(crate) fn wait_for_first_upgrade(&self) {
-        let start = Instant::now();
         for index in 0..self.running.len() {
             let address = self.url(index).replace("http://", "");
-            while http(&address, "GET", "/readyz", "", "").unwrap().0 != 200 {
-                assert!(start.elapsed() < DEADLINE, "node {index} is not ready");
-                std::thread::sleep(Duration::from_millis(20));
-            }
+            WAIT.every_ms(20).until(|| http(&address, "GET", "/readyz", "", "").unwrap().0 == 200);
         }
     }
 
@@ -142,24 +139,15 @@ impl Nodes {
     /// Waits until a node has `count` peers.
     pub(crate) async fn has_peers(&self, index: usize, count: usize) {
         let client = self.client(index);
-        let met = timeout(DEADLINE, async {
-            while client.peers().await.unwrap().len() < count {
-                tokio::time::sleep(Duration::from_millis(20)).await;
-            }
-        });
-        assert!(met.await.is_ok(), "node {index} lacks peers");
+        WAIT.every_ms(20).until_async(async || client.peers().await.unwrap().len() >= count).await;
     }
 
     /// Waits until all nodes have executed a commit.
     pub(crate) async fn reach(&self, commit: u64) {
         for index in 0..self.running.len() {
             let client = self.client(index);
-            let reached = timeout(DEADLINE, async {
-                while client.status().await.unwrap().finality.committed < commit {
-                    tokio::time::sleep(Duration::from_millis(20)).await;
-                }
-            });
-            assert!(reached.await.is_ok(), "node {index} lacks commit {commit}");
+            let has_commit = async || client.status().await.unwrap().finality.committed >= commit;
+            WAIT.every_ms(20).until_async(has_commit).await;
         }
     }
 }
