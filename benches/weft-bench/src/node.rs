@@ -15,6 +15,7 @@ use tokio::time::sleep;
 use weft_cli::{failure::Failure, network::Network};
 use weft_client::host::NodeClient;
 use weft_core::message::Message;
+use weft_testing::Wait;
 
 use crate::{
     cluster::{ClusterNode, WORK_BITS},
@@ -31,6 +32,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// How long a node may take to become ready or to stop.
 const TIMEOUT: Duration = Duration::from_secs(3_600);
+const WAIT: Wait = Wait::new(TIMEOUT, POLL_INTERVAL);
 
 /// How long the node may make no progress.
 const STALL_TIMEOUT: Duration = Duration::from_secs(30);
@@ -114,18 +116,15 @@ impl Node {
     /// Waits until the node is ready and has executed `commit`. Returns the sync method that the
     /// node reports, if it had to sync.
     pub(super) async fn wait_for_commit(&self, commit: u64) -> Result<Option<String>, Failure> {
-        let began = Instant::now();
-        let mut by = None;
-        loop {
+        let mut by: Option<String> = None;
+        WAIT.try_until_async(self.failed("is not ready"), async || {
             let status = self.member.client.status().await?;
             let seen = status.more.get("sync").and_then(|sync| sync.get("by"));
-            by = seen.and_then(Value::as_str).map(str::to_owned).or(by);
-            if status.finality.committed >= commit && self.member.client.readiness().await?.ready {
-                return Ok(by);
-            }
-            self.check_time(began, "is not ready")?;
-            sleep(POLL_INTERVAL).await;
-        }
+            by = seen.and_then(Value::as_str).map(str::to_owned).or(by.take());
+            Ok(status.finality.committed >= commit && self.member.client.readiness().await?.ready)
+        })
+        .await?;
+        Ok(by)
     }
 
     /// Waits until indexing and compaction of a load have ended. Returns the usage at that time.
@@ -138,32 +137,27 @@ impl Node {
             if usage.cpu.saturating_sub(before.cpu) < IDLE_CPU {
                 return Ok(usage);
             }
-            self.check_time(began, "does not become idle")?;
+            if began.elapsed() >= TIMEOUT {
+                return Err(self.failed("does not become idle"));
+            }
             before = usage;
         }
     }
 
     /// Sends a shutdown signal and waits until the node has stopped.
     pub(super) async fn stop(mut self) -> Result<(), Failure> {
-        let began = Instant::now();
         self.member.process.terminate().map_err(Failure::failed)?;
-        loop {
-            match self.member.process.ended().map_err(Failure::failed)? {
-                Some(status) if status.success() => return Ok(()),
-                Some(status) => return Err(self.failed(&format!("ended with {status}"))),
-                None => self.check_time(began, "does not stop")?,
-            }
-            sleep(POLL_INTERVAL).await;
-        }
+        let late = self.failed("does not stop");
+        let process = &mut self.member.process;
+        let has_ended = async || process.ended().map(|end| end.is_some()).map_err(Failure::failed);
+        WAIT.try_until_async(late, has_ended).await?;
+        let status = self.member.process.wait().map_err(Failure::failed)?;
+        if status.success() { Ok(()) } else { Err(self.failed(&format!("ended with {status}"))) }
     }
 
     /// Resource usage of the node.
     pub(super) fn usage(&self) -> Result<Usage, Failure> {
         Usage::of(self.member.process.id())
-    }
-
-    fn check_time(&self, began: Instant, what: &str) -> Result<(), Failure> {
-        if began.elapsed() < TIMEOUT { Ok(()) } else { Err(self.failed(what)) }
     }
 
     fn failed(&self, what: &str) -> Failure {

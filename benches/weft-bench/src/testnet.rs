@@ -4,7 +4,7 @@ use std::{fs, path::Path, process::Stdio};
 
 use tokio::{
     task::spawn_blocking,
-    time::{Duration, Instant, sleep},
+    time::{Duration, Instant},
 };
 use weft_cli::{
     failure::Failure,
@@ -12,6 +12,7 @@ use weft_cli::{
 };
 use weft_client::host::NodeClient;
 use weft_core::{address::Address, epoch::PROTOCOL_GENESIS};
+use weft_testing::Wait;
 
 use crate::{
     cluster::{ClusterArgs, ClusterNode, Metrics, NodeSample, WORK_BITS},
@@ -199,18 +200,10 @@ impl Testnet {
     pub(super) async fn wait_for(
         &self,
         subject: &str,
-        mut is_done: impl AsyncFnMut() -> Result<bool, Failure>,
+        is_done: impl AsyncFnMut() -> Result<bool, Failure>,
     ) -> Result<(), Failure> {
-        let until = Instant::now() + STEP_TIME_MAX;
-        while !is_done().await? {
-            if Instant::now() > until {
-                return Err(
-                    self.failure(&format!("waited {} s for {subject}", STEP_TIME_MAX.as_secs()))
-                );
-            }
-            sleep(POLL_INTERVAL).await;
-        }
-        Ok(())
+        let late = self.failure(&format!("waited {} s for {subject}", STEP_TIME_MAX.as_secs()));
+        Wait::new(STEP_TIME_MAX, POLL_INTERVAL).try_until_async(late, is_done).await
     }
 
     /// Proposes and approves a change. Returns the time at which node 0 showed the last approval.

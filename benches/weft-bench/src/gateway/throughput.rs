@@ -31,6 +31,7 @@ use weft_cli::{
 };
 use weft_client::host::NodeClient;
 use weft_core::{epoch::PROTOCOL_RELEASED, params::Params};
+use weft_testing::Wait;
 
 use self::{audit::Audit, broker::Broker, finality::Finality};
 pub(crate) use self::{
@@ -149,15 +150,13 @@ async fn measure(
 
 /// Waits until the network has the protocol of new networks, so that readings can share bundles.
 async fn await_protocol(node: &NodeClient, patience: Duration) -> Result<(), Failure> {
-    let deadline = Instant::now() + patience;
-    while node.network().await?.config.protocol < PROTOCOL_RELEASED {
-        if Instant::now() > deadline {
-            let cause = format!("the node did not reach protocol {PROTOCOL_RELEASED}");
-            return Err(Failure::failed(cause).next("check its log, or raise --patience"));
-        }
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
-    Ok(())
+    let late = Failure::failed(format!("the node did not reach protocol {PROTOCOL_RELEASED}"))
+        .next("check its log, or raise --patience");
+    let wait = Wait::new(patience, Duration::from_millis(50));
+    wait.try_until_async(late, async || {
+        Ok(node.network().await?.config.protocol >= PROTOCOL_RELEASED)
+    })
+    .await
 }
 
 fn usage([gateway, node, own]: [u32; 3]) -> Result<[Usage; 3], Failure> {

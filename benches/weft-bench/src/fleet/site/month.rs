@@ -11,7 +11,7 @@ use std::{
     fs,
     path::Path,
     sync::{Arc, LazyLock},
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use serde_json::{Value, json};
@@ -23,6 +23,7 @@ use weft_market::{
     access::PrivateStore,
     store::{FjallStore, MemoryStore, Store, StoreError, Table, WriteBatch},
 };
+use weft_testing::Wait;
 
 use super::process::{POLL_INTERVAL, SiteProcess};
 use crate::{
@@ -202,13 +203,7 @@ async fn cpu_ms(site: &SiteProcess, sensor: u32) -> Result<f64, Failure> {
 
 /// Repeats the query until the index has the whole month.
 async fn await_month(site: &SiteProcess, sensor: u32, patience: Duration) -> Result<(), Failure> {
-    let until = Instant::now() + patience;
-    loop {
-        match query(site, sensor).await {
-            Err(_) if Instant::now() < until => sleep(POLL_INTERVAL).await,
-            result => return result,
-        }
-    }
+    Wait::new(patience, POLL_INTERVAL).retry_async(async || query(site, sensor).await).await
 }
 
 /// Gets the temperature per hour.

@@ -4,14 +4,13 @@ use std::{
     fs,
     net::SocketAddr,
     path::{Path, PathBuf},
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use serde_json::Value;
-use tokio::time::sleep;
 use weft_cli::{failure::Failure, ports::loopback};
 use weft_client::host::{Authorities, GatewayClient, NodeClient, SiteRequest};
-use weft_testing::ChildProcess;
+use weft_testing::{ChildProcess, Wait};
 
 use crate::process::{reserve_ports, spawn_command, weft};
 
@@ -64,14 +63,10 @@ impl SiteProcess {
     /// Asks the site to end, and waits for its end.
     pub(super) async fn stop(&mut self) -> Result<(), Failure> {
         self.child.terminate().map_err(Failure::failed)?;
-        let until = Instant::now() + REQUEST_TIME;
-        while self.child.ended().map_err(Failure::failed)?.is_none() {
-            if Instant::now() > until {
-                return Err(self.failure("the site does not stop"));
-            }
-            sleep(POLL_INTERVAL).await;
-        }
-        Ok(())
+        let late = self.failure("the site does not stop");
+        let child = &mut self.child;
+        let has_ended = async || child.ended().map(|end| end.is_some()).map_err(Failure::failed);
+        Wait::new(REQUEST_TIME, POLL_INTERVAL).try_until_async(late, has_ended).await
     }
 
     /// Starts a stopped site.
@@ -109,22 +104,16 @@ impl SiteProcess {
 
     /// Ends the proof interval, and waits until all acknowledged readings are certified.
     pub(super) async fn prove_all(&self, patience: Duration) -> Result<(), Failure> {
-        let until = Instant::now() + patience;
+        let wait = Wait::new(patience, POLL_INTERVAL);
         // A flush gives up after 30 s, which the first counts of many streams can exceed.
-        while let Err(failure) = self.call("POST", &["flush"], None).await {
-            if Instant::now() > until {
-                return Err(failure.next("lower --rate, or raise --patience"));
-            }
-            sleep(POLL_INTERVAL).await;
-        }
+        let flushed = wait.retry_async(async || self.call("POST", &["flush"], None).await).await;
+        flushed.map_err(|failure| failure.next("lower --rate, or raise --patience"))?;
         let newest = self.node.status().await?.finality.committed;
-        while self.node.status().await?.finality.certified < newest {
-            if Instant::now() > until {
-                return Err(self.failure(&format!("commit {newest} gets no certificate")));
-            }
-            sleep(POLL_INTERVAL).await;
-        }
-        Ok(())
+        let late = self.failure(&format!("commit {newest} gets no certificate"));
+        wait.try_until_async(late, async || {
+            Ok(self.node.status().await?.finality.certified >= newest)
+        })
+        .await
     }
 
     /// Calls a route below `/site/v1`.

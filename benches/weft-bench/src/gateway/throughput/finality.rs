@@ -16,6 +16,7 @@ use weft_benches::lock;
 use weft_cli::failure::Failure;
 use weft_client::host::{EventFilter, EventKinds, NodeClient, NodeEvent};
 use weft_core::{digest::TxId, epoch::Trust, genesis::Genesis, keys::HostVerifier, tx::Body};
+use weft_testing::Wait;
 
 /// One of this many bodies is in the sample.
 const SAMPLE_PERIOD: usize = 32;
@@ -91,15 +92,10 @@ impl<'a> Finality<'a> {
 
     /// Waits until the first body is provable, which registers the account of the gateway.
     pub(super) async fn wait_for_registration(&self, patience: Duration) -> Result<(), Failure> {
-        let deadline = Instant::now() + patience;
-        while lock(&self.bodies).is_empty() {
-            if Instant::now() > deadline {
-                let cause = format!("the gateway did not register in {} s", patience.as_secs());
-                return Err(Failure::failed(cause).next("check its log, or raise --patience"));
-            }
-            sleep(POLL_INTERVAL).await;
-        }
-        Ok(())
+        let cause = format!("the gateway did not register in {} s", patience.as_secs());
+        let late = Failure::failed(cause).next("check its log, or raise --patience");
+        let wait = Wait::new(patience, POLL_INTERVAL);
+        wait.try_until_async(late, async || Ok(!lock(&self.bodies).is_empty())).await
     }
 
     /// Waits until no body has become provable for [`QUIET_TIME`], or until `deadline`.
