@@ -4,10 +4,11 @@ use std::{
     io::{BufRead as _, BufReader, Write as _},
     net::TcpStream,
     path::Path,
-    process::{Child, Command, Stdio},
+    process::{Command, Stdio},
 };
 
 use serde_json::Value;
+use weft_testing::ChildProcess;
 
 use crate::support::{Ended, Nodes, Process, base_port, ended, http, run};
 
@@ -27,15 +28,6 @@ fn reading(dir: &Path, stream: &str, url: &str) -> String {
     line["text"].as_str().or(line["data"].as_str()).unwrap().to_owned()
 }
 
-struct Killed(Child);
-
-impl Drop for Killed {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
-
 #[test]
 #[ignore = "needs the clients of mosquitto, curl and coap-client-notls"]
 fn standard_clients_post_and_receive_receipts() {
@@ -50,15 +42,15 @@ fn standard_clients_post_and_receive_receipts() {
 
     // Expects three receipts, one per stage. The subscription must be active before the first
     // reading; stdbuf makes mosquitto_sub print that line immediately.
-    let mut child = Command::new("stdbuf")
+    let mut command = Command::new("stdbuf");
+    command
         .args(["-oL", "mosquitto_sub"])
         .args(login)
         .args(["-t", "dn/thermo-1/rcpt", "-C", "3", "-W", "60", "-d"])
-        .stdout(Stdio::piped())
-        .spawn()
-        .unwrap();
-    let mut lines = BufReader::new(child.stdout.take().unwrap()).lines();
-    let _child = Killed(child);
+        .stdout(Stdio::piped());
+    let mut subscriber = ChildProcess::spawn(&mut command, &dir.path().join("sub.log")).unwrap();
+    let (_, output) = subscriber.take_pipes();
+    let mut lines = BufReader::new(output.unwrap()).lines();
     lines.by_ref().map_while(Result::ok).find(|line| line.contains("SUBACK")).unwrap();
     let publish = |version: &str, more: &[&str]| {
         let args = [&login[..], &["-V", version, "-q", "1"], more].concat();

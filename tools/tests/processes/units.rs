@@ -1,13 +1,8 @@
 //! Tests of the systemd units: their commands start with the environment that they set.
 
-use std::{
-    fs,
-    io::{BufRead as _, BufReader},
-    path::Path,
-    process::Stdio,
-};
+use std::{fs, path::Path};
 
-use crate::support::{base_port, run, weft};
+use crate::support::{Process, base_port, run, weft};
 
 /// Runs `ExecStart` of a unit with its environment until it is ready. All folders are below `dir`.
 fn becomes_ready(dir: &Path, name: &str, flags: &[&str], first_word: &str) {
@@ -29,11 +24,7 @@ fn becomes_ready(dir: &Path, name: &str, flags: &[&str], first_word: &str) {
         let (key, value) = setting.split_once('=').unwrap();
         started.env(key, value);
     }
-    let mut child = started.stdout(Stdio::piped()).spawn().unwrap();
-    let mut line = String::new();
-    BufReader::new(child.stdout.take().unwrap()).read_line(&mut line).unwrap();
-    child.kill().unwrap();
-    child.wait().unwrap();
+    let line = Process::spawn(dir, name, started).line();
     assert!(line.starts_with(first_word), "{name}: {line:?}");
 }
 

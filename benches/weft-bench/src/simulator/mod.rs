@@ -15,6 +15,7 @@ use std::{
 
 use serde::Deserialize;
 use weft_cli::{failure::Failure, program};
+use weft_testing::ChildProcess;
 
 use crate::usage::memory_bytes;
 
@@ -107,19 +108,21 @@ impl Simulation {
         fs::create_dir_all(&self.dir)?;
         let scenario = self.dir.join("scenario.toml");
         fs::write(&scenario, self.scenario)?;
-        let log = File::create(self.dir.join("log"))?;
+        let log = self.dir.join("log");
+        // Both outputs append to the emptied log, so that neither overwrites the other.
+        File::create(&log)?;
+        let output = File::options().append(true).open(&log)?;
         let mut command = Command::new(program::find(SIMULATOR));
         command.arg("run").arg(scenario).args(args);
         command.args(self.settings.iter().map(|setting| format!("--set={setting}")));
-        let mut child =
-            command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log).spawn()?;
+        let mut child = ChildProcess::spawn(command.stdin(Stdio::null()).stdout(output), &log)?;
         loop {
-            if let Some(status) = child.try_wait()? {
+            if let Some(status) = child.ended()? {
                 return Ok(Some(status));
             }
             if memory_bytes(child.id()).is_ok_and(|bytes| bytes > memory_max) {
-                child.kill()?;
-                return child.wait().map(|_| None);
+                child.end();
+                return Ok(None);
             }
             thread::sleep(POLL_INTERVAL);
         }
