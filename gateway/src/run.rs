@@ -7,7 +7,7 @@ mod shared;
 
 use std::{net::SocketAddr, sync::Arc, thread, time::Duration};
 
-use futures_util::future::BoxFuture;
+use futures_util::{FutureExt as _, future::BoxFuture};
 use tokio::{runtime::Handle, sync::watch, task::JoinSet};
 use weft_client::host::{Attach, ClientError, NodeClient};
 use weft_core::{address::Address, keys::Sign};
@@ -190,11 +190,11 @@ impl Gateway {
         let problems = ingest.problems.clone();
         let keep = config.queue.fleet_keep.span();
         let private = PrivateService::new(account, ledger, ingest, metrics, keep);
-        listeners.spawn(private.run(epcis.clone(), current.clone(), stopping.clone()));
+        listeners.spawn(private.run(epcis.clone(), current.clone(), stopping.clone()).boxed());
         if host.opens_private {
-            listeners.spawn(maintain_index(engine.chunks.clone(), stopping.clone()));
+            listeners.spawn(maintain_index(engine.chunks.clone(), stopping.clone()).boxed());
         }
-        listeners.spawn(epcis.run(stopping));
+        listeners.spawn(epcis.run(stopping).boxed());
         let engine = spawn_queue_thread(move |runtime| engine.run(incoming, runtime))?;
         let watcher = tokio::spawn(async move {
             tokio::join!(

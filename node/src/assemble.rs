@@ -11,6 +11,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use futures_util::FutureExt as _;
 use tokio::{
     runtime::Handle,
     sync::{Semaphore, mpsc, watch},
@@ -229,20 +230,21 @@ impl Components {
         self.handle.router.get_or_init(|| Arc::downgrade(&router));
         self.handle.api.get_or_init(|| Arc::downgrade(&api));
         let server = self.api.serve(router, connections, stopping.clone());
+        let first_upgrade = api::tasks::first_upgrade::run(api.clone(), self.key);
         let watched = Supervisor {
             stopping,
             cause,
-            server: tokio::spawn(server),
-            reattach: tokio::spawn(api::tasks::reattach::run(api.clone(), due)),
-            first_upgrade: tokio::spawn(api::tasks::first_upgrade::run(api.clone(), self.key)),
-            retention: tokio::spawn(retention::run(api)),
+            server: tokio::spawn(server.boxed()),
+            reattach: tokio::spawn(api::tasks::reattach::run(api.clone(), due).boxed()),
+            first_upgrade: tokio::spawn(first_upgrade.boxed()),
+            retention: tokio::spawn(retention::run(api).boxed()),
             machine_ended,
             ingest_ended,
             indexers_ended,
             stop_ingest,
             queue,
         };
-        Ok((tokio::spawn(watched.supervise(net, feed)), submitter))
+        Ok((tokio::spawn(watched.supervise(net, feed).boxed()), submitter))
     }
 
     fn connections(&self) -> ConnectionLimits {

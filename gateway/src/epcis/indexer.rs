@@ -9,6 +9,7 @@ use std::{
     time::Duration,
 };
 
+use futures_util::FutureExt as _;
 use tokio::{task::JoinSet, time::sleep};
 use weft_core::{device::AccountRef, tx::StreamName};
 use weft_sealed::access::{LocalChunk, PrivateStream};
@@ -44,8 +45,8 @@ impl Indexer {
         lock(&self.tasks).entry(stream.clone()).or_insert_with(|| {
             let private = PrivateStream { device: self.device, name: stream.clone() };
             let mut tasks = JoinSet::new();
-            tasks.spawn(index(self.prover(stream), private));
-            tasks.spawn(retry_proofs(self.prover(stream)));
+            tasks.spawn(index(self.prover(stream), private).boxed());
+            tasks.spawn(retry_proofs(self.prover(stream)).boxed());
             tasks
         });
     }

@@ -6,6 +6,7 @@ use std::{
     time::Duration,
 };
 
+use futures_util::FutureExt as _;
 use tokio::{
     net::{TcpListener, UdpSocket},
     sync::{mpsc, watch},
@@ -225,19 +226,20 @@ impl Shared {
         let for_http = ConnectionLimits::new(slots, config.http.connections_per_client, DRAIN_TIME);
         let (mqtt, listener) = bind("MQTT", config.mqtt.listen)?;
         let handler = self.mqtt.clone();
-        listeners.spawn(listen(listener, None, handler, for_mqtt.clone(), stop.clone()));
+        listeners.spawn(listen(listener, None, handler, for_mqtt.clone(), stop.clone()).boxed());
         let (http_at, listener) = bind("HTTP", config.http.listen)?;
-        listeners.spawn(listen(listener, None, http.clone(), for_http.clone(), stop.clone()));
+        let plain = listen(listener, None, http.clone(), for_http.clone(), stop.clone());
+        listeners.spawn(plain.boxed());
         let mut mqtts = None;
         let mut https = None;
         if let Some(tls) = tls {
             let (at, listener) = bind("MQTT over TLS", config.mqtt.tls_listen)?;
             let handler = self.mqtt.clone();
             let stop_too = stop.clone();
-            listeners.spawn(listen(listener, Some(tls.mqtt), handler, for_mqtt, stop_too));
+            listeners.spawn(listen(listener, Some(tls.mqtt), handler, for_mqtt, stop_too).boxed());
             mqtts = Some(at);
             let (at, listener) = bind("HTTPS", config.http.tls_listen)?;
-            listeners.spawn(listen(listener, Some(tls.http), http, for_http, stop.clone()));
+            listeners.spawn(listen(listener, Some(tls.http), http, for_http, stop.clone()).boxed());
             https = Some(at);
         }
         let address = config.coap.listen;
@@ -251,8 +253,8 @@ impl Shared {
             self.clock.clone(),
             host.rules(),
         );
-        listeners.spawn(coap::serve(socket, server, most, stop.clone()));
-        listeners.spawn(self.control.commands.clone().run(stop.clone()));
+        listeners.spawn(coap::serve(socket, server, most, stop.clone()).boxed());
+        listeners.spawn(self.control.commands.clone().run(stop.clone()).boxed());
         let run_file = self.management.announce(http_at);
         let mut stop = stop.clone();
         listeners.spawn(async move {

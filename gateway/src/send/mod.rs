@@ -24,6 +24,7 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
 use tokio::sync::{Notify, watch};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
@@ -101,8 +102,8 @@ impl Sender {
         let reported = self.reported.clone();
         let pipeline = Arc::new(self.open().await);
         let mut tasks = JoinSet::new();
-        tasks.spawn(pipeline.outcomes().follow(pipeline.node()));
-        tasks.spawn(pipeline.clone().watch_network());
+        tasks.spawn(pipeline.outcomes().follow(pipeline.node()).boxed());
+        tasks.spawn(pipeline.clone().watch_network().boxed());
         if let Err(error) = pipeline.resume(&mut tasks).await {
             tracing::error!(%error, "cannot read the bodies in flight; nothing is sent");
             return std::future::pending().await;
@@ -111,9 +112,9 @@ impl Sender {
         let _ = timeout(REPORTS_PATIENCE, reported.await_derived(0)).await;
         // Before the first batch, so that a backlog leaves in bundles.
         let has_protocol = pipeline.follow_protocol().await;
-        tasks.spawn(pipeline.clone().await_protocol(has_protocol));
-        tasks.spawn(pipeline.clone().release_held());
-        tasks.spawn(pipeline.clone().resume_refused());
+        tasks.spawn(pipeline.clone().await_protocol(has_protocol).boxed());
+        tasks.spawn(pipeline.clone().release_held().boxed());
+        tasks.spawn(pipeline.clone().resume_refused().boxed());
         let mut pause = BEAT;
         loop {
             tokio::select! {

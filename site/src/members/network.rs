@@ -6,6 +6,7 @@ use std::{
     time::Duration,
 };
 
+use futures_util::FutureExt as _;
 use tokio::{
     sync::{Mutex, watch},
     task::JoinSet,
@@ -86,9 +87,9 @@ impl Network {
     /// Starts to answer and to call members. The drop of the result ends that.
     pub(crate) fn start(self: &Arc<Self>, listener: AlpnListener) -> JoinSet<()> {
         let mut tasks = JoinSet::new();
-        tasks.spawn(exchange::serve(self.clone(), listener));
-        tasks.spawn(contacts::run(self.clone()));
-        tasks.spawn(self.clone().refresh());
+        tasks.spawn(exchange::serve(self.clone(), listener).boxed());
+        tasks.spawn(contacts::run(self.clone()).boxed());
+        tasks.spawn(self.clone().refresh().boxed());
         tasks
     }
 

@@ -17,6 +17,7 @@ use std::{
 };
 
 use axum::http::HeaderMap;
+use futures_util::FutureExt as _;
 use tokio::{sync::broadcast, task::spawn_blocking, time::sleep};
 use weft_client::host::{
     Attach, NodeClient, Obstacle, Poster,
@@ -114,7 +115,7 @@ impl Purchases {
             Self { config, token, key, key_problem, api, reader, running, beginning, stop };
         let purchases = Arc::new(purchases);
         if purchases.buys() {
-            tokio::spawn(purchases.clone().watch_key());
+            tokio::spawn(purchases.clone().watch_key().boxed());
         }
         Ok(purchases)
     }
@@ -195,7 +196,7 @@ impl Purchases {
         let (buying, key) = self.begin(offer).await?;
         let (sender, receiver) = broadcast::channel(BEHIND_MAX);
         lock(&self.running).insert(offer, sender.clone());
-        tokio::spawn(self.clone().run(offer, buying, key, sender));
+        tokio::spawn(self.clone().run(offer, buying, key, sender).boxed());
         Ok(receiver)
     }
 
