@@ -23,6 +23,7 @@ use std::{
     sync::Arc,
 };
 
+use futures_util::future::BoxFuture;
 use tokio::time::sleep;
 use weft_client::host::{Attach, NodeClient, Poster};
 use weft_core::{
@@ -299,38 +300,44 @@ impl Account {
     }
 
     /// Reports the bodies left open, and lets `poster` continue after the stored sequence number.
-    pub(crate) async fn prepare(&mut self, poster: &Poster) -> Result<(), Error> {
-        let node = poster.node();
-        if self.place == Place::Login {
-            self.site = crate::site::key::signer(poster.genesis()).await?;
-        } else if self.place == Place::Folder && once::id().is_some() {
-            // Only the site knows the payments whose ids a restore has lost.
-            let own = self.key.public_key();
-            self.site = crate::site::key::signer_of_file(&self.stem, own, poster.genesis()).await?;
-            if self.site.is_some() {
-                (self.place, self.counts) = (Place::Site, None);
+    pub(crate) fn prepare<'a>(
+        &'a mut self,
+        poster: &'a Poster,
+    ) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move {
+            let node = poster.node();
+            if self.place == Place::Login {
+                self.site = crate::site::key::signer(poster.genesis()).await?;
+            } else if self.place == Place::Folder && once::id().is_some() {
+                // Only the site knows the payments whose ids a restore has lost.
+                let own = self.key.public_key();
+                self.site =
+                    crate::site::key::signer_of_file(&self.stem, own, poster.genesis()).await?;
+                if self.site.is_some() {
+                    (self.place, self.counts) = (Place::Site, None);
+                }
             }
-        }
-        if let Some(journal) = self.journal(poster) {
-            journal.report(node, self.notes, true).await;
-            match &self.site {
-                Some(site) => journal.hand_over(&**site).await?,
-                None if self.is_of_site() => journal.forget_abandoned(node).await?,
-                None => {}
+            if let Some(journal) = self.journal(poster) {
+                journal.report(node, self.notes, true).await;
+                match &self.site {
+                    Some(site) => journal.hand_over(&**site).await?,
+                    None if self.is_of_site() => journal.forget_abandoned(node).await?,
+                    None => {}
+                }
             }
-        }
-        self.recall(poster).await?;
-        let counted = self.stored_next(poster.genesis());
-        // A node that has the key and expects sequence 0 has seen the refusal of the registration.
-        let is_refused = counted.is_some()
-            && poster.next_sequence().await.registers()
-            && node.account(&poster.address()).await?.registered;
-        poster.count_from(Sequence(counted.filter(|_| !is_refused).unwrap_or(0))).await;
-        if poster.next_sequence().await.registers() {
-            self.notes
-                .progress("the first transaction registers the account (once, a few seconds)");
-        }
-        Ok(())
+            self.recall(poster).await?;
+            let counted = self.stored_next(poster.genesis());
+            // A node that has the key and expects sequence 0 has seen the registration refused.
+            let is_refused = counted.is_some()
+                && poster.next_sequence().await.registers()
+                && node.account(&poster.address()).await?.registered;
+            poster.count_from(Sequence(counted.filter(|_| !is_refused).unwrap_or(0))).await;
+            if poster.next_sequence().await.registers() {
+                self.notes
+                    .progress("the first transaction registers the account (once, a few seconds)");
+            }
+            Ok(())
+        })
     }
 
     pub(crate) fn is_of_site(&self) -> bool {

@@ -6,6 +6,7 @@
 
 use std::{collections::BTreeMap, sync::Arc, vec};
 
+use futures_util::future::BoxFuture;
 use weft_client::host::{
     FinalReading, StreamFilter, StreamSummary, TimeQuery,
     time_text::{self, TimeZone},
@@ -55,11 +56,15 @@ impl MergedQuery {
     }
 
     /// As [`Self::open`]. Without `positions`, the rows of a site lack their ledger positions.
-    pub(super) async fn open_with(
+    pub(super) fn open_with(
         query: &Query,
         positions: bool,
         notes: Notes,
-    ) -> Result<Self, Error> {
+    ) -> BoxFuture<'_, Result<Self, Error>> {
+        Box::pin(Self::find_streams(query, positions, notes))
+    }
+
+    async fn find_streams(query: &Query, positions: bool, notes: Notes) -> Result<Self, Error> {
         let filter = query.selector.pattern(query.is_forced_pattern, notes).await;
         // The site would read the name of a stream such as `a/*` as a pattern.
         let is_misread = filter.is_none() && wildcard_filter(query.stream.as_str()).is_some();

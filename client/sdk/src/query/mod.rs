@@ -187,16 +187,20 @@ impl Query {
     }
 
     /// The next page, with its proofs checked. The page can have readings of other series.
-    async fn checked_page(&mut self, notes: Notes) -> Result<TimePage, Error> {
-        if self.prover.is_some() && self.selection.last.is_some() && !self.filter.is_all() {
-            return self.search(notes).await;
-        }
-        let Some(mut prover) = self.prover.take() else {
-            return Ok(self.fetch_page(&self.filter.clone(), notes).await?.0);
-        };
-        let page = Box::pin(self.proven_page(&mut prover, notes)).await;
-        self.prover = Some(prover);
-        page
+    ///
+    /// The future has a stated type, because a page can start a search, which fetches pages.
+    fn checked_page(&mut self, notes: Notes) -> PageFuture<'_> {
+        Box::pin(async move {
+            if self.prover.is_some() && self.selection.last.is_some() && !self.filter.is_all() {
+                return self.search(notes).await;
+            }
+            let Some(mut prover) = self.prover.take() else {
+                return Ok(self.fetch_page(&self.filter.clone(), notes).await?.0);
+            };
+            let page = Box::pin(self.proven_page(&mut prover, notes)).await;
+            self.prover = Some(prover);
+            page
+        })
     }
 
     /// The one account whose readings the name selects now.
@@ -417,13 +421,7 @@ impl Query {
     }
 
     /// Reads the range without the filter, and returns the newest selected readings as one page.
-    ///
-    /// The future has a stated type, because the search fetches pages, which can start a search.
-    fn search(&mut self, notes: Notes) -> PageFuture<'_> {
-        Box::pin(self.search_range(notes))
-    }
-
-    async fn search_range(&mut self, notes: Notes) -> Result<TimePage, Error> {
+    async fn search(&mut self, notes: Notes) -> Result<TimePage, Error> {
         let last = self.selection.last;
         let window = last.filter(|_| self.filter.per_series).map(|last| last.max(SEARCHED_MAX));
         let mut whole = Self { filter: SeriesFilter::default(), ..self.clone() };

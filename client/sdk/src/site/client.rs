@@ -4,6 +4,7 @@
 
 use std::{path::Path, thread, time::Duration};
 
+use futures_util::future::BoxFuture;
 use serde::{Serialize, de::DeserializeOwned};
 use tokio::time::{sleep, timeout};
 use weft_client::host::{ClientError, GatewayClient, SiteAnswer, SiteRequest};
@@ -217,8 +218,16 @@ impl SiteClient {
         body: Option<Vec<u8>>,
     ) -> Result<T, Error> {
         let request = SiteRequest { method, path, query, body, timeout: Some(REQUEST_TIME) };
-        let bytes = self.send(request).await?.bytes().await.map_err(|error| self.failure(error))?;
+        let bytes = self.fetch(request).await?;
         serde_json::from_slice(&bytes).map_err(|error| self.not_a_site(error))
+    }
+
+    /// Returns the body of the answer. Not generic and boxed, so that it is compiled only once.
+    fn fetch<'a>(&'a self, request: SiteRequest<'a>) -> BoxFuture<'a, Result<Vec<u8>, Error>> {
+        Box::pin(async move {
+            let answer = self.send(request).await?;
+            answer.bytes().await.map(Vec::from).map_err(|error| self.failure(error))
+        })
     }
 
     async fn send(&self, request: SiteRequest<'_>) -> Result<SiteAnswer, Error> {
