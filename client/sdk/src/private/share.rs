@@ -3,13 +3,19 @@
 //! `shares.toml` beside the default key keeps the last share of each device name. A share is no
 //! secret: its Grant works only with the key of the receiver.
 
-use std::{collections::BTreeMap, fmt, fs, path::PathBuf, str::FromStr};
+use std::{collections::BTreeMap, fmt, str::FromStr};
 
 use serde::{Deserialize, Serialize};
 use weft_client::host::FixedPeer;
-use weft_text::{files::replace_private_file, ids::ShortId};
+use weft_text::{files::SettingsFile, ids::ShortId};
 
-use crate::{Error, account::default_key_file, argument::SHARE};
+use crate::Error;
+
+const FILE: SettingsFile =
+    SettingsFile { name: "shares", remedy: "remove the file, and pass the share again" };
+
+/// Content of `shares.toml`, by device name.
+type SavedShares = BTreeMap<String, SavedShare>;
 
 /// The way to a private stream, written `[GRANT@]ID@HOST:PORT`. It is no secret.
 #[derive(Clone, Debug)]
@@ -69,33 +75,14 @@ impl fmt::Display for Share {
 
 impl SavedShare {
     pub(super) fn find(name: &str) -> Result<Option<Self>, Error> {
-        Ok(load()?.remove(name))
+        Ok(FILE.load::<SavedShares>()?.remove(name))
     }
 
     pub(super) fn save(self, name: &str) -> Result<(), Error> {
-        let mut shares = load()?;
-        let file = file()?;
-        shares.insert(name.to_owned(), self);
-        file.parent().map(fs::create_dir_all).transpose().map_err(Error::failed)?;
-        Ok(replace_private_file(&file, &toml::to_string(&shares).map_err(Error::failed)?)?)
-    }
-}
-
-fn file() -> Result<PathBuf, Error> {
-    Ok(default_key_file()?.with_file_name("shares.toml"))
-}
-
-/// A user without a home folder has no shares.
-fn load() -> Result<BTreeMap<String, SavedShare>, Error> {
-    let Ok(file) = file() else { return Ok(BTreeMap::new()) };
-    let unreadable = |error: &dyn fmt::Display| {
-        Error::usage(format!("cannot read {}: {error}", file.display()))
-            .next(format!("remove the file, and pass {SHARE} again"))
-    };
-    match weft_durable::read_text(&file) {
-        Ok(text) => toml::from_str(&text).map_err(|error| unreadable(&error)),
-        Err(_) if !file.exists() => Ok(BTreeMap::new()),
-        Err(error) => Err(unreadable(&error)),
+        FILE.update(|shares: &mut SavedShares| {
+            shares.insert(name.to_owned(), self);
+            Ok(())
+        })
     }
 }
 
@@ -106,7 +93,7 @@ mod tests {
     #[test]
     fn the_sample_of_version_1_is_read() {
         let text = include_str!("../../../../testing/compat/files/shares.toml");
-        let shares: BTreeMap<String, SavedShare> = toml::from_str(text).unwrap();
+        let shares: SavedShares = toml::from_str(text).unwrap();
         let SavedShare { device, grant, gateway } = &shares["van-4"];
         assert!(
             device.starts_with("tweft16q2wn") && grant.as_ref().unwrap().starts_with("6c338290")
