@@ -50,7 +50,7 @@ pub fn of_stopped(folder: &Folder) -> Result<Vec<String>, Error> {
 }
 
 /// The warning about a queue that refuses readings, or fills up.
-pub(crate) fn of_queue(site: &Site) -> Option<String> {
+pub(crate) fn queue_warning(site: &Site) -> Option<String> {
     let queue = &site.parts().ok()?.queue;
     let waiting = queue.waiting();
     let filling = (waiting >= FILLING_MESSAGES).then(|| {
@@ -63,7 +63,7 @@ pub(crate) fn of_queue(site: &Site) -> Option<String> {
 }
 
 /// The devices whose readings were lately refused, or got another time.
-pub(crate) fn of_devices(site: &Site) -> Vec<DeviceProblem> {
+pub(crate) fn device_problems(site: &Site) -> Vec<DeviceProblem> {
     let mut problems = site.parts().map(|it| it.queue.device_problems()).unwrap_or_default();
     if let further @ 1.. = problems.len().saturating_sub(DEVICE_PROBLEMS_MAX) {
         problems.truncate(DEVICE_PROBLEMS_MAX);
@@ -81,7 +81,7 @@ pub(crate) fn of_devices(site: &Site) -> Vec<DeviceProblem> {
 }
 
 /// The warnings after a restore. They explain a standstill, so they precede all others.
-pub(crate) async fn of_restore(site: &Site) -> Vec<String> {
+pub(crate) async fn restore_warnings(site: &Site) -> Vec<String> {
     let invited = site.members.roster().link_names().join(", ");
     let mut warnings = Vec::new();
     if crate::restore::awaits_partners(site) {
@@ -104,7 +104,7 @@ pub(crate) async fn of_restore(site: &Site) -> Vec<String> {
 }
 
 /// The warning about an owner's key that the ledger has replaced, as after an older backup.
-pub(crate) async fn of_owner_key(site: &Site) -> Option<String> {
+pub(crate) async fn owner_key_warning(site: &Site) -> Option<String> {
     let key = weft_keys::open(&site.plan.owner_key).ok()?.public_key().id();
     let obstacle = site.node_client().obstacle(&site.owner, key).await.ok()??;
     // An open renewal installs the key by itself.
@@ -117,7 +117,7 @@ pub(crate) async fn of_owner_key(site: &Site) -> Option<String> {
 }
 
 /// The warnings about disk, backup, partners and committee. A demo has none.
-pub(crate) async fn of_running(site: &Site) -> Result<Vec<String>, Error> {
+pub(crate) async fn running_warnings(site: &Site) -> Result<Vec<String>, Error> {
     let Ok(settings) = site.settings() else { return Ok(Vec::new()) };
     let folder = &site.plan.folder;
     let mut warnings = Vec::from_iter(disk(folder));

@@ -150,9 +150,9 @@ async fn keep_time(site: &Site) -> Infallible {
                 continue;
             }
         }
-        let queue_problem = warnings::of_queue(site);
+        let queue_problem = warnings::queue_warning(site);
         site.alarms.state().handle_tick(now(), queue_problem);
-        let device_problems = warnings::of_devices(site);
+        let device_problems = warnings::device_problems(site);
         site.alarms.state().handle_devices(now(), device_problems);
         let has_second = site.history.second().is_some() || site.history.is_rejoining();
         site.alarms.state().handle_history(now(), has_second);

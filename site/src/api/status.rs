@@ -17,7 +17,9 @@ use crate::{
     reach::{self, ReachReport},
     sales,
     site::{Role, Site, stalled_since},
-    warnings::{of_devices, of_owner_key, of_queue, of_restore, of_running},
+    warnings::{
+        device_problems, owner_key_warning, queue_warning, restore_warnings, running_warnings,
+    },
 };
 
 pub(super) async fn show(State(site): State<Arc<Site>>) -> Answer<SiteStatus> {
@@ -51,8 +53,8 @@ pub(crate) async fn of(site: &Site) -> Result<SiteStatus, Error> {
     // A second history explains a standstill, and needs another step.
     let mut warnings = Vec::from_iter(site.history.warning());
     let unexplained = stalled_since.filter(|_| site.history.require_one().is_ok());
-    warnings.extend(of_queue(site));
-    warnings.extend(of_restore(site).await);
+    warnings.extend(queue_warning(site));
+    warnings.extend(restore_warnings(site).await);
     warnings.extend(unexplained.map(|since| {
         format!(
             "the ledger stands still since {}: readings are stored, but not proved or shared; \
@@ -60,13 +62,13 @@ pub(crate) async fn of(site: &Site) -> Result<SiteStatus, Error> {
             date(since)
         )
     }));
-    warnings.extend(of_devices(site).into_iter().map(|problem| problem.text));
-    warnings.extend(of_owner_key(site).await);
+    warnings.extend(device_problems(site).into_iter().map(|problem| problem.text));
+    warnings.extend(owner_key_warning(site).await);
     warnings.extend(site.renewal.warning());
     warnings.extend(site.sales.warnings());
     warnings.extend(site.credits.warning());
     warnings.extend(site.alarms.warnings());
-    warnings.extend(of_running(site).await?);
+    warnings.extend(running_warnings(site).await?);
     warnings.extend(site.counter.warning());
     warnings.extend(site.stamps.warning());
     for (name, partner) in site.access.get().partners.iter().filter(|(_, it)| !it.is_paid) {
