@@ -55,7 +55,7 @@ fn each_change_has_one_entry_without_its_secret_also_while_the_site_is_stopped()
 
 #[test]
 #[ignore = "long"]
-fn notes_are_proved_stay_with_their_claim_and_match_no_wildcard() {
+fn notes_are_proved_belong_to_one_device_and_match_no_wildcard() {
     let site = TestSite::start("");
     let sensor = site.add_sensor("journal");
     site.publish(&sensor, "-18");
@@ -92,8 +92,8 @@ fn notes_are_proved_stay_with_their_claim_and_match_no_wildcard() {
         }
     }
 
-    // A successor takes over the claim, and with it the readings and the notes.
     site.run("device remove journal").ok();
     site.add_sensor("journal");
-    assert_eq!(entries(&site, "journal --kind note").len(), 1);
+    assert_eq!(entries(&site, "journal --kind note").len(), 0);
+    assert_eq!(entries(&site, "--kind note").len(), 1);
 }
