@@ -201,7 +201,7 @@ async fn dispatch(
             request.extensions_mut().insert(GatewayRoutes(front.gateway.clone()));
             Ok(call(front.api.clone(), request).await)
         }
-        Part::Node if serves_node && !has_gateway_token(&request) => {
+        Part::Node if serves_node && !is_gateway_query(&request) => {
             if login.is_some() {
                 replace_token(&mut request, &site.node_token)?;
             }
@@ -281,6 +281,11 @@ fn part_of(path: &str) -> Part {
         "" | "v1" | "query" | "explorer" | "market" | "openapi.json" | "readyz" => Part::Node,
         _ => Part::Gateway,
     }
+}
+
+/// The gateway has only these two routes of the node. On the others, the node refuses its tokens.
+fn is_gateway_query(request: &Request) -> bool {
+    matches!(request.uri().path(), "/query" | "/v1/series") && has_gateway_token(request)
 }
 
 pub(crate) fn bearer_token(headers: &HeaderMap) -> Option<&str> {
