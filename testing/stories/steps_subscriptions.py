@@ -26,7 +26,7 @@ LATE_AND_REPEATED = (-10 * MINUTE, -20 * MINUTE, -10 * MINUTE)
 
 
 @step("sales", 1.5)
-def subscribe(story: Story) -> None:
+def buy_subscription(story: Story) -> None:
     """The visitor subscribes from an hour ago on, and pays for exactly the readings since then."""
     world = story.world
     seller = story.pick_site([it for it in confirmed(story) if not it.is_on_island])

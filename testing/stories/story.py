@@ -52,6 +52,9 @@ def step(theme: str, weight: float) -> Callable[[Callable[[Story], None]], Calla
     """Adds a function to the steps of all stories."""
 
     def register(act: Callable[[Story], None]) -> Callable[[Story], None]:
+        if act.__name__ in STEPS:
+            message = f"two steps have the name {act.__name__}; rename one"
+            raise ValueError(message)
         STEPS[act.__name__] = Step(act, theme, weight)
         return act
 

@@ -2,4 +2,4 @@
 add_device site=acme device=truck kind=private
 send site=acme device=truck stream=air degrees=-18 form=http
 sell site=acme device=truck by=acme
-subscribe site=acme device=truck
+buy_subscription site=acme device=truck
