@@ -40,8 +40,8 @@ fn sites_with_a_share_rest_and_a_client_of_the_member_gets_the_present_time() {
     let acme = TestSite::start("--name acme");
     let carrier = acme.add_partner("carrier", "");
     let freezer = acme.add_sensor("freezer");
-    acme.publish(&freezer, "-18.5");
     acme.run("share freezer --with carrier").ok();
+    acme.publish(&freezer, "-18.5");
     acme.flush();
     carrier.await_output("read acme/freezer/temp", "-18.5");
 

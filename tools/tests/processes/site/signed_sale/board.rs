@@ -38,8 +38,9 @@ impl Board {
     }
 
     /// The address of the key, which the board has made and the site has never seen.
-    pub(super) fn address(&self) -> String {
-        run(self.folder.path(), &["address", "--key", "seed"]).ok().trim().to_owned()
+    pub(super) fn address(&self, site: &TestSite) -> String {
+        let seed = self.folder.path().join("seed");
+        site.run(&format!("address --key {}", seed.display())).ok().trim().to_owned()
     }
 
     /// Records `count` readings, evenly over `times_s`, and delivers them.

@@ -84,7 +84,7 @@ fn a_stranger_buys_one_day_with_the_signatures_of_a_private_sensor() {
     let mut board = Board::new(&site, &device);
     board.measure(count, today_s - 3 * DAY_S..today_s);
     assert!(board.power_cuts >= count / 6, "only {} power cuts", board.power_cuts);
-    let sensor = &board.address();
+    let sensor = &board.address(&site);
     site.flush();
     assert_eq!(site.value("device show attic")["sensor"], **sensor);
 
