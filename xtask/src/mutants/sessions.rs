@@ -183,7 +183,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         invariant: "other readings under a held number are bought",
         package: "market",
         function: "HeldSearch::numbering",
-        change: Swap("if is_same", "if is_same || true"),
+        change: Swap("Ok(Numbering::Other);", "Ok(Numbering::Same(stock.end));"),
         tests: PURCHASES,
     },
     Mutant {
