@@ -195,7 +195,7 @@ fn withdraw_at_once(customer: &Stranger, channel: &str, node: &str) {
 }
 
 fn buy_day(stranger: &Stranger, buy: &str, sensor: &str, expected: &[(u64, String)]) {
-    let own = stranger.user.value("address")["address"].take();
+    let own = stranger.user.value(&format!("address {}", stranger.shop))["address"].take();
     let other = format!("{buy} --sensor-signature {}", own.as_str().unwrap());
     stranger.run(&other).fails(4, &[&format!("{sensor} instead of"), "nothing was locked"]);
 
