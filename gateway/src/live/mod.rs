@@ -118,7 +118,7 @@ pub struct LiveQuery {
     pub per_series: bool,
     /// Tags and fields.
     pub selector: Selector,
-    /// Whether the readings that are not proved yet are left out.
+    /// Whether the readings that still wait for their proof are left out.
     pub proved_only: bool,
     /// More rows are an error. With 0, only the limit of memory applies.
     pub rows_max: usize,

@@ -49,7 +49,7 @@ impl SharedCopies {
         // A long history needs several turns, so that other reads get theirs.
         loop {
             let scope = scope.clone();
-            let query = query.clone();
+            let query = with_unproved(query);
             let turn = self.scan(move |copies, scanner| match copies.segments(scanner, &scope) {
                 Ok((layout, segments)) => {
                     outline_final(scanner, &scope, &layout, segments, &query).map(Some)
@@ -72,7 +72,7 @@ impl SharedCopies {
         query: &LiveQuery,
     ) -> Result<LoadedPart, LiveError> {
         let present = self.resolve(stream).filter(|present| part.is_of(present));
-        let query = query.clone();
+        let query = with_unproved(query);
         let loaded = self.scan(move |_, scanner| Ok(load_part(scanner, part, &query)?)).await?;
         if present.is_none() || self.resolve(stream) != present {
             return Err(LiveError::Unavailable(format!("the share of {stream} has changed")));
@@ -98,6 +98,7 @@ impl SharedCopies {
         stream: PrivateStream,
         query: LiveQuery,
     ) -> Result<LivePage, LiveError> {
+        let query = with_unproved(&query);
         self.scan(move |copies, scanner| {
             let scope = Scope::whole(stream);
             let (layout, segments) = copies.segments(scanner, &scope)?;
@@ -134,4 +135,10 @@ impl SharedCopies {
         let segments = self.0.outlines.segments(scanner, scope, &layout)?;
         Ok((layout, segments))
     }
+}
+
+/// No reading of a copy waits for its proof. One that lacks it, as after an erasure in its batch,
+/// will never get it, so a reader of final readings would miss that reading for good.
+fn with_unproved(query: &LiveQuery) -> LiveQuery {
+    LiveQuery { proved_only: false, ..query.clone() }
 }

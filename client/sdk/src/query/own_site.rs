@@ -20,6 +20,9 @@ use crate::{
     },
 };
 
+const COPY_NOTE: &str = "note: some readings are not proved: the copy has only a part of their \
+                         batch, or your node has lacked its proof";
+
 /// The site of a login.
 #[derive(Clone)]
 pub(crate) struct OwnSite {
@@ -37,7 +40,7 @@ pub(super) struct SiteRows {
     devices: BTreeSet<String>,
     /// `PARTNER/` if a copy answers. The query knows the streams by their names at the owner.
     prefix: String,
-    has_noted_cut: bool,
+    has_noted_proofs: bool,
 }
 
 impl Query {
@@ -133,7 +136,7 @@ impl SiteRows {
             streams: names.map(str::to_owned).collect(),
             prefix,
             devices: head.devices.into_iter().collect(),
-            has_noted_cut: !proved_only,
+            has_noted_proofs: !proved_only,
         }))
     }
 
@@ -153,8 +156,8 @@ impl SiteRows {
                 row.stream.drain(..self.prefix.len());
             }
             if self.streams.contains(&row.stream) {
-                if row.cut && !mem::replace(&mut self.has_noted_cut, true) {
-                    notes.note(CUT_NOTE);
+                if (row.cut || !row.proved) && !mem::replace(&mut self.has_noted_proofs, true) {
+                    notes.note(if row.cut { CUT_NOTE } else { COPY_NOTE });
                 }
                 return Ok(Some(row));
             }
@@ -172,7 +175,7 @@ impl SiteRows {
     ) -> Result<(), Error> {
         // The site reads a name with a wildcard as a pattern.
         self.streams.retain(|name| name == query.stream.as_str());
-        self.has_noted_cut = true;
+        self.has_noted_proofs = true;
         while let Some(row) = self.next(query, notes).await? {
             series.add(&row.decoded).map_err(Error::usage)?;
         }
