@@ -30,7 +30,9 @@ use super::{
     names::{DeviceNames, REGISTRY, gateway_account, is_in_use, is_url},
     private,
 };
-use crate::{Error, Notes, Settings, advertise::Advertiser, argument::DEVICES, site::finder};
+use crate::{
+    Error, ErrorKind, Notes, Settings, advertise::Advertiser, argument::DEVICES, site::finder,
+};
 
 /// The devices of one gateway.
 #[derive(Clone)]
@@ -148,7 +150,10 @@ impl RegistryAccess {
     pub async fn records(&self) -> Result<Vec<DeviceRecord>, Error> {
         match &self.remote {
             Some(remote) => remote.records().await,
-            None => Ok(DeviceFiles::load(&self.location)?.page(None, usize::MAX).devices),
+            None => {
+                self.refuse_stopped_site()?;
+                Ok(DeviceFiles::load(&self.location)?.page(None, usize::MAX).devices)
+            }
         }
     }
 
@@ -315,7 +320,16 @@ impl RegistryAccess {
         explain(&ChangeError::unknown(&self.location, name), name)
     }
 
+    /// The devices of a stopped site must not pass for missing ones.
+    fn refuse_stopped_site(&self) -> Result<(), Error> {
+        match &self.conflict {
+            Some(error) if error.kind() == ErrorKind::Unreachable => Err(error.clone()),
+            _ => Ok(()),
+        }
+    }
+
     pub(crate) async fn send(&self, name: &DeviceName, request: Request) -> Result<(), Error> {
+        self.refuse_stopped_site()?;
         if let Some(remote) = &self.remote {
             return remote.send(name, &request).await;
         }
