@@ -148,7 +148,8 @@ pub(super) async fn run(client: &Client, args: Args, output: Output) -> Result<(
     let value = json!({ "added": new, "present": present, "bonds": check.bonds, "tokens": file });
     let privacy = if args.public { "public" } else { "private" };
     output.show(&value, || {
-        let mut lines = vec![format!("added   {new}, {privacy}; their bonds lock {bonds}")];
+        let mut lines =
+            vec![format!("added   {new}, {privacy}; this run has locked {bonds} as bonds")];
         if present > 0 {
             lines.push(format!("present {present}, from an earlier run; their settings stay"));
         }
