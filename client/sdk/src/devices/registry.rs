@@ -101,7 +101,7 @@ impl RegistryAccess {
     /// The registry file, for a change that needs the machine of the gateway.
     pub fn file(&self, reason: &str) -> Result<&Path, Error> {
         if !self.is_remote() {
-            return Ok(&self.location);
+            return self.local_file();
         }
         Err(Error::usage(format!("this change needs the files of the gateway: {reason}"))
             .next(format!("run it on the machine of the gateway, with a file as {DEVICES}")))
@@ -126,7 +126,8 @@ impl RegistryAccess {
             return Ok(token.to_owned());
         }
         let file = OperatorToken::beside(&self.location);
-        if file.load()?.is_some() || Registry::load(&self.location)?.devices.contains_key(name) {
+        if file.load()?.is_some() || Registry::load(self.local_file()?)?.devices.contains_key(name)
+        {
             return Ok(file.load_or_create()?);
         }
         Err(self.unknown(name))
@@ -136,24 +137,21 @@ impl RegistryAccess {
     pub async fn is_listed(&self, name: &DeviceName) -> Result<bool, Error> {
         match &self.remote {
             Some(remote) => Ok(remote.record(name).await?.is_some_and(|one| one.entry.is_some())),
-            None => Ok(Registry::load_shared(&self.location)?.devices.contains_key(name)),
+            None => Ok(Registry::load_shared(self.local_file()?)?.devices.contains_key(name)),
         }
     }
 
     pub async fn record(&self, name: &DeviceName) -> Result<Option<DeviceRecord>, Error> {
         match &self.remote {
             Some(remote) => remote.record(name).await,
-            None => Ok(DeviceFiles::load(&self.location)?.record(name)),
+            None => Ok(DeviceFiles::load(self.local_file()?)?.record(name)),
         }
     }
 
     pub async fn records(&self) -> Result<Vec<DeviceRecord>, Error> {
         match &self.remote {
             Some(remote) => remote.records().await,
-            None => {
-                self.refuse_stopped_site()?;
-                Ok(DeviceFiles::load(&self.location)?.page(None, usize::MAX).devices)
-            }
+            None => Ok(DeviceFiles::load(self.local_file()?)?.page(None, usize::MAX).devices),
         }
     }
 
@@ -235,7 +233,7 @@ impl RegistryAccess {
 
     /// Id and socket of the reader endpoint.
     pub async fn socket(&self) -> Result<PeerAddress, Error> {
-        let Some(remote) = &self.remote else { return private::socket(&self.location) };
+        let Some(remote) = &self.remote else { return private::socket(self.local_file()?) };
         remote.socket().await?.ok_or_else(|| {
             Error::usage(format!("the gateway at {} has no reader endpoint", remote.url()))
                 .next("add a device with `weft device new NAME --private`")
@@ -320,16 +318,15 @@ impl RegistryAccess {
         explain(&ChangeError::unknown(&self.location, name), name)
     }
 
-    /// The devices of a stopped site must not pass for missing ones.
-    fn refuse_stopped_site(&self) -> Result<(), Error> {
+    /// The registry file. Fails for a stopped site, whose devices must not pass for missing ones.
+    fn local_file(&self) -> Result<&Path, Error> {
         match &self.conflict {
             Some(error) if error.kind() == ErrorKind::Unreachable => Err(error.clone()),
-            _ => Ok(()),
+            _ => Ok(&self.location),
         }
     }
 
     pub(crate) async fn send(&self, name: &DeviceName, request: Request) -> Result<(), Error> {
-        self.refuse_stopped_site()?;
         if let Some(remote) = &self.remote {
             return remote.send(name, &request).await;
         }
@@ -340,7 +337,7 @@ impl RegistryAccess {
                 Err(error) => missed = Some(error),
             }
         }
-        let registry = self.location.clone();
+        let registry = self.local_file()?.to_owned();
         let device = name.clone();
         let task = spawn_blocking(move || match request {
             Request::Add(entry) => entry.apply(&registry, &device),

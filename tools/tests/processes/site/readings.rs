@@ -90,8 +90,19 @@ fn a_private_reading_is_live_at_once_then_proved_in_a_shared_bundle_and_counted(
     site.kill();
     site.run(&at_node).fails(2, &["is not selected"]);
     site.run("device new other").fails(3, &["does not run", "weft up"]);
-    for line in ["post a/b --data 1", "device list", "device off fridge", "device token fridge"] {
-        site.run(line).fails(3, &["does not run"]);
+    site.run("post a/b --data 1").fails(3, &["does not run"]);
+    for action in [
+        "list",
+        "endpoint",
+        "off fridge",
+        "token fridge",
+        "set fridge --public",
+        "rename fridge cooler",
+        "retention fridge",
+        "replace fridge",
+        "claim fridge --plain",
+    ] {
+        site.run(&format!("device {action}")).fails(3, &["does not run"]);
     }
     laptop.run("share").fails(3, &["is in use: see `weft context list`"]);
     for home in [&site.home, &laptop.home] {
