@@ -1,7 +1,7 @@
 // Alarms: the open ones on Home and on the page of a device, the rules, and the forms of a rule.
 
 import { el } from "../shared/dom.js";
-import { pill, span, untrusted, whole } from "../shared/words.js";
+import { exactSpan, pill, span, untrusted, whole } from "../shared/words.js";
 import { call, get, post, remove } from "./api.js";
 import {
   ask, button, confirm, field, item, list, menu, note, numberField, optionalNumber, section,
@@ -55,7 +55,7 @@ const conditionText = ({ above, below, is, is_not: isNot, silence_ms: silence })
   below !== null && `below ${below}`,
   is?.join(" or "),
   isNot && `not ${isNot.join(" or ")}`,
-  silence !== null && `silent for ${duration(silence)}`,
+  silence !== null && `silent for ${exactSpan(silence)}`,
 ].filter(Boolean).join(" or ");
 
 /** @type {(sensor: Sensor, fields: string[], device: string) => string} */
@@ -74,7 +74,7 @@ function alarmItem(alarm) {
   const state = start === null ? [present, what] : [lasting, what, ` since ${when(start)}`];
   return item([link, ...state], [
     person && ["Acknowledged by ", untrusted(person)],
-    recovering && `The value is good again. The alarm ends after ${duration(
+    recovering && `The value is good again. The alarm ends after ${exactSpan(
       alarm.when.recover_after_ms)} of good readings.`,
   ]);
 }
@@ -121,8 +121,8 @@ function ruleItem(listed, device) {
     + " history.", "Remove alarm", () => remove(path));
   return item(untrusted(title),
     [receivers.map((it) => it.name).join(", ") || "Only in this console",
-      rule.when.raise_after_ms > 0 && `After ${duration(rule.when.raise_after_ms)}`,
-      reminders && [`Reminds every ${duration(reminders.every_ms)}`, ...reminders.to]
+      rule.when.raise_after_ms > 0 && `After ${exactSpan(rule.when.raise_after_ms)}`,
+      reminders && [`Reminds every ${exactSpan(reminders.every_ms)}`, ...reminders.to]
         .join(", also "),
       ...troubles],
     open_count > 0 && pill("bad", "Alarm"),
@@ -142,7 +142,7 @@ const failuresOf = ({ receivers }) =>
 /** @param {string} name of the rule */
 export const askToPause = (name) => ask(`Pause the rule ${name}`, {
   fields: [
-    menu("For", "for_ms", PAUSES_MS.map((ms) => [String(ms), duration(ms)])),
+    menu("For", "for_ms", PAUSES_MS.map((ms) => [String(ms), exactSpan(ms)])),
     note("The rule sends no alarms for any of its sensors, but still records their incidents."
       + " At the end, it reports those that are open."),
   ],
@@ -254,7 +254,7 @@ async function deliveryChoice(present) {
   const [first, second] = await Promise.all([receiverChoice("Tell", "to", names),
     receiverChoice("Send reminders also to", "remind", present?.reminders?.to, "")]);
   const intervals = new Set([present?.reminders?.every_ms ?? 0, 0, ...REMINDERS_MS]);
-  const options = [...intervals].map((ms) => [String(ms), ms ? `Every ${duration(ms)}` : "Never"]);
+  const options = [...intervals].map((ms) => [String(ms), ms ? `Every ${exactSpan(ms)}` : "Never"]);
   return {
     fields: [first.field, menu("Remind until somebody acknowledges", "every_ms", options,
       (ms) => ms !== "0" && second.field)],

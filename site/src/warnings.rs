@@ -6,7 +6,7 @@ use weft_durable::DiskSpace;
 use weft_gateway::device::DeviceProblem;
 use weft_node::config::{ByteSize, Retention};
 use weft_sdk::Error;
-use weft_text::format::span;
+use weft_text::format::{exact_span, span};
 
 use crate::{
     api::shares::has_suspended,
@@ -217,7 +217,7 @@ pub(crate) fn pruning(folder: &Folder, settings: &SiteSettings) -> Option<String
     let (key, limit) = match node.disk_max {
         _ if node.archive => return None,
         _ if node.retention != Retention::default() => {
-            ("retention", format!("after {}", span(node.retention.span().as_millis())))
+            ("retention", format!("after {}", exact_span(node.retention.span().as_millis())))
         }
         Some(size) => ("disk_max", format!("above {}", size.rounded())),
         None => return None,

@@ -43,7 +43,7 @@ pub const fn lock_text(kind: LockKind) -> (&'static str, &'static str) {
     }
 }
 
-/// A duration in the largest unit that gives at least 2.
+/// An age or an estimate, rounded to the largest unit that gives at least 2.
 pub fn span(ms: u64) -> String {
     let seconds = ms / 1_000;
     let (unit, name) = match seconds {
@@ -53,6 +53,16 @@ pub fn span(ms: u64) -> String {
         _ => (86_400, "days"),
     };
     format!("{} {name}", (seconds + unit / 2) / unit)
+}
+
+/// A duration that somebody has set, in the largest unit that gives a whole number of at least 2.
+pub fn exact_span(ms: u64) -> String {
+    for (unit_ms, name) in [(86_400_000, "days"), (3_600_000, "hours"), (60_000, "minutes")] {
+        if ms >= 2 * unit_ms && ms.is_multiple_of(unit_ms) {
+            return format!("{} {name}", ms / unit_ms);
+        }
+    }
+    if ms.is_multiple_of(1_000) { format!("{} s", ms / 1_000) } else { format!("{ms} ms") }
 }
 
 /// The unit of a price. A net reading is a reading whose chunk costs nothing extra.
@@ -191,6 +201,20 @@ mod tests {
     fn clock_formats_utc_time_of_day() {
         assert_eq!(clock(0), "00:00:00.000");
         assert_eq!(clock(1_794_819_723_045), "09:02:03.045");
+    }
+
+    #[test]
+    fn a_set_duration_is_not_rounded() {
+        for (ms, text) in [
+            (1_500, "1500 ms"),
+            (60_000, "60 s"),
+            (150_000, "150 s"),
+            (9_000_000, "150 minutes"),
+            (216_000_000, "60 hours"),
+            (259_200_000, "3 days"),
+        ] {
+            assert_eq!(exact_span(ms), text);
+        }
     }
 
     #[test]

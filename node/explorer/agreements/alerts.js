@@ -5,7 +5,7 @@
 import { el } from "../shared/dom.js";
 import { json } from "../shared/node.js";
 import { sourceText, splitSource } from "./template.js";
-import { span } from "../shared/words.js";
+import { exactSpan, span } from "../shared/words.js";
 
 /** @import { Summary } from "./course.js" */
 /** @import { Agreement } from "./replay.js" */
@@ -55,7 +55,7 @@ function readingAlerts({ template }, { curves }, index) {
   const permitted = template?.max_gaps_ms?.[index] ?? Infinity;
   const silence = Date.now() - (newest?.time ?? from);
   const gap = silence > permitted * (1 - NEAR_GAP) && `no reading has counted for ${
-    span(Math.round(silence / 1000) * 1000)}; the terms permit ${span(permitted)}`;
+    span(Math.round(silence / 1000) * 1000)}; the terms permit ${exactSpan(permitted)}`;
   if (!newest) return [gap];
   const { value } = newest;
   if (value < (min ?? -Infinity) || value > (max ?? Infinity)) {

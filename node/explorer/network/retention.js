@@ -1,7 +1,7 @@
 // Retention figures of a node: the limits, the disk use, and the readings that were deleted.
 
 import { facts } from "../shared/dom.js";
-import { bytes, moment, number, pill, span } from "../shared/words.js";
+import { bytes, exactSpan, moment, number, pill } from "../shared/words.js";
 
 /**
  * @typedef {object} Retention
@@ -33,7 +33,7 @@ export function retentionFacts(retention) {
   return facts([
     ["State", pill(mood, state)],
     ["Deleted", pruned_before === null ? "nothing" : `readings before ${moment(pruned_before)}`],
-    ["Age limit", max_age_ms === null ? "none" : `${span(max_age_ms)} (node.retention)`],
+    ["Age limit", max_age_ms === null ? "none" : `${exactSpan(max_age_ms)} (node.retention)`],
     ["Size limit", `${bytes(retention.limit_bytes)} (${source})`],
     ["At the limit", archive ? "refuses new readings (node.archive)"
       : "deletes the oldest readings"],

@@ -36,7 +36,7 @@ use serde_json::{Value, json};
 use weft_client::host::machine_time;
 use weft_registry::DeviceRecord;
 use weft_sdk::{Error, ErrorKind};
-use weft_text::format::span;
+use weft_text::format::exact_span;
 use weft_watch::{Event, Finding, Report, Sensor};
 
 use self::outbox::Notification;
@@ -261,7 +261,7 @@ fn fact(rule: &Rule) -> Fact {
         "#tag_values": digest(&definition.tags),
         "receivers": labels(&rule.receivers),
         "#receiver_details": digest(&(&rule.receivers, reminded)),
-        "remind_every": rule.reminders.as_ref().map(|reminders| span(reminders.every_ms)),
+        "remind_every": rule.reminders.as_ref().map(|reminders| exact_span(reminders.every_ms)),
         "reminded": labels(reminded),
         "paused_until": rule.incidents.paused_until,
     });

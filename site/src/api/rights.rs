@@ -23,7 +23,7 @@ use weft_sdk::{
     },
 };
 use weft_text::{
-    format::{quote, span},
+    format::{exact_span, quote},
     ids::short,
 };
 
@@ -128,7 +128,7 @@ async fn rights_of(site: &Site, name: &str) -> Result<DeviceRights, Error> {
         add(RightKind::Agreement, &report.agreement, text, false);
     }
     if let Some(keep_ms) = record.retention.as_ref().and_then(|retention| retention.keep_ms) {
-        let text = format!("the retention of {}", span(keep_ms));
+        let text = format!("the retention of {}", exact_span(keep_ms));
         add(RightKind::Retention, name, text, false);
     }
     Ok(DeviceRights { added, rights })

@@ -268,7 +268,7 @@ fn device(record: &DeviceRecord, token: Option<TokenHash>) -> Fact {
         "shown_name": record.shown_name,
         "private": record.private,
         "address": record.claim.as_ref().map(|claim| &claim.address),
-        "retention": keep_ms.map(weft_text::format::span),
+        "retention": keep_ms.map(weft_text::format::exact_span),
         "commands": Vec::from_iter(commands.iter().flat_map(|all| all.keys())),
         "#definitions": commands.map(digest),
         "#reply": (!reply.is_null()).then(|| digest(&reply)),

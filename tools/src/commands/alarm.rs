@@ -10,7 +10,7 @@ use weft_site::{
     },
 };
 use weft_text::{
-    format::{date, span},
+    format::{date, exact_span},
     labels::parse_name,
 };
 use weft_watch::{Rules, Sensor};
@@ -273,7 +273,7 @@ fn describe(listed: &ListedRule) -> String {
     }
     if let Some(ListedReminders { every_ms, to }) = reminders {
         let also = if to.is_empty() { String::new() } else { format!(", also {}", to.join(", ")) };
-        lines.push(format!("  reminds  every {}{also}", span(*every_ms)));
+        lines.push(format!("  reminds  every {}{also}", exact_span(*every_ms)));
     }
     Vec::from_iter(lines.iter().map(|line| foreign::line(line))).join("\n")
 }
@@ -289,8 +289,8 @@ fn conditions(rules: &Rules) -> String {
     if let Some(last) = parts.last_mut()
         && rules.raise_after_ms > 0
     {
-        *last += &format!(" for {}", span(rules.raise_after_ms));
+        *last += &format!(" for {}", exact_span(rules.raise_after_ms));
     }
-    parts.extend(rules.silence_ms.map(|ms| format!("silent for {}", span(ms))));
+    parts.extend(rules.silence_ms.map(|ms| format!("silent for {}", exact_span(ms))));
     parts.join(" or ")
 }

@@ -26,7 +26,7 @@ use weft_sdk::{
     devices::{Ledger, Session},
     session::key_check::{OwnAccount, is_in_force},
 };
-use weft_text::format::{minute, span, until_text};
+use weft_text::format::{exact_span, minute, until_text};
 
 use crate::{
     devices::SignerArgs,
@@ -230,7 +230,7 @@ fn show(policy: &RecoveryPolicy, ledger: &Ledger, output: Output) -> Result<(), 
 
 fn describe(terms: &RecoveryTerms) -> String {
     let count = terms.guardians().len();
-    let delay = span(terms.delay().as_millis());
+    let delay = exact_span(terms.delay().as_millis());
     let objection = if terms.may_object() { "can" } else { "cannot" };
     format!(
         "{} of {count} guardians, delay {delay}, the current key {objection} object",

@@ -8,7 +8,7 @@ use weft_site::{
     SiteClient, SiteStatus,
     values::api::{Description, DescriptionPatch, ListedValue, SiteZone, ValueKind},
 };
-use weft_text::format::span;
+use weft_text::format::exact_span;
 
 use crate::{
     args::{rules::parse_span, series::SeriesArgs},
@@ -288,7 +288,7 @@ fn describe(description: &Description) -> String {
     let mut parts = Vec::from_iter(sensor.iter().map(|name| format!("sensor \"{name}\"")));
     parts.extend(description.overdue_after_ms.map(|ms| match ms {
         0 => "never overdue".to_owned(),
-        ms => format!("overdue after {}", span(ms)),
+        ms => format!("overdue after {}", exact_span(ms)),
     }));
     parts.extend(name.iter().map(|name| format!("\"{name}\"")));
     parts.extend(unit.iter().map(|unit| format!("in {unit}")));

@@ -10,7 +10,7 @@ use weft_core::{
     time::Time,
 };
 use weft_templates::{Period, Template, UnknownTime};
-use weft_text::format::{grouped, minute, span};
+use weft_text::format::{exact_span, grouped, minute, span};
 
 use super::{
     field::in_units,
@@ -111,7 +111,7 @@ impl SourceCheck<'_> {
             Some(_) => return None,
         };
         let silent = span(silent_ms);
-        let permitted = span(permitted_ms);
+        let permitted = exact_span(permitted_ms);
         Some((kind, format!("no reading has counted for {silent}; the terms permit {permitted}")))
     }
 
@@ -186,7 +186,7 @@ fn unknown_time(overview: &Overview<'_>, now: Time) -> Found {
         Some(_) => return None,
     };
     let total = span(total_ms);
-    let tolerated = span(tolerated_ms);
+    let tolerated = exact_span(tolerated_ms);
     let text = format!("the unknown time is {total} now; the terms tolerate {tolerated}, {effect}");
     Some(("unknown_time", text))
 }

@@ -6,7 +6,7 @@ use serde_json::json;
 use weft_core::time::Span;
 use weft_gateway::device::DeviceName;
 use weft_registry::{CommandChange, CommandDefinition, CommandName, Decimal, ValueRange};
-use weft_text::format::span;
+use weft_text::format::exact_span;
 
 use super::parse_duration;
 use crate::{
@@ -150,6 +150,7 @@ pub(super) async fn set(
     let client = registry.client(args.device.ca.as_deref(), output)?;
     client.internal().change_commands(device, change).await?;
     output.show(&json!({ "device": device, "max_age_ms": max_age_ms }), || {
-        format!("{device} takes commands for {} after the newest known commit", span(max_age_ms))
+        let max_age = exact_span(max_age_ms);
+        format!("{device} takes commands for {max_age} after the newest known commit")
     })
 }

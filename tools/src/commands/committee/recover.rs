@@ -38,7 +38,7 @@ use weft_sdk::{
     network::{fetch, watch},
 };
 use weft_text::{
-    format::{rows, span},
+    format::{exact_span, rows, span},
     ids::short,
 };
 
@@ -342,7 +342,8 @@ fn standstill_obstacles(
 ) -> Vec<String> {
     let mut lines = Vec::new();
     if info.standstill_ms < info.recovery_after_ms {
-        lines.push(format!("a recovery needs {} without a commit", span(info.recovery_after_ms)));
+        let needed = exact_span(info.recovery_after_ms);
+        lines.push(format!("a recovery needs {needed} without a commit"));
     }
     for one in info.validators.iter().filter(|one| !is_excluded(&one.node)) {
         let cause = match &one.commit {

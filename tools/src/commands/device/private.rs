@@ -9,7 +9,7 @@ use weft_gateway::device::DeviceName;
 use weft_registry::{ErasedSpan, RetentionChange};
 use weft_sdk::Client;
 use weft_text::{
-    format::{date, time_span},
+    format::{date, exact_span, time_span},
     parse::parse_start,
 };
 
@@ -132,10 +132,10 @@ pub(super) async fn retention(
     }
     let (keep_ms, erased) = rules.map(|rules| (rules.keep_ms, rules.erased)).unwrap_or_default();
     output.show(&json!({ "device": name, "keep_ms": keep_ms, "erased": erased }), || {
-        let keep = match keep_ms.map(|ms| (ms / 86_400_000, ms % 86_400_000 / 60_000)) {
+        let keep = match keep_ms {
             None => "forever".to_owned(),
-            Some((days, 0)) => format!("{days}d"),
-            Some((days, minutes)) => format!("{days}d {}h {}m", minutes / 60, minutes % 60),
+            Some(ms) if ms.is_multiple_of(86_400_000) => format!("{}d", ms / 86_400_000),
+            Some(ms) => exact_span(ms),
         };
         let spans = erased.iter().map(|span| format!("\nerased     {}", describe(&name, span)));
         format!("device     {name}\nretention  {keep}{}", String::from_iter(spans))
