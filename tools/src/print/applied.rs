@@ -53,14 +53,18 @@ impl Output {
         self.applied(applied, "revoked", &grant.to_string(), &[("grant", grant.to_string())])
     }
 
-    /// Prints a payment that is final.
+    /// Prints a payment that is final, with the id of its transaction and that of its body.
     pub(crate) fn paid(self, paid: &Applied) -> Result<(), Failure> {
-        let Applied { id, commit, value, .. } = paid;
+        let Applied { id, body, commit, value, .. } = paid;
         let field = |name| value.get(name).and_then(Value::as_str).unwrap_or_default();
         let to = labelled(field("to"));
         let sent = if paid.is_repeat { "already sent" } else { "sent" };
         self.show(value, || {
-            format!("{id}\n{sent} {} to {to}, final in commit {commit}", field("amount"))
+            format!(
+                "{id}\n{sent} {} to {to}, final in commit {commit}\n\
+                 statements list it as {body}",
+                field("amount")
+            )
         })
     }
 }

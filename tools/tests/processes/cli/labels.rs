@@ -18,6 +18,8 @@ fn labels_are_accepted_and_shown_in_text_only() {
     assert!(first.err.contains("registers the account"), "{first:?}");
     let sent = on(&["send", "ben", "5000", "--key", "net/demo0.key"]);
     assert!(sent.err.is_empty() && sent.out.contains(&format!("to ben ({ben})")), "{sent:?}");
+    let (_, body) = sent.out.split_once("statements list it as ").unwrap();
+    assert!(on(&["statement", "ben"]).ok().contains(body.trim()), "{sent:?}");
     on(&["send", "bne", "5000", "--key", "net/demo0.key"]).fails(2, &["\"bne\"", "label list"]);
     assert_eq!(json(&on(&["--json", "balance", "ben"]).ok())["address"], ben);
     assert!(on(&["history", "ben", "--received"]).ok().contains(&format!("from ann ({ann})")));
