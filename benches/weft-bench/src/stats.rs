@@ -57,11 +57,11 @@ impl Latencies {
 /// Formats such values as a table with a row for each stage.
 pub(super) fn latency_table<'a>(stages: impl IntoIterator<Item = (&'a str, &'a Value)>) -> String {
     let mut text =
-        "stage          count      p50 ms      p90 ms      p99 ms      max ms\n".to_owned();
+        format!("{:<22}     count      p50 ms      p90 ms      p99 ms      max ms\n", "stage");
     for (stage, value) in stages {
         let ms = |name: &str| value[name].as_f64().unwrap_or(0.0);
         text.push_str(&format!(
-            "{stage:<10} {:>9} {:>11.1} {:>11.1} {:>11.1} {:>11.1}\n",
+            "{stage:<22} {:>9} {:>11.1} {:>11.1} {:>11.1} {:>11.1}\n",
             value["count"].to_string(),
             ms("p50_ms"),
             ms("p90_ms"),
@@ -84,7 +84,26 @@ pub(super) fn by_name(names: &[&str], figure: impl Fn(usize) -> f64) -> Map<Stri
 
 /// Formats such a map in the order of `names`.
 pub(super) fn split(value: &Value, names: &[&str]) -> String {
-    names.iter().map(|name| format!("{name} {}", value[*name])).collect::<Vec<_>>().join(", ")
+    Vec::from_iter(names.iter().map(|name| format!("{} {}", label(name), value[*name]))).join(", ")
+}
+
+/// The words for a JSON field. Most fields are plain words already.
+fn label(field: &str) -> &str {
+    match field {
+        "api" => "API",
+        "mqtt" => "MQTT",
+        "net_api" => "network and API",
+        "cpu_us" => "CPU us",
+        "wire_bytes" => "wire bytes",
+        "written_bytes" => "written bytes",
+        "memory_mib" => "memory in MiB",
+        "verify_us" => "us to verify",
+        "hash_us" => "us to hash",
+        "handle_us" => "us to handle",
+        "store_us" => "us to store",
+        "sync_us" => "us to sync",
+        word => word,
+    }
 }
 
 /// The median, or the upper one of two middle values. 0 for an empty list.
@@ -99,4 +118,16 @@ pub(super) fn tenths(number: f64) -> f64 {
 
 pub(super) fn hundredths(number: f64) -> f64 {
     (number * 100.0).round() / 100.0
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_line_for_people_has_words_in_place_of_fields() {
+        let value = json!({ "cpu_us": 7, "net_api": 2, "store": 1 });
+        let line = split(&value, &["cpu_us", "net_api", "store"]);
+        assert_eq!(line, "CPU us 7, network and API 2, store 1");
+    }
 }

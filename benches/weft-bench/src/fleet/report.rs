@@ -115,8 +115,8 @@ pub(super) fn text(value: &Value) -> String {
         }
     }
     let stages = [
-        ("pub>ack", &value["publish_to_ack"]),
-        ("pub>proof", &value["publish_to_provable"]),
+        ("publish to ack", &value["publish_to_ack"]),
+        ("publish to provable", &value["publish_to_provable"]),
         ("InfluxDB", value.pointer("/influxdb/publish_to_ack").unwrap_or(&Value::Null)),
     ];
     format!("{text}\n{}", latency_table(stages.into_iter().filter(|(_, of)| of.is_object())))

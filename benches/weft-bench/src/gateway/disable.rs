@@ -226,5 +226,6 @@ pub(crate) fn text(value: &Value) -> String {
             flood["left_out"]
         );
     }
-    text + &latency_table(["session", "bad_key"].map(|stage| (stage, &value[stage])))
+    let stages = [("session closed", &value["session"]), ("node refuses", &value["bad_key"])];
+    text + &latency_table(stages)
 }

@@ -212,8 +212,8 @@ pub(super) fn text(value: &Value) -> String {
     }
     text.push_str(&comparison_text(value));
     let stages = [
-        ("pub>ack", &value["publish_to_ack"]),
-        ("pub>owner", &value["publish_to_subscriber"]),
+        ("publish to ack", &value["publish_to_ack"]),
+        ("publish to subscriber", &value["publish_to_subscriber"]),
         ("InfluxDB", value.pointer("/influxdb/publish_to_ack").unwrap_or(&Value::Null)),
     ];
     format!(

@@ -13,10 +13,10 @@ pub(super) const PROCESSES: [&str; 3] = ["gateway", "node", "load"];
 
 /// Rows of the latency table, with their fields.
 const STAGES: [(&str, &str); 4] = [
-    ("pub>ack", "publish_to_ack"),
-    ("pub>cert", "publish_to_provable"),
-    ("ack>cert", "ack_to_provable"),
-    ("ack>proof", "ack_to_verified"),
+    ("publish to ack", "publish_to_ack"),
+    ("publish to provable", "publish_to_provable"),
+    ("ack to provable", "ack_to_provable"),
+    ("ack to verified", "ack_to_verified"),
 ];
 
 /// Figures that the devices measure, with any server. The rate counts from the first publication
