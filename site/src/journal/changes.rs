@@ -140,7 +140,14 @@ fn describe(
     by: Option<String>,
 ) -> Option<Entry> {
     let (kind, [added, changed, removed]) = source.wording();
+    // An interruption can part the claim of a device from its token. Only the token adds it.
+    let is_only_claimed = |fact: &Fact| {
+        source == Source::Devices && fact.value.parse().get("#token") == Some(&Value::Null)
+    };
+    let gets_token = old.is_some_and(is_only_claimed) && new.is_some_and(|it| !is_only_claimed(it));
+    let old = if gets_token { None } else { old };
     let (action, fact) = match (old, new) {
+        (None, Some(fact)) if is_only_claimed(fact) => (Action::Always("claimed"), fact),
         (None, fact) => (added, fact?),
         (Some(_), Some(fact)) => (changed, fact),
         (Some(fact), None) => (removed, fact),
@@ -250,6 +257,18 @@ mod tests {
         let new = json!({ "enabled": false, "token": "(new)" });
         assert_eq!(step(&[("a", second)]), json!(["changed", old, new]));
         assert_eq!(step(&[]), json!(["removed", { "enabled": false, "private": true }, null]));
+    }
+
+    #[test]
+    fn the_login_that_completes_an_interrupted_import_adds_the_device() {
+        let mut known = Facts::new();
+        let mut step = |token: Value, claims: &[Claim]| {
+            let present = devices(&[("a", json!({ "address": "weft1a", "#token": token }))]);
+            let entry = compare(Source::Devices, &mut known, &present, claims).remove(0);
+            json!([entry.action, entry.by, entry.old])
+        };
+        assert_eq!(step(Value::Null, &[]), json!(["claimed", null, null]));
+        assert_eq!(step(json!("1f"), &[claim("day", None, None)]), json!(["added", "day", null]));
     }
 
     #[test]
