@@ -124,12 +124,27 @@ pub async fn account(node: &NodeClient, text: &str, key: Option<&Path>) -> Resul
 /// As [`account`]. A visitor knows a shop only by the name that its node states, so that name
 /// counts too. An own label takes precedence.
 pub async fn seller(node: &NodeClient, text: &str, key: Option<&Path>) -> Result<String, Error> {
-    let shop = node.currency().await;
-    let is_shop = shop.seller.as_deref() == Some(text) && labels::find(text)?.is_none();
-    match shop.account {
-        Some(address) if is_shop => Ok(address),
-        _ => account(node, text, key).await,
+    if let Some(address) = labels::find(text)? {
+        return Ok(address);
     }
+    let shop = node.currency().await;
+    let Some(shop_address) = shop.account else { return account(node, text, key).await };
+    if shop.seller.as_deref() == Some(text) {
+        return Ok(shop_address);
+    }
+    // A site refuses a visitor's search for the names of devices.
+    let is_unknown = |found: &Result<String, Error>| match found {
+        Ok(address) => address == text,
+        Err(error) => error.code() == Some(codes::UNAUTHORIZED),
+    };
+    let found = account(node, text, key).await;
+    if !is_unknown(&found) {
+        return found;
+    }
+    let name = shop.seller.map(|name| format!("the name of this shop, {name:?}, or "));
+    let name = name.unwrap_or_default();
+    Err(Error::usage(format!("the seller {text:?} is unknown"))
+        .next(format!("write {name}an address that `weft market list` shows")))
 }
 
 impl Sensor {

@@ -109,6 +109,8 @@ fn a_stranger_subscribes_by_the_name_of_the_shop_and_keeps_its_proofs() {
     let own = json(&stranger.run(&format!("address --json {node}")).ok());
     site.run(&format!("send {} 5000", own["address"].as_str().unwrap())).ok();
 
+    let misspelt = stranger.run(&format!("market list --seller coldstore {node}"));
+    misspelt.fails(2, &["the seller \"coldstore\" is unknown", "\"Coldstore\""]);
     let terms = "--seller Coldstore --budget 2000 --max-price 7 --since 1h --limit 1";
     stranger.run(&format!("market subscribe freezer/# {terms} {node}")).ok();
     let proofs = stranger.home.path().join("weft-market/proofs");
