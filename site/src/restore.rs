@@ -97,7 +97,7 @@ pub fn restore(
     let mut later_backups =
         folder.as_owner(|| Ok(BackupState::open(folder).ok()))?.map(|it| it.get());
     let mut later_reports = folder.as_owner(|| Ok(ScheduledReports::open(folder).ok()))?;
-    let mut later_credits = folder.as_owner(|| Ok(Credits::open(folder).ok()))?;
+    let mut later_credits = folder.as_owner(|| Ok(credits_of(folder)))?;
     let later_account = folder.as_owner(|| Ok(account_of(folder)))?;
     let mut notes = Vec::new();
     let mut roster = Arc::default();
@@ -139,6 +139,14 @@ pub fn restore(
     let restored = Folder::at(&place.path)?;
     notes.extend(later_payments::notes(&restored, &roster, place.moved_to.as_deref(), time));
     Ok(RestoredSite { place, notes })
+}
+
+/// `None` for a folder without a site, whose empty book would pass for one without declines.
+fn credits_of(folder: &Folder) -> Option<Credits> {
+    if !folder.settings().exists() {
+        return None;
+    }
+    Credits::open(folder).ok()
 }
 
 /// The network and the owner's account of a site; `None` if its files do not show them.

@@ -195,6 +195,8 @@ class Folder:
     counted: dict[str, int] = field(default_factory=dict)
     # The state of each top-up that waits for the owner, or is declined.
     held: dict[str, str] = field(default_factory=dict)
+    # The time of the last restore on a new machine, which loses the later declines.
+    declines_lost_at: int = 0
     # The alarm rules, by their device.
     watches: dict[str, Watch] = field(default_factory=dict)
     # The number of entries by kind, action and subject, and the objects that they have added.
@@ -545,6 +547,7 @@ class World:
         folder.backup_key = kept.backup_key or folder.backup_key
         folder.held = folder.held | kept.held
         folder.counted = folder.counted | kept.counted
+        folder.declines_lost_at = max(folder.declines_lost_at, kept.declines_lost_at)
         return replace(backup, folder=folder, members=self.admitted())
 
     def can_catch_up(self, company: Company, copy: Copy) -> bool:

@@ -220,6 +220,7 @@ def restore(story: Story) -> None:
     key = company.backup.folder.backup_key
     flags = [f"--backup-key={key}"] if key else []
     host.weft("restore", f"../{company.name}.backup", "--replace", *flags).ok()
+    restored_at = story.lab.now_ms()
     _return(story, company, abandons=not waits)
 
     world.go_back(company, copy, _others(story, company) if waits else [])
@@ -227,6 +228,8 @@ def restore(story: Story) -> None:
     folder.valid = {it for it in folder.valid if company.credentials[it].kind == Kind.DEVICE}
     folder.is_suspended = True
     folder.hook = ""
+    if is_new:
+        folder.declines_lost_at = restored_at
     company.snapshot = None
 
 

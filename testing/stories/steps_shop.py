@@ -19,6 +19,8 @@ if TYPE_CHECKING:
 
 ROUTE = "/site/v1/credits"
 LIMIT = 100_000
+# Time for which new top-ups of the hook wait after a restore on a new machine.
+REPEAT_MS = 72 * HOUR_MS
 # Two of the first three fit the limit. One id is also that of an invoice of `weft send --once`.
 AMOUNTS = {"invoice-1": 31_000, "pay-2": 42_000, "pay-3": 53_000, "pay-4": 124_000}
 STATUSES = {"credited": 200, "waiting": 202, "declined": 202}
@@ -62,7 +64,8 @@ def _book(story: Story, company: Company, payment: Invoice, *, is_limited: bool)
     if is_limited and payment.name not in folder.held:
         now = story.lab.now_ms()
         recent = {name: at for name, at in folder.counted.items() if now - at < 24 * HOUR_MS}
-        if sum(AMOUNTS[name] for name in {*recent, payment.name}) > LIMIT:
+        may_be_declined = now - folder.declines_lost_at < REPEAT_MS
+        if may_be_declined or sum(AMOUNTS[name] for name in {*recent, payment.name}) > LIMIT:
             folder.held[payment.name] = "waiting"
             folder.counted.pop(payment.name, None)
         else:

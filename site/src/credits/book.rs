@@ -10,6 +10,9 @@ use crate::state_file::State;
 
 const DAY_MS: u64 = 86_400_000;
 
+/// Time for which providers repeat a request, in ms.
+const REPEAT_MS: u64 = 3 * DAY_MS;
+
 /// Credits of the hook per day. Further ones wait for the owner.
 const COUNTED_MAX: usize = 5_000;
 
@@ -23,6 +26,9 @@ const DECLINED_MAX: usize = 1_000;
 #[serde(deny_unknown_fields, default)]
 pub(crate) struct Book {
     pub(super) daily_limit: u64,
+    /// The time of the last restore that could not keep the declines from after its backup.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    declines_lost_at: Option<u64>,
     /// The credits that have used the limit.
     counted: Vec<Entry>,
     /// The oldest first.
@@ -92,6 +98,10 @@ impl Book {
         if sender != Sender::Hook {
             return Ok(true);
         }
+        if self.may_lack_declines(entry.time) {
+            let cause = "the site was restored, and you may have declined it after the backup";
+            return self.defer(entry, cause).map(|()| false);
+        }
         // An earlier try of this id has paid nothing, so the money counts from now, and only once.
         self.counted.retain(|counted| counted.id != entry.id);
         let left = self.daily_limit.saturating_sub(self.used(entry.time));
@@ -135,13 +145,31 @@ impl Book {
     }
 
     /// Takes over the limit, its use and the held credits of the folder that a restore replaces.
-    pub(super) fn continue_from(&mut self, later: &Self) {
+    /// Without that folder, any new id can be one that the owner has declined.
+    pub(super) fn restore(&mut self, later: Option<&Self>, now: u64) {
+        let Some(later) = later else {
+            self.declines_lost_at = Some(now);
+            return;
+        };
+        self.declines_lost_at = self.declines_lost_at.max(later.declines_lost_at);
+        if !later.is_in_use() {
+            return;
+        }
         self.daily_limit = later.daily_limit;
         // The later credits return from partners or with a replay, so they still use the limit.
         self.counted.retain(|entry| later.counted.iter().all(|newer| newer.id != entry.id));
         self.counted.extend(later.counted.iter().cloned());
         self.held.retain(|held| later.find(&held.entry.id).is_none());
         self.held.extend(later.held.iter().cloned());
+    }
+
+    /// Whether a provider can still repeat a credit whose decline a restore has lost.
+    pub(super) fn may_lack_declines(&self, now: u64) -> bool {
+        self.declines_lost_at.is_some_and(|time| now.saturating_sub(time) < REPEAT_MS)
+    }
+
+    pub(super) const fn is_in_use(&self) -> bool {
+        self.daily_limit > 0 || !self.counted.is_empty() || !self.held.is_empty()
     }
 
     pub(super) fn find(&self, id: &str) -> Option<&Held> {
@@ -182,6 +210,10 @@ mod tests {
         Entry { id: number.to_string(), to: "buyer".to_owned(), amount: number + 1, time }
     }
 
+    fn stored(book: &Book) -> Book {
+        toml::from_str(&toml::to_string(book).unwrap()).unwrap()
+    }
+
     proptest! {
         /// An admitted credit can stay unsigned, as after a kill, and is then admitted again.
         #[test]
@@ -216,7 +248,7 @@ mod tests {
                 prop_assert_eq!(&book, &before);
                 // A restore over this folder, from a backup that is older than each credit.
                 book = Book::default();
-                book.continue_from(&toml::from_str(&toml::to_string(&before).unwrap()).unwrap());
+                book.restore(Some(&stored(&before)), now);
             }
         }
     }
@@ -227,6 +259,22 @@ mod tests {
         assert!(book.admit(&entry(1, 0), Sender::Hook, None).unwrap());
         book.daily_limit = 0;
         assert!(!book.admit(&entry(1, 0), Sender::Hook, None).unwrap());
+    }
+
+    #[test]
+    fn the_hook_pays_no_new_id_while_a_lost_decline_can_be_repeated() {
+        let backup = Book { daily_limit: LIMIT, ..Book::default() };
+        let mut on_new_machine = backup.clone();
+        on_new_machine.restore(None, 0);
+        let mut restored_again = backup;
+        restored_again.restore(Some(&stored(&on_new_machine)), DAY_MS);
+        for mut book in [on_new_machine, restored_again] {
+            assert!(!book.admit(&entry(1, REPEAT_MS - 1), Sender::Hook, None).unwrap());
+            assert!(book.admit(&entry(2, REPEAT_MS - 1), Sender::Owner, None).unwrap());
+            assert!(!book.admit(&entry(1, REPEAT_MS), Sender::Hook, None).unwrap());
+            assert!(book.admit(&entry(1, REPEAT_MS), Sender::Approval, None).unwrap());
+            assert!(book.admit(&entry(3, REPEAT_MS), Sender::Hook, None).unwrap());
+        }
     }
 
     #[test]

@@ -47,15 +47,25 @@ impl Credits {
 
     /// Continues from `later`, which a restore replaces. Returns a note for the owner.
     pub(crate) fn restore(&self, later: Option<&Self>) -> Result<Option<String>, Error> {
-        let later = later.map(|later| later.0.get()).filter(|book| **book != Book::default());
+        let later = later.map(|later| later.0.get());
+        let now = machine_time().as_millis();
         self.0.update(|book| {
-            later.iter().for_each(|later| book.continue_from(later));
-            Ok((*book != Book::default()).then(|| {
+            book.restore(later.as_deref(), now);
+            if !book.is_in_use() {
+                return Ok(None);
+            }
+            let wait = if book.may_lack_declines(now) {
+                ". For up to 3 days, new top-ups of the hook wait for your approval, because the \
+                 site cannot tell which ones you have declined after the backup"
+            } else {
+                ""
+            };
+            Ok(Some(format!(
                 "note: the token of the payment hook has ended. After the start, run `weft market \
                  hook` for a new one, and `weft market credits replay FILE` with the payments that \
-                 your provider lists. Repeat no top-up with `weft send`, which knows no payment id"
-                    .to_owned()
-            }))
+                 your provider lists. Repeat no top-up with `weft send`, which knows no payment \
+                 id{wait}"
+            )))
         })
     }
 
