@@ -109,11 +109,19 @@ pub(crate) async fn owner_key_warning(site: &Site) -> Option<String> {
     let obstacle = site.node_client().obstacle(&site.owner, key).await.ok()??;
     // An open renewal installs the key by itself.
     let is_renewing = site.renewal.progress().open.contains(&Secret::OwnerKey);
-    (obstacle.is_key() && !is_renewing).then(|| {
-        "the owner's key is not in force, so the site cannot add devices, share or sell; run `weft \
-         renew BACKUP`, with `--owner-key FILE` if you keep the key in force elsewhere"
-            .to_owned()
-    })
+    if !obstacle.is_key() || is_renewing {
+        return None;
+    }
+    // A renewal waits for the end of a rejoin, which needs the key.
+    let next = if site.history.is_rejoining() {
+        "the rejoin installs an earlier key of the site by itself; if you keep the key in force \
+         elsewhere, copy it to owner.key, with its .account file, and restart the site"
+    } else {
+        "run `weft renew BACKUP`, with `--owner-key FILE` if you keep the key in force elsewhere"
+    };
+    Some(format!(
+        "the owner's key is not in force, so the site cannot add devices, share or sell; {next}"
+    ))
 }
 
 /// The warnings about disk, backup, partners and committee. A demo has none.

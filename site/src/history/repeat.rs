@@ -34,7 +34,7 @@ use super::{
     LIST_FORMAT, List, Rejoin,
     abandoned::{AbandonedBody, AbandonedLedger, BodyRole},
 };
-use crate::{alarms, api::shares::end_grants, site::Site};
+use crate::{alarms, api::shares::end_grants, renewal::return_to_keys_in_force, site::Site};
 
 /// The way in which the effect of a change returns.
 enum Plan {
@@ -63,7 +63,10 @@ pub(super) async fn advance(site: &Site, rejoin: &Rejoin) -> Result<List, Error>
     })?;
     match rejoin.list.clone() {
         None => list(site, &ledger, owner).await,
-        Some(list) => repeat(site, &ledger, list).await,
+        Some(list) => {
+            return_to_keys_in_force(site).await?;
+            repeat(site, &ledger, list).await
+        }
     }
 }
 
@@ -320,6 +323,9 @@ fn describe(
         summary: refill::summary(&body.payload, network),
         state,
     };
+    if matches!(body.payload, Payload::KeyRotate(_)) {
+        listed.summary += "; the earlier keys are in force again, so run `weft renew BACKUP`";
+    }
     let Payload::Transfer(transfer) = &body.payload else { return listed };
     let is_income = found.role == BodyRole::Income;
     let outputs = transfer.outputs().iter().filter(|output| (output.to == owner) == is_income);

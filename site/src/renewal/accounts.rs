@@ -23,7 +23,7 @@ use weft_sdk::{
 
 use super::{
     Secret, Stage,
-    files::{keep_replaced, key_file, key_id, new_keys, replaced_key},
+    files::{keep_replaced, key_file, key_id, new_keys, replaced_key, reuse},
     require_current,
 };
 use crate::site::Site;
@@ -49,6 +49,31 @@ pub(super) async fn renew(site: &Site, secret: Secret) -> Result<(), Error> {
         rotate(site, secret, account, &signer, &new).await?;
     }
     site.renewal.set_stage(secret, Stage::Due)
+}
+
+/// Lets the site restart with its earlier keys if a second history has undone their renewal, and
+/// fails until then. A new rotation would take a sequence that the rejoin needs for a repeat.
+pub(crate) async fn return_to_keys_in_force(site: &Site) -> Result<(), Error> {
+    let plan = &site.plan;
+    let accounts = [(Secret::GatewayKey, &plan.gateway_key), (Secret::OwnerKey, &plan.owner_key)];
+    let mut undone = Vec::new();
+    for (secret, present) in accounts {
+        let in_force = key_in_force(site, address_of(Some(present))?).await?;
+        if in_force != key_id(present)?
+            && let Some(earlier) = find_key(site, secret, in_force)
+        {
+            undone.push((secret, earlier));
+        }
+    }
+    if undone.is_empty() {
+        return Ok(());
+    }
+    for (secret, earlier) in undone {
+        reuse(&plan.folder, secret, &earlier, plan.kind)?;
+        site.renewal.set_stage(secret, Stage::Due)?;
+    }
+    Err(Error::new(ErrorKind::Refused, "the other history has undone a renewal")
+        .next("the site restarts with its earlier keys"))
 }
 
 pub(super) async fn key_in_force(site: &Site, account: Address) -> Result<KeyId, Error> {

@@ -12,6 +12,7 @@ use std::{
 use data_encoding::HEXLOWER;
 use weft_client::host::machine_time;
 use weft_core::{
+    address::NetworkKind,
     digest::KeyId,
     keys::{Scheme, Sign as _},
 };
@@ -119,10 +120,28 @@ pub(super) fn create(site: &Site, secret: Secret, request: &Request) -> Result<(
     if secret == Secret::NodeKey {
         return Ok(());
     }
-    // The account keeps its address, which the new key alone does not show.
-    let link = AccountLink { key: key_id(&file)?, account: address_of(Some(&present))? };
-    let path = account_file::path(&file);
-    link.store(&path, site.plan.kind).map_err(|error| cannot_use(&path, &error))
+    link_account(&file, &present, site.plan.kind)
+}
+
+/// Makes the key file `earlier` the new key of the account `secret`.
+pub(super) fn reuse(
+    folder: &Folder,
+    secret: Secret,
+    earlier: &Path,
+    kind: NetworkKind,
+) -> Result<(), Error> {
+    let files = key_file(folder, secret).zip(key_file(&new_keys(folder)?, secret));
+    let (present, file) = files.expect("an account has a key file");
+    keep_replaced(folder, &file)?;
+    copy_secret(earlier, &file)?;
+    link_account(&file, &present, kind)
+}
+
+/// The account of `present` keeps its address, which the key in `new` alone does not show.
+fn link_account(new: &Path, present: &Path, kind: NetworkKind) -> Result<(), Error> {
+    let link = AccountLink { key: key_id(new)?, account: address_of(Some(present))? };
+    let path = account_file::path(new);
+    link.store(&path, kind).map_err(|error| cannot_use(&path, &error))
 }
 
 /// Continues the renewal in a restored folder. Its backup has the new keys, and the ledger of the
@@ -253,4 +272,31 @@ fn remove_folder(path: &Path) -> Result<(), Error> {
         return Ok(());
     }
     fs::remove_dir_all(path).map_err(|error| cannot_use(path, &error))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_reused_key_keeps_the_account_and_deletes_no_key() {
+        let dir = tempfile::tempdir().unwrap();
+        let folder = Folder::at(dir.path()).unwrap();
+        let owner_key = folder.owner_key();
+        let earlier = dir.path().join("earlier.key");
+        for file in [&owner_key, &earlier] {
+            Seed::generate(Scheme::MlDsa44).unwrap().store(file).unwrap();
+        }
+        let account = address_of(Some(&owner_key)).unwrap();
+        let undone = key_id(&owner_key).unwrap();
+
+        reuse(&folder, Secret::OwnerKey, &earlier, NetworkKind::Test).unwrap();
+        let stages = Stages::open(&folder).unwrap();
+        stages.update(|stages| Ok(stages.secrets.insert(Secret::OwnerKey, Stage::Due))).unwrap();
+        install(&folder, false).unwrap();
+
+        assert_eq!(key_id(&owner_key).unwrap(), key_id(&earlier).unwrap());
+        assert_eq!(address_of(Some(&owner_key)).unwrap(), account);
+        assert_eq!(key_id(&replaced_key(&folder, undone)).unwrap(), undone);
+    }
 }

@@ -27,6 +27,7 @@ use weft_sdk::{Error, ErrorKind};
 
 pub use self::plan::Plan;
 pub(crate) use self::{
+    accounts::return_to_keys_in_force,
     files::{
         EarlierKeys, announced_node_key, earlier_keys, install, resume_restored, running_node_key,
     },
