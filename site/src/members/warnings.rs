@@ -45,7 +45,8 @@ fn missing(site: &Site, roster: &Roster, own_port: u16) -> Vec<String> {
     };
     // A member with a new node key can tell its card only over a connection that it opens itself.
     let after_restore = if site.access.get().is_behind {
-        ", or its new node key after a renewal with `--set node.p2p.peers=ID@HOST:PORT`"
+        ". If it has renewed its keys since the backup, run `weft up --set \
+         node.p2p.peers=ID@HOST:PORT`, with the node id that `weft status --json` shows there"
     } else {
         ""
     };
