@@ -68,8 +68,13 @@ pub struct Prepared {
     pub notes: Vec<String>,
 }
 
-/// Creates or changes the files in `folder`, which the caller has locked.
-pub async fn prepare(folder: &Folder, options: StartOptions) -> Result<Prepared, Error> {
+/// Creates or changes the files in `folder`, which the caller has locked. Calls `remember` as soon
+/// as the folder has settings, so that a first start that is interrupted counts too.
+pub async fn prepare(
+    folder: &Folder,
+    options: StartOptions,
+    remember: fn(&Path),
+) -> Result<Prepared, Error> {
     let ticket = options.ticket.as_deref().map(join::parse_ticket).transpose()?;
     let stored = SiteSettings::load(folder)?;
     renewal::install(folder, options.accepts_rollback)?;
@@ -112,7 +117,7 @@ pub async fn prepare(folder: &Folder, options: StartOptions) -> Result<Prepared,
         settings.store(folder)?;
     }
     // From now on, no command of this user creates a key or a registry beside the site.
-    crate::finder::remember(folder.path());
+    remember(folder.path());
 
     if is_new {
         let given_name = create(folder, &mut settings, &access).await?;

@@ -9,28 +9,24 @@ use std::{
     path::PathBuf,
     pin::pin,
     process::Command,
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    },
     time::Duration,
 };
 
 use clap::value_parser;
 use tokio::time::timeout;
-use weft_node::{Node, Setting, config::LogConfig};
-use weft_site::{Folder, Prepared, Site, SitePlan, StartOptions, copies, finder};
+use weft_node::{Setting, config::LogConfig};
+use weft_site::{Folder, Site, StartOptions, copies, finder};
 use weft_text::format::quote;
 
 use self::banner::Banner;
 use crate::{
     args::parse_setting,
-    failure::{CANNOT_LISTEN, Failure},
+    failure::Failure,
     output::Output,
     program,
     service::{
-        gateway, logs,
-        node::{gone, not_started},
+        logs,
+        site::{End, serve},
     },
     signals::shutdown_signal,
 };
@@ -38,9 +34,6 @@ use crate::{
 /// Longest wait for the network at the first start, and at a later one.
 const FIRST_START_TIME: Duration = Duration::from_secs(120);
 const LATER_START_TIME: Duration = Duration::from_secs(20);
-
-/// Longest wait for the last claims of the seller.
-const CLAIM_TIME: Duration = Duration::from_secs(5);
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
@@ -83,17 +76,8 @@ pub(crate) struct Args {
     restarted: bool,
 }
 
-/// The reason for which a site has stopped without a failure.
-enum End {
-    Signal,
-    /// The site or one of its members has new keys.
-    Restart {
-        has_banner: bool,
-    },
-}
-
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
-    let restarted = args.restarted;
+    let mut has_banner = args.restarted;
     let Args { dir, name, join, port, host, set, accept_rollback, rejoin, service, log, .. } = args;
     let ticket = join.filter(|ticket| !ticket.is_empty());
     let options = StartOptions {
@@ -118,15 +102,20 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     check_copies(&folder, output)?;
     let prepared = tokio::select! {
         asked = &mut asked => return asked,
-        prepared = weft_site::prepare(&folder, options) => prepared?,
+        prepared = weft_site::prepare(&folder, options, finder::remember) => prepared?,
     };
     prepared.notes.iter().for_each(|note| output.note(note));
 
-    let node = Node::open_with(prepared.node.clone()).await;
-    let node = node.map_err(|error| with_site_advice(not_started(&error)))?;
-    let served = serve(&folder, prepared, &node, asked.as_mut(), restarted, output).await;
-    node.shutdown().await;
-    let End::Restart { has_banner } = served? else { return Ok(()) };
+    let is_new = prepared.is_new;
+    let on_start = async |site: &Site| -> Result<(), Failure> {
+        if !has_banner {
+            show_banner(site, &folder, is_new, output).await?;
+            has_banner = true;
+        }
+        Ok(())
+    };
+    let end = serve(&folder, prepared, on_start, asked.as_mut(), output).await?;
+    let End::Restart = end else { return Ok(()) };
     // The signal can have come during the shutdown.
     if timeout(Duration::ZERO, asked).await.is_ok() {
         return Ok(());
@@ -165,61 +154,19 @@ fn check_copies(folder: &Folder, output: Output) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Runs the gateway and the API until the process must end.
-async fn serve(
+async fn show_banner(
+    site: &Site,
     folder: &Folder,
-    prepared: Prepared,
-    node: &Node,
-    asked: impl Future<Output = Result<(), Failure>>,
-    has_banner: bool,
+    is_new: bool,
     output: Output,
-) -> Result<End, Failure> {
-    let Prepared { settings, gateway: mut config, is_new, .. } = prepared;
-    let site = Site::new(SitePlan::lasting(folder, settings.clone())?, node)?;
-    let _members = site.connect_members(node)?;
-    site.node_url().clone_into(&mut config.gateway.node);
-    let is_stopping = Arc::new(AtomicBool::new(false));
-    let gateway = gateway::open(config, site.host(), is_stopping.clone(), output).await;
-    let gateway = gateway.map_err(with_site_advice)?;
-    site.attach(node, &gateway);
-
-    let has_banner = AtomicBool::new(has_banner);
-    let announced = async {
-        let limit = if is_new { FIRST_START_TIME } else { LATER_START_TIME };
-        let _announcement = site.announce()?;
-        if has_banner.load(Ordering::Relaxed) {
-            return std::future::pending().await;
-        }
-        if timeout(limit, site.await_usable()).await.is_err() {
-            output.note("warning: the site does not reach its network yet; see `weft doctor`");
-        }
-        let status = site.status().await?;
-        let links = &console_links(&site, output);
-        Banner { folder: folder.path(), status: &status, links, is_new, sudo: "" }.show(output)?;
-        has_banner.store(true, Ordering::Relaxed);
-        std::future::pending().await
-    };
-    let mut selling = pin!(site.sell());
-    let ended = tokio::select! {
-        asked = asked => asked.map(|()| End::Signal),
-        () = site.await_restart() => {
-            Ok(End::Restart { has_banner: has_banner.load(Ordering::Relaxed) })
-        }
-        never = site.raise_alarms() => match never {},
-        failed = announced => failed,
-        never = site.maintain() => match never {},
-        () = &mut selling => unreachable!("the seller runs until its stop"),
-        cause = node.stopped() => Err(gone(&cause)),
-        cause = gateway.failed() => Err(Failure::failed(cause)
-            .next("start the site again; all acknowledged readings are on disk")),
-    };
-    site.stop_alarms().await;
-    site.stop_selling();
-    // The next start claims the payments that are left.
-    let _ = timeout(CLAIM_TIME, selling).await;
-    is_stopping.store(true, Ordering::Relaxed);
-    gateway.shutdown().await;
-    ended
+) -> Result<(), Failure> {
+    let limit = if is_new { FIRST_START_TIME } else { LATER_START_TIME };
+    if timeout(limit, site.await_usable()).await.is_err() {
+        output.note("warning: the site does not reach its network yet; see `weft doctor`");
+    }
+    let status = site.status().await?;
+    let links = &console_links(site, output);
+    Banner { folder: folder.path(), status: &status, links, is_new, sudo: "" }.show(output)
 }
 
 /// Text that goes to no terminal gets no link, because others may read that log.
@@ -230,17 +177,5 @@ fn console_links(site: &Site, output: Output) -> Vec<String> {
     site.issue_console_links().unwrap_or_else(|error| {
         output.note(&format!("warning: no link to the console: {}", error.cause()));
         Vec::new()
-    })
-}
-
-/// Replaces the next step of a part, which names flags that `weft up` lacks.
-fn with_site_advice(failure: Failure) -> Failure {
-    let is_port = failure.code() == Some(CANNOT_LISTEN);
-    failure.next(match is_port {
-        true => {
-            "stop the program with that port, or move the port with --set ports.NAME=PORT; the \
-             names are http, https, mqtt, mqtts, coap, peers and readers"
-        }
-        false => "remove that cause, or run `weft restore BACKUP`",
     })
 }

@@ -4,7 +4,7 @@
 
 use tokio::{runtime::Builder, task::spawn_blocking};
 use weft_sdk::Error;
-use weft_site::{Folder, Prepared, StartOptions, request_console_links};
+use weft_site::{Folder, Prepared, StartOptions, finder, request_console_links};
 
 use super::{banner::Banner, check_copies};
 use crate::{failure::Failure, output::Output, service::system};
@@ -39,7 +39,8 @@ async fn prepare_as_owner(folder: &Folder, options: StartOptions) -> Result<Prep
             let _lock = folder.lock()?;
             // The threads of the program's runtime have the rights of root.
             let runtime = Builder::new_current_thread().enable_all().build();
-            runtime.map_err(Error::failed)?.block_on(weft_site::prepare(&folder, options))
+            let prepared = weft_site::prepare(&folder, options, finder::remember);
+            runtime.map_err(Error::failed)?.block_on(prepared)
         })
     };
     Ok(spawn_blocking(prepare).await.map_err(Error::failed)??)
