@@ -5,6 +5,7 @@ mod folders;
 mod http;
 mod ports;
 mod process;
+mod request;
 mod wait;
 
 #[cfg(feature = "http")]
@@ -13,5 +14,6 @@ pub use self::{
     folders::copy_folder,
     ports::{base_port, reserve_address, reserve_node_ports},
     process::ChildProcess,
+    request::http_request,
     wait::{DEADLINE, WAIT, Wait},
 };
