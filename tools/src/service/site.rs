@@ -104,3 +104,6 @@ fn with_site_advice(failure: Failure) -> Failure {
         false => "remove that cause, or run `weft restore BACKUP`",
     })
 }
+
+#[cfg(test)]
+mod tests;

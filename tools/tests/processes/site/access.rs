@@ -1,9 +1,9 @@
-//! Access: the wiring of the table, of roles, and of the end of a login.
+//! Access: the commands of staff and of buyers, and the end of a login.
 
 use serde_json::json;
 
 use super::TestSite;
-use crate::support::{http, json};
+use crate::support::json;
 
 /// A user on another machine, with a login that `site` has made.
 pub(super) fn log_in(site: &TestSite, name: &str, role: &str) -> TestSite {
@@ -32,7 +32,7 @@ fn credentials(site: &TestSite) -> Vec<String> {
 
 #[test]
 #[ignore = "long"]
-fn staff_does_its_work_and_cannot_reach_the_money() {
+fn commands_work_for_staff_or_name_the_needed_role() {
     let site = TestSite::start("");
     site.add_sensor("roof --public");
     let viewer = log_in(&site, "night", "viewer");
@@ -57,25 +57,10 @@ fn staff_does_its_work_and_cannot_reach_the_money() {
     viewer.await_output("export freezer/temp", "-18.5");
     viewer.run("proof freezer/temp --out report.html").ok();
 
-    for line in ["device new door", "alarm remove warm", "command send freezer defrost"] {
-        assert_needs(&viewer, line, "operator");
-    }
+    // A refusal of the site's API, and two of the gateway's.
+    assert_needs(&viewer, "device new door", "operator");
     assert_needs(&viewer, "device erase freezer --since 1d --yes", "owner");
-    let owner = site.value("address")["address"].as_str().unwrap().to_owned();
-    for line in [
-        &format!("send {owner} 5000"),
-        "device new door --public",
-        "device token roof",
-        "device set freezer --public",
-        "device retention freezer 1d --yes",
-        "device erase freezer --since 1d --yes",
-        "share freezer --link",
-        "token new mine --all",
-        "login --new friend",
-        "backup site copy",
-    ] {
-        assert_needs(&operator, line, "owner");
-    }
+    assert_needs(&operator, "device token roof", "owner");
 }
 
 #[test]
@@ -127,19 +112,11 @@ fn the_credentials_of_a_login_end_with_it() {
 
 #[test]
 #[ignore = "long"]
-fn a_sale_opens_purchases_and_nothing_else() {
+fn a_buyer_pays_at_the_port_of_a_sale_and_posts_nothing_else() {
     let site = TestSite::start("--set access.local=none");
-    let paths = ["/healthz", "/v1/market/offers", "/metrics", "/v1/devices", "/v1/later"];
-    let statuses = |port: u64| {
-        paths.map(|path| http(&format!("127.0.0.1:{port}"), "GET", path, "", "").unwrap().0)
-    };
-    assert_eq!(statuses(site.port.into()), [200, 401, 401, 401, 404]);
-
     site.publish(&site.add_sensor("meter"), "7");
     let sale = site.value("market sell meter/temp --price 2 --site");
     let port = sale["port"].as_u64().unwrap();
-    assert_eq!(statuses(site.port.into()), [200, 200, 401, 401, 404]);
-    assert_eq!(statuses(port), [401, 200, 401, 401, 404]);
 
     let buyer = TestSite::stopped();
     let node = format!("--node http://127.0.0.1:{port}");

@@ -18,11 +18,6 @@ fn the_owner_issues_tokens_watches_and_sells_without_a_flag() {
     let vault = site.add_sensor("vault");
     site.publish(&vault, "3.5");
 
-    let metrics = get(&site, "/metrics", "").1;
-    for part in ["\nweft_commit_index ", "\nweft_gateway_waiting_messages ", "# EOF"] {
-        assert_eq!(metrics.matches(part).count(), 1, "{part} in {metrics}");
-    }
-
     let series = "/v1/series?stream=vault/temp";
     let token = site.value("token new grafana --read vault/*");
     let token = token["token"].as_str().unwrap();

@@ -1,55 +1,20 @@
-//! Reach: the wiring of certificates, tried settings and both IP versions.
+//! Reach: the wiring of certificates and tried settings.
 
-use std::{
-    fs,
-    io::{Read as _, Write as _},
-    net::{TcpListener, TcpStream, UdpSocket},
-};
+use std::fs;
 
 use data_encoding::BASE64;
 use rcgen::generate_simple_self_signed;
 
 use super::TestSite;
-use crate::support::{DEADLINE, ended, weft};
-
-/// Loopback in each IP version that this machine has.
-fn loopbacks() -> Vec<&'static str> {
-    ["127.0.0.1", "::1"].into_iter().filter(|ip| TcpListener::bind((*ip, 0)).is_ok()).collect()
-}
+use crate::support::{ended, weft};
 
 fn pem(label: &str, der: &[u8]) -> String {
     format!("-----BEGIN {label}-----\n{}\n-----END {label}-----\n", BASE64.encode(der))
 }
 
 #[test]
-fn each_port_serves_both_versions_and_the_certificate_lasts() {
-    let mut site = TestSite::stopped();
-    let ready = site.up("");
-    let port = |name: &str| u16::try_from(ready["ports"][name].as_u64().unwrap()).unwrap();
-    for ip in loopbacks() {
-        for name in ["https", "mqtt", "mqtts"] {
-            assert!(TcpStream::connect((ip, port(name))).is_ok(), "{name} at {ip}");
-        }
-        assert!(UdpSocket::bind((ip, port("peers"))).is_err(), "peers at {ip}");
-        let coap = UdpSocket::bind((ip, 0)).unwrap();
-        coap.connect((ip, port("coap"))).unwrap();
-        coap.set_read_timeout(Some(DEADLINE)).unwrap();
-        coap.send(&[0x40, 0, 0, 7]).unwrap();
-        let mut reset = [0; 4];
-        coap.recv(&mut reset).unwrap();
-        assert_eq!(reset, [0x70, 0, 0, 7], "a ping at {ip}");
-
-        // This login counts only for a client of this machine.
-        let mut feed = TcpStream::connect((ip, port("http"))).unwrap();
-        let login = site.login();
-        let head = format!("Host: localhost\r\nAuthorization: Bearer {login}\r\n\r\n");
-        write!(feed, "GET /site/v1/readings/feed?stream=a/b HTTP/1.1\r\n{head}").unwrap();
-        let mut answer = [0; 1_024];
-        let length = feed.read(&mut answer).unwrap();
-        let answer = String::from_utf8_lossy(&answer[..length]);
-        assert!(answer.contains(" 200 ") && answer.contains("x-accel-buffering: no"), "{answer}");
-    }
-
+fn the_certificate_lasts_and_a_refused_setting_changes_nothing() {
+    let mut site = TestSite::start("");
     let files = ["tls/certificate.pem", "site.toml"].map(|file| site.folder().join(file));
     let read = || files.each_ref().map(|file| fs::read_to_string(file).unwrap());
     let before = read();

@@ -78,34 +78,11 @@ fn tokens_and_sales_leave_out_a_new_device_until_the_owner_agrees() {
 }
 
 #[test]
-fn a_link_leaves_out_a_sensor_that_the_management_route_adds_under_its_name() {
+fn the_offer_of_another_program_keeps_a_name_from_a_new_device() {
     let site = TestSite::start("");
     site.publish(&site.add_sensor("door"), "33.125");
     site.flush();
-    let link = site.value("share door --link");
-    let (_, secret) = link["url"].as_str().unwrap().split_once('#').unwrap();
-    let guest = || site.http("GET", "/site/v1/guest/series?stream=door/temp", secret, "").unwrap();
-    // The gateway begins to serve readers a moment after it has got its first private device.
-    let start = Instant::now();
-    while guest().0 != 200 {
-        assert!(start.elapsed() < DEADLINE, "{:?}", guest());
-        sleep(Duration::from_millis(200));
-    }
-    site.run("device remove door").ok();
-    let sensor = Sensor {
-        name: "door".to_owned(),
-        token: "5a3269a4f5047e3025aeb081b5b3f61bcd20f43c".to_owned(),
-    };
-    let entry = format!(r#"{{"token":"{}","private":true}}"#, sensor.token);
-    let (status, body) = site.http("PUT", "/admin/devices/door", &site.login(), &entry).unwrap();
-    assert_eq!(status, 201, "{body}");
-    site.publish(&sensor, "44.125");
-    site.flush();
-    assert!(!guest().1.contains("44.125"));
-    site.run("device rights door --inherit").ok();
-    assert!(guest().1.contains("44.125"), "{:?}", guest());
-
-    // The site cannot narrow the offer of another program, so it refuses the name.
+    // The site cannot narrow that offer.
     let sale = "market sell door/# --price 1 --listen 127.0.0.1:0 --no-http --json";
     let seller = Process::start(site.home.path(), "seller", &Vec::from_iter(sale.split(' ')));
     seller.json();

@@ -1,0 +1,172 @@
+//! Routes of a site: the callers to which they are open, and the ports that serve them.
+
+use std::{
+    io::{Read as _, Write as _},
+    net::{TcpListener, TcpStream, UdpSocket},
+};
+
+use weft_node::Setting;
+use weft_testing::{DEADLINE, WAIT};
+
+use super::{Row, TestSite, check, send};
+
+const DEVICE_TOKEN: &str = "5a3269a4f5047e3025aeb081b5b3f61bcd20f43c";
+
+#[test]
+fn staff_cannot_reach_the_money() {
+    let site = TestSite::start(&[]);
+    site.add_sensor("freezer");
+    site.call(&site.owner, "POST /site/v1/devices", r#"{"name":"roof","public":true}"#);
+    let viewer = site.log_in("night", "viewer");
+    let operator = site.log_in("fitter", "operator");
+    let erase = r#"{"erase":{"since":0,"until":9}}"#;
+    let new_token = format!(r#"{{"token":"{DEVICE_TOKEN}"}}"#);
+
+    let for_operators: &[Row<'_>] = &[
+        (&viewer, "POST /site/v1/devices", r#"{"name":"door"}"#, 403, "role"),
+        (&viewer, "DELETE /site/v1/alarms/warm", "", 403, "role"),
+        (&viewer, "POST /site/v1/commands/signatures", "", 403, "role"),
+    ];
+    let for_owners: &[Row<'_>] = &[
+        (&viewer, "PATCH /admin/devices/freezer", erase, 403, "role"),
+        (&operator, "PATCH /admin/devices/freezer", erase, 403, "role"),
+        (&operator, "PATCH /admin/devices/freezer", r#"{"private":false}"#, 403, "role"),
+        (&operator, "PATCH /admin/devices/freezer", r#"{"keep_ms":86400000}"#, 403, "role"),
+        (&operator, "PATCH /admin/devices/roof", &new_token, 403, "role"),
+        (&operator, "POST /site/v1/devices", r#"{"name":"door","public":true}"#, 403, "role"),
+        (&operator, "POST /site/v1/changes", "", 403, "role"),
+        (&operator, "POST /site/v1/links", "", 403, "role"),
+        (&operator, "POST /site/v1/tokens", "", 403, "role"),
+        (&operator, "POST /site/v1/login-codes", "", 403, "role"),
+        (&operator, "GET /site/v1/backup", "", 403, "role"),
+    ];
+    for (role, rows) in [("operator", for_operators), ("owner", for_owners)] {
+        for answer in check(site.port, rows) {
+            assert!(answer.contains(&format!("{role} is needed")), "{answer}");
+        }
+    }
+}
+
+#[test]
+fn a_sale_opens_purchases_and_nothing_else() {
+    let site = TestSite::start(&[Setting::new("access.local", "none")]);
+    let check_outsider = |port: u16, health: (u16, &str), offers: (u16, &str), metrics: &str| {
+        let rows = [
+            ("", "GET /healthz", "", health.0, health.1),
+            ("", "GET /v1/market/offers", "", offers.0, offers.1),
+            ("", "GET /metrics", "", 401, metrics),
+            ("", "GET /v1/devices", "", 401, "unauthorized"),
+            ("", "GET /v1/later", "", 404, "not_found"),
+        ];
+        check(port, &rows);
+    };
+    let open = (200, "");
+    let closed = (401, "unauthorized");
+    check_outsider(site.port, open, closed, "login");
+
+    site.call(&site.add_sensor("meter"), "POST /up/meter/temp", "7");
+    site.call(&site.owner, "POST /site/v1/sales", r#"{"stream":"meter/temp","price":2}"#);
+    check_outsider(site.port, open, open, "login");
+    let buyers = site.call(&site.owner, "GET /site/v1/ports", "")["ports"]["buyers"].as_u64();
+    check_outsider(u16::try_from(buyers.unwrap()).unwrap(), closed, open, "unauthorized");
+}
+
+#[test]
+fn a_link_leaves_out_a_sensor_that_the_management_route_adds_under_its_name() {
+    let site = TestSite::start(&[]);
+    let owner = site.owner.as_str();
+    let token = site.add_sensor("door");
+    site.call(&token, "POST /up/door/temp", "33.125");
+    site.call(owner, "POST /site/v1/flush", "");
+    let link = site.call(owner, "POST /site/v1/links", r#"{"device":"door"}"#);
+    let (_, secret) = link["url"].as_str().unwrap().split_once('#').unwrap();
+    let guest = || send(site.port, secret, "GET /site/v1/guest/series?stream=door/temp", "");
+    // The gateway begins to serve readers a moment after it has got its first private device.
+    WAIT.until(|| guest().0 == 200);
+
+    let entry = format!(r#"{{"token":"{DEVICE_TOKEN}","private":true}}"#);
+    let rows: &[Row<'_>] = &[
+        (owner, "DELETE /site/v1/devices/door", "", 200, ""),
+        (owner, "PUT /admin/devices/door", &entry, 201, ""),
+        (DEVICE_TOKEN, "POST /up/door/temp", "44.125", 201, ""),
+        (owner, "POST /site/v1/flush", "", 200, ""),
+    ];
+    check(site.port, rows);
+    assert!(!guest().1.contains("44.125"));
+    let rights = site.call(owner, "GET /site/v1/devices/door/rights", "");
+    site.call(owner, "POST /site/v1/devices/door/rights", &rights.to_string());
+    assert!(guest().1.contains("44.125"), "{:?}", guest());
+}
+
+#[test]
+#[ignore = "long"]
+fn an_export_ends_with_its_login() {
+    let site = TestSite::start(&[]);
+    let sensor = site.add_sensor("shop");
+    // Far more than the buffers of a connection hold.
+    let note = "x".repeat(15_000);
+    let line = |second: u64| format!("air note=\"{note}\" {second}\n");
+    for first in (1_700_000_000..1_700_002_000).step_by(10) {
+        let lines = String::from_iter((first..first + 10).map(line));
+        WAIT.until(|| send(site.port, &sensor, "POST /write?precision=s", &lines).0 == 204);
+    }
+    let token = site.log_in("laptop", "owner");
+
+    let mut stream = TcpStream::connect(("127.0.0.1", site.port)).unwrap();
+    stream.set_read_timeout(Some(DEADLINE)).unwrap();
+    let head = format!("Host: 127.0.0.1\r\nAuthorization: Bearer {token}\r\nConnection: close");
+    write!(stream, "GET /site/v1/readings/export?format=lp HTTP/1.1\r\n{head}\r\n\r\n").unwrap();
+    let mut answer = vec![0; 100_000];
+    stream.read_exact(&mut answer).unwrap();
+    assert!(answer.starts_with(b"HTTP/1.1 200"));
+    site.call(&site.owner, "DELETE /site/v1/logins/laptop", "");
+    // The site can also reset the connection.
+    drop(stream.read_to_end(&mut answer));
+    let answer = String::from_utf8_lossy(&answer);
+    assert!(answer.len() < 20_000_000, "{} bytes", answer.len());
+    assert!(!answer.contains("# end of weft export") && !answer.ends_with("0\r\n\r\n"));
+}
+
+#[test]
+fn one_route_has_the_metrics_of_node_and_gateway() {
+    let site = TestSite::start(&[]);
+    let (_, metrics) = send(site.port, "", "GET /metrics", "");
+    for part in ["\nweft_commit_index ", "\nweft_gateway_waiting_messages ", "# EOF"] {
+        assert_eq!(metrics.matches(part).count(), 1, "{part} in {metrics}");
+    }
+}
+
+#[test]
+fn each_port_serves_both_ip_versions() {
+    let site = TestSite::start(&[]);
+    let status = site.call(&site.owner, "GET /site/v1/ports", "");
+    let port = |name: &str| u16::try_from(status["ports"][name].as_u64().unwrap()).unwrap();
+    for ip in loopbacks() {
+        for name in ["https", "mqtt", "mqtts"] {
+            assert!(TcpStream::connect((ip, port(name))).is_ok(), "{name} at {ip}");
+        }
+        assert!(UdpSocket::bind((ip, port("peers"))).is_err(), "peers at {ip}");
+        let coap = UdpSocket::bind((ip, 0)).unwrap();
+        coap.connect((ip, port("coap"))).unwrap();
+        coap.set_read_timeout(Some(DEADLINE)).unwrap();
+        coap.send(&[0x40, 0, 0, 7]).unwrap();
+        let mut reset = [0; 4];
+        coap.recv(&mut reset).unwrap();
+        assert_eq!(reset, [0x70, 0, 0, 7], "a ping at {ip}");
+
+        // This login counts only for a client of this machine.
+        let mut feed = TcpStream::connect((ip, port("http"))).unwrap();
+        let login = &site.owner;
+        let head = format!("Host: localhost\r\nAuthorization: Bearer {login}\r\n\r\n");
+        write!(feed, "GET /site/v1/readings/feed?stream=a/b HTTP/1.1\r\n{head}").unwrap();
+        let mut answer = [0; 1_024];
+        let length = feed.read(&mut answer).unwrap();
+        let answer = String::from_utf8_lossy(&answer[..length]);
+        assert!(answer.contains(" 200 ") && answer.contains("x-accel-buffering: no"), "{answer}");
+    }
+}
+
+/// Loopback in each IP version that this machine has.
+fn loopbacks() -> Vec<&'static str> {
+    ["127.0.0.1", "::1"].into_iter().filter(|ip| TcpListener::bind((*ip, 0)).is_ok()).collect()
+}
