@@ -21,8 +21,9 @@ use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 use weft_client::host::{ReadRights, StreamFilter, StreamOrigin, StreamPattern};
 use weft_formats::Decoded;
-use weft_series::{FurtherError, FurtherSeries, SeriesPage, SeriesQuery};
+use weft_series::{FurtherError, FurtherSeries, KeptSequences, SeriesPage, SeriesQuery};
 
+use crate::device::parse_address;
 use crate::live::{
     LiveError, LiveFollower, LiveOutline, LivePage, LivePart, LiveQuery, LiveReading, LiveReadings,
     LiveRow, LoadedPart, series_failure,
@@ -146,6 +147,26 @@ impl LocalReadings {
             Some(_) => self.copies.load(&stream.name, part, query).await,
             None => self.own.load(part, query).await,
         }
+    }
+
+    /// The messages of `issuer` that the site has for `stream`. A reader who also gets the ledger
+    /// skips them there.
+    pub async fn kept_sequences(
+        &self,
+        stream: &str,
+        issuer: &str,
+    ) -> Result<KeptSequences, LiveError> {
+        let Ok(issuer) = parse_address(issuer) else { return Ok(KeptSequences::default()) };
+        if self.copies.device_of(stream).is_some() {
+            return self.copies.kept_sequences(stream, issuer).await;
+        }
+        Ok(self.own.kept_sequences(stream, issuer)?)
+    }
+
+    /// Whether a new message of the ledger is one of [`Self::kept_sequences`]. False after a
+    /// failure, because a repeat harms a follower less than a gap does.
+    pub async fn is_disclosed(&self, stream: &str, issuer: &str, sequence: u64) -> bool {
+        self.kept_sequences(stream, issuer).await.is_ok_and(|kept| kept.contains(sequence))
     }
 
     /// Returns a page of the series of the streams that `filter` selects, after the name `after`.

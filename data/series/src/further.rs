@@ -5,7 +5,7 @@
 use weft_core::{address::Address, device::AccountRef};
 use weft_formats::series::Tags;
 
-use crate::{SeriesError, Source};
+use crate::{KeptSequences, SeriesError, Source};
 
 /// Series that the ledger does not have.
 pub trait FurtherSeries: Send + Sync {
@@ -24,11 +24,14 @@ pub trait FurtherSource: Source<Key = (String, Tags), Error = FurtherError> {
         false
     }
 
-    /// Whether this source has each reading that the device of `stream` signs. One that the ledger
-    /// has too is then a copy, which somebody else has attached.
+    /// The messages of `issuer` that this source has for `stream`.
     #[doc(hidden)]
-    fn has_all_signed(&self, _stream: &str) -> Result<bool, FurtherError> {
-        Ok(false)
+    fn kept_sequences(
+        &self,
+        _stream: &str,
+        _issuer: Address,
+    ) -> Result<KeptSequences, FurtherError> {
+        Ok(KeptSequences::default())
     }
 }
 

@@ -11,6 +11,7 @@ mod answer;
 mod block;
 mod further;
 mod intervals;
+mod kept;
 mod mark;
 mod memory;
 mod query;
@@ -38,6 +39,7 @@ pub use self::{
 pub use self::{
     block::merge_points,
     further::{FurtherError, FurtherSensor, FurtherSeries, FurtherSource},
+    kept::KeptSequences,
     mark::marked_line,
 };
 

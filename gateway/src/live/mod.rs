@@ -44,7 +44,7 @@ use weft_core::{
 };
 use weft_formats::{Decoded, series::Selector};
 use weft_sealed::access::{PrivateStore, PrivateStream};
-use weft_series::FurtherSeries;
+use weft_series::{FurtherSeries, KeptSequences};
 
 use self::reader::LiveReader;
 pub use self::{
@@ -70,7 +70,7 @@ use crate::{
         ChunkStore, QueryError,
         series::{Found, Outlines},
     },
-    queue::{Backlog, Content, CurrentStore, Entry, StoreError},
+    queue::{Backlog, Content, CurrentStore, Entry, Signer, StoreError},
 };
 
 /// Number of reads of the stores that run at the same time. Further ones wait.
@@ -264,6 +264,26 @@ impl LiveReadings {
             Ok(reader.live.queue()?.store()?.sensor(device)?)
         };
         Ok(self.with_reader(move |reader| Ok(read(reader)?)).await?.flatten())
+    }
+
+    /// The messages that `issuer` has signed in private for the device of `stream`.
+    pub(crate) fn kept_sequences(
+        &self,
+        stream: &str,
+        issuer: Address,
+    ) -> Result<KeptSequences, QueryError> {
+        let LiveContext { account, devices, .. } = &self.0.context;
+        let Some(name) = device_name(stream) else { return Ok(KeptSequences::default()) };
+        if issuer == *account || !devices.has_private_readings(name.as_str()) {
+            return Ok(KeptSequences::default());
+        }
+        let Some(device) = devices.claim(&name) else { return Ok(KeptSequences::default()) };
+        Ok(match self.queue()?.store()?.used_sequences(Signer { issuer, device })? {
+            // This also covers a message that reaches the ledger before the gateway.
+            Some(_) if devices.is_always_private(name.as_str()) => KeptSequences::all(),
+            Some(used) => used.kept(),
+            None => KeptSequences::default(),
+        })
     }
 
     /// Whether new readings of the stream `name` are private.

@@ -15,7 +15,7 @@ use crate::{
         QueryError, chunk_stream,
         series::{Found, MEMORY_BYTES_MAX, NAME_BYTES, Scanner, Scope, Segment},
     },
-    queue::{Content, Entry, Signer},
+    queue::{Content, Entry},
 };
 
 /// Position of the first row of the queue. Of equal times, these rows are newer than any chunk.
@@ -69,18 +69,6 @@ impl LiveReader {
             return Ok(true);
         }
         has_chunks()
-    }
-
-    /// Whether the device signs with the key of its claim, and has never been public. Other devices
-    /// can have readings under that key that only the ledger has.
-    pub(super) fn has_all_signed(&self, stream: &PrivateStream) -> Result<bool, QueryError> {
-        let devices = &self.live.0.context.devices;
-        let name = device_name(stream.name.as_str());
-        if !name.is_some_and(|name| devices.is_always_private(name.as_str())) {
-            return Ok(false);
-        }
-        let signer = Signer { issuer: stream.device.address, device: stream.device };
-        Ok(self.live.queue()?.store()?.used_sequences(signer)?.is_some())
     }
 
     /// Visits the rows of a stream that are in no final chunk. Returns the layout of the others.

@@ -3,9 +3,10 @@
 use std::{ops::Range, rc::Rc};
 
 use tokio::runtime::Handle;
+use weft_core::address::Address;
 use weft_series::{
-    Blocks, FurtherError, FurtherSensor, FurtherSeries, FurtherSource, SeriesGroup, Source, Tags,
-    TimeSpan,
+    Blocks, FurtherError, FurtherSensor, FurtherSeries, FurtherSource, KeptSequences, SeriesGroup,
+    Source, Tags, TimeSpan,
 };
 
 use super::{LiveError, LiveReadings, reader::LiveReader};
@@ -52,9 +53,9 @@ impl FurtherSource for LiveSource {
         Ok(reader.has(&stream).map_err(failure)?.then_some(sensor))
     }
 
-    fn has_all_signed(&self, stream: &str) -> Result<bool, FurtherError> {
-        let Some((reader, scope)) = self.scope(stream) else { return Ok(false) };
-        reader.has_all_signed(&scope.stream).map_err(failure)
+    fn kept_sequences(&self, stream: &str, issuer: Address) -> Result<KeptSequences, FurtherError> {
+        let Some(reader) = &self.reader else { return Ok(KeptSequences::default()) };
+        reader.live.kept_sequences(stream, issuer).map_err(failure)
     }
 }
 

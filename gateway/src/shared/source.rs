@@ -3,9 +3,10 @@
 use std::{iter, ops::Range, rc::Rc, sync::Arc};
 
 use tokio::runtime::Handle;
+use weft_core::address::Address;
 use weft_series::{
-    Blocks, FurtherError, FurtherSensor, FurtherSeries, FurtherSource, SeriesGroup, Source, Tags,
-    TimeSpan,
+    Blocks, FurtherError, FurtherSensor, FurtherSeries, FurtherSource, KeptSequences, SeriesGroup,
+    Source, Tags, TimeSpan,
 };
 
 use super::SharedCopies;
@@ -83,8 +84,13 @@ impl FurtherSource for JoinedSource {
         self.copies.device_of(stream).is_some()
     }
 
-    fn has_all_signed(&self, stream: &str) -> Result<bool, FurtherError> {
-        Ok(!self.is_shared(stream) && self.own.has_all_signed(stream)?)
+    fn kept_sequences(&self, stream: &str, issuer: Address) -> Result<KeptSequences, FurtherError> {
+        if !self.is_shared(stream) {
+            return self.own.kept_sequences(stream, issuer);
+        }
+        let scanner = self.scanner.as_ref().map_err(Clone::clone)?;
+        let Some(scanner) = scanner else { return Ok(KeptSequences::default()) };
+        self.copies.find_kept(scanner, stream, issuer).map_err(failure)
     }
 }
 

@@ -18,6 +18,7 @@ use weft_core::{
     units::Sequence,
 };
 use weft_formats::signed::Message;
+use weft_series::KeptSequences;
 
 use super::{Fault, Finding, Rejection, Verdict};
 use crate::{
@@ -153,6 +154,11 @@ impl UsedSequences {
     /// The address by which readers know the key of the last body.
     pub(crate) const fn sensor(&self) -> Address {
         Address::of(self.key)
+    }
+
+    /// The sequences of the messages that the gateway has stored for certain.
+    pub(crate) fn kept(&self) -> KeptSequences {
+        KeptSequences::of_ranges(used_ranges(&self.used))
     }
 
     /// The number of these sequences that the account has also used on the `ledger`.

@@ -2,6 +2,7 @@
 
 use std::{fs, sync::Arc};
 
+use rumqttc::v5::mqttbytes::QoS;
 use serde_json::{Value, json};
 use weft_client::{
     Builder,
@@ -30,6 +31,7 @@ use weft_testing::WAIT;
 
 use crate::{
     live,
+    mqtt::v5_client,
     private::{DEVICE, closed_store, private_device},
     support::{TestNetwork, final_receipt, post},
 };
@@ -327,6 +329,42 @@ async fn an_attached_body_of_the_claimed_key_counts_once() {
     let on_ledger = format!("stream=hall/temp&issuer={sensor}");
     WAIT.until_async(async || sums(&on_ledger).await == ["hall/temp 7.0"]).await;
     assert_eq!(sums("stream=hall/temp").await, ["hall/temp 7.0"]);
+    site.gateway.shutdown().await;
+    site.node.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_attached_body_of_a_device_that_was_public_counts_once() {
+    let network = TestNetwork::new();
+    let token = private_device(&network);
+    let mut board = Board::new(&network, 20);
+    let sensor = board.sender.address().text(NetworkKind::Test);
+    let claims = format!("[devices.hall]\naddress = '{sensor}'\ngeneration = 1\n");
+    fs::write(network.path("claimed.toml"), claims).unwrap();
+    fs::write(network.path("profiles.toml"), "[devices.hall]\nwas_public = true\n").unwrap();
+    let (node, api) =
+        network.node_with(Clock::start(), |config| config.api.readers = Readers::Tokens).await;
+    let gateway = live::site(&network, Some(&node)).await;
+    node.add_series(gateway.live().series());
+    let site = Site { network, node, api, gateway, token, public_token: String::new() };
+    site.sync(&mut board).await;
+    board.record("7", machine_time());
+    let private = SealedBody::from_bytes(&site.sync(&mut board).await.remove(0)).unwrap();
+    board.record("100", machine_time());
+    let public = SealedBody::from_bytes(&board.next_message().unwrap()).unwrap();
+
+    let reader = live::reader_token(&site.network, "ann", "hall/*");
+    let (client, mut events) = v5_client(&site.gateway, "ann", &reader);
+    client.subscribe("#", QoS::AtMostOnce).await.unwrap();
+    assert!(live::readers::message(&mut events).await.starts_with("weft/hall/temp 7 "));
+    let sums = async |query: &str| live::union::sums(&site.node, query, &reader).await;
+    let on_ledger = format!("stream=hall/temp&issuer={sensor}");
+    for (sealed, sum) in [(private, "hall/temp 7.0"), (public, "hall/temp 107.0")] {
+        site.api.submit_body(&sealed).await.unwrap();
+        WAIT.until_async(async || sums(&on_ledger).await == [sum]).await;
+        assert_eq!(sums("stream=hall/temp").await, [sum]);
+    }
+    assert_eq!(live::readers::message(&mut events).await, "weft/hall/temp 100 -");
     site.gateway.shutdown().await;
     site.node.shutdown().await;
 }

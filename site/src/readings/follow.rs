@@ -238,7 +238,8 @@ async fn public_message(
         return Ok(None);
     }
     if signers::admits(site, &readings.stream, &readings.issuer).await? {
-        return Ok(Some(Message::Public(readings)));
+        let is_new = !is_disclosed(site, &readings).await?;
+        return Ok(is_new.then_some(Message::Public(readings)));
     }
     let name = readings.stream.split_once('/').map(|(device, _)| device);
     let shared = site.received.copies.devices().into_iter().find(|device| {
@@ -246,7 +247,14 @@ async fn public_message(
     });
     let Some(device) = shared else { return Ok(None) };
     readings.stream = format!("{}/{}", device.partner, readings.stream);
-    Ok(Some(Message::SharedPublic(readings)))
+    let is_new = !is_disclosed(site, &readings).await?;
+    Ok(is_new.then_some(Message::SharedPublic(readings)))
+}
+
+/// Whether the private or the shared source has brought the same message.
+async fn is_disclosed(site: &Site, readings: &FinalReadings) -> Result<bool, Error> {
+    let local = local(site)?;
+    Ok(local.is_disclosed(&readings.stream, &readings.issuer, readings.sequence()).await)
 }
 
 async fn ledger_end(site: &Site) -> Result<LedgerPosition, Error> {

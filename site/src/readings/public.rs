@@ -3,16 +3,20 @@
 //! Invariant: any account can post under the name of a device, so a reading counts only if the
 //! gateway, the device, or a signer that the owner has published for it has signed it.
 
-use weft_client::host::{NameScope, SeriesFilter, TimeQuery};
+use std::{collections::BTreeSet, sync::Arc};
+
+use futures_util::future::BoxFuture;
+use weft_client::host::{FinalReading, NameScope, SeriesFilter, TimeQuery};
 use weft_core::time::Time;
-use weft_gateway::{live::LiveQuery, shared::SharedDevice};
+use weft_gateway::{live::LiveQuery, local::LocalReadings, shared::SharedDevice};
 use weft_registry::DeviceRecord;
 use weft_sdk::{
     Error,
-    query::public_part::{DeviceSigners, PublicPart},
+    query::public_part::{DeviceSigners, PageFilter, PublicPart},
     site::sales::device_of,
 };
 
+use super::{failure, local};
 use crate::{signers, site::Site};
 
 #[derive(Clone)]
@@ -23,6 +27,29 @@ pub(super) enum PublicSource {
     Shared(SharedDevice),
     /// The sensor that the node selects for anybody.
     Ledger,
+}
+
+/// Leaves out the messages of a private or shared stream that somebody has attached to the ledger.
+struct DisclosureFilter {
+    local: LocalReadings,
+    stream: String,
+}
+
+impl PageFilter for DisclosureFilter {
+    fn apply(
+        &self,
+        mut page: Vec<FinalReading>,
+    ) -> BoxFuture<'_, Result<Vec<FinalReading>, Error>> {
+        let issuers = BTreeSet::from_iter(page.iter().map(|reading| reading.issuer.clone()));
+        Box::pin(async move {
+            for issuer in issuers {
+                let kept = self.local.kept_sequences(&self.stream, &issuer).await;
+                let kept = kept.map_err(failure)?;
+                page.retain(|reading| reading.issuer != issuer || !kept.contains(reading.sequence));
+            }
+            Ok(page)
+        })
+    }
 }
 
 impl PublicSource {
@@ -76,6 +103,7 @@ impl PublicSource {
             (Self::Shared(_), Some((_, at_owner))) => at_owner,
             _ => stream,
         };
+        let disclosures = DisclosureFilter { local: local(site)?, stream: stream.to_owned() };
         Ok(PublicPart {
             node: site.node_client().clone(),
             scope: self.scope(site),
@@ -88,6 +116,7 @@ impl PublicSource {
             },
             filter: SeriesFilter::new(selection.selector.clone(), selection.per_series),
             signers: self.signers(site, stream).await?,
+            without_disclosed: Some(Arc::new(disclosures)),
             outage_notes: None,
         })
     }

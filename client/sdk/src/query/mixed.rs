@@ -166,6 +166,7 @@ impl Query {
             query: TimeQuery { last: self.selection.last, ..self.range(issuer) },
             filter: filter.clone(),
             signers: None,
+            without_disclosed: None,
             outage_notes: Some(notes),
         }
     }

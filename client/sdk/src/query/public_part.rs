@@ -4,6 +4,9 @@
 //!
 //! Invariant: no sealed batch is a row, and none displaces a row from the newest ones.
 
+use std::sync::Arc;
+
+use futures_util::future::BoxFuture;
 use weft_client::host::{
     ClientError, FinalReading, NameScope, NodeClient, Resolution, SeriesFilter, TimePage,
     TimeQuery, codes, content::Decoded, series::Tags,
@@ -27,8 +30,16 @@ pub struct PublicPart {
     pub filter: SeriesFilter,
     /// `None` accepts each reading that the node selects.
     pub signers: Option<DeviceSigners>,
+    /// Set if the private part can have messages that the ledger has too.
+    pub without_disclosed: Option<Arc<dyn PageFilter>>,
     /// Set if the read waits for the end of a short outage, and says so.
     pub outage_notes: Option<Notes>,
+}
+
+/// A further condition for the readings of a part.
+pub trait PageFilter: Send + Sync {
+    /// Returns the readings that count, in their order.
+    fn apply(&self, page: Vec<FinalReading>) -> BoxFuture<'_, Result<Vec<FinalReading>, Error>>;
 }
 
 /// The accounts that sign for a device. Any other account can post under its name too.
@@ -117,6 +128,9 @@ impl PublicPages {
                 && filter.selector.matches(&reading.decoded)
                 && signers.as_ref().is_none_or(|it| it.have_signed(reading, resolution.as_ref()))
         });
+        if let Some(condition) = &self.part.without_disclosed {
+            readings = condition.apply(readings).await?;
+        }
         Ok(readings)
     }
 

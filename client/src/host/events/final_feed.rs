@@ -88,6 +88,12 @@ impl FinalReadings {
             decoded,
         }
     }
+
+    /// Sequence of the body.
+    #[doc(hidden)]
+    pub const fn sequence(&self) -> u64 {
+        self.sequence
+    }
 }
 
 /// Place of a reading in the ledger, which is the same at every node.

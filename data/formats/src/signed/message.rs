@@ -27,7 +27,7 @@ pub struct Message {
 /// A message without its key and its readings.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Envelope {
-    head: Head,
+    pub(super) head: Head,
     stream: StreamName,
     /// Otherwise the body has one reading, whose time is that of the head.
     is_batch: bool,

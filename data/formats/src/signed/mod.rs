@@ -27,6 +27,7 @@ use weft_core::{
     market::batch::{Chunk, READING_BYTES_MAX, Reading},
     time::Time,
     tx::ContentType,
+    units::Sequence,
 };
 
 pub(crate) use self::demand::parse_address;
@@ -233,6 +234,12 @@ impl Signatures {
             Some((first, Message { key: key.clone(), envelope, readings }))
         });
         messages.collect()
+    }
+
+    /// The issuer and the sequence of each message. They are not verified.
+    pub fn sequences(&self) -> Vec<(Address, Sequence)> {
+        let Some(Record { entries, .. }) = self.decode() else { return Vec::new() };
+        entries.iter().map(|(_, it)| (it.head.issuer, it.head.sequence)).collect()
     }
 
     /// The blinding of the chunk. `time` is that of its last reading.

@@ -4,7 +4,7 @@ mod history;
 mod index;
 mod local;
 mod points;
-mod readers;
+pub(crate) mod readers;
 mod retained;
 pub(crate) mod union;
 

@@ -18,7 +18,7 @@ use crate::{
 };
 
 /// Returns the next message as its topic, its payload, and its property `proved`.
-async fn message(events: &mut v5::EventLoop) -> String {
+pub(crate) async fn message(events: &mut v5::EventLoop) -> String {
     let describe = |packet| {
         let PacketV5::Publish(it) = packet else { return None };
         let properties = it.properties?.user_properties;

@@ -124,6 +124,12 @@ impl Feed {
             || self.private.as_ref().is_some_and(|it| it.is_own_batch(stream, issuer, content_type))
     }
 
+    /// Whether the readers get the body with this `sequence` as a private message.
+    pub(super) async fn is_disclosed(&self, origin: Origin<'_>, sequence: u64) -> bool {
+        let Some(private) = &self.private else { return false };
+        private.is_disclosed(origin.stream, origin.issuer, sequence).await
+    }
+
     /// Whether the plain topic of a stream of the ledger belongs to a shared device. Any account
     /// can post under that name.
     pub(super) fn is_reserved(&self, stream: &str, form: &TopicForm) -> bool {
@@ -192,7 +198,7 @@ impl Feed {
         }
         let Audience { subscribers, wanted } = self.audience(origin.stream);
         let forms = self.admitted(origin, wanted, issuers).await?;
-        if forms.is_empty() {
+        if forms.is_empty() || self.is_disclosed(origin, reading.sequence).await {
             return Ok(());
         }
         for row in

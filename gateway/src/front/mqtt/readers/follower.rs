@@ -103,14 +103,18 @@ impl Follower {
         subscriber: &Subscriber,
     ) -> Result<(), DisconnectReason> {
         let first = LedgerCursor::first_of(&readings);
+        let sequence = readings.sequence();
         let FinalReadings { committed, stream, issuer, decoded, .. } = readings;
         let origin = Origin { stream: &stream, issuer: &issuer, committed_ms: committed };
         let wanted = subscriber.forms(&message::topic(&stream));
         let forms = feed.admitted(origin, wanted, &mut self.issuers).await?;
+        if forms.is_empty() || feed.is_disclosed(origin, sequence).await {
+            return Ok(());
+        }
         for (row, reading) in (0..).zip(decoded) {
             let at = LedgerCursor { row, ..first };
             let is_own_batch = feed.is_own_batch(&stream, &issuer, reading.content_type);
-            if at < self.start || forms.is_empty() || is_own_batch {
+            if at < self.start || is_own_batch {
                 continue;
             }
             let mut messages = ReadingMessage::all_of(&stream, &issuer, reading, &forms);

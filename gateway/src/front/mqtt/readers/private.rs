@@ -79,6 +79,11 @@ impl PrivateAccess {
             && self.local.own.claimed(stream).is_some()
     }
 
+    /// Whether a message of the ledger is one that this reader gets as a private one.
+    pub(super) async fn is_disclosed(&self, stream: &str, issuer: &str, sequence: u64) -> bool {
+        self.local.is_disclosed(stream, issuer, sequence).await
+    }
+
     /// Whether new readings of `stream` are private.
     pub(super) fn is_private(&self, stream: &str) -> bool {
         self.local.own.is_private(stream)

@@ -1,10 +1,11 @@
 //! Source of a node: the series that the reader of one request may see.
 
-use std::{cell::RefCell, collections::BTreeSet, ops::Range};
+use std::{cell::RefCell, collections::BTreeSet, iter, ops::Range};
 
 use weft_client::host::omits_journal;
-use weft_core::time::Time;
-use weft_series::{Blocks, RowId, SeriesGroup, Source};
+use weft_core::{address::Address, machine::Archive, time::Time, units::Sequence};
+use weft_series::{Blocks, KeptSequences, RowId, SeriesGroup, Source};
+use weft_storage::time_index::LedgerPosition;
 
 use super::blocks::{GroupKey, LISTED_MAX, SensorBlocks};
 use crate::api::{
@@ -88,6 +89,30 @@ impl<'a> NodeSource<'a> {
             self.ambiguous.borrow_mut().insert(stream.to_owned());
         }
         self.blocks.groups(stream, &sensor.series, since)
+    }
+
+    /// The positions of the transactions of `issuer` that have one of the `kept` sequences.
+    pub(super) fn positions_of(
+        &self,
+        issuer: &Address,
+        kept: &KeptSequences,
+    ) -> ApiResult<BTreeSet<u64>> {
+        let archive = Archive::new(self.store.store);
+        let mut positions = BTreeSet::new();
+        let Some(account) = archive.account(issuer) else { return Ok(positions) };
+        let mut start = 0;
+        for unused in account.gaps().chain(iter::once(account.next().0..u64::MAX)) {
+            for sequence in kept.within(start..unused.start) {
+                self.blocks.check_time()?;
+                if let Some(tx) = archive.consumer(issuer, Sequence(sequence))
+                    && let Some(place) = archive.place(&tx)
+                {
+                    positions.insert(LedgerPosition::new(place.index, place.number).0);
+                }
+            }
+            start = unused.end;
+        }
+        Ok(positions)
     }
 
     fn find_sensor(&self, stream: &str, request: &NameRequest) -> ApiResult<Option<Sensor>> {

@@ -4,11 +4,12 @@
 //! the request selects no other sensor. Its public part is that of the same device. For the
 //! shared stream `PARTNER/STREAM` that part is in `STREAM`, as anybody can post under the other.
 
-use std::{cell::RefCell, collections::BTreeSet, iter, ops::Range};
+use std::{cell::RefCell, collections::BTreeSet, iter, ops::Range, sync::Arc};
 
 use weft_client::host::{ReadRights, StreamOrigin};
 use weft_series::{
-    Blocks, FurtherError, FurtherSensor, FurtherSource, SeriesGroup, Source, Tags, TimeSpan,
+    Block, Blocks, FurtherError, FurtherSensor, FurtherSource, KeptSequences, SeriesGroup, Source,
+    Tags, TimeSpan,
 };
 
 use super::{blocks::GroupKey, source::NodeSource};
@@ -28,6 +29,8 @@ pub(super) struct UnionSource<'a> {
 
 pub(super) enum UnionKey {
     Public(GroupKey),
+    /// A public group, without the positions of the messages that the private part has too.
+    Disclosed(GroupKey, Arc<BTreeSet<u64>>),
     Private((String, Tags)),
 }
 
@@ -115,17 +118,31 @@ impl<'a> UnionSource<'a> {
         };
         // The sealed batches of the private part are rows without fields.
         groups.retain(|group| !group.fields.is_empty());
-        // Each holder of a private message can attach it, which must not double its readings.
-        let is_of_device =
-            |group: &SeriesGroup<GroupKey>| group.key.issuer == sensor.device.address;
-        if let Some(private) = &self.private
-            && !is_shared
-            && groups.iter().any(is_of_device)
-            && private.has_all_signed(stream)?
-        {
-            groups.retain(|group| !is_of_device(group));
-        }
         Ok(groups)
+    }
+
+    /// Leaves out the messages of the private part that somebody has attached to the ledger.
+    fn without_disclosed(
+        &self,
+        private: &dyn FurtherSource,
+        stream: &str,
+        mut groups: Vec<SeriesGroup<GroupKey>>,
+    ) -> ApiResult<Vec<SeriesGroup<UnionKey>>> {
+        let mut remaining = Vec::new();
+        while let Some(issuer) = groups.first().map(|group| group.key.issuer) {
+            let own = Vec::from_iter(groups.extract_if(.., |group| group.key.issuer == issuer));
+            let kept = private.kept_sequences(stream, issuer)?;
+            if kept == KeptSequences::all() {
+                continue;
+            }
+            let positions = Arc::new(self.public.positions_of(&issuer, &kept)?);
+            remaining.extend(if positions.is_empty() {
+                with_keys(own, UnionKey::Public)
+            } else {
+                with_keys(own, |key| UnionKey::Disclosed(key, positions.clone()))
+            });
+        }
+        Ok(remaining)
     }
 }
 
@@ -139,9 +156,16 @@ fn is_meant(meaning: &Meaning, sensor: FurtherSensor) -> bool {
     }
 }
 
+/// `None` if no row remains.
+fn without_positions(block: Block, positions: &BTreeSet<u64>) -> ApiResult<Option<Block>> {
+    let mut rows = block.into_rows()?;
+    rows.retain(|row| !positions.contains(&row.id.position));
+    Ok(Block::new(rows))
+}
+
 fn with_keys<K>(
     groups: Vec<SeriesGroup<K>>,
-    wrap: fn(K) -> UnionKey,
+    wrap: impl Fn(K) -> UnionKey,
 ) -> Vec<SeriesGroup<UnionKey>> {
     let convert = |SeriesGroup { tags, fields, is_truncated, key }| SeriesGroup {
         tags,
@@ -182,7 +206,8 @@ impl Source for UnionSource<'_> {
             }
             return Ok(with_keys(self.public.groups(stream, times)?, UnionKey::Public));
         };
-        let mut groups = with_keys(self.public_part(stream, sensor)?, UnionKey::Public);
+        let public = self.public_part(stream, sensor)?;
+        let mut groups = self.without_disclosed(&**private, stream, public)?;
         groups.extend(with_keys(private.groups(stream, times)?, UnionKey::Private));
         Ok(groups)
     }
@@ -190,6 +215,13 @@ impl Source for UnionSource<'_> {
     fn blocks(&self, key: &UnionKey, times: &Range<u64>, descending: bool) -> Blocks<'_, Problem> {
         match (key, &self.private) {
             (UnionKey::Public(key), _) => self.public.blocks(key, times, descending),
+            (UnionKey::Disclosed(key, positions), _) => {
+                let positions = positions.clone();
+                let blocks = self.public.blocks(key, times, descending);
+                Box::new(blocks.filter_map(move |block| {
+                    block.and_then(|block| without_positions(block, &positions)).transpose()
+                }))
+            }
             (UnionKey::Private(key), Some(private)) => {
                 Box::new(private.blocks(key, times, descending).map(|block| Ok(block?)))
             }
