@@ -75,6 +75,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     };
     if rows.is_live() {
         let is_pattern = options.pattern || wildcard_filter(&args.stream).is_some();
+        let unproved_mark = if rows.is_of_copy() { "(not proved)" } else { "(not proved yet)" };
         let mut count = 0;
         while let Some(reading) = rows.next_live().await? {
             count += 1;
@@ -83,7 +84,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
                     vec![time_text::format(Time::from_millis(reading.decoded.time), &zone)];
                 cells.extend(is_pattern.then(|| foreign::line(&reading.stream).into()));
                 cells.push(selected_values(&reading.decoded, &options.series));
-                cells.extend((!reading.proved).then(|| "(not proved yet)".to_owned()));
+                cells.extend((!reading.proved).then(|| unproved_mark.to_owned()));
                 cells.join("  ")
             })?;
         }

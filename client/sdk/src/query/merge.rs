@@ -159,6 +159,11 @@ impl MergedQuery {
         self.site.is_some()
     }
 
+    /// Whether the site answers from the copy of a shared device.
+    pub fn is_of_copy(&self) -> bool {
+        self.site.as_deref().is_some_and(|(_, rows)| rows.is_of_copy())
+    }
+
     /// The query of each other stream, sorted by name.
     pub fn queries(&self) -> impl Iterator<Item = &Query> {
         self.streams.iter().map(|(query, _)| query)

@@ -134,10 +134,15 @@ impl SiteRows {
         Ok(Some(Self {
             answer,
             streams: names.map(str::to_owned).collect(),
+            has_noted_proofs: !proved_only && prefix.is_empty(),
             prefix,
             devices: head.devices.into_iter().collect(),
-            has_noted_proofs: !proved_only,
         }))
+    }
+
+    /// Whether the copy of a shared device answers. No reading of a copy gets its proof later.
+    pub(super) const fn is_of_copy(&self) -> bool {
+        !self.prefix.is_empty()
     }
 
     /// Whether `stream` is of a private device of the site.

@@ -254,6 +254,11 @@ impl Rows {
         self.query.with_unproved && self.merged.has_site_streams()
     }
 
+    /// Whether the rows come from the copy of a shared device, where a missing proof stays missing.
+    pub fn is_of_copy(&self) -> bool {
+        self.merged.is_of_copy()
+    }
+
     /// As [`Self::next`], with the mark of a reading that is not proved yet.
     pub async fn next_live(&mut self) -> Result<Option<SiteReading>, Error> {
         let row = self.merged.next_row(self.notes).await?;
