@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import contextmanager
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -11,6 +12,7 @@ from check_readings import (
     Expectation,
     csv_rows,
     output,
+    prove,
     query_path,
     query_rows,
     series_intervals,
@@ -87,6 +89,35 @@ def check_copy(story: Story, owner: Company, reader: Company, stream: str) -> No
 
     for way in ("/query", "/site/v1/readings.csv", "/v1/series"):
         story.check(partial(probe, way))
+
+
+@contextmanager
+def exports_after_stop(story: Story, owner: Company) -> Iterator[None]:
+    """Surrounds the stop of a site. Its partners still export all that an erasure has left."""
+    world = story.world
+    live = world.live()
+    is_comparable = owner in live and not owner.has_lost_folder
+    copies = [
+        (reader, f"{partner}/{stream}", stream)
+        for reader in live
+        if is_comparable and reader.is_on_island == owner.is_on_island
+        if (partner := world.name_at(reader, owner.name))
+        for stream in sorted(owner.folder.damaged)
+        if len(owner.folder.of_stream(stream)) <= ROWS_MAX
+        if any(it.is_certain for it in copied(story, owner, reader, stream))
+    ]
+    for reader, _, stream in copies:
+        prove(story, owner)
+        check_copy(story, owner, reader, stream)
+    yield
+
+    def probe(reader: Company, name: str, stream: str) -> Iterator[Violation]:
+        readings = copied(story, owner, reader, stream)
+        expected = Expectation(f"weft export of {name} at {reader.name}", readings)
+        return expected.compare_rows(csv_rows(output(story.host(reader).weft("export", name))))
+
+    for copy in copies:
+        story.check(partial(probe, *copy))
 
 
 def _allow_delay(violations: Iterable[Violation]) -> Iterator[Violation]:

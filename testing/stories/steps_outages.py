@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING
 
+from check_copies import exports_after_stop
 from check_network import check_witness, settle
 from clock import HOUR
 from lab import FOLDER, SITE
@@ -35,8 +36,9 @@ def stop(story: Story) -> None:
     """A site is stopped or killed, and stays off."""
     company = story.pick("site", story.world.running())
     signal = story.pick("signal", SIGNALS)
-    story.host(company).down(signal)
-    company.is_running = False
+    with exports_after_stop(story, company):
+        story.host(company).down(signal)
+        company.is_running = False
 
 
 @step("outages", 1.5)
