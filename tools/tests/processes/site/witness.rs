@@ -132,3 +132,40 @@ fn check_devices(acme: &TestSite, carrier: &TestSite, truck: &Sensor) {
     carrier.add_sensor("van");
     acme.run("doctor").ok();
 }
+
+#[test]
+#[ignore = "long"]
+fn a_rejoin_that_undoes_a_renewal_returns_to_the_earlier_keys() {
+    let mut lost = TestSite::start(&format!("--name acme {QUICK}"));
+    let mut carrier = lost.add_partner("carrier", QUICK);
+    let truck = carrier.add_sensor("truck");
+    lost.kill();
+    let backup = back_up(&lost);
+    lost.up("");
+    lost.run("send carrier 1").ok();
+    let owner_key = carrier.folder().join("owner.key");
+    let first_key = std::fs::read(&owner_key).unwrap();
+    carrier.run("renew first.backup --yes").ok();
+    carrier.kill();
+    lost.kill();
+
+    let mut acme = restore(&backup, &lost, "the ledger of carrier");
+    acme.up("--accept-rollback");
+    acme.flush_after_restore();
+    acme.run("send carrier 500").ok();
+    carrier.up("");
+    carrier.await_output("status", "stopped at a second history");
+    carrier.kill();
+    carrier.spawn("--rejoin");
+    carrier.await_output("status", "and rejoined");
+    assert!(std::fs::read(&owner_key).unwrap() == first_key, "the undone key is still installed");
+    let rejoined = carrier.value("status")["site"]["rejoined"].to_string();
+    assert!(rejoined.contains("run `weft renew BACKUP`"), "{rejoined}");
+
+    carrier.run("renew second.backup --yes").ok();
+    assert!(std::fs::read(&owner_key).unwrap() != first_key, "the second renewal has no effect");
+    carrier.run("send acme 300").ok();
+    carrier.publish(&truck, "1");
+    carrier.flush();
+    assert_eq!(carrier.value("proof truck/temp --out all.range")["count"], 1);
+}
