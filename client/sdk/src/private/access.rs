@@ -156,6 +156,16 @@ impl AccessSearch<'_> {
         self.share.is_some() || !matches!(self.locate(&name, signer).await, Ok(None))
     }
 
+    /// The address of the shared device that the short name `stream` means in a query.
+    pub(super) async fn shared_device(&self, stream: &StreamName) -> Result<Option<String>, Error> {
+        let first = stream.as_str().split('/').next().unwrap_or_default();
+        let Ok(name) = first.parse::<DeviceName>() else { return Ok(None) };
+        match self.locate(&name, None).await? {
+            Some((share, true)) => Ok(Some(share.device)),
+            _ => Ok(None),
+        }
+    }
+
     /// The place of the device `name`, and whether a share names that place.
     async fn locate(
         &self,

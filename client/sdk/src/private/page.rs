@@ -137,6 +137,22 @@ impl PrivateAccess {
             || !BoughtFile::find(&self.market, stream.as_str()).is_empty()
     }
 
+    /// The address of the shared device that the short name `stream` means in a query.
+    pub(crate) async fn shared_device(
+        &self,
+        node: &NodeClient,
+        stream: &StreamName,
+    ) -> Result<Option<String>, Error> {
+        if self.sealed {
+            return Ok(None);
+        }
+        let key = self.key.as_deref();
+        let share = self.share.as_ref();
+        let notes = Notes::NONE;
+        let search = AccessSearch { node, registry: &self.registry, key, share, notes };
+        search.shared_device(stream).await
+    }
+
     /// The bought readings of `stream`.
     pub(crate) async fn bought(
         &self,

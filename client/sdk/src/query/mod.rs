@@ -212,6 +212,7 @@ impl Query {
         let page = retry(false, notes, || selector.look_up(stream.as_str())).await?;
         let named = selector.issuer.as_ref().filter(|_| selector.needs_resolution());
         if named.is_none() {
+            Box::pin(self.refuse_namesake(&page)).await?;
             self.check_issuers(&page, notes)?;
         }
         let signers = page.resolution.iter().flat_map(|resolution| &resolution.signers);
@@ -227,6 +228,28 @@ impl Query {
             Error::usage(format!("a range proof of {stream} has the readings of one account"))
                 .next(format!("select it with {ISSUER:#}"))
         })
+    }
+
+    /// Refuses a short name by which a query reads a shared device, while the node selects an older
+    /// device of another company. A report would otherwise not show the readings that the user saw.
+    async fn refuse_namesake(&self, page: &TimePage) -> Result<(), Error> {
+        let Self { selector, stream, private, .. } = self;
+        let resolution = page.resolution.as_ref();
+        let Some(selected) = resolution.and_then(|it| it.device.as_deref()) else { return Ok(()) };
+        if selector.issuer.is_some() || page.issuer_count < 2 {
+            return Ok(());
+        }
+        let Some(shared) = private.shared_device(&selector.node, stream).await? else {
+            return Ok(());
+        };
+        if shared == selected {
+            return Ok(());
+        }
+        let cause =
+            format!("{stream} is ambiguous: it names the shared device {shared} and {selected}");
+        Err(Error::usage(cause)
+            .with_code(codes::AMBIGUOUS)
+            .next(format!("write OWNER/{stream}, with the name or the address of the owner")))
     }
 
     async fn proven_page(
