@@ -176,7 +176,7 @@ impl AccessSearch<'_> {
             return Ok(Some((self.resolve(share, name).await?, true)));
         }
         if is_url(self.registry) {
-            match lookup::own(self.registry, name, signer).await {
+            match lookup::own(self.registry, name, signer).await? {
                 Some(OwnDevice::Private(own)) => return Ok(Some((own, false))),
                 // No shared device takes the name of an own one.
                 Some(OwnDevice::Public) => return Ok(None),

@@ -10,7 +10,7 @@ use weft_registry::{DeviceName, parse_address};
 
 use super::share::SavedShare;
 use crate::{
-    Error, Notes, Settings,
+    Error, ErrorKind, Notes, Settings,
     devices::registry::RegistryAccess,
     site::{
         SiteClient,
@@ -26,30 +26,56 @@ pub(super) enum OwnDevice {
     Public,
 }
 
-/// The user's own device `name`, unless `signer` is another gateway. `None` also if the gateway
-/// does not answer, because public readings need no gateway.
-pub(super) async fn own(url: &Path, name: &DeviceName, signer: Option<&str>) -> Option<OwnDevice> {
-    let registry = open_registry(url).ok()?;
-    let record = registry.record(name).await.ok()??;
-    let device = record.claim.as_ref()?.address.clone();
+/// The user's own device `name`, unless `signer` is another gateway. `None` also if a separate
+/// gateway does not answer, because public readings need no gateway.
+pub(super) async fn own(
+    url: &Path,
+    name: &DeviceName,
+    signer: Option<&str>,
+) -> Result<Option<OwnDevice>, Error> {
+    match ask_for_own(url, name, signer).await {
+        // After a lost answer of a site, a shared or bought device could take the name.
+        Err(error) if error.kind() == ErrorKind::Unreachable && site_at(url).is_some() => {
+            Err(error)
+        }
+        found => Ok(found.unwrap_or_default()),
+    }
+}
+
+async fn ask_for_own(
+    url: &Path,
+    name: &DeviceName,
+    signer: Option<&str>,
+) -> Result<Option<OwnDevice>, Error> {
+    let registry = open_registry(url)?;
+    let Some(record) = registry.record(name).await? else { return Ok(None) };
+    let Some(claim) = &record.claim else { return Ok(None) };
+    let device = claim.address.clone();
     if !registry.is_selected_by(signer).await {
-        return None;
+        return Ok(None);
     }
     if !record.has_private_readings() {
-        return Some(OwnDevice::Public);
+        return Ok(Some(OwnDevice::Public));
     }
-    let gateway = registry.own_endpoint().await.ok()?;
-    Some(OwnDevice::Private(SavedShare { device, grant: None, gateway }))
+    let gateway = registry.own_endpoint().await?;
+    Ok(Some(OwnDevice::Private(SavedShare { device, grant: None, gateway })))
 }
 
 /// Whether the short name `stream` means a device of the site at `url`, and not what the user has
 /// bought under that name from another company.
-pub(super) async fn hides_seller(url: &Path, stream: &StreamName, seller: &str) -> bool {
-    let Some(site) = site_at(url) else { return false };
+pub(super) async fn hides_seller(
+    url: &Path,
+    stream: &StreamName,
+    seller: &str,
+) -> Result<bool, Error> {
+    let Some(site) = site_at(url) else { return Ok(false) };
     let first = stream.as_str().split('/').next().unwrap_or_default();
-    let Ok(name) = first.parse() else { return false };
-    own(url, &name, None).await.is_some()
-        && site.get::<SiteStatus>(&["status"]).await.is_ok_and(|status| status.owner != seller)
+    let Ok(name) = first.parse() else { return Ok(false) };
+    if own(url, &name, None).await?.is_none() {
+        return Ok(false);
+    }
+    let status: SiteStatus = site.get(&["status"]).await?;
+    Ok(status.owner != seller)
 }
 
 /// The endpoint of the partner who shares `device` with the site at `url`, or else that of `url`.

@@ -167,7 +167,7 @@ impl PrivateAccess {
         let bought = BoughtReadings::find(node, &self.market, stream, query, owner).await?;
         if let Some(bought) = &bought
             && query.issuer.is_none()
-            && lookup::hides_seller(&self.registry, stream, &bought.issuer).await
+            && lookup::hides_seller(&self.registry, stream, &bought.issuer).await?
         {
             return Ok(None);
         }
