@@ -114,7 +114,10 @@ impl Settings {
             None => node,
         };
         let node = node.with_outcome_timeout(self.timeout).with_committee_file(committee);
-        Ok(self.reader_token().into_iter().fold(node, NodeClient::with_token))
+        Ok(match self.reader_token() {
+            Some(token) => node.with_token(token),
+            None => node,
+        })
     }
 
     /// The token for the nodes: [`Self::token`], or else the login if the node is that of a site.
