@@ -154,7 +154,8 @@ class Purchase {
       });
       try {
         for await (const reading of readings) {
-          if (period) inPeriod++;
+          // The loaded count can include readings of the period that arrive again.
+          if (period) this.update({ count: Math.max(this.count, ++inPeriod) });
           else this.add(reading);
         }
       } catch (error) {
@@ -246,7 +247,7 @@ class Purchase {
     const rows = this.newest.slice(-LISTED).reverse().map((reading) =>
       [moment(Number(reading.time)), untrusted(valuesOf(reading)),
         SIGNERS[reading.signature ?? "unsigned"]]);
-    replace(this.readings, this.count > 0 && [sparkline(this.newest, "Bought"),
+    replace(this.readings, rows.length > 0 && [sparkline(this.newest, "Bought"),
       table("Bought readings", [["Time", ""], ["Values", "wide"], ["Signed by", ""]], rows)]);
   }
 }
