@@ -11,6 +11,7 @@ use std::{convert::Infallible, time::Duration};
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
 use weft_client::host::{FeedEvent, FinalReadings, LedgerCursor, StreamOrigin, codes};
+use weft_core::tx::ContentType;
 use weft_gateway::local::{LocalFollower, LocalMessage};
 use weft_sdk::{Decoded, Error, query::is_sealed};
 
@@ -234,7 +235,9 @@ async fn public_message(
     site: &Site,
     mut readings: Box<FinalReadings>,
 ) -> Result<Option<Message>, Error> {
-    if readings.decoded.iter().any(is_sealed) {
+    // The gateway posts receipts only after a read, so a rule for `#` would call them silent.
+    let is_receipt = |decoded: &Decoded| decoded.content_type == ContentType::ACCESS_RECEIPTS.0;
+    if readings.decoded.iter().any(|decoded| is_sealed(decoded) || is_receipt(decoded)) {
         return Ok(None);
     }
     if signers::admits(site, &readings.stream, &readings.issuer).await? {
