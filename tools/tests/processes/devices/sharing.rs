@@ -23,6 +23,30 @@ fn a_private_stream_is_read_by_a_colleague_and_sold() {
     sell_across_a_crash(&dev, send);
 }
 
+#[test]
+#[ignore = "long"]
+fn a_proof_refuses_the_older_namesake_of_a_shared_device() {
+    let dev = Dev::start();
+    let acme = format!("--signed-by {} {ACME} --devices acme/devices.toml", dev.address(ACME));
+    dev.run(&format!("device new lab --claim {acme}")).ok();
+    dev.run(&format!("post lab/temp --data 99 {ACME}")).ok();
+    let new = format!("device new lab --claim --private --listen 127.0.0.1:{}", base_port());
+    let token = dev.field(&format!("{new} {ANN}"), "token");
+    dev.until_answer("lab", &token, 201);
+    WAIT.until(|| dev.run(&format!("read lab/temp {ANN}")).out.ends_with(" 21\n"));
+
+    let home = tempfile::tempdir().unwrap();
+    let colleague = |line: &str| run(home.path(), &Vec::from_iter(line.split(' ')));
+    colleague("key new own.key").ok();
+    let address = colleague("address --key own.key").ok();
+    let grant = format!("grant create lab --read lab/# --to {} --until 7d {ANN}", address.trim());
+    let created = dev.run(&grant).ok();
+    let share = created.split_once("--share ").unwrap().1.split_whitespace().next().unwrap();
+    let target = format!("lab/temp --key own.key --node {}", dev.url);
+    assert!(colleague(&format!("read {target} --share {share}")).ok().ends_with(" 21\n"));
+    colleague(&format!("proof {target} --out lab.range")).fails(2, &["OWNER/lab/temp"]);
+}
+
 fn share_one_line(dev: &Dev) {
     let home = tempfile::tempdir().unwrap();
     let colleague = |line: &str| run(home.path(), &Vec::from_iter(line.split(' ')));
