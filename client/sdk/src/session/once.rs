@@ -77,7 +77,7 @@ pub fn check_id(id: &str) -> Result<(), Error> {
     if (1..=ID_BYTES_MAX).contains(&id.len()) {
         return Ok(());
     }
-    Err(Error::usage(format!("the id of {ONCE} has {} bytes", id.len()))
+    Err(Error::usage(format!("the id has {} bytes", id.len()))
         .next(format!("pass 1 to {ID_BYTES_MAX} bytes, such as the number of the invoice")))
 }
 
