@@ -230,23 +230,30 @@ impl Query {
         })
     }
 
-    /// Refuses a short name by which a query reads a shared device, while the node selects an older
-    /// device of another company. A report would otherwise not show the readings that the user saw.
+    /// Refuses a short name by which a query reads a shared or bought stream, while the node selects
+    /// that of another company. A report would otherwise not show the readings that the user saw.
     async fn refuse_namesake(&self, page: &TimePage) -> Result<(), Error> {
         let Self { selector, stream, private, .. } = self;
-        let resolution = page.resolution.as_ref();
-        let Some(selected) = resolution.and_then(|it| it.device.as_deref()) else { return Ok(()) };
+        let Some(resolution) = &page.resolution else { return Ok(()) };
+        let Some(selected) = &resolution.device else { return Ok(()) };
         if selector.issuer.is_some() || page.issuer_count < 2 {
             return Ok(());
         }
-        let Some(shared) = private.shared_device(&selector.node, stream).await? else {
-            return Ok(());
+        let source = match private.shared_device(&selector.node, stream).await? {
+            Some(device) => device,
+            None => match private.bought(&selector.node, stream, &TimeQuery::default()).await? {
+                Some(bought) => bought.issuer,
+                None => return Ok(()),
+            },
         };
-        if shared == selected {
+        let is_selected = source == *selected
+            || resolution.owner.as_ref() == Some(&source)
+            || resolution.signers.iter().any(|signer| signer.issuer == source);
+        if is_selected {
             return Ok(());
         }
         let cause =
-            format!("{stream} is ambiguous: it names the shared device {shared} and {selected}");
+            format!("{stream} is ambiguous: you read that of {source}, and {selected} has one too");
         Err(Error::usage(cause)
             .with_code(codes::AMBIGUOUS)
             .next(format!("write OWNER/{stream}, with the name or the address of the owner")))
