@@ -1,6 +1,10 @@
 //! A site exports all of its readings in one step, and a second site imports them without loss.
 
-use std::fs;
+use std::{
+    fs,
+    io::{Read as _, Write as _},
+    net::TcpStream,
+};
 
 use super::*;
 
@@ -62,4 +66,35 @@ fn each_format_of_the_command_and_of_the_route_imports_without_loss() {
         second.run(&format!("import {name} --from shop --to {device}")).ok();
         assert_eq!(content_of(&second, &device), sent, "{name}");
     }
+}
+
+#[test]
+#[ignore = "long"]
+fn an_export_ends_with_its_login() {
+    let site = TestSite::start("--name acme");
+    site.add_sensor("shop");
+    // Far more than the buffers of a connection hold.
+    let note = "x".repeat(15_000);
+    let line = |number| format!("air note=\"{note}\" {}\n", 1_700_000_000 + number);
+    fs::write(site.home.path().join("old.lp"), String::from_iter((0..2_000).map(line))).unwrap();
+    site.run("import old.lp --to shop --yes").ok();
+    let issued = site.value("login --browser laptop");
+    let (_, secret) = issued["links"][0].as_str().unwrap().rsplit_once(['#', '=']).unwrap();
+    let request = format!(r#"{{"secret":"{secret}"}}"#);
+    let login = json(&site.http("POST", "/site/v1/logins", "", &request).unwrap().1);
+    let token = login["token"].as_str().unwrap();
+
+    let mut stream = TcpStream::connect(("127.0.0.1", site.port)).unwrap();
+    stream.set_read_timeout(Some(DEADLINE)).unwrap();
+    let head = format!("Host: 127.0.0.1\r\nAuthorization: Bearer {token}\r\nConnection: close");
+    write!(stream, "GET /site/v1/readings/export?format=lp HTTP/1.1\r\n{head}\r\n\r\n").unwrap();
+    let mut answer = vec![0; 100_000];
+    stream.read_exact(&mut answer).unwrap();
+    assert!(answer.starts_with(b"HTTP/1.1 200"));
+    site.run("login --end laptop").ok();
+    // The site can also reset the connection.
+    drop(stream.read_to_end(&mut answer));
+    let answer = String::from_utf8_lossy(&answer);
+    assert!(answer.len() < 20_000_000, "{} bytes", answer.len());
+    assert!(!answer.contains("# end of weft export") && !answer.ends_with("0\r\n\r\n"));
 }

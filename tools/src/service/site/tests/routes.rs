@@ -99,35 +99,6 @@ fn a_link_leaves_out_a_sensor_that_the_management_route_adds_under_its_name() {
 }
 
 #[test]
-#[ignore = "long"]
-fn an_export_ends_with_its_login() {
-    let site = TestSite::start(&[]);
-    let sensor = site.add_sensor("shop");
-    // Far more than the buffers of a connection hold.
-    let note = "x".repeat(15_000);
-    let line = |second: u64| format!("air note=\"{note}\" {second}\n");
-    for first in (1_700_000_000..1_700_002_000).step_by(10) {
-        let lines = String::from_iter((first..first + 10).map(line));
-        WAIT.until(|| send(site.port, &sensor, "POST /write?precision=s", &lines).0 == 204);
-    }
-    let token = site.log_in("laptop", "owner");
-
-    let mut stream = TcpStream::connect(("127.0.0.1", site.port)).unwrap();
-    stream.set_read_timeout(Some(DEADLINE)).unwrap();
-    let head = format!("Host: 127.0.0.1\r\nAuthorization: Bearer {token}\r\nConnection: close");
-    write!(stream, "GET /site/v1/readings/export?format=lp HTTP/1.1\r\n{head}\r\n\r\n").unwrap();
-    let mut answer = vec![0; 100_000];
-    stream.read_exact(&mut answer).unwrap();
-    assert!(answer.starts_with(b"HTTP/1.1 200"));
-    site.call(&site.owner, "DELETE /site/v1/logins/laptop", "");
-    // The site can also reset the connection.
-    drop(stream.read_to_end(&mut answer));
-    let answer = String::from_utf8_lossy(&answer);
-    assert!(answer.len() < 20_000_000, "{} bytes", answer.len());
-    assert!(!answer.contains("# end of weft export") && !answer.ends_with("0\r\n\r\n"));
-}
-
-#[test]
 fn one_route_has_the_metrics_of_node_and_gateway() {
     let site = TestSite::start(&[]);
     let (_, metrics) = send(site.port, "", "GET /metrics", "");
