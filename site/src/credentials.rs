@@ -69,6 +69,8 @@ pub(crate) fn record(
     kind: CredentialKind,
     key: &str,
 ) -> Result<(), Error> {
+    // The node can still have a use of an earlier token with this name.
+    note_reader_uses(site);
     site.last_uses.forget(kind, key);
     site.access.update(|access| access.record(login, kind, key, machine_time().as_millis()))
 }
@@ -215,7 +217,7 @@ pub(crate) async fn remove_query_tokens(site: &Site, address: &str) -> Result<()
 }
 
 /// The node checks reader tokens by itself, also for MQTT.
-fn note_reader_uses(site: &Site) {
+pub(crate) fn note_reader_uses(site: &Site) {
     for (name, time) in site.node.take_token_uses() {
         site.last_uses.note(CredentialKind::Reader, &name, time.as_millis());
     }

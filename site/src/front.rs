@@ -39,7 +39,7 @@ pub(crate) use self::admission::no_hook;
 use crate::{
     access::caller::{Admission, LoggedIn},
     api::{self, Refusal},
-    console, pages,
+    console, credentials, pages,
     site::{Role, Site},
 };
 
@@ -98,7 +98,10 @@ async fn handle(
     }
     let is_status = request.uri().path() == "/v1/status";
     let acting = login.as_ref().filter(|_| admission == Admission::Login);
-    let mut response = dispatch(&front, request, acting).await.map_err(refusal)?;
+    let response = dispatch(&front, request, acting).await;
+    // The first use of a reader token is on disk before its holder has an answer.
+    credentials::note_reader_uses(site);
+    let mut response = response.map_err(refusal)?;
     if is_status {
         response.headers_mut().insert(SITE_HEADER, HeaderValue::from_static("1"));
     }

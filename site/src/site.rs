@@ -391,6 +391,12 @@ impl Site {
         alarms::stop(self).await;
     }
 
+    /// Stores the exact last uses of all credentials, after the gateway has closed its ports.
+    pub fn store_last_uses(&self) {
+        credentials::note_reader_uses(self);
+        self.last_uses.flush();
+    }
+
     pub async fn status(&self) -> Result<SiteStatus, Error> {
         api::status::of(self).await
     }

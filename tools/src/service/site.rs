@@ -90,6 +90,7 @@ async fn serve_with(
     let _ = timeout(CLAIM_TIME, selling).await;
     is_stopping.store(true, Ordering::Relaxed);
     gateway.shutdown().await;
+    site.store_last_uses();
     ended
 }
 

@@ -136,6 +136,7 @@ impl DemoGateway {
     pub(super) async fn shutdown(self) {
         self.site.stop_alarms().await;
         self.server.shutdown().await;
+        self.site.store_last_uses();
     }
 
     /// The addresses for programs of this machine.
