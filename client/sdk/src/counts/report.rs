@@ -426,14 +426,14 @@ impl PendingReport {
     fn finish(self) -> Result<ReportFile, Error> {
         let written = self.draft.write(self.settings, self.verifier, &HostVerifier);
         let (report, html) = written.map_err(refusal)?;
-        require_readings(&report, &self.bounds)?;
+        require_readings(&report, &self.bounds, &self.query)?;
         let notes = [notes(&report), self.remarks, Vec::from_iter(stamps::note(&report))].concat();
         Ok(ReportFile { notes, report, html, epoch: self.trust.config.number })
     }
 }
 
 /// An empty report is a mistake, unless it documents an outage in a stated period.
-fn require_readings(report: &Report, bounds: &Bounds) -> Result<(), Error> {
+fn require_readings(report: &Report, bounds: &Bounds, query: &Query) -> Result<(), Error> {
     let Report { figures, evidence, settings, .. } = report;
     let stream = &evidence.stream;
     let show_readings = format!("`weft read {}` shows times, fields and tags", quote(stream));
@@ -443,7 +443,9 @@ fn require_readings(report: &Report, bounds: &Bounds) -> Result<(), Error> {
         }
         ("has no number to compare with the limits".to_owned(), show_readings)
     } else if figures.unopened > 0 {
-        let next = format!("use the key of the owner, or {SHARE}; erased readings stay sealed");
+        let next = query.advice_if_bought().unwrap_or_else(|| {
+            format!("use the key of the owner, or {SHARE}; erased readings stay sealed")
+        });
         ("has only sealed readings".to_owned(), next)
     } else if let Some(selection) = settings.choices.selection()
         && figures.revealed_others > 0

@@ -36,13 +36,14 @@ use weft_client::host::{
 };
 use weft_core::time::Time;
 use weft_core::tx::{ContentType, StreamName};
-use weft_text::labels::labelled;
+use weft_text::labels::{self, labelled};
 use weft_text::parse::time_zone;
 
-use crate::argument::{AT, Argument, ISSUER, KEY, SHARE, SINCE, UNTIL, parse_optional};
+use crate::argument::{AT, Argument, COMMITTEE, ISSUER, KEY, SHARE, SINCE, UNTIL, parse_optional};
 use crate::counts::QueryProver;
+use crate::devices::resolver::full_name;
 use crate::files::committee_file;
-use crate::market::DIRECTORY_DEFAULT;
+use crate::market::{DIRECTORY_DEFAULT, bought_file::BoughtFile};
 use crate::private::page::PrivateAccess;
 use crate::private::sorted::SortedReadings;
 use crate::signatures::{parse_demand, require};
@@ -239,9 +240,12 @@ impl Query {
         if selector.issuer.is_some() || page.issuer_count < 2 {
             return Ok(());
         }
-        let source = match private.shared_device(&selector.node, stream).await? {
+        let node = &selector.node;
+        let shared = private.shared_device(node, stream).await?;
+        let is_bought = shared.is_none();
+        let source = match shared {
             Some(device) => device,
-            None => match private.bought(&selector.node, stream, &TimeQuery::default()).await? {
+            None => match private.bought(node, stream, &TimeQuery::default()).await? {
                 Some(bought) => bought.issuer,
                 None => return Ok(()),
             },
@@ -252,11 +256,39 @@ impl Query {
         if is_selected {
             return Ok(());
         }
+        // A share names a device, and a purchase names its seller.
+        let owner = match node.name_of(&source).await? {
+            Some(published) if !is_bought => published.owner.text(node.kind().await?),
+            _ => source,
+        };
+        let owner = label_or_address(&owner);
+        let other = label_or_address(resolution.owner.as_ref().unwrap_or(selected));
+        let read_name = self.name_at(&owner).await;
+        let other_name = self.name_at(&other).await;
+        let mut next = format!("write {read_name} or {other_name}");
+        if is_bought {
+            next = format!("{next}; {}", advice_for_bought());
+        }
+        let verb = if is_bought { "have bought" } else { "read" };
         let cause =
-            format!("{stream} is ambiguous: you read that of {source}, and {selected} has one too");
-        Err(Error::usage(cause)
-            .with_code(codes::AMBIGUOUS)
-            .next(format!("write OWNER/{stream}, with the name or the address of the owner")))
+            format!("{stream} is ambiguous: you {verb} that of {owner}, and {other} has one too");
+        Err(Error::usage(cause).with_code(codes::AMBIGUOUS).next(next))
+    }
+
+    /// The spelling that selects the stream of `account`, which may have published no device.
+    async fn name_at(&self, account: &str) -> String {
+        let stream = &self.stream;
+        let full = format!("{account}/{stream}");
+        let has_device = matches!(full_name(&self.selector.node, &full).await, Ok(Some(_)));
+        if has_device { full } else { format!("{stream} with {ISSUER} {account}") }
+    }
+
+    /// The next step for a report that opens no reading, if the user has bought the stream.
+    pub(crate) fn advice_if_bought(&self) -> Option<String> {
+        let named = self.private.owner.as_ref().or(self.selection.issuer.as_ref());
+        let files = BoughtFile::find(&self.private.market, self.stream.as_str());
+        let is_bought = files.iter().any(|file| named.is_none_or(|named| *named == file.source));
+        is_bought.then(advice_for_bought)
     }
 
     async fn proven_page(
@@ -572,3 +604,16 @@ pub(crate) fn sealed_advice() -> String {
 pub type NewestTimes = BTreeMap<String, Vec<String>>;
 
 type PageFuture<'a> = Pin<Box<dyn Future<Output = Result<TimePage, Error>> + Send + 'a>>;
+
+fn advice_for_bought() -> String {
+    format!(
+        "bought readings give no report, but `weft read` with {COMMITTEE:#} verifies them against \
+         the ledger"
+    )
+}
+
+/// The label or member name of `address`, or else the address. A user can type either.
+fn label_or_address(address: &str) -> String {
+    let found = labels::load().unwrap_or_default().into_iter().find(|(_, known)| known == address);
+    found.map_or_else(|| address.to_owned(), |(name, _)| name)
+}

@@ -44,7 +44,8 @@ fn a_proof_refuses_the_older_namesake_of_a_shared_device() {
     let share = created.split_once("--share ").unwrap().1.split_whitespace().next().unwrap();
     let target = format!("lab/temp --key own.key --node {}", dev.url);
     assert!(colleague(&format!("read {target} --share {share}")).ok().ends_with(" 21\n"));
-    colleague(&format!("proof {target} --out lab.range")).fails(2, &["OWNER/lab/temp"]);
+    let next = format!("write {}/lab/temp or {}/lab/temp", dev.address(ANN), dev.address(ACME));
+    colleague(&format!("proof {target} --out lab.range")).fails(2, &[next.as_str()]);
 }
 
 fn share_one_line(dev: &Dev) {
