@@ -68,8 +68,8 @@ pub(super) fn report_lost_readings(stream: &StreamName, start: &SaleStart, notes
 pub(super) fn report_lost_at_site(stream: &StreamName, start: &SaleStart, notes: Notes) {
     let Some(until) = start.lost.until() else { return };
     notes.note(&format!(
-        "note: readings of {stream} that another seller, or the site before a restore, may have \
-         sold up to {} are not offered again, so that no customer pays twice",
+        "note: the chunks of {stream} that this site has stay on sale; other readings up to {} are \
+         not offered, because another seller or the site before a restore may have sold them",
         date(until.as_millis())
     ));
 }
