@@ -116,7 +116,7 @@ impl Writer {
             title: self.title(&ranked),
             lines,
             link: self.link(&ranked),
-            has_alarm: entries.iter().any(Entry::is_alarm),
+            has_alarm: entries.iter().any(|entry| shown_event(entry) == Event::Alarm),
         }
     }
 
@@ -297,8 +297,17 @@ fn count_omitted(ranked: &[Batched<'_>]) -> Option<String> {
     (!ranked.is_empty()).then(|| format!("Not shown: {}", Vec::from_iter(parts).join(", ")))
 }
 
+/// A rule can precede its sensor, so a missing match must not look like a value beyond its limit.
+const fn shown_event(entry: &Entry) -> Event {
+    if matches!(entry.report.finding, Finding::NoMatch) {
+        Event::Notice
+    } else {
+        entry.report.event
+    }
+}
+
 fn urgency(entry: &Entry) -> Urgency {
-    match entry.report.event {
+    match shown_event(entry) {
         Event::Alarm if entry.is_silence() => Urgency::Silence,
         Event::Alarm if entry.is_reminder() => Urgency::Reminder,
         Event::Alarm => Urgency::Alarm,
@@ -308,7 +317,7 @@ fn urgency(entry: &Entry) -> Urgency {
 }
 
 fn label(entry: &Entry) -> &'static str {
-    match entry.report.event {
+    match shown_event(entry) {
         Event::Alarm if entry.is_reminder() => "REMINDER",
         Event::Alarm => "ALARM",
         Event::Notice => "NOTICE",

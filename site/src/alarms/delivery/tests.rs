@@ -289,6 +289,17 @@ fn a_message_leads_with_the_alarm_of_a_value_and_links_to_its_incident() {
 }
 
 #[test]
+fn a_rule_without_a_reading_is_a_notice_for_a_person() {
+    for event in [Event::Alarm, Event::Recovery] {
+        let report = json!({ "event": event, "time": START, "kind": "no_match" });
+        let entries = entries_of([of_rule("warm", report)]);
+        let message = writer().chat(&entries);
+        assert!(!message.has_alarm);
+        assert_eq!(message.title.unwrap(), "[acme] NOTICE warm");
+    }
+}
+
+#[test]
 fn a_quiet_rule_and_a_lasting_alarm_come_before_newer_noise() {
     let of_incident = |id: &str, rule, event| Notification {
         incident: Some(IncidentRef { id: id.to_owned(), start: START, reminder: 0 }),
