@@ -23,6 +23,10 @@ use crate::{
 /// Maximum length of the newest reading in the table, in characters.
 const VALUE_CHARACTERS_MAX: usize = 32;
 
+/// Streams that sites and clients post by themselves: the roots of access receipts, the
+/// registration of an account, and the description of a gateway.
+const SYSTEM_STREAMS: [&str; 3] = ["access", "device", "weft-gateway"];
+
 const HEADER: [&str; 6] = ["STREAM", "LAST READING", "VALUE", "RATE", "READINGS", "ISSUER"];
 
 const SERIES_HEADER: [&str; 6] = ["STREAM", "TAGS", "FIELD", "LAST READING", "VALUE", "READINGS"];
@@ -61,8 +65,15 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         received.retain(|share| share.received);
     }
     is_empty &= live.is_empty();
+    let omits_system =
+        !output.is_json() && args.pattern.is_none() && client.internal().site().is_some();
+    let mut omitted = Vec::new();
     let show = |page: StreamPage| {
         for stream in &page.streams {
+            if omits_system && SYSTEM_STREAMS.contains(&stream.name.as_str()) {
+                omitted.push(stream.name.clone());
+                continue;
+            }
             let private = live.remove(&stream.name).filter(|private| {
                 let last = stream.last.as_ref().map(|last| &last.decoded);
                 last.is_none_or(|last| last.sealed_batch().is_some() || last.time < private.time)
@@ -88,6 +99,10 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         output.note(&format!("note: no stream matches '{name}'; * stands for any characters"));
     } else if is_empty {
         output.note("note: this node has no streams");
+    }
+    if !omitted.is_empty() {
+        let names = omitted.join(", ");
+        output.note(&format!("note: `weft streams '*'` also lists the system streams: {names}"));
     }
     if let Some(before) = pruned_before {
         output.note(&format!("note: this node deleted readings before {}", date(before)));

@@ -42,7 +42,8 @@ fn a_private_reading_is_live_at_once_then_proved_in_a_shared_bundle_and_counted(
 
     let live = site.run("read freezer/temp --since 1h").ok();
     assert_eq!(live.matches("(not proved yet)").count(), 2, "{live}");
-    assert!(site.run("streams").ok().contains("-18.25"));
+    let streams = site.run("streams").ok();
+    assert!(streams.contains("-18.25") && !streams.contains("weft-gateway"), "{streams}");
     assert_eq!(site.value("read freezer/temp --live")["proved"], false);
     site.run("read freezer/temp --json").fails(5, &["not proved yet", "--live"]);
 
