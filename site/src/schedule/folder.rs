@@ -63,6 +63,14 @@ impl TargetFolder<'_> {
     pub(crate) fn unusable(&self, error: &io::Error) -> Error {
         let folder = self.path.display();
         let command = &self.command;
+        // No right helps here, so this error has no code.
+        if let Some(parent) = self.path.parent()
+            && parent.try_exists().is_ok_and(|exists| !exists)
+        {
+            let cause = format!("cannot write to {folder}: {} does not exist", parent.display());
+            return Error::usage(cause)
+                .next(format!("check that its disk is mounted, or run `{command} FOLDER`"));
+        }
         let error = Error::usage(format!("cannot write to {folder}: {error}"));
         if !self.is_of_service() {
             return error
@@ -76,5 +84,26 @@ impl TargetFolder<'_> {
 
     fn is_of_service(&self) -> bool {
         self.site.path() == Path::new(SERVICE_FOLDER)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_missing_disk_is_named_and_needs_no_sudo() {
+        let dir = tempfile::tempdir().unwrap();
+        let site = Folder::at(Path::new(SERVICE_FOLDER)).unwrap();
+        let path = dir.path().join("disk/weft");
+        let target = TargetFolder { site: &site, path: &path, command: "weft".to_owned() };
+
+        let missing = target.unusable(&io::ErrorKind::NotFound.into());
+        assert!(missing.cause().ends_with("/disk does not exist"), "{missing}");
+        assert!(missing.code().is_none() && !missing.next_step().unwrap().contains("sudo"));
+
+        fs::create_dir(dir.path().join("disk")).unwrap();
+        let forbidden = target.unusable(&io::ErrorKind::ReadOnlyFilesystem.into());
+        assert_eq!(forbidden.code(), Some(FOLDER_NOT_ALLOWED));
     }
 }

@@ -62,16 +62,24 @@ pub(crate) async fn await_status(is_ready: fn(&SiteStatus) -> bool) -> Result<Si
 pub(super) async fn allow_writes_to(folder: &Path, output: Output) -> Result<(), Failure> {
     let name = folder.display();
     let resolved = create_for_service(folder).map_err(|error| {
-        Failure::usage(format!("cannot give {name} to the service: {error}")).next(
-            "run this with sudo, and name a new folder on a mounted disk, or one of the user weft",
-        )
+        let next = match error.kind() {
+            io::ErrorKind::PermissionDenied => {
+                "run this with sudo, and name a new folder, or one of the user weft"
+            }
+            _ => "check that its disk is mounted and writable",
+        };
+        Failure::usage(format!("cannot give {name} to the service: {error}")).next(next)
     })?;
     let setting = writable_path(&resolved).ok_or_else(|| {
         Failure::usage(format!("systemd cannot name the folder {name}"))
             .next("select a path without quotes, backslashes and control characters")
     })?;
     add_to_drop_in(&setting).map_err(|error| {
-        Failure::failed(format!("cannot write {DROP_IN}: {error}")).next("run this with sudo")
+        let next = match error.kind() {
+            io::ErrorKind::PermissionDenied => "run this with sudo",
+            _ => "check that the disk of /etc is writable, and has free space",
+        };
+        Failure::failed(format!("cannot write {DROP_IN}: {error}")).next(next)
     })?;
     output.note(&format!("note: {DROP_IN} lets the service write to {name}; it restarts now"));
     systemctl(&["daemon-reload"])?;
