@@ -22,7 +22,7 @@ use weft_text::{
 use crate::{
     Error, ErrorKind,
     devices::names::is_url,
-    site::{LOGIN_PREFIX, OWNER_KEY, SiteClient, api::ListedPartner, finder},
+    site::{LOGIN_PREFIX, OWNER_KEY, SiteClient, UNREACHABLE_STEP, api::ListedPartner, finder},
 };
 
 /// Variable that selects a context in one terminal. The empty value selects none.
@@ -107,7 +107,12 @@ pub fn explain(error: Error) -> Error {
     if !urls.any(|url| error.cause().contains(url.trim_end_matches('/'))) {
         return error;
     }
-    let step = error.next_step().map(|step| format!("{step}; ")).unwrap_or_default();
+    // A login trusts only the authority of its site, so the advice for a separate node misleads.
+    let step = match context.site() {
+        Some((url, _)) if error.cause().contains(&format!(" at {url}")) => Some(UNREACHABLE_STEP),
+        _ => error.next_step(),
+    };
+    let step = step.map(|step| format!("{step}; ")).unwrap_or_default();
     error.next(format!("{step}the context {name} is in use: see `weft context list`"))
 }
 

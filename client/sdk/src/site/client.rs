@@ -265,10 +265,7 @@ impl SiteClient {
     pub fn failure(&self, error: ClientError) -> Error {
         let ClientError::Unreachable { reason, .. } = error else { return error.into() };
         let cause = format!("cannot reach the site at {}: {reason}", self.url());
-        Error::new(ErrorKind::Unreachable, cause).next(
-            "run `weft doctor` on its machine; after a new address or a renewal of its \
-             secrets, run `weft login` again",
-        )
+        Error::new(ErrorKind::Unreachable, cause).next(super::UNREACHABLE_STEP)
     }
 
     fn not_a_site(&self, cause: impl std::fmt::Display) -> Error {

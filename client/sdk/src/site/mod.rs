@@ -28,6 +28,10 @@ pub use self::{
 /// Start of each login token. No other kind of token has it.
 pub const LOGIN_PREFIX: &str = "login_";
 
+/// The next step if a site does not answer, or has another authority than its login names.
+pub(crate) const UNREACHABLE_STEP: &str = "run `weft doctor` on its machine; after a new address \
+    or a renewal of its secrets, run `weft login` again";
+
 /// The refusal of the buyers' port, which no token changes.
 pub const ONLY_PURCHASES: &str =
     "this port of the site serves only purchases; its market page is /market";

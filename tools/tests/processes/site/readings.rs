@@ -105,7 +105,9 @@ fn a_private_reading_is_live_at_once_then_proved_in_a_shared_bundle_and_counted(
     ] {
         site.run(&format!("device {action}")).fails(3, &["does not run"]);
     }
-    laptop.run("share").fails(3, &["is in use: see `weft context list`"]);
+    for command in ["share", "status"] {
+        laptop.run(command).fails(3, &["`weft login` again", "is in use: see `weft context list`"]);
+    }
     for home in [&site.home, &laptop.home] {
         assert!(!home.path().join(".config/weft/key").exists());
         assert!(!home.path().join("devices.toml").exists());
