@@ -45,6 +45,9 @@ const LEDGER_POLL: Duration = Duration::from_millis(200);
 /// Longest wait of a request for a ledger that is behind. At rest, two commits take about 6 s.
 const CATCH_UP_TIME: Duration = Duration::from_secs(20);
 
+/// Further wait of a confirmation, unless the site lacks its partners. It is then refused.
+const CONFIRMATION_TIME: Duration = Duration::from_secs(100);
+
 /// The result of [`restore`].
 pub struct RestoredSite {
     pub place: RestoredPlace,
@@ -278,8 +281,23 @@ fn restore_backups(
 /// Waits a moment for the end of [`await_ledger`], and fails if the site is still behind.
 pub(crate) async fn require_caught_up(site: &Site) -> Result<(), Error> {
     site.history.require_one()?;
-    let mut changes = site.access.changes();
     let limit = if lacks_partners(site).await { Duration::ZERO } else { CATCH_UP_TIME };
+    catch_up_within(site, limit).await
+}
+
+/// As [`require_caught_up`], for the confirmations that follow a restore at once. They also wait
+/// for the first connection to a partner.
+pub(crate) async fn await_caught_up(site: &Site) -> Result<(), Error> {
+    site.history.require_one()?;
+    let result = catch_up_within(site, CATCH_UP_TIME).await;
+    if result.is_ok() || lacks_partners(site).await {
+        return result;
+    }
+    catch_up_within(site, CONFIRMATION_TIME).await
+}
+
+async fn catch_up_within(site: &Site, limit: Duration) -> Result<(), Error> {
+    let mut changes = site.access.changes();
     if timeout(limit, changes.wait_for(|access| !access.is_behind)).await.is_ok() {
         return Ok(());
     }

@@ -20,7 +20,7 @@ use weft_text::{ids::short, parse::wildcard_filter};
 
 use super::{Answer, JsonBody, readings::prove_waiting, shares::find_device};
 use crate::{
-    restore::require_caught_up,
+    restore::{await_caught_up, require_caught_up},
     sales::StoredSales,
     site::{Site, stalled_since},
 };
@@ -80,6 +80,7 @@ pub(super) async fn list(State(site): State<Arc<Site>>) -> Answer<Vec<ListedSale
 }
 
 pub(super) async fn confirm(State(site): State<Arc<Site>>) -> Answer<Changed<ConfirmedSales>> {
+    await_caught_up(&site).await?;
     require_ledger(&site).await?;
     let mut notes = warn_of_unserved_offers(&site).await?;
     let revision = site.sales.update(|stored| {

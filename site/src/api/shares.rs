@@ -28,7 +28,7 @@ use weft_sdk::{
 
 use super::{Answer, JsonBody, grants::ShareTerms, links, partners, readings::prove_waiting};
 use crate::{
-    access::caller::LoggedIn, credentials, members::Member, restore::require_caught_up, site::Site,
+    access::caller::LoggedIn, credentials, members::Member, restore::await_caught_up, site::Site,
 };
 
 /// Name and address of the device in a Grant for all devices, which `weft grant create` can give.
@@ -175,7 +175,7 @@ pub(super) async fn confirm(
     let access = site.access.get();
     if access.suspension.is_some() && access.is_behind {
         let listed = given(&site).await.unwrap_or_default();
-        require_caught_up(&site).await?;
+        await_caught_up(&site).await?;
         // The owner cannot have reviewed a share that arrived during the wait.
         let is_listed = |id: &String| listed.iter().any(|share| share.grants.contains(id));
         let shares = given(&site).await?;

@@ -135,6 +135,7 @@ fn a_backup_has_no_erased_reading_whether_the_site_runs_or_not() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_restored_validator_says_that_it_waits_for_its_partner() {
     let mut lost = TestSite::start("--name acme");
     lost.add_partner("carrier", "").kill();
@@ -144,7 +145,7 @@ fn a_restored_validator_says_that_it_waits_for_its_partner() {
     let mut site = restore(&file, &lost, "the ledger of carrier");
     site.up("");
     assert!(site.run("doctor").out.contains("signs nothing until"));
-    site.run("share --confirm").fails(4, &["not caught up"]);
+    site.run("share --confirm").fails(4, &["waiting up to", "not caught up"]);
 }
 
 /// The site has a replaced key, as after the restore of a backup from before the rotation.

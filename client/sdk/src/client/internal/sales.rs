@@ -33,7 +33,7 @@ impl Internal<'_> {
 
     /// Ends the suspension of all sales after a restore.
     pub async fn confirm_sales(&self) -> Result<Vec<ListedSale>, Error> {
-        let confirmed = self.require_site()?.post(&["sales", "confirmation"], &()).await?;
+        let confirmed = self.confirm_restored("sales").await?;
         Ok(self.noted::<ConfirmedSales>(confirmed).sales)
     }
 

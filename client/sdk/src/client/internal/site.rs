@@ -4,8 +4,12 @@
 
 use std::fs;
 use std::path::Path;
+use std::pin::pin;
+use std::time::Duration;
 
+use serde::de::DeserializeOwned;
 use serde_json::json;
+use tokio::time::timeout;
 use weft_client::host::StreamPattern;
 use weft_core::codec::Decode as _;
 use weft_core::keys::PublicKey;
@@ -31,6 +35,9 @@ use crate::site::{OWNER_KEY, SiteClient, finder};
 use crate::{Error, ErrorKind, NewGrant};
 
 pub use crate::site::api::SiteReading;
+
+/// Time after which a note explains the wait of a confirmation.
+const NOTE_TIME: Duration = Duration::from_secs(3);
 
 /// The result of [`Internal::log_in`].
 pub struct SavedLogin {
@@ -337,7 +344,7 @@ impl Internal<'_> {
 
     /// Ends the suspension of all Grants after a restore.
     pub async fn confirm_shares(&self) -> Result<Vec<ListedShare>, Error> {
-        self.require_site()?.post(&["shares", "confirmation"], &()).await
+        self.confirm_restored("shares").await
     }
 
     /// Accepts or declines the copy of a received share. Returns the choice for each device.
@@ -425,6 +432,24 @@ impl Internal<'_> {
     pub(super) fn noted<T>(&self, changed: Changed<T>) -> T {
         changed.notes.iter().for_each(|note| self.client.notes.note(note));
         changed.value
+    }
+
+    /// Confirms the shares or the sales after a restore. The site waits within this one request,
+    /// so that it notices each share that arrives meanwhile.
+    pub(super) async fn confirm_restored<T: DeserializeOwned>(
+        &self,
+        kind: &str,
+    ) -> Result<T, Error> {
+        let site = self.require_site()?;
+        let path = [kind, "confirmation"];
+        let mut request = pin!(site.post(&path, &()));
+        if let Ok(answer) = timeout(NOTE_TIME, &mut request).await {
+            return answer;
+        }
+        self.client
+            .notes
+            .note("note: a restored site must catch up with the ledger; waiting up to 2 min");
+        request.await
     }
 }
 
