@@ -6,6 +6,7 @@ from check_network import check_committee, settle
 from lab import HTTP_PORT, LOOPBACK, SITE
 from model import VISITOR, Company, Kind
 from rules import Rule, Violation
+from steps_companies import FOUNDER
 from steps_devices import private_devices
 from story import Story, step
 
@@ -97,6 +98,8 @@ def _try_keys(story: Story, company: Company, thief: str) -> None:
         ("send", story.accounts[VISITOR], "10000", *owner),
         ("post", "notes/forged", "--data", "1", "--key", f"{loot}/devices/gateway.key"),
     ]
+    if company.name == FOUNDER:
+        commands.append(("send", story.accounts[VISITOR], "10000", "--key", f"{loot}/reserve.key"))
     for device in private_devices(company)[:1]:
         host.weft("command", "define", device.name, "power", "--values", "ON").ok()
         gateway = ("--gateway", f"http://{LOOPBACK}:{HTTP_PORT}")

@@ -94,7 +94,6 @@ struct Stages {
 #[derive(Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Request {
-    pub reserve: bool,
     pub keep_authority: bool,
     pub keep_node_key: bool,
     /// The seed of an ML-DSA-44 key in hexadecimal, which the owner gets in place of a new one.

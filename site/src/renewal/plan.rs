@@ -22,6 +22,8 @@ pub struct Plan {
     pub effects: Vec<String>,
     /// The parts of an earlier backup that stay of use to its holder.
     pub remains: Vec<String>,
+    /// The secrets of an earlier backup that only the owner can replace, each with its next step.
+    pub warnings: Vec<String>,
 }
 
 /// Fails if the site cannot renew its secrets now. Changes nothing.
@@ -31,11 +33,12 @@ pub(crate) async fn plan(site: &Site, request: &Request) -> Result<Plan, Error> 
     require_current(site).await?;
     let mut plan = Plan::default();
     plan.effects.push(
-        "each earlier backup becomes void, because the ledger refuses its keys. The site restarts \
-         by itself, up to two times; sensors keep their tokens"
+        "these secrets become void in each earlier backup. The site restarts by itself, up to two \
+         times; sensors keep their tokens"
             .to_owned(),
     );
     plan.add_accounts(site, request).await?;
+    plan.add_reserve(site).await?;
     plan.renews.push(Secret::Tokens);
     plan.effects.push(
         "query tokens, command tokens and grant tokens end; create them again. Reader tokens, \
@@ -74,32 +77,36 @@ impl Plan {
         if has_key(site, Secret::GatewayKey).await? {
             self.renews.push(Secret::GatewayKey);
         } else {
-            self.remains.push(
+            self.warnings.push(
                 "the gateway's key in force is not in the site's folder; restore a newer backup"
                     .to_owned(),
             );
         }
         self.renews.push(Secret::OwnerKey);
+        Ok(())
+    }
 
-        let has_reserve = folder.reserve_key().exists();
-        if request.reserve && !(has_reserve && has_key(site, Secret::ReserveKey).await?) {
-            return Err(Error::usage("the site's folder lacks the reserve's key in force")
-                .next("omit --reserve, and run `weft rotate` where you keep that key"));
-        }
-        if request.reserve {
+    async fn add_reserve(&mut self, site: &Site) -> Result<(), Error> {
+        let folder = &site.plan.folder;
+        let has_file = folder.reserve_key().exists();
+        if has_file && has_key(site, Secret::ReserveKey).await? {
             self.renews.push(Secret::ReserveKey);
             self.effects.push(
                 "your copies of reserve.key become void; store the new one together with \
                  reserve.key.account"
                     .to_owned(),
             );
-        } else if has_reserve {
-            self.remains.push(
-                "reserve.key still controls the network's reserve; --reserve renews it".to_owned(),
-            );
-        } else {
-            self.remains.push(
-                "a founder's backup can have reserve.key; replace that key with `weft rotate`"
+            return Ok(());
+        }
+        let owner = address_of(Some(&folder.owner_key()))?;
+        let genesis = site.node_client().genesis().await?;
+        let is_founder = genesis.accounts.iter().any(|(account, _)| *account == owner);
+        if has_file || is_founder {
+            self.warnings.push(
+                "the reserve's key is not renewed, because the key in force is not in the site's \
+                 folder. A backup from the time when it was there can still spend the reserve. \
+                 Where you keep that key, run `weft key new new.key` and `weft rotate --key \
+                 reserve.key --to new.key`"
                     .to_owned(),
             );
         }
@@ -181,14 +188,14 @@ impl Plan {
                 .to_owned(),
         );
         if site.alarms.has_rules() || !site.receivers.is_empty() {
-            self.remains.push(
+            self.warnings.push(
                 "an earlier backup has the URLs and passwords of the alarm receivers; change them \
                  at each service, and then with `weft receiver add --replace` or in the rules"
                     .to_owned(),
             );
         }
         if site.plan.registry.with_file_name(GatewayFiles::READER_KEYS).exists() {
-            self.remains.push(format!(
+            self.warnings.push(format!(
                 "the keys in devices/{} still read the traces of other companies; replace them \
                  with `weft rotate`",
                 GatewayFiles::READER_KEYS

@@ -53,9 +53,6 @@ pub(crate) struct Args {
     /// Go on encrypting for the present backup key, which nobody else has
     #[arg(long, conflicts_with = "backup_key")]
     keep_backup_key: bool,
-    /// Also renew reserve.key, which must be in the site's folder
-    #[arg(long)]
-    reserve: bool,
     /// Keep the certificate authority, so that TLS sensors and remote logins continue
     #[arg(long)]
     keep_authority: bool,
@@ -117,7 +114,6 @@ fn select_folder(dir: Option<PathBuf>) -> Result<PathBuf, Failure> {
 /// Asks the owner, and lets the site use new keys once a backup has them.
 async fn begin(site: &SiteClient, args: &Args, output: Output) -> Result<Plan, Failure> {
     let request = Request {
-        reserve: args.reserve,
         keep_authority: args.keep_authority,
         keep_node_key: args.keep_node_key,
         owner_seed: args.owner_key.as_deref().map(read_seed).transpose()?,
@@ -128,6 +124,7 @@ async fn begin(site: &SiteClient, args: &Args, output: Output) -> Result<Plan, F
         rows("renews", [names(&plan.renews)]),
         rows("effect", &plan.effects),
         rows("remains", &plan.remains),
+        rows("warning", &plan.warnings),
     ];
     output.require_consent(args.yes, &preview.concat(), "Renew these secrets?")?;
     // Before the new keys exist, so that no backup for a stolen backup key has them.
@@ -216,11 +213,15 @@ fn show(file: &Path, plan: Plan, progress: &Progress, output: Output) -> Result<
     renewed.retain(|secret| !open.contains(secret) && !lost.contains(secret));
     let file = file.display().to_string();
     let value = json!({ "renewed": renewed, "open": open, "lost": lost, "obstacle": obstacle,
-        "remains": plan.remains, "backup": file });
+        "remains": plan.remains, "warnings": plan.warnings, "backup": file });
     output.show(&value, || {
         let renewed = (!renewed.is_empty()).then(|| names(&renewed));
         rows("renewed", renewed) + &rows("backup", [format!("{file}; keep it on another disk")])
     })?;
+    // The preview has these too, but its many lines hide them.
+    for warning in &plan.warnings {
+        output.note(&format!("warning: {warning}"));
+    }
     if !lost.is_empty() {
         let cause = format!("somebody else has replaced {} first", names(lost));
         return Err(Failure::new(Exit::Refused, cause)

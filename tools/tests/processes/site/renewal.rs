@@ -89,7 +89,7 @@ fn a_kill_at_each_step_leaves_no_old_secret_and_loses_nothing() {
     site.run("market sell door/temp --price 2 --site").ok();
     let before = site.secrets();
 
-    site.begin_renewal(&json!({ "reserve": true }));
+    site.begin_renewal(&json!({}));
     let stages = site.follow_renewal(kill_and_spawn);
     assert!(stages.contains("node_key = \"announced\""), "{stages:?}");
     partner.begin_renewal(&json!({}));
@@ -158,4 +158,15 @@ fn nothing_changes_without_consent_and_a_backup_with_the_same_keys() {
     let confirmed = site.http("POST", "/site/v1/renewal/confirmation", &site.login(), &earlier);
     assert!(confirmed.unwrap().1.contains("not the newest"));
     assert_eq!(site.secrets(), before);
+}
+
+#[test]
+fn the_reserve_is_renewed_or_named_in_a_warning() {
+    let site = TestSite::start("--name acme");
+    let plan = site.post_to_site("renewal/plan", &json!({}));
+    assert!(plan["renews"].to_string().contains("reserve_key"), "{plan}");
+    assert_eq!(plan["warnings"], json!([]));
+
+    fs::remove_file(site.folder().join("reserve.key")).unwrap();
+    site.run("renew new.backup").fails(2, &["can still spend the reserve", "weft rotate"]);
 }
