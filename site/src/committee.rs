@@ -30,11 +30,17 @@ pub(crate) fn sites(site: &Site) -> Result<Sites, Error> {
         name: settings.name.clone(),
         node: FixedPeer { id: site.node_id, host, port: settings.ports.peers },
         node_key: hex(&weft_keys::open(&site.plan.node_key)?.public_key().to_bytes()),
+        next_node: site.members.own_card().and_then(|card| card.next_node.clone()),
     }];
     let roster = site.members.roster();
     for member in roster.others().filter(|it| roster.name_of(&it.card.node.id) == Some(&it.name)) {
         let card = member.card.clone();
-        all.push(SiteNode { name: member.name.clone(), node: card.node, node_key: card.node_key });
+        all.push(SiteNode {
+            name: member.name.clone(),
+            node: card.node,
+            node_key: card.node_key,
+            next_node: member.next_node.clone(),
+        });
     }
     Ok(Sites(all))
 }

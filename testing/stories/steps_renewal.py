@@ -79,7 +79,10 @@ def _renew(story: Story, company: Company, flags: list[str]) -> None:
         may_vote = voter.name in world.ledger.validators and voter is not company
         if may_vote and not world.is_quorum(approvers):
             settle(story)
-            story.host(voter).weft("committee", "approve", proposal, "--yes", "--no-wait").ok()
+            approval = ("committee", "approve", proposal, "--yes", "--no-wait")
+            preview = story.host(voter).weft(*approval).ok().err
+            if "replaces its node key" not in preview or "new validator" in preview:
+                story.report(Violation(Rule.COMMITTEE, f"{voter.name} sees no renewal: {preview}"))
             approvers.append(voter)
 
     def probe() -> list[Violation]:

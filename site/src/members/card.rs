@@ -50,6 +50,9 @@ pub(crate) struct Card {
     pub(super) readers_port: u16,
     /// Ended links stay, so that no older card can bring them back.
     pub(super) links: BTreeMap<SiteId, Link>,
+    /// The id of the node key that an open renewal will install. Nobody dials or admits it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) next_node: Option<String>,
 }
 
 /// One side's statement about its link to another site.
@@ -164,6 +167,7 @@ impl Card {
     fn is_well_formed(&self) -> bool {
         parse_name(&self.name).is_ok()
             && self.readers.parse::<NodeId>().is_ok()
+            && self.next_node.as_ref().is_none_or(|id| id.parse::<NodeId>().is_ok())
             && (1..=HOSTS_MAX).contains(&self.hosts.len())
             && self.hosts.iter().all(|host| is_host(host))
             && self.links.len() <= LINKS_MAX

@@ -58,7 +58,7 @@ use crate::{
     folder::Folder,
     hosts::own_hosts,
     join::WelcomeLink,
-    renewal::{EarlierKeys, announced_node_key, earlier_keys},
+    renewal::{EarlierKeys, announced_node_key, earlier_keys, next_node},
     settings::SiteSettings,
     state_file::StateFile,
 };
@@ -120,6 +120,7 @@ impl Members {
             peers_port: settings.ports.peers,
             readers_port: settings.ports.readers,
             links: BTreeMap::new(),
+            next_node: None,
         };
         let identity = Identity {
             folder: folder.clone(),
@@ -153,6 +154,7 @@ impl Members {
             if !directory.own.as_ref().is_some_and(has_keys) {
                 own.number = own.number.saturating_add(1);
             }
+            own.next_node = next_node(folder)?.map(|id| id.to_string());
             if directory.validators.nodes.is_empty() {
                 directory.validators.nodes.extend(founders);
             }
@@ -416,6 +418,7 @@ impl Members {
             if let Some(before) = &directory.own {
                 own.number = before.number;
                 own.links.clone_from(&before.links);
+                own.next_node.clone_from(&before.next_node);
             }
             // Partners without a link come from a program without cards.
             for (name, partner) in &access.partners {

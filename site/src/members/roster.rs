@@ -55,6 +55,8 @@ pub(crate) struct Member {
     pub(crate) dependants: Option<Vec<String>>,
     /// False for a site of an older version.
     pub(crate) has_card: bool,
+    /// The id of the node key that its card announces.
+    pub(crate) next_node: Option<String>,
     pub(super) hosts: Vec<String>,
 }
 
@@ -114,6 +116,7 @@ impl Roster {
                 is_new: note.is_new && !is_linked && !chosen.contains_key(id),
                 dependants: has_link.then(|| lost_by(&is_this_link)),
                 has_card: signed.is_some(),
+                next_node: signed.and_then(|it| it.next_node.clone()),
                 hosts: sources.hosts(id),
                 is_by_ticket: sources.partner(id).is_some(),
                 card,

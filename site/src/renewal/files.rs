@@ -13,7 +13,7 @@ use data_encoding::HEXLOWER;
 use weft_client::host::machine_time;
 use weft_core::{
     address::NetworkKind,
-    digest::KeyId,
+    digest::{KeyId, NodeId},
     keys::{Scheme, Sign as _},
 };
 use weft_keys::{
@@ -76,6 +76,14 @@ pub(super) fn key_id(file: &Path) -> Result<KeyId, Error> {
 /// The node key that the site's card names.
 pub(crate) fn announced_node_key(folder: &Folder) -> Result<PathBuf, Error> {
     node_key_in(folder, &[Stage::Announced, Stage::Tried, Stage::Due])
+}
+
+/// The id of the confirmed new node key, until that key signs the site's card.
+pub(crate) fn next_node(folder: &Folder) -> Result<Option<NodeId>, Error> {
+    if Stages::open(folder)?.get().stage(Secret::NodeKey) != Some(Stage::Confirmed) {
+        return Ok(None);
+    }
+    Ok(Some(key_id(&new_keys(folder)?.node_key())?.into()))
 }
 
 /// The key with which the node starts.

@@ -101,8 +101,11 @@ impl ProposalResult {
             false => format!(", {:.1} s after the last approval\n", took.as_secs_f64()),
         };
         let is_certified = info.certified >= info.first_commit;
-        let has_left =
-            |node: &&NodeId| is_certified && in_force.committee.author_of(node).is_none();
+        let has_left = |node: &&NodeId| {
+            is_certified
+                && in_force.committee.author_of(node).is_none()
+                && !view.sites.is_renewed_in(node, &in_force.committee)
+        };
         let left = before.iter().filter(has_left);
         text.extend(left.clone().map(|node| format!("{} can be stopped\n", view.sites.name(node))));
         if !is_certified {

@@ -342,6 +342,7 @@ mod tests {
             name: format!("s{place}"),
             node: FixedPeer { id: *id, host: format!("h{place}"), port: 4810 + place },
             node_key: String::new(),
+            next_node: None,
         };
         let sites = Sites((0..).zip(five.nodes()).map(site).collect());
         let first = |count: usize| Committee::new(five.validators()[..count].to_vec()).unwrap();

@@ -34,11 +34,17 @@ pub fn differences(
 }
 
 fn committee_differences(old: &Committee, new: &Committee, sites: &Sites) -> Vec<String> {
-    let joining = new.nodes().iter().filter(|node| old.author_of(node).is_none());
+    let running = sites.before_renewals(old, new);
     let mut lines = Vec::new();
+    for (node, next) in running.nodes().iter().zip(new.nodes()).filter(|(node, next)| node != next)
+    {
+        let name = sites.name(node);
+        lines.push(format!("{name} replaces its node key by {next}, and must keep running"));
+    }
+    let joining = running.nodes().iter().filter(|node| old.author_of(node).is_none());
     for node in old.nodes().iter().chain(joining) {
         let name = sites.name(node);
-        lines.push(match (weight_of(node, old), weight_of(node, new)) {
+        lines.push(match (weight_of(node, old), weight_of(node, &running)) {
             (from, to) if from == to => continue,
             // The whole id, because a proposer can search for another key with the same prefix.
             (0, to) if sites.find(node).is_none() => format!("node {node} joins with weight {to}"),
@@ -173,12 +179,14 @@ pub fn list(items: impl IntoIterator<Item = impl Display>) -> String {
 
 #[cfg(test)]
 pub(super) mod tests {
+    use weft_client::host::FixedPeer;
     use weft_core::{
         committee::Validator,
         keys::{HostKey, Scheme, Sign as _},
     };
 
     use super::*;
+    use crate::governance::SiteNode;
 
     pub(in crate::governance) fn committee(weights: &[u32]) -> Committee {
         let validator = |(seed, weight): (u8, &u32)| {
@@ -186,6 +194,32 @@ pub(super) mod tests {
             Validator { key: key.public_key().clone(), weight: *weight }
         };
         Committee::new((0..).zip(weights).map(validator).collect()).unwrap()
+    }
+
+    #[test]
+    fn only_the_card_of_a_site_makes_a_replacement_its_renewal() {
+        let all = committee(&[1; 6]);
+        let of = |places: [usize; 4]| {
+            Committee::new(places.map(|place| all.validators()[place].clone()).to_vec()).unwrap()
+        };
+        let old = of([0, 1, 2, 3]);
+        let new = of([4, 1, 2, 3]);
+        // The place of the site, and that of the key in its card.
+        let cases =
+            [(0, Some(4), true), (0, None, false), (0, Some(5), false), (1, Some(4), false)];
+        for (place, next, is_renewal) in cases {
+            let sites = Sites(vec![SiteNode {
+                name: "acme".to_owned(),
+                node: FixedPeer { id: all.nodes()[place], host: "acme".to_owned(), port: 4810 },
+                node_key: String::new(),
+                next_node: next.map(|next: usize| all.nodes()[next].to_string()),
+            }]);
+            let text = committee_differences(&old, &new, &sites).join("; ");
+            assert_eq!(text.starts_with("acme replaces its node key"), is_renewal, "{text}");
+            assert_eq!(text.contains("leaves") && text.contains("joins"), !is_renewal, "{text}");
+            assert_eq!(sites.before_renewals(&old, &new) == old, is_renewal);
+            assert_eq!(sites.is_renewed_in(&old.nodes()[0], &new), is_renewal);
+        }
     }
 
     #[test]

@@ -27,7 +27,8 @@ pub(super) async fn of_config(
             && info.config.decoded().committee.author_of(id).is_none()
             && peers.iter().all(|peer| peer.id != id.to_string())
     };
-    let absent = next.committee.nodes().iter().filter(is_absent).map(|id| sites.name(id));
+    let running = sites.before_renewals(&info.config.decoded().committee, &next.committee);
+    let absent = running.nodes().iter().filter(is_absent).map(|id| sites.name(id));
     lines.extend(absent.map(|id| format!("new validator {id} is not connected to node {own}")));
     Ok(lines)
 }

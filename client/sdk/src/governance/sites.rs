@@ -1,11 +1,12 @@
 //! Sites: the names and addresses that a site has for the nodes of its network.
 //!
-//! Invariant: a node gets a name only by its whole id.
+//! Invariants: a node gets a name only by its whole id. Only the signed card of a site shows that a
+//! new key is its own, because the thief of a node key can propose a replacement too.
 
 use data_encoding::HEXLOWER;
 use serde::{Deserialize, Serialize};
 use weft_client::host::{FixedPeer, NodeClient};
-use weft_core::{codec::Decode as _, digest::NodeId, keys::PublicKey};
+use weft_core::{codec::Decode as _, committee::Committee, digest::NodeId, keys::PublicKey};
 use weft_text::ids::short;
 
 use crate::{Error, Settings, site::SiteClient};
@@ -17,6 +18,9 @@ pub struct SiteNode {
     pub node: FixedPeer,
     /// The encoded public key of the node, in hexadecimal.
     pub node_key: String,
+    /// During a renewal: the id of the new node key, as the site's card announces it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub next_node: Option<String>,
 }
 
 /// The sites of a network. The default, as at a separate node, knows none.
@@ -37,6 +41,30 @@ impl Sites {
 
     pub fn find(&self, node: &NodeId) -> Option<&SiteNode> {
         self.0.iter().find(|site| site.node.id == *node)
+    }
+
+    /// Whether `committee` has the new key that the site of `node` announces.
+    pub fn is_renewed_in(&self, node: &NodeId, committee: &Committee) -> bool {
+        committee.nodes().iter().any(|next| self.announces(node, next))
+    }
+
+    /// The committee `new` with the keys that run today: a site that renews its node key keeps its
+    /// key of `old`, and with that key its name and its connections.
+    pub(super) fn before_renewals(&self, old: &Committee, new: &Committee) -> Committee {
+        let mut validators = new.validators().to_vec();
+        // A replacement keeps the place of the validator.
+        for (place, (node, next)) in old.nodes().iter().zip(new.nodes()).enumerate() {
+            if self.announces(node, next) && old.author_of(next).is_none() {
+                validators[place].key.clone_from(&old.validators()[place].key);
+            }
+        }
+        Committee::new(validators).unwrap_or_else(|_| new.clone())
+    }
+
+    /// The node of another site is nobody's new key.
+    fn announces(&self, node: &NodeId, next: &NodeId) -> bool {
+        let announced = self.find(node).and_then(|site| site.next_node.as_deref());
+        announced == Some(next.to_string().as_str()) && self.find(next).is_none()
     }
 
     /// The key of the node of the site `name`.

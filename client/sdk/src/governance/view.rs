@@ -166,7 +166,9 @@ impl NetworkView {
         if [base, &self.info.config.decoded().committee].contains(&&next.committee) {
             return Vec::new();
         }
-        connections::nodes_to_check(base, &next.committee, &self.sites)
+        let running =
+            self.sites.before_renewals(&self.info.config.decoded().committee, &next.committee);
+        connections::nodes_to_check(base, &running, &self.sites)
     }
 
     /// Describes the step to `next`. Fails if its validators cannot connect.
@@ -180,7 +182,8 @@ impl NetworkView {
         let in_force = info.config.decoded();
         let base = self.base();
         let mut warnings = warnings(in_force, next, sites);
-        warnings.extend(connections::check_change(&base.committee, &next.committee, pairs, sites)?);
+        let running = sites.before_renewals(&in_force.committee, &next.committee);
+        warnings.extend(connections::check_change(&base.committee, &running, pairs, sites)?);
         let mut effects = differences(in_force, next, *kind, sites);
         if effects.is_empty() {
             effects.push("committee and parameters stay as they are in force".to_owned());
