@@ -53,9 +53,11 @@ impl Sites {
     pub(super) fn before_renewals(&self, old: &Committee, new: &Committee) -> Committee {
         let mut validators = new.validators().to_vec();
         // A replacement keeps the place of the validator.
-        for (place, (node, next)) in old.nodes().iter().zip(new.nodes()).enumerate() {
-            if self.announces(node, next) && old.author_of(next).is_none() {
-                validators[place].key.clone_from(&old.validators()[place].key);
+        for (validator, before) in validators.iter_mut().zip(old.validators()) {
+            let node = NodeId::from(before.key.id());
+            let next = NodeId::from(validator.key.id());
+            if self.announces(&node, &next) && old.author_of(&next).is_none() {
+                validator.key.clone_from(&before.key);
             }
         }
         Committee::new(validators).unwrap_or_else(|_| new.clone())
