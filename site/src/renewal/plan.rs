@@ -13,7 +13,7 @@ use super::{
     node_key::{names, needs_removal, weight},
     require_current,
 };
-use crate::{restore::require_caught_up, site::Site};
+use crate::{restore::require_caught_up, site::Site, tls};
 
 /// Answer of `POST /renewal/plan`.
 #[derive(Default, Serialize, Deserialize)]
@@ -193,6 +193,23 @@ impl Plan {
                  at each service, and then with `weft receiver add --replace` or in the rules"
                     .to_owned(),
             );
+        }
+        if site.stamps.status().authority.is_some() {
+            self.remains.push(
+                "an earlier backup has the URL of the time-stamp authority; if that URL has a \
+                 password, change it there, and then with `weft stamp use URL`"
+                    .to_owned(),
+            );
+        }
+        let folder = &site.plan.folder;
+        if let Some(supplied) = tls::supplied(folder, site.settings()?)
+            && supplied.key.starts_with(folder.path())
+        {
+            self.warnings.push(format!(
+                "an earlier backup has {}, with which its holder can pose as the site; get a \
+                 certificate for a new key, and have the old one revoked",
+                supplied.key.display()
+            ));
         }
         if site.plan.registry.with_file_name(GatewayFiles::READER_KEYS).exists() {
             self.warnings.push(format!(
