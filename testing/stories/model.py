@@ -363,6 +363,8 @@ class Company:
     # The names of the devices that other companies have ever shared with this one.
     received: set[str] = field(default_factory=set)
     has_other_history: bool = False
+    # The public streams with a reading that states a time hours after its commit.
+    redated: set[str] = field(default_factory=set)
 
     def is_valid(self, credential: Credential, now: int) -> bool:
         """Whether a credential must work."""

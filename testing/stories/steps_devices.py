@@ -217,6 +217,8 @@ def send_future(story: Story) -> None:
     lag = MINUTE * 1000 if device.is_public else 0
     dated = replace(reading, earliest=reading.earliest - lag, latest=story.lab.now_ms() + lag)
     store(story, company, command, [dated])
+    if device.is_public:
+        company.redated.add(reading.stream)
 
 
 @step("devices", 0.5)

@@ -10,6 +10,7 @@ from lab import finish
 from model import VISITOR, Company
 from rules import Rule, Violation
 from steps_reading import REFUSALS, short_streams
+from steps_signatures import NOT_PROVEN
 from story import Story, step
 
 PROGRAM = Path(__file__).resolve().parent.parent / "year/authority.py"
@@ -52,16 +53,20 @@ def stamp(story: Story) -> None:
     if ended.code not in REFUSALS:
         if b"--stamp-authority" not in ended.ok().out:
             story.report(Violation(Rule.STAMPED, f"{ended.command} advises no check of the stamps"))
-        _audit(story, company, file)
+        _audit(story, company, stream, file)
 
 
-def _audit(story: Story, company: Company, file: str) -> None:
+def _audit(story: Story, company: Company, stream: str, file: str) -> None:
     story.host(company).weft("committee", "save", f"{file}.toml").ok()
     auditor = story.lab.machines[VISITOR]
     verify = ("verify", f"{file}.html", "--committee", f"{file}.toml")
     # A story has few stamps, so the auditor accepts any delay.
     required = ("--stamp-authority", f"{FOLDER}/root.pem", "--stamped-within", EVER)
-    [shown] = auditor.weft(*verify, *required, "--json").ok().lines()
+    ended = auditor.weft(*verify, *required, "--json")
+    # Once the stated time has come, the reading looks like one whose halt a forger has omitted.
+    if stream in company.redated and ended.code == NOT_PROVEN and "a clock was ahead" in ended.err:
+        return
+    [shown] = ended.ok().lines()
     stamps = shown["stamps"]
     if stamps["unstamped_readings"] or (stamps["until"] or 0) < shown["settings"]["period"]["to"]:
         story.report(Violation(Rule.STAMPED, f"the report of a stamped period has {stamps}"))

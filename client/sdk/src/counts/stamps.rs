@@ -143,7 +143,11 @@ impl StampCheck {
         } else if stamps.early_readings > 0 {
             format!("the stamp on {} precedes the stated time", readings(stamps.early_readings))
         } else if redated > 0 {
-            format!("the times of {} depend on halts, which no stamp covers", readings(redated))
+            format!(
+                "the stated time of {} is far after its commit: a clock was ahead, or the proof \
+                 omits a halt of the ledger, which no stamp covers",
+                readings(redated)
+            )
         } else if moment_wait_ms > within_ms {
             let wait = duration(moment_wait_ms);
             format!("a part of the period had no time stamp for {wait}, {changeable}")
