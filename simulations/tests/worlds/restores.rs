@@ -431,6 +431,21 @@ fn a_member_that_withholds_its_snapshot_neither_blocks_the_founder_nor_cuts_off_
     assert!(has_tried_snapshot, "choose a seed whose member claims to have pruned");
 }
 
+/// The first checkpoint of the member is of a later epoch, so no later one reveals the gap.
+#[test]
+fn a_founder_fetches_the_rounds_of_a_later_epoch_in_bulk() {
+    for seed in 1..=3 {
+        let mut world = after_loss(seed, 1, PROTOCOL_NEWEST, secs(1));
+        change(&mut world, Change::RoundMs(100));
+        world.run(secs(200)).unwrap();
+        let lost = last_commit(&world, 1);
+        world.fault(&Fault::Crash(FOUNDER));
+        restore_site(&mut world, &[1], StartKind::Restore);
+        let has_caught_up = |world: &World| last_commit(world, FOUNDER) >= lost;
+        world.reach("the last commit of the member", secs(10), has_caught_up).unwrap();
+    }
+}
+
 #[test]
 fn a_founder_ends_no_epoch_twice_until_its_owner_accepts_that_and_the_member_notices() {
     let mut world = network(4, 1, 2, ms(5), PROTOCOL_NEWEST);

@@ -13,6 +13,7 @@ use super::super::{
 };
 use crate::{
     codec::Decode as _, commit::Signer, committee::Author, digest::NodeId, message::Message,
+    units::Round,
 };
 
 impl Components {
@@ -78,9 +79,12 @@ impl Components {
         &mut self,
         peer: &NodeId,
         bytes: &[u8],
-        cx: &Context<'_>,
+        cx: &mut Context<'_>,
     ) -> Result<(), Fault> {
         let Inventory { newest, proof } = Inventory::from_bytes(bytes)?;
+        if let Some(signer) = &newest {
+            self.request_rounds_up_to(signer.core.round, *peer, cx);
+        }
         let shared = cx.shared;
         let own = self.consensus.validator.as_ref().map(Validator::author);
         let is_current = |signer: &Signer| signer.core.round.epoch() == shared.epoch.number();
@@ -113,5 +117,15 @@ impl Components {
             check.note_syncing(peer);
         }
         Ok(())
+    }
+
+    /// Requests all checkpoints that `peer` has shown. An inventory brings only two rounds, and
+    /// their commits hide the standstill that would otherwise cause this request.
+    fn request_rounds_up_to(&mut self, shown: Round, peer: NodeId, cx: &mut Context<'_>) {
+        let is_current = shown.epoch() == cx.shared.epoch.number();
+        if is_current && shown > self.consensus.engine.quorum_round() && !self.sync.is_active() {
+            let due = self.consensus.requests.request_undecided(cx.now, peer);
+            cx.timers.set(Timer::Catchup, due);
+        }
     }
 }
