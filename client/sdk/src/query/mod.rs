@@ -231,8 +231,8 @@ impl Query {
         })
     }
 
-    /// Refuses a short name by which a query reads a shared or bought stream, while the node selects
-    /// that of another company. A report would otherwise not show the readings that the user saw.
+    /// Refuses a short name by which a query reads a shared or bought stream, while the node
+    /// selects that of another company. A report would otherwise not show what the user has read.
     async fn refuse_namesake(&self, page: &TimePage) -> Result<(), Error> {
         let Self { selector, stream, private, .. } = self;
         let Some(resolution) = &page.resolution else { return Ok(()) };

@@ -90,21 +90,7 @@ fn a_private_reading_is_live_at_once_then_proved_in_a_shared_bundle_and_counted(
     site.run(&at_node).fails(2, &["is not selected", "--devices"]);
     site.kill();
     site.run(&at_node).fails(2, &["is not selected"]);
-    site.run("device new other").fails(3, &["does not run", "weft up"]);
-    site.run("post a/b --data 1").fails(3, &["does not run"]);
-    for action in [
-        "list",
-        "endpoint",
-        "off fridge",
-        "token fridge",
-        "set fridge --public",
-        "rename fridge cooler",
-        "retention fridge",
-        "replace fridge",
-        "claim fridge --plain",
-    ] {
-        site.run(&format!("device {action}")).fails(3, &["does not run"]);
-    }
+    check_stopped(&site);
     for command in ["share", "status"] {
         laptop.run(command).fails(3, &["`weft login` again", "is in use: see `weft context list`"]);
     }
@@ -123,6 +109,24 @@ fn a_private_reading_is_live_at_once_then_proved_in_a_shared_bundle_and_counted(
     site.run(&format!("restore {file} --replace")).fails(2, &["moved", "--to"]);
     assert!(!site.folder().exists());
     check_copies(site, &file);
+}
+
+fn check_stopped(site: &TestSite) {
+    site.run("device new other").fails(3, &["does not run", "weft up"]);
+    site.run("post a/b --data 1").fails(3, &["does not run"]);
+    for action in [
+        "list",
+        "endpoint",
+        "off fridge",
+        "token fridge",
+        "set fridge --public",
+        "rename fridge cooler",
+        "retention fridge",
+        "replace fridge",
+        "claim fridge --plain",
+    ] {
+        site.run(&format!("device {action}")).fails(3, &["does not run"]);
+    }
 }
 
 /// `site` runs in the folder `moved`, and `backup` is its backup.
