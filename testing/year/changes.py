@@ -29,7 +29,7 @@ def rotate_keys(plant: Plant, _random: Random) -> None:
 
     def rotate(key: str, new: str) -> None:
         for _ in range(2):
-            plant.weft.run("rotate", "--key", key, "--to", new).ok()
+            _sign_beside_service(plant, "rotate", "--key", key, "--to", new)
 
     _change_service_keys(plant, rotate)
 
@@ -40,7 +40,8 @@ def recover_accounts(plant: Plant, _random: Random) -> None:
     for key in (GATEWAY, COLLEAGUE):
         weft.run("send", addresses[key], str(POLICY_FUNDS), "--key", BANK).ok()
     for key in SERVICE_KEYS:
-        weft.run("recovery", "set", addresses[BANK], "--delay", "1h", "--key", key).ok()
+        policy = ("recovery", "set", addresses[BANK], "--delay", "1h", "--key", key)
+        _sign_beside_service(plant, *policy)
         new = weft.value("key", "new", f"{key}-next")
         weft.run("recovery", "approve", addresses[key], new["key"], "--key", BANK).ok()
     addresses["unused"] = new["address"]
@@ -124,6 +125,14 @@ def recover_committee(plant: Plant, random: Random) -> None:
     plant.buyer.stop()
     plant.start_buyer()
     plant.start_reader()
+
+
+def _sign_beside_service(plant: Plant, *words: str) -> None:
+    """Runs a command with the key of a running service, and again if the service was quicker."""
+    ended = plant.weft.run(*words)
+    if "another transaction of this account used the sequence" in ended.err:
+        ended = plant.weft.run(*words)
+    ended.ok()
 
 
 def _change_service_keys(plant: Plant, change: Callable[[str, str], None]) -> None:
