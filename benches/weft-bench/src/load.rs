@@ -416,7 +416,9 @@ mod tests {
         let committed = &value["stages"]["committed"];
         assert_eq!((&committed["count"], &value["errors"]["busy"]), (&100.into(), &1.into()));
         assert!((49.9..50.2).contains(&committed["p50_ms"].as_f64().unwrap()), "{value}");
-        assert!(Report::text(&value).contains("committed        100 "));
+        let text = Report::text(&value);
+        let row = text.lines().find_map(|line| line.strip_prefix("committed "));
+        assert_eq!(row.and_then(|row| row.split_whitespace().next()), Some("100"), "{text}");
     }
 
     #[test]
