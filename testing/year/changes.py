@@ -22,6 +22,8 @@ GATEWAY = "gateway.key"
 SERVICE_KEYS = (GATEWAY, OWNER, CUSTOMER, COLLEAGUE, SHOP)
 # Enough for the bond of a recovery policy.
 POLICY_FUNDS = 100_000
+# Attempts of a command whose sequence a running service can take.
+ATTEMPTS_MAX = 4
 
 
 def rotate_keys(plant: Plant, _random: Random) -> None:
@@ -129,9 +131,10 @@ def recover_committee(plant: Plant, random: Random) -> None:
 
 def _sign_beside_service(plant: Plant, *words: str) -> None:
     """Runs a command with the key of a running service, and again if the service was quicker."""
-    ended = plant.weft.run(*words)
-    if "another transaction of this account used the sequence" in ended.err:
+    for _ in range(ATTEMPTS_MAX):
         ended = plant.weft.run(*words)
+        if "another transaction of this account used the sequence" not in ended.err:
+            break
     ended.ok()
 
 
