@@ -13,6 +13,7 @@ use tokio::{
 };
 use weft_core::{
     address::Address, digest::NodeId, epoch::PROTOCOL_GENESIS, genesis::Genesis, keys::Scheme,
+    tx::ContentType,
 };
 use weft_keys::{Key, Seed, key_file::KeyFileError};
 use weft_net::{AlpnListener, IdentityError, Net, NetError};
@@ -288,6 +289,17 @@ impl Node {
     #[doc(hidden)]
     pub fn narrow_tokens(&self, opens: impl Fn(&str, &str) -> bool + Send + Sync + 'static) {
         self.token_filter.set(Box::new(opens));
+    }
+
+    /// Adds the public readings of shared devices to the events of the reader tokens that name the
+    /// partner. `is_shared` gets the name `PARTNER/STREAM`, the issuer and the content type of a
+    /// reading. Only the first call has an effect.
+    #[doc(hidden)]
+    pub fn add_shared_readings(
+        &self,
+        is_shared: impl Fn(&str, Address, ContentType) -> bool + Send + Sync + 'static,
+    ) {
+        self.token_filter.set_shared(Arc::new(is_shared));
     }
 
     /// Returns the handle for a site.

@@ -6,7 +6,7 @@
 //! Invariant: no wildcard selects a partner. So neither a token nor a request for `#` gets readings
 //! that its author did not expect.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use super::StreamPattern;
 
@@ -71,6 +71,18 @@ impl ReadRights {
         }
     }
 
+    /// The names `PARTNER/STREAM` that a token opens for a `stream` of the ledger, provided that
+    /// this partner shares the device.
+    pub fn shared_names(&self, stream: &str) -> BTreeSet<String> {
+        let Holder::Token { patterns, .. } = &self.0 else { return BTreeSet::new() };
+        let opened_name = |pattern: &StreamPattern| {
+            let (partner, _) = pattern.prefix().split_once('/')?;
+            let name = format!("{partner}/{stream}");
+            pattern.matches(&name).then_some(name)
+        };
+        patterns.iter().filter_map(opened_name).collect()
+    }
+
     /// Whether the list of the names that begin with `prefix` has `stream`, which is such a name.
     pub fn lists(&self, prefix: &str, stream: &str, origin: StreamOrigin) -> bool {
         match self.0 {
@@ -107,6 +119,8 @@ mod tests {
         ] {
             let opened = [Own, Shared].map(|origin| rights.opens(STREAM, origin));
             assert_eq!(opened, expected, "{name}");
+            let is_named = rights.shared_names("trailer/temp").contains(STREAM);
+            assert_eq!(is_named, expected[1] && name != "login", "{name}");
         }
     }
 

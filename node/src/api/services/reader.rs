@@ -7,6 +7,10 @@ use std::{
 
 use axum::http::StatusCode;
 use weft_client::host::{ReadRights, codes};
+use weft_core::{
+    address::Address,
+    tx::{ContentType, Data},
+};
 
 use super::grant_token::GrantAccess;
 use crate::{
@@ -30,18 +34,32 @@ pub(crate) enum Reader {
 /// Whether the token with a name may read a stream that its scope has.
 pub(crate) type StreamTest = dyn Fn(&str, &str) -> bool + Send + Sync;
 
-/// Narrows the scopes of tokens. Empty unless the node is part of a site.
+/// Whether a reading with this issuer and content type is a public one of `PARTNER/STREAM`.
+pub(crate) type SharedTest = dyn Fn(&str, Address, ContentType) -> bool + Send + Sync;
+
+/// Applies the scopes of tokens to the devices of a site. Empty unless the node is part of one.
 #[derive(Clone, Default)]
-pub(crate) struct TokenFilter(Arc<OnceLock<Box<StreamTest>>>);
+pub(crate) struct TokenFilter(Arc<SiteTests>);
+
+#[derive(Default)]
+struct SiteTests {
+    stream: OnceLock<Box<StreamTest>>,
+    shared: OnceLock<Arc<SharedTest>>,
+}
 
 impl TokenFilter {
     /// Only the first call has an effect.
     pub(crate) fn set(&self, test: Box<StreamTest>) {
-        self.0.get_or_init(|| test);
+        self.0.stream.get_or_init(|| test);
+    }
+
+    /// Only the first call has an effect.
+    pub(crate) fn set_shared(&self, test: Arc<SharedTest>) {
+        self.0.shared.get_or_init(|| test);
     }
 
     fn admits(&self, name: &TokenName, stream: &str) -> bool {
-        self.0.get().is_none_or(|test| test(&name.to_string(), stream))
+        self.0.stream.get().is_none_or(|test| test(&name.to_string(), stream))
     }
 }
 
@@ -55,7 +73,22 @@ impl Eq for TokenFilter {}
 
 impl fmt::Debug for TokenFilter {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("TokenFilter").field("is_set", &self.0.get().is_some()).finish()
+        f.debug_struct("TokenFilter").field("is_set", &self.0.stream.get().is_some()).finish()
+    }
+}
+
+/// The access of a token to the public readings of the devices that partners share with a site.
+#[derive(Clone)]
+pub(crate) struct SharedAccess {
+    rights: ReadRights,
+    is_shared: Arc<SharedTest>,
+}
+
+impl SharedAccess {
+    /// Whether the token opens a reading of the ledger under a name `PARTNER/STREAM`.
+    pub(crate) fn opens(&self, issuer: Address, data: &Data) -> bool {
+        let names = self.rights.shared_names(data.stream.as_str());
+        names.iter().any(|name| (self.is_shared)(name, issuer, data.content_type))
     }
 }
 
@@ -74,6 +107,13 @@ impl Reader {
         let Self::Token { name, scope, filter } = self else { return self.reads_all() };
         (scope.all || scope.read.iter().any(|pattern| pattern.matches(stream)))
             && filter.admits(name, stream)
+    }
+
+    /// `None` unless the client has a token of a site.
+    pub(crate) fn shared_access(&self) -> Option<SharedAccess> {
+        let Self::Token { filter, .. } = self else { return None };
+        let is_shared = filter.0.shared.get()?.clone();
+        Some(SharedAccess { rights: self.local_rights(), is_shared })
     }
 
     /// The readings that the client may get from the gateway of a site.

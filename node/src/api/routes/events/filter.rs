@@ -18,7 +18,7 @@ use crate::api::{
     },
     services::{
         authenticity::authenticate,
-        reader::Reader,
+        reader::{Reader, SharedAccess},
         resolution::{Issuers, NameRequest, NamedDevice},
     },
 };
@@ -27,6 +27,7 @@ use crate::api::{
 #[derive(Clone)]
 pub(super) struct Filter {
     reader: Reader,
+    shared: Option<SharedAccess>,
     pub(super) stream: Option<StreamName>,
     pub(super) issuer: Option<Address>,
     pub(super) device: Option<NamedDevice>,
@@ -56,7 +57,8 @@ impl Filter {
         name.iter().try_for_each(|name| reader.require_stream(name))?;
         let account = query.account.as_ref().map(|text| api.address(text)).transpose()?;
         let device = api.named_device(name, &request).await?;
-        Ok(Self { reader, stream, issuer: request.issuer(), device, account })
+        let shared = reader.shared_access();
+        Ok(Self { reader, shared, stream, issuer: request.issuer(), device, account })
     }
 
     /// Whether the subscriber receives an ordered transaction. A filter passes no foreign body.
@@ -85,9 +87,10 @@ impl Filter {
         committed: Option<Time>,
     ) -> bool {
         let name = reading.data.stream.as_str();
+        let opens = |shared: &SharedAccess| shared.opens(body.issuer, reading.data);
         self.issuer.is_none_or(|issuer| issuer == body.issuer)
             && self.stream.as_ref().is_none_or(|stream| stream.as_str() == name)
-            && self.reader.reads(name)
+            && (self.reader.reads(name) || self.shared.as_ref().is_some_and(opens))
             && self.device.as_ref().is_none_or(|it| it.admits(name, body.issuer, committed))
     }
 
