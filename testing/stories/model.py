@@ -195,7 +195,7 @@ class Folder:
     counted: dict[str, int] = field(default_factory=dict)
     # The state of each top-up that waits for the owner, or is declined.
     held: dict[str, str] = field(default_factory=dict)
-    # The time of the last restore on a new machine, which loses the later declines.
+    # The time of the last restore on a new machine, which can lose the later declines.
     declines_lost_at: int = 0
     # The alarm rules, by their device.
     watches: dict[str, Watch] = field(default_factory=dict)
@@ -293,6 +293,8 @@ class Ledger:
     paid: set[Invoice] = field(default_factory=set)
     # The top-ups, whose ids are apart from those of invoices.
     credited: set[Invoice] = field(default_factory=set)
+    # The top-ups that their owner has declined. A later approval credits them all the same.
+    declined: set[Invoice] = field(default_factory=set)
     # The generation of each claimed device, by owner and name.
     devices: dict[tuple[str, str], int] = field(default_factory=dict)
     shares: list[Share] = field(default_factory=list)
@@ -525,6 +527,18 @@ class World:
             if set(self.awaited(company)) <= set(reachable) and self.is_quorum(reachable):
                 company.is_recovering = False
 
+    def adopt_top_ups(self) -> None:
+        """Notes that each live member finds the credits and declines that its folder lacks."""
+        for company in self.live():
+            held = company.folder.held
+            for payment in self.ledger.declined | self.ledger.credited:
+                if payment.payer != company.name or payment.name not in held:
+                    continue
+                if payment in self.ledger.credited:
+                    del held[payment.name]
+                else:
+                    held[payment.name] = "declined"
+
     def spread_ledger(self) -> None:
         """Notes that each live member has the present ledger, and knows the claims of all."""
         self.ledger.version += bool(self.live())
@@ -600,6 +614,7 @@ class World:
         for owner, guest in old.guests - self.ledger.guests:
             if owner == name:
                 company.end(guest)
+        self.ledger.declined |= {it for it in old.declined if it.payer == name}
         lost = {it for it in old.paid - self.ledger.paid if it.payer == name}
         company.ledger = Ledger()
         company.has_other_history = False

@@ -198,6 +198,7 @@ def _review(story: Story) -> None:
     if world.open_payments:
         steps_money.repeat_open_payments(story)
         settle(story)
+    world.adopt_top_ups()
     check_members(story)
     for company in world.running():
         if story.choices.get("site", company.name) != company.name:

@@ -61,6 +61,8 @@ def _book(story: Story, company: Company, payment: Invoice, *, is_limited: bool)
     if payment in world.ledger.credited:
         folder.held.pop(payment.name, None)
         return "credited"
+    if payment in world.ledger.declined:
+        folder.held[payment.name] = "declined"
     if is_limited and payment.name not in folder.held:
         now = story.lab.now_ms()
         recent = {name: at for name, at in folder.counted.items() if now - at < 24 * HOUR_MS}
@@ -172,16 +174,13 @@ def decide_top_up(story: Story) -> None:
     name = story.pick("id", company.folder.held)
     action = story.pick("action", ["approve", "decline"])
     payment = Invoice(name, company.name, VISITOR, AMOUNTS[name])
-    ended = story.pick("by", story.users(company)).weft("market", "credits", action, name)
+    story.pick("by", story.users(company)).weft("market", "credits", action, name).ok()
     if action == "approve":
-        ended.ok()
         story.world.ledger.credit(payment)
         del company.folder.held[name]
-    elif payment not in story.world.ledger.credited:
-        ended.ok()
+    else:
+        story.world.ledger.declined.add(payment)
         company.folder.held[name] = "declined"
-    elif ended.code == 0:
-        story.report(Violation(Rule.TOP_UPS, f"the credited {name} can be declined"))
 
 
 @step("shop", 3)

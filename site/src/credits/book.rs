@@ -1,12 +1,12 @@
 //! Book of credits: the content of `credits.toml`, and the rule that holds a credit for the owner.
 //!
 //! Invariants: the hook's credits of any 24 hours add up to at most the limit. Only the owner
-//! releases a held credit. The signer, and not this book, knows which ids are paid.
+//! releases a held credit. The signer, and not this book, knows all paid and declined ids.
 
 use serde::{Deserialize, Serialize};
 use weft_sdk::{Error, ErrorKind};
 
-use crate::state_file::State;
+use crate::{owner::credit::Unpaid, state_file::State};
 
 const DAY_MS: u64 = 86_400_000;
 
@@ -19,14 +19,15 @@ const COUNTED_MAX: usize = 5_000;
 /// Waiting credits. A further one is refused, and its provider repeats it.
 const WAITING_MAX: usize = 1_000;
 
-/// Declined credits. Beyond, the oldest one is forgotten, and its id counts as new.
+/// Declined credits. Beyond, the oldest one leaves the list until its id is reported again.
 const DECLINED_MAX: usize = 1_000;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub(crate) struct Book {
     pub(super) daily_limit: u64,
-    /// The time of the last restore that could not keep the declines from after its backup.
+    /// The time of the last restore without the replaced folder. The declines from after its backup
+    /// are lost, unless a partner has that part of the ledger.
     #[serde(skip_serializing_if = "Option::is_none")]
     declines_lost_at: Option<u64>,
     /// The credits that have used the limit.
@@ -67,13 +68,12 @@ pub(crate) enum Sender {
 impl State for Book {}
 
 impl Book {
-    /// Whether the site signs a credit whose id is unpaid. Otherwise the credit is held. `doubt` is
-    /// the reason for which that id may be paid all the same.
+    /// Whether the site signs a credit whose id is unpaid. Otherwise the credit is held.
     pub(super) fn admit(
         &mut self,
         entry: &Entry,
         sender: Sender,
-        doubt: Option<String>,
+        unpaid: Unpaid,
     ) -> Result<bool, Error> {
         self.counted.retain(|counted| is_recent(counted, entry.time));
         let mut known = self.counted.iter().chain(self.held.iter().map(|held| &held.entry));
@@ -90,9 +90,17 @@ impl Book {
         if sender == Sender::DryRun {
             return Ok(false);
         }
+        if unpaid.is_declined && sender != Sender::Approval {
+            // The entry lets the owner approve the payment after all.
+            let cause = "you have declined it earlier".to_owned();
+            self.counted.retain(|counted| counted.id != entry.id);
+            self.held.push(Held { is_declined: true, cause, entry: entry.clone() });
+            self.decline(&entry.id);
+            return Ok(false);
+        }
         // This also holds an owner's credit, because a replay would otherwise pay each such id
         // again.
-        if let Some(doubt) = doubt {
+        if let Some(doubt) = unpaid.doubt {
             return self.defer(entry, &format!("it may be paid already: {doubt}")).map(|()| false);
         }
         if sender != Sender::Hook {
@@ -210,6 +218,10 @@ mod tests {
         Entry { id: number.to_string(), to: "buyer".to_owned(), amount: number + 1, time }
     }
 
+    fn unpaid() -> Unpaid {
+        Unpaid::default()
+    }
+
     fn stored(book: &Book) -> Book {
         toml::from_str(&toml::to_string(book).unwrap()).unwrap()
     }
@@ -231,7 +243,7 @@ mod tests {
                 let others: u64 = others.map(|it| it + 1).sum();
                 let fits = others + number < LIMIT && !held.contains(&number);
                 let credit = entry(number, now);
-                prop_assert_eq!(book.admit(&credit, Sender::Hook, None).unwrap(), fits);
+                prop_assert_eq!(book.admit(&credit, Sender::Hook, unpaid()).unwrap(), fits);
                 if fits {
                     admitted.insert(number, now);
                 } else {
@@ -242,9 +254,9 @@ mod tests {
                     book.decline(&credit.id);
                 }
                 let other = Entry { amount: 99, ..credit };
-                prop_assert!(book.admit(&other, Sender::Approval, None).is_err());
+                prop_assert!(book.admit(&other, Sender::Approval, unpaid()).is_err());
                 let before = book.clone();
-                prop_assert!(!book.admit(&entry(99, now), Sender::DryRun, None).unwrap());
+                prop_assert!(!book.admit(&entry(99, now), Sender::DryRun, unpaid()).unwrap());
                 prop_assert_eq!(&book, &before);
                 // A restore over this folder, from a backup that is older than each credit.
                 book = Book::default();
@@ -256,9 +268,9 @@ mod tests {
     #[test]
     fn a_lowered_limit_also_holds_the_repeat_of_an_unpaid_credit() {
         let mut book = Book { daily_limit: LIMIT, ..Book::default() };
-        assert!(book.admit(&entry(1, 0), Sender::Hook, None).unwrap());
+        assert!(book.admit(&entry(1, 0), Sender::Hook, unpaid()).unwrap());
         book.daily_limit = 0;
-        assert!(!book.admit(&entry(1, 0), Sender::Hook, None).unwrap());
+        assert!(!book.admit(&entry(1, 0), Sender::Hook, unpaid()).unwrap());
     }
 
     #[test]
@@ -269,21 +281,38 @@ mod tests {
         let mut restored_again = backup;
         restored_again.restore(Some(&stored(&on_new_machine)), DAY_MS);
         for mut book in [on_new_machine, restored_again] {
-            assert!(!book.admit(&entry(1, REPEAT_MS - 1), Sender::Hook, None).unwrap());
-            assert!(book.admit(&entry(2, REPEAT_MS - 1), Sender::Owner, None).unwrap());
-            assert!(!book.admit(&entry(1, REPEAT_MS), Sender::Hook, None).unwrap());
-            assert!(book.admit(&entry(1, REPEAT_MS), Sender::Approval, None).unwrap());
-            assert!(book.admit(&entry(3, REPEAT_MS), Sender::Hook, None).unwrap());
+            assert!(!book.admit(&entry(1, REPEAT_MS - 1), Sender::Hook, unpaid()).unwrap());
+            assert!(book.admit(&entry(2, REPEAT_MS - 1), Sender::Owner, unpaid()).unwrap());
+            assert!(!book.admit(&entry(1, REPEAT_MS), Sender::Hook, unpaid()).unwrap());
+            assert!(book.admit(&entry(1, REPEAT_MS), Sender::Approval, unpaid()).unwrap());
+            assert!(book.admit(&entry(3, REPEAT_MS), Sender::Hook, unpaid()).unwrap());
         }
     }
 
     #[test]
     fn only_an_approval_passes_a_doubt() {
         let mut book = Book::default();
-        let doubt = || Some("pruned".to_owned());
-        assert!(book.admit(&entry(1, 0), Sender::Owner, None).unwrap());
+        let doubt = || Unpaid { doubt: Some("pruned".to_owned()), is_declined: false };
+        assert!(book.admit(&entry(1, 0), Sender::Owner, unpaid()).unwrap());
         assert!(!book.admit(&entry(2, 0), Sender::Owner, doubt()).unwrap());
         assert!(book.admit(&entry(2, 0), Sender::Approval, doubt()).unwrap());
+    }
+
+    #[test]
+    fn only_an_approval_passes_a_decline_that_the_book_lacks() {
+        let declined = || Unpaid { doubt: None, is_declined: true };
+        for sender in [Sender::Hook, Sender::Owner] {
+            let mut book = Book { daily_limit: LIMIT, ..Book::default() };
+            assert!(!book.admit(&entry(1, 0), Sender::DryRun, declined()).unwrap());
+            assert!(book.held.is_empty());
+            assert!(!book.admit(&entry(1, 0), sender, declined()).unwrap());
+            assert!(book.find("1").unwrap().is_declined && book.used(0) == 0);
+            assert!(book.admit(&entry(1, 0), Sender::Approval, declined()).unwrap());
+            // The ledger refuses the approved credit, and a repeat must not hide that it waits.
+            book.defer(&entry(1, 0), "no money").unwrap();
+            assert!(!book.admit(&entry(1, 0), sender, declined()).unwrap());
+            assert_eq!(book.waiting(), 1);
+        }
     }
 
     #[test]

@@ -5,13 +5,14 @@
 //!                                               '-> held -> the owner approves or declines
 //! ```
 //!
-//! Invariant: a payment that the site has accepted is credited or held, also if the ledger refuses
-//! its transfer.
+//! Invariants: a payment that the site has accepted is credited or held, also if the ledger refuses
+//! its transfer. A held payment becomes a declined one only after the ledger has its decline.
 
 mod book;
 
 use serde_json::{Value, json};
 use weft_client::host::machine_time;
+use weft_core::tx::Body;
 use weft_registry::parse_address;
 use weft_sdk::{
     Error, ErrorKind, addresses,
@@ -24,7 +25,7 @@ use self::book::{Book, Entry, Held, id_used};
 use crate::{
     backup::BackupHealth,
     folder::Folder,
-    owner::credit::{self, Credit},
+    owner::credit::{self, Credit, Unpaid},
     site::Site,
     state_file::StateFile,
 };
@@ -56,7 +57,7 @@ impl Credits {
             }
             let wait = if book.may_lack_declines(now) {
                 ". For up to 3 days, new top-ups of the hook wait for your approval, because the \
-                 site cannot tell which ones you have declined after the backup"
+                 ledger can lack those that you have declined after the backup"
             } else {
                 ""
             };
@@ -67,6 +68,25 @@ impl Credits {
                  id{wait}"
             )))
         })
+    }
+
+    /// Applies a credit or a decline that only the ledger had to its held payment, if there is one.
+    pub(crate) fn adopt(&self, body: &Body) -> Result<(), Error> {
+        let before = self.0.get();
+        for credit in before.held.iter().filter_map(|held| held.entry.credit().ok()) {
+            let is_paid = credit.order()?.payload == body.payload;
+            if is_paid || credit.decline_order(body.issuer)?.payload == body.payload {
+                return self.0.update(|book| {
+                    if is_paid {
+                        book.release(&credit.id);
+                    } else {
+                        book.decline(&credit.id);
+                    }
+                    Ok(())
+                });
+            }
+        }
+        Ok(())
     }
 
     pub(crate) fn daily_limit(&self) -> u64 {
@@ -113,6 +133,11 @@ impl Held {
 }
 
 impl Entry {
+    fn credit(&self) -> Result<Credit, Error> {
+        let to = parse_address(&self.to).map_err(Error::failed)?;
+        Ok(Credit { id: self.id.clone(), to, amount: self.amount })
+    }
+
     fn listed(&self, state: CreditState) -> ListedCredit {
         ListedCredit {
             id: self.id.clone(),
@@ -182,13 +207,18 @@ pub(crate) async fn approve(site: &Site, id: &str) -> Result<ListedCredit, Error
 pub(crate) async fn decline(site: &Site, id: &str) -> Result<ListedCredit, Error> {
     let book = &site.credits.0;
     let credit = find_held(site, id)?;
-    let mark = |_| {
+    Box::pin(credit::decline(site, &credit)).await?;
+    let mark = |unpaid: Unpaid| {
+        if !unpaid.is_declined {
+            let cause = "an approval has just failed, or the result cannot be stored";
+            return Err(credit::unrecorded(&credit, Error::new(ErrorKind::Unreachable, cause)));
+        }
         book.update(|book| {
             book.decline(id);
             Ok(false)
         })
     };
-    // An approval can be in flight, or be one that a backup lacks.
+    // An approval can be in flight, also one that began after the decline was signed.
     if credit::sign(site, &credit, mark).await?.is_some() {
         return Err(Error::new(
             ErrorKind::Refused,
@@ -222,8 +252,12 @@ async fn settle(site: &Site, credit: &Credit, sender: Sender) -> Result<ListedCr
         time: machine_time().as_millis(),
     };
     let mut collisions = 0;
+    let mut is_declined = false;
     loop {
-        let admit = |doubt| book.update(|book| book.admit(&entry(), sender, doubt));
+        let admit = |unpaid: Unpaid| {
+            is_declined = unpaid.is_declined;
+            book.update(|book| book.admit(&entry(), sender, unpaid))
+        };
         let Some(signed) = credit::sign(site, credit, admit).await? else { break };
         let repeat = signed.repeat;
         let (body, settled) = credit::deliver(site, signed).await?;
@@ -246,7 +280,10 @@ async fn settle(site: &Site, credit: &Credit, sender: Sender) -> Result<ListedCr
     }
     match book.get().find(&credit.id) {
         Some(held) => Ok(held.listed()),
-        None if sender == Sender::DryRun => Ok(entry().listed(CreditState::Missing)),
+        None if sender == Sender::DryRun => {
+            let state = if is_declined { CreditState::Declined } else { CreditState::Missing };
+            Ok(entry().listed(state))
+        }
         None => {
             let cause = "the owner has just decided about this top-up";
             Err(Error::new(ErrorKind::Unreachable, cause)
@@ -256,9 +293,7 @@ async fn settle(site: &Site, credit: &Credit, sender: Sender) -> Result<ListedCr
 }
 
 fn find_held(site: &Site, id: &str) -> Result<Credit, Error> {
-    let book = site.credits.0.get();
-    let Entry { id, to, amount, .. } = book.find(id).ok_or_else(|| not_held(id))?.entry.clone();
-    Ok(Credit { id, to: parse_address(&to).map_err(Error::failed)?, amount })
+    site.credits.0.get().find(id).ok_or_else(|| not_held(id))?.entry.credit()
 }
 
 fn not_held(id: &str) -> Error {

@@ -201,6 +201,10 @@ async fn plan(site: &Site, found: &AbandonedBody) -> Result<Plan, Error> {
         }
         Payload::GrantIssuance(issuance) => plan_grant(site, issuance, found),
         Payload::GrantUpdate(update) => plan_grant_update(node, update).await?,
+        // A later restore must find the decline of a top-up in this ledger too.
+        payload if crate::owner::credit::decline_id_of(body.issuer, payload).is_some() => {
+            Plan::Repeat(payload.clone())
+        }
         Payload::Transfer(transfer) if transfer.outputs().iter().all(|it| it.to == body.issuer) => {
             Plan::Obsolete
         }

@@ -112,7 +112,7 @@ struct LaterPayment {
 struct Found {
     body: BodyId,
     payment: LaterPayment,
-    /// The record of a top-up, whose reference has its id.
+    /// The record of a top-up or of its decline, whose reference has its id.
     credit: Option<Record>,
 }
 
@@ -314,7 +314,7 @@ async fn read_payment(site: &Site, entry: &HistoryEntry) -> Result<Option<Found>
         signed_at: body.time.as_millis().min(INTEGER_MAX),
         found_at: machine_time().as_millis(),
     };
-    let credit = super::credit::id_of(&body.payload).map(|id| {
+    let credit = super::credit::call_id_of(&body).map(|id| {
         let mut record = Record::new(SealedBody { body, seal }, Some(summary), Some(id));
         record.settled = Some(Settled::of(Some(entry.id), entry.fate.clone()));
         record

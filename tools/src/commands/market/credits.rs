@@ -135,8 +135,8 @@ async fn list(client: &Client, output: Output) -> Result<(), Failure> {
     list.finish()
 }
 
-/// Asks before it pays, because no site can tell a lost credit from a payment that was declined
-/// after its backup, or whose id a spreadsheet has rewritten. A replay has no daily limit.
+/// Asks before it pays, because no site can tell a lost credit from a payment whose decline is
+/// lost too, or whose id a spreadsheet has rewritten. A replay has no daily limit.
 async fn replay(client: &Client, file: &Path, is_yes: bool, output: Output) -> Result<(), Failure> {
     let rows = read_list(file)?;
     let mut missing = BTreeMap::new();
