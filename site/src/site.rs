@@ -258,6 +258,11 @@ impl Site {
             parts: OnceLock::new(),
             plan,
         };
+        // Before the gateway opens, so that no resumed MQTT session passes such a reading.
+        let copies = site.received.copies.clone();
+        node.add_shared_readings(move |stream, issuer, content_type| {
+            copies.is_public_reading(stream, issuer, content_type)
+        });
         let site = Arc::new(site);
         if let Role::Lasting(_) = site.plan.role {
             let signer: Arc<dyn OwnerSigner> = site.clone();

@@ -26,6 +26,7 @@ use weft_gateway::{
     config::AddedConfig,
     hosted::Host,
     live::{LiveFollower, LiveQuery, LiveReadings, LostProof},
+    shared::SharedCopies,
 };
 use weft_market::access::{PrivateStore, PrivateStream};
 use weft_node::{
@@ -43,11 +44,19 @@ const DEVICE: AccountRef = AccountRef { address: Address::of(KeyId([1; 32])), ge
 
 /// Starts the gateway of a site, whose private readings wait until a flush.
 pub(crate) async fn site(network: &TestNetwork, node: Option<&Node>) -> Gateway {
+    site_with_copies(network, node, SharedCopies::default()).await
+}
+
+async fn site_with_copies(
+    network: &TestNetwork,
+    node: Option<&Node>,
+    shared: SharedCopies,
+) -> Gateway {
     let url = node.map_or_else(unreachable_node, |node| format!("http://{}", node.api_addr()));
     let mut added = AddedConfig::default();
     added.queue.proof_interval = "1h".to_owned().try_into().unwrap();
     let node_token = node.map(|node| node.reader_token().to_owned());
-    let host = Host { node_token, opens_private: true, ..Host::default() };
+    let host = Host { node_token, opens_private: true, shared, ..Host::default() };
     let key = Arc::new(HostKey::from_seed(Scheme::MlDsa44, &[9; 32]).unwrap());
     Gateway::open_with(network.config(&url), added, host, key, Clock::default()).await.unwrap()
 }

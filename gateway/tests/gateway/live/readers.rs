@@ -7,10 +7,14 @@ use rumqttc::{
         mqttbytes::{QoS as QoS5, v5::Packet as PacketV5},
     },
 };
-use weft_gateway::Gateway;
+use weft_core::address::NetworkKind;
+use weft_gateway::{
+    Gateway,
+    shared::{SharedCopies, SharedDevice},
+};
 use weft_node::{Clock, Seed, config::Readers};
 
-use super::{flush, reader_token, send, site};
+use super::{DEVICE, flush, reader_token, send, site, site_with_copies};
 use crate::{
     mqtt::{next, next_v5, v5_client},
     private::private_device,
@@ -65,6 +69,68 @@ async fn a_token_gets_its_private_readings_at_once_and_never_their_batches() {
     post_final(&gateway, "yard/t", &yard, b"4").await;
     assert_eq!(message(&mut events).await, "weft/yard/t 4 -");
     gateway.shutdown().await;
+    node.shutdown().await;
+}
+
+/// Subscribes without a session, and waits for each SUBACK.
+async fn subscribe_v5(
+    gateway: &Gateway,
+    token: &str,
+    filters: [&str; 2],
+) -> (v5::AsyncClient, v5::EventLoop) {
+    let (client, mut events) = v5_client(gateway, "reader", token);
+    for filter in filters {
+        client.subscribe(filter, QoS5::AtMostOnce).await.unwrap();
+        next_v5(&mut events, |packet| matches!(packet, PacketV5::SubAck(_)).then_some(())).await;
+    }
+    (client, events)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn public_readings_of_a_shared_device_reach_only_those_who_name_the_partner() {
+    let network = TestNetwork::new();
+    let trailer = network.device("trailer");
+    let truck = network.device("truck");
+    let (node, api) =
+        network.node_with(Clock::start(), |it| it.api.readers = Readers::Tokens).await;
+    let acme = network.other_gateway_at(api.url(), &weft_gateway::Clock::default()).await;
+    let shared = |name: &str, copy: u32| SharedDevice {
+        partner: "acme".to_owned(),
+        name: name.to_owned(),
+        device: DEVICE,
+        signer: acme.account(),
+        issuer: acme.account().text(NetworkKind::Test),
+        copy,
+    };
+    let copies = SharedCopies::new(network.path("shared"), 0);
+    copies.set_devices(vec![shared("trailer", 1), shared("truck", 2)]);
+    let at_node = copies.clone();
+    node.add_shared_readings(move |stream, issuer, content_type| {
+        at_node.is_public_reading(stream, issuer, content_type)
+    });
+    let gateway = site_with_copies(&network, Some(&node), copies.clone()).await;
+    let named = reader_token(&network, "named", "acme/*");
+    let wide = reader_token(&network, "wide", "*");
+    let (_live, mut live) = subscribe_v5(&gateway, &named, ["weft/acme/+/t", "#"]).await;
+    let (_other, mut other) = subscribe_v5(&gateway, &wide, ["weft/acme/#", "weft/+/own"]).await;
+    let (client, mut stored) = stored_client(&gateway, &named);
+    client.subscribe("weft/acme/#", QoS::AtLeastOnce).await.unwrap();
+    next(&mut stored, |packet| matches!(packet, Packet::SubAck(_)).then_some(())).await;
+
+    post_final(&gateway, "trailer/t", &trailer, b"of another issuer").await;
+    post_final(&acme, "trailer/t", &trailer, b"1").await;
+    assert_eq!(message(&mut live).await, "weft/acme/trailer/t 1 -");
+    expect_stored(&mut stored, "1").await;
+
+    copies.set_devices(vec![shared("truck", 2)]);
+    post_final(&acme, "trailer/t", &trailer, b"after the share").await;
+    post_final(&acme, "truck/t", &truck, b"2").await;
+    assert_eq!(message(&mut live).await, "weft/acme/truck/t 2 -");
+    expect_stored(&mut stored, "2").await;
+
+    post_final(&gateway, "truck/own", &truck, b"3").await;
+    assert_eq!(message(&mut other).await, "weft/truck/own 3 -");
+    tokio::join!(gateway.shutdown(), acme.shutdown());
     node.shutdown().await;
 }
 

@@ -15,9 +15,9 @@ use futures_util::{StreamExt as _, future::try_join_all};
 use tokio::{sync::watch, task::AbortHandle, time::timeout};
 use weft_client::host::{
     Access, ClientError, EventFilter, EventKinds, NodeClient, NodeEvent, Reading, SignerCache,
-    machine_time,
+    StreamOrigin, content::Decoded, machine_time,
 };
-use weft_core::time::Time;
+use weft_core::{time::Time, tx::ContentType};
 
 use super::{
     flagged::FlaggedAccess,
@@ -28,8 +28,8 @@ use super::{
     subscriber::Subscriber,
 };
 use crate::{
-    front::mqtt::packets::DisconnectReason, live::journal_stream, local::LocalFollower, lock::lock,
-    metrics::Metrics, shared::SharedCopies, tick::next_tick,
+    device::parse_address, front::mqtt::packets::DisconnectReason, live::journal_stream,
+    local::LocalFollower, lock::lock, metrics::Metrics, shared::SharedCopies, tick::next_tick,
 };
 
 /// Time for which the node's answer about a credential is used, and timeout of the next request.
@@ -69,6 +69,28 @@ pub(super) struct LocalSources {
 struct Audience {
     subscribers: Vec<Arc<Subscriber>>,
     wanted: BTreeSet<TopicForm>,
+}
+
+/// A stream under which readers get a reading of the ledger: its own, or `PARTNER/STREAM`.
+pub(super) struct ReaderStream {
+    pub(super) name: String,
+    origin: StreamOrigin,
+}
+
+impl ReaderStream {
+    /// Returns the messages of one reading, under the topics of these `forms`.
+    pub(super) fn messages(
+        &self,
+        issuer: &str,
+        row: Decoded,
+        forms: &[TopicForm],
+    ) -> Vec<ReadingMessage> {
+        let mut messages = ReadingMessage::all_of(&self.name, issuer, row, forms);
+        for message in &mut messages {
+            message.origin = self.origin;
+        }
+        messages
+    }
 }
 
 impl FeedHandle {
@@ -124,10 +146,46 @@ impl Feed {
             || self.private.as_ref().is_some_and(|it| it.is_own_batch(stream, issuer, content_type))
     }
 
-    /// Whether the readers get the body with this `sequence` as a private message.
-    pub(super) async fn is_disclosed(&self, origin: Origin<'_>, sequence: u64) -> bool {
-        let Some(private) = &self.private else { return false };
-        private.is_disclosed(origin.stream, origin.issuer, sequence).await
+    /// Returns the streams under which the credential opens a reading of the ledger. The node sends
+    /// the reading if there is one, and does not say which.
+    pub(super) fn streams_of(&self, origin: Origin<'_>, content_type: u16) -> Vec<ReaderStream> {
+        let rights = &self.flagged.rights;
+        let mut streams = Vec::new();
+        if rights.opens(origin.stream, StreamOrigin::Own) {
+            streams
+                .push(ReaderStream { name: origin.stream.to_owned(), origin: StreamOrigin::Own });
+        }
+        for name in rights.shared_names(origin.stream) {
+            if let Ok(issuer) = parse_address(origin.issuer)
+                && self.copies.is_public_reading(&name, issuer, ContentType(content_type))
+            {
+                streams.push(ReaderStream { name, origin: StreamOrigin::Shared });
+            }
+        }
+        streams
+    }
+
+    /// Returns those of the `wanted` forms of the topics of `stream` that have a reading of the
+    /// ledger. None has it if the readers get the body with this `sequence` as a private message.
+    pub(super) async fn forms_of(
+        &self,
+        stream: &ReaderStream,
+        origin: Origin<'_>,
+        sequence: u64,
+        wanted: BTreeSet<TopicForm>,
+        issuers: &mut SignerCache,
+    ) -> Result<Vec<TopicForm>, ClientError> {
+        let forms: Vec<TopicForm> = match stream.origin {
+            StreamOrigin::Own => self.admitted(origin, wanted, issuers).await?,
+            StreamOrigin::Shared => wanted.into_iter().filter(|it| it.owner.is_none()).collect(),
+        };
+        if !forms.is_empty()
+            && let Some(private) = &self.private
+            && private.is_disclosed(&stream.name, origin.issuer, sequence).await
+        {
+            return Ok(Vec::new());
+        }
+        Ok(forms)
     }
 
     /// Whether the plain topic of a stream of the ledger belongs to a shared device. Any account
@@ -196,18 +254,16 @@ impl Feed {
         if self.is_own_batch(origin.stream, origin.issuer, reading.content.content_type) {
             return Ok(());
         }
-        let Audience { subscribers, wanted } = self.audience(origin.stream);
-        let forms = self.admitted(origin, wanted, issuers).await?;
-        if forms.is_empty() || self.is_disclosed(origin, reading.sequence).await {
-            return Ok(());
-        }
-        for row in
-            message::decode_rows(reading, Time::from_millis(committed_ms)).unwrap_or_default()
-        {
-            deliver(
-                &subscribers,
-                ReadingMessage::all_of(origin.stream, origin.issuer, row, &forms),
-            );
+        for stream in self.streams_of(origin, reading.content.content_type) {
+            let Audience { subscribers, wanted } = self.audience(&stream.name);
+            let forms = self.forms_of(&stream, origin, reading.sequence, wanted, issuers).await?;
+            if forms.is_empty() {
+                continue;
+            }
+            let rows = message::decode_rows(reading, Time::from_millis(committed_ms));
+            for row in rows.unwrap_or_default() {
+                deliver(&subscribers, stream.messages(origin.issuer, row, &forms));
+            }
         }
         Ok(())
     }

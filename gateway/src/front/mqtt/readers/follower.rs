@@ -106,10 +106,14 @@ impl Follower {
         let sequence = readings.sequence();
         let FinalReadings { committed, stream, issuer, decoded, .. } = readings;
         let origin = Origin { stream: &stream, issuer: &issuer, committed_ms: committed };
-        let wanted = subscriber.forms(&message::topic(&stream));
-        let forms = feed.admitted(origin, wanted, &mut self.issuers).await?;
-        if forms.is_empty() || feed.is_disclosed(origin, sequence).await {
-            return Ok(());
+        let Some(content_type) = decoded.first().map(|row| row.content_type) else { return Ok(()) };
+        let mut targets = Vec::new();
+        for target in feed.streams_of(origin, content_type) {
+            let wanted = subscriber.forms(&message::topic(&target.name));
+            let forms = feed.forms_of(&target, origin, sequence, wanted, &mut self.issuers).await?;
+            if !forms.is_empty() {
+                targets.push((target, forms));
+            }
         }
         for (row, reading) in (0..).zip(decoded) {
             let at = LedgerCursor { row, ..first };
@@ -117,7 +121,10 @@ impl Follower {
             if at < self.start || is_own_batch {
                 continue;
             }
-            let mut messages = ReadingMessage::all_of(&stream, &issuer, reading, &forms);
+            let mut messages = Vec::new();
+            for (target, forms) in &targets {
+                messages.extend(target.messages(&issuer, reading.clone(), forms));
+            }
             messages.retain(|message| subscriber.options(message).is_some());
             // A reading can have several topics, and is complete with the last one.
             let count = messages.len();

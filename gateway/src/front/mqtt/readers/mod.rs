@@ -9,6 +9,7 @@
 //! reader receives. Retained messages from the queue obey the patterns that the node states.
 //!
 //! At a site, feed and follower also pass on the private and shared readings that the token opens.
+//! The public readings of a shared device come from the node, and get the name of their partner.
 //!
 //! The ledger and the private streams are the queue of a stored session, so the gateway stores no
 //! message for a reader.
