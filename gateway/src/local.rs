@@ -21,6 +21,7 @@ use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 use weft_client::host::{ReadRights, StreamFilter, StreamOrigin, StreamPattern};
 use weft_formats::Decoded;
+use weft_formats::signed::{MessageCopy, Route};
 use weft_series::{FurtherError, FurtherSeries, KeptSequences, SeriesPage, SeriesQuery};
 
 use crate::device::parse_address;
@@ -169,6 +170,15 @@ impl LocalReadings {
         self.kept_sequences(stream, issuer).await.is_ok_and(|kept| kept.contains(sequence))
     }
 
+    /// A message of the ledger, if the site can still get it in private. A follower then needs its
+    /// [seen readings](weft_formats::signed::SeenReadings).
+    pub fn ledger_copy(&self, stream: &str, issuer: &str, sequence: u64) -> Option<MessageCopy> {
+        if !self.own.is_private(stream) && self.copies.device_of(stream).is_none() {
+            return None;
+        }
+        MessageCopy::parse(Route::Ledger, issuer, sequence)
+    }
+
     /// Returns a page of the series of the streams that `filter` selects, after the name `after`.
     pub async fn series_page(
         &self,
@@ -236,6 +246,15 @@ impl LocalFollower {
         match &self.0 {
             Source::Own(follower) => follower.position(),
             Source::Shared(follower) => follower.position(),
+        }
+    }
+
+    /// The signed message that a result of [`Self::next`] belongs to, if that is known.
+    pub fn copy_of(&self, message: &LocalMessage) -> Option<MessageCopy> {
+        match (&self.0, message) {
+            (Source::Own(follower), LocalMessage::Own(reading)) => follower.copy_of(reading),
+            (Source::Shared(_), LocalMessage::Own(_)) => None,
+            (_, LocalMessage::Shared(reading)) => reading.signed,
         }
     }
 

@@ -15,13 +15,17 @@ use tokio::{
     sync::broadcast::{Receiver, error::RecvError},
     task::JoinHandle,
 };
+use weft_formats::signed::MessageCopy;
 use weft_sealed::access::PrivateStream;
 
 use super::{
     LiveError, LiveReading, LiveReadings, StreamFilter,
     catch_up::{self, Page},
 };
-use crate::queue::{Arrival, Content};
+use crate::{
+    queue::{Arrival, Content},
+    upload::MessageId,
+};
 
 /// Maximum number of announcements that share one read of the erasures.
 const GROUP_MAX: usize = 64;
@@ -75,6 +79,13 @@ impl LiveFollower {
     /// The position after which a new follower continues this one.
     pub const fn position(&self) -> u64 {
         self.position
+    }
+
+    /// The signed message of a reading, if that message has arrived recently.
+    pub(crate) fn copy_of(&self, reading: &LiveReading) -> Option<MessageCopy> {
+        let id = MessageId(reading.message.checked_sub(1)?);
+        let queue = self.live.queue().ok()?;
+        queue.store().ok()?.recent_message(id)
     }
 
     /// Whether messages have arrived that [`Self::next`] has not passed yet.

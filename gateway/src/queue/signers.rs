@@ -10,7 +10,10 @@
 //! Invariant: one write stores a message, its readings, its sequence and its final receipt. The
 //! write that removes its first reading removes the message.
 
-use std::collections::HashMap;
+use std::{
+    collections::{HashMap, VecDeque},
+    ops::RangeInclusive,
+};
 
 use weft_core::{
     address::Address,
@@ -18,7 +21,7 @@ use weft_core::{
     device::AccountRef,
 };
 use weft_durable::Database;
-use weft_formats::signed::Message;
+use weft_formats::signed::{Message, MessageCopy};
 
 use super::{
     Store, StoreError, WriteBatch,
@@ -35,6 +38,10 @@ const USED: u8 = b'Q';
 const DISCLOSURES: u8 = b'R';
 const MESSAGE: u8 = b'S';
 
+/// Signed messages that the store remembers for its followers. Beyond this limit it forgets the
+/// oldest one, which a follower can then get from the ledger too.
+const RECENT_MAX: usize = 65_536;
+
 /// An account that signs, or has signed, for a private device.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Signer {
@@ -45,6 +52,25 @@ pub(crate) struct Signer {
 /// The number of the last reading of each stored message, by that of its first. In memory, so that
 /// other private readings cost no read.
 pub(super) type MessageEnds = HashMap<MessageId, MessageId>;
+
+/// The signed messages since the store was opened, with the numbers of their readings, ascending.
+#[derive(Default)]
+pub(super) struct RecentMessages(VecDeque<(RangeInclusive<MessageId>, MessageCopy)>);
+
+impl RecentMessages {
+    pub(super) fn push(&mut self, numbers: RangeInclusive<MessageId>, copy: MessageCopy) {
+        if self.0.len() >= RECENT_MAX {
+            self.0.pop_front();
+        }
+        self.0.push_back((numbers, copy));
+    }
+
+    fn find(&self, id: MessageId) -> Option<MessageCopy> {
+        let at = self.0.partition_point(|(numbers, _)| *numbers.end() < id);
+        let (numbers, copy) = self.0.get(at)?;
+        numbers.contains(&id).then_some(*copy)
+    }
+}
 
 impl Signer {
     fn key(self, kind: u8) -> Vec<u8> {
@@ -101,6 +127,11 @@ impl Store {
     /// Returns the last reading of the signed message that begins with the reading `first`.
     pub(crate) fn message_end(&self, first: MessageId) -> Option<MessageId> {
         lock(&self.message_ends).get(&first).copied()
+    }
+
+    /// Returns the signed message of a recent reading, also one that has lost its signature.
+    pub(crate) fn recent_message(&self, reading: MessageId) -> Option<MessageCopy> {
+        lock(&self.recent_messages).find(reading)
     }
 
     /// Returns the signed message that begins with the reading `first`.

@@ -52,7 +52,7 @@ use super::{
     group_commit::GroupCommit,
     migrate, policies,
     quotas::{QuotaChange, Quotas},
-    signers::{MessageEnds, load_message_ends},
+    signers::{MessageEnds, RecentMessages, load_message_ends},
 };
 use crate::{device::DeviceName, lock::lock, signed::QueuedBodies, upload::MessageId};
 
@@ -81,6 +81,7 @@ pub(crate) struct Store {
     pub(super) quotas: Mutex<Quotas>,
     pub(super) signed: Mutex<QueuedBodies>,
     pub(super) message_ends: Mutex<MessageEnds>,
+    pub(super) recent_messages: Mutex<RecentMessages>,
     /// Batches of the next group commit, in order. Each has a thread that waits for it.
     unwritten: Mutex<Vec<OwnedWriteBatch>>,
     pub(super) old_receipts: u64,
@@ -185,6 +186,7 @@ impl Store {
             quotas: Mutex::new(Quotas::load(&database)?),
             signed: Mutex::new(signed),
             message_ends: Mutex::new(load_message_ends(&database)?),
+            recent_messages: Mutex::default(),
             bundles_by_default: counter(&records, BUNDLES)? > 0,
             database,
             records,

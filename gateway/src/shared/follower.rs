@@ -13,7 +13,7 @@ use weft_core::{
     time::Time,
     tx::StreamName,
 };
-use weft_formats::Decoded;
+use weft_formats::{Decoded, signed::MessageCopy};
 use weft_sealed::access::ChunkMessages;
 
 use super::{SharedCopies, SharedDevice, VisibleStream};
@@ -36,6 +36,8 @@ pub struct SharedReading {
     pub device: Arc<SharedDevice>,
     /// Whether the committee has certified the batch, and the batch proves the reading.
     pub is_proved: bool,
+    /// `None` without a signature.
+    pub(crate) signed: Option<MessageCopy>,
     /// The name of the stream at its owner.
     own_name: StreamName,
     reading: Reading,
@@ -154,10 +156,13 @@ fn read_page(
         let page =
             scanner.store.read_remaining(&visible.stream, Time::ZERO, sequence..sequence + 1);
         for chunk in scanner.wait(page)?.chunks {
-            readings.extend(chunk.readings.into_iter().map(|(item, reading)| SharedReading {
+            let copies = chunk.signatures.copies();
+            let indexed = chunk.readings.into_iter().enumerate();
+            readings.extend(indexed.map(|(index, (item, reading))| SharedReading {
                 stream: visible.name.clone(),
                 device: visible.device.clone(),
                 is_proved: !chunk.body.is_zero(),
+                signed: copies.get(&index).copied(),
                 own_name: visible.stream.name.clone(),
                 reading,
                 position: number * POSITIONS_PER_CHUNK + u64::from(item),

@@ -69,8 +69,8 @@ impl SharedCopies {
             if page.next == next {
                 return Ok(known.by_issuer.get(&issuer).cloned().unwrap_or_default());
             }
-            for (sensor, sequence) in page.chunks.iter().flat_map(|it| it.signatures.sequences()) {
-                known.by_issuer.entry(sensor).or_default().insert(sequence.0);
+            for copy in page.chunks.iter().flat_map(|it| it.signatures.copies().into_values()) {
+                known.by_issuer.entry(copy.issuer).or_default().insert(copy.sequence);
             }
             known.next = known.next.max(page.next);
         }

@@ -17,7 +17,7 @@ use weft_core::{
     params::GAPS_MAX,
     units::Sequence,
 };
-use weft_formats::signed::Message;
+use weft_formats::signed::{Message, MessageCopy, Route};
 use weft_series::KeptSequences;
 
 use super::{Fault, Finding, Rejection, Verdict};
@@ -114,6 +114,11 @@ impl Finding {
     pub(crate) fn after_private(&self, used: &[UsedSequences]) -> Option<Sequence> {
         let next = used.iter().map(|used| used.used.next()).max();
         next.filter(|_| self.sequence.registers())
+    }
+
+    /// This body, as the followers of its private readings know it.
+    pub(crate) const fn private_copy(&self) -> MessageCopy {
+        MessageCopy { route: Route::Private, issuer: self.issuer, sequence: self.sequence.0 }
     }
 
     /// Returns the pin after this body.

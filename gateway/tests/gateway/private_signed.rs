@@ -365,6 +365,13 @@ async fn an_attached_body_of_a_device_that_was_public_counts_once() {
         assert_eq!(sums("stream=hall/temp").await, [sum]);
     }
     assert_eq!(live::readers::message(&mut events).await, "weft/hall/temp 100 -");
+
+    // The gateway gets the second message after the ledger.
+    assert_eq!(site.sync(&mut board).await.len(), 1);
+    board.record("5", machine_time());
+    site.sync(&mut board).await;
+    assert!(live::readers::message(&mut events).await.starts_with("weft/hall/temp 5 "));
+    assert_eq!(sums("stream=hall/temp").await, ["hall/temp 112.0"]);
     site.gateway.shutdown().await;
     site.node.shutdown().await;
 }

@@ -10,7 +10,9 @@ use std::{convert::Infallible, time::Duration};
 
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
-use weft_client::host::{FeedEvent, FinalReadings, LedgerCursor, StreamOrigin, codes};
+use weft_client::host::{
+    FeedEvent, FinalReadings, LedgerCursor, StreamOrigin, codes, content::signed::SeenReadings,
+};
 use weft_core::tx::ContentType;
 use weft_gateway::local::{LocalFollower, LocalMessage};
 use weft_sdk::{Decoded, Error, query::is_sealed};
@@ -130,15 +132,17 @@ impl Message {
 
 /// Passes each message after the positions of `consumer` to it, until the future is dropped.
 pub(crate) async fn follow(site: &Site, consumer: &dyn Consumer) -> Infallible {
+    let seen = &SeenReadings::default();
     let private = || async {
-        let Err(error) = relay_local(site, StreamOrigin::Own, consumer).await;
+        let Err(error) = relay_local(site, StreamOrigin::Own, seen, consumer).await;
         consumer.handle(Followed::PrivateFailure(Error::failed(error.cause())));
         Err(error)
     };
+    let shared = || relay_local(site, StreamOrigin::Shared, seen, consumer);
     tokio::select! {
         never = repeat("private", private) => never,
-        never = repeat("shared", || relay_local(site, StreamOrigin::Shared, consumer)) => never,
-        never = repeat("public", || follow_ledger(site, consumer)) => never,
+        never = repeat("shared", shared) => never,
+        never = repeat("public", || follow_ledger(site, seen, consumer)) => never,
     }
 }
 
@@ -168,6 +172,7 @@ async fn open(
 async fn relay_local(
     site: &Site,
     origin: StreamOrigin,
+    seen: &SeenReadings,
     consumer: &dyn Consumer,
 ) -> Result<Infallible, Error> {
     let from = match origin {
@@ -185,7 +190,11 @@ async fn relay_local(
     loop {
         let Some(message) = follower.next().await.map_err(Error::failed)? else { continue };
         let after = Place::Local(origin, follower.position());
-        consumer.handle(Followed::Step { message: Some(Message::Local(message)), after });
+        let copy = follower.copy_of(&message);
+        let is_new =
+            copy.is_none() || seen.admit_rows(copy, message.stream(), &mut message.decode());
+        let message = is_new.then_some(Message::Local(message));
+        consumer.handle(Followed::Step { message, after });
         count = count.saturating_add(1);
         if follower.can_gather() {
             let pause = (began.elapsed() / count).saturating_mul(GATHERED_MESSAGES);
@@ -196,17 +205,25 @@ async fn relay_local(
     }
 }
 
-async fn follow_ledger(site: &Site, consumer: &dyn Consumer) -> Result<Infallible, Error> {
+async fn follow_ledger(
+    site: &Site,
+    seen: &SeenReadings,
+    consumer: &dyn Consumer,
+) -> Result<Infallible, Error> {
     // A node that fetches the other history would bring all earlier readings again.
     site.history.await_rejoined().await;
-    let Err(error) = relay_ledger(site, consumer).await;
+    let Err(error) = relay_ledger(site, seen, consumer).await;
     if error.code() == Some(codes::PRUNED) {
         consumer.handle(Followed::Gap { after: Place::Ledger(ledger_end(site).await?) });
     }
     Err(error)
 }
 
-async fn relay_ledger(site: &Site, consumer: &dyn Consumer) -> Result<Infallible, Error> {
+async fn relay_ledger(
+    site: &Site,
+    seen: &SeenReadings,
+    consumer: &dyn Consumer,
+) -> Result<Infallible, Error> {
     // A committee recovery can end the ledger before the stored position.
     let end = ledger_end(site).await?;
     let mut position = consumer.positions().public.min(end);
@@ -218,7 +235,7 @@ async fn relay_ledger(site: &Site, consumer: &dyn Consumer) -> Result<Infallible
             Some(FeedEvent::Cut(error)) => return Err(error.into()),
             Some(FeedEvent::Readings(readings)) => {
                 let LedgerCursor { commit, number, .. } = LedgerCursor::first_of(&readings);
-                message = public_message(site, Box::new(readings)).await?;
+                message = public_message(site, seen, Box::new(readings)).await?;
                 LedgerPosition { commit, number: number.saturating_add(1) }
             }
             None => after_commit(feed.complete_commit()),
@@ -233,6 +250,7 @@ async fn relay_ledger(site: &Site, consumer: &dyn Consumer) -> Result<Infallible
 /// `None` unless the readings are public ones of an own or a shared device.
 async fn public_message(
     site: &Site,
+    seen: &SeenReadings,
     mut readings: Box<FinalReadings>,
 ) -> Result<Option<Message>, Error> {
     // The gateway posts receipts only after a read, so a rule for `#` would call them silent.
@@ -241,7 +259,7 @@ async fn public_message(
         return Ok(None);
     }
     if signers::admits(site, &readings.stream, &readings.issuer).await? {
-        let is_new = !is_disclosed(site, &readings).await?;
+        let is_new = retain_new(site, seen, &mut readings).await?;
         return Ok(is_new.then_some(Message::Public(readings)));
     }
     let name = readings.stream.split_once('/').map(|(device, _)| device);
@@ -250,14 +268,23 @@ async fn public_message(
     });
     let Some(device) = shared else { return Ok(None) };
     readings.stream = format!("{}/{}", device.partner, readings.stream);
-    let is_new = !is_disclosed(site, &readings).await?;
+    let is_new = retain_new(site, seen, &mut readings).await?;
     Ok(is_new.then_some(Message::SharedPublic(readings)))
 }
 
-/// Whether the private or the shared source has brought the same message.
-async fn is_disclosed(site: &Site, readings: &FinalReadings) -> Result<bool, Error> {
+/// Removes the readings that the private or the shared source brings. False if none remains.
+async fn retain_new(
+    site: &Site,
+    seen: &SeenReadings,
+    readings: &mut FinalReadings,
+) -> Result<bool, Error> {
     let local = local(site)?;
-    Ok(local.is_disclosed(&readings.stream, &readings.issuer, readings.sequence()).await)
+    let sequence = readings.sequence();
+    if local.is_disclosed(&readings.stream, &readings.issuer, sequence).await {
+        return Ok(false);
+    }
+    let copy = local.ledger_copy(&readings.stream, &readings.issuer, sequence);
+    Ok(seen.admit_rows(copy, &readings.stream, &mut readings.decoded))
 }
 
 async fn ledger_end(site: &Site) -> Result<LedgerPosition, Error> {

@@ -16,8 +16,11 @@
 
 mod demand;
 mod message;
+mod seen;
 #[cfg(test)]
 mod tests;
+
+use std::collections::BTreeMap;
 
 use weft_core::{
     address::Address,
@@ -27,7 +30,6 @@ use weft_core::{
     market::batch::{Chunk, READING_BYTES_MAX, Reading},
     time::Time,
     tx::ContentType,
-    units::Sequence,
 };
 
 pub(crate) use self::demand::parse_address;
@@ -35,6 +37,7 @@ use self::message::Envelope;
 pub use self::{
     demand::{Demand, SignatureFault},
     message::{CLOCK_SET_SINCE, Message},
+    seen::{MessageCopy, Route, SeenReadings},
 };
 
 /// Maximum length of the content of a record, in bytes.
@@ -236,10 +239,17 @@ impl Signatures {
         messages.collect()
     }
 
-    /// The issuer and the sequence of each message. They are not verified.
-    pub fn sequences(&self) -> Vec<(Address, Sequence)> {
-        let Some(Record { entries, .. }) = self.decode() else { return Vec::new() };
-        entries.iter().map(|(_, it)| (it.head.issuer, it.head.sequence)).collect()
+    /// The message of each signed reading, by the index of that reading. They are not verified.
+    pub fn copies(&self) -> BTreeMap<usize, MessageCopy> {
+        let mut copies = BTreeMap::new();
+        let Some(Record { entries, .. }) = self.decode() else { return copies };
+        for (first, envelope) in entries {
+            let issuer = envelope.head.issuer;
+            let sequence = envelope.head.sequence.0;
+            let copy = MessageCopy { route: Route::Private, issuer, sequence };
+            copies.extend((first..first + envelope.count()).map(|index| (index, copy)));
+        }
+        copies
     }
 
     /// The blinding of the chunk. `time` is that of its last reading.

@@ -5,6 +5,7 @@ use weft_core::{
     address::NetworkKind,
     keys::{DeviceKey, DeviceVerifier, Scheme, Sign as _},
     tx::{Body, CommitRef, Data, NetworkId, Payload, StreamName},
+    units::Sequence,
 };
 
 use super::*;

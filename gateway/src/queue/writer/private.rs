@@ -10,6 +10,7 @@ use std::ops::RangeInclusive;
 use super::{Group, Writer};
 use crate::{
     device::{DeviceName, TokenHash},
+    lock::lock,
     queue::{Signer, StoreError, WriteBatch},
     receipt::{Receipt, Stage},
     signed::{Finding, Pin, PrivateBody, Remarks, UsedSequences},
@@ -88,6 +89,7 @@ impl Writer {
         if let Some(message) = message {
             self.store.add_signed(MessageId(number.0 + 1), *numbers.end(), message, writes);
         }
+        lock(&self.store.recent_messages).push(numbers.clone(), finding.private_copy());
         let receipt = receipt(name, number, finding);
         writes.keep_receipt(&receipt);
         group.private.signers.push((signer, pin, used));

@@ -18,6 +18,7 @@ use weft_client::host::{
     StreamOrigin, content::Decoded, machine_time,
 };
 use weft_core::{time::Time, tx::ContentType};
+use weft_formats::signed::{MessageCopy, SeenReadings};
 
 use super::{
     flagged::FlaggedAccess,
@@ -54,6 +55,8 @@ pub(super) struct Feed {
     /// Set when the feed ends.
     pub(super) closed: watch::Sender<Option<DisconnectReason>>,
     subscribers: Mutex<Vec<Weak<Subscriber>>>,
+    /// Of the subscribers. A stored session has its own.
+    seen: SeenReadings,
     metrics: Arc<Metrics>,
 }
 
@@ -114,6 +117,7 @@ impl FeedHandle {
             flagged,
             closed,
             subscribers,
+            seen: SeenReadings::default(),
             metrics,
         });
         Self { task: tokio::spawn(feed.clone().run(commit, followers)).abort_handle(), feed }
@@ -186,6 +190,16 @@ impl Feed {
             return Ok(Vec::new());
         }
         Ok(forms)
+    }
+
+    /// The body with this `sequence`, if the readers can still get it as a private message.
+    pub(super) fn ledger_copy(
+        &self,
+        stream: &str,
+        issuer: &str,
+        sequence: u64,
+    ) -> Option<MessageCopy> {
+        self.private.as_ref()?.ledger_copy(stream, issuer, sequence)
     }
 
     /// Whether the plain topic of a stream of the ledger belongs to a shared device. Any account
@@ -261,8 +275,11 @@ impl Feed {
                 continue;
             }
             let rows = message::decode_rows(reading, Time::from_millis(committed_ms));
+            let copy = self.ledger_copy(&stream.name, origin.issuer, reading.sequence);
             for row in rows.unwrap_or_default() {
-                deliver(&subscribers, stream.messages(origin.issuer, row, &forms));
+                if self.seen.admit(copy, &stream.name, &row) {
+                    deliver(&subscribers, stream.messages(origin.issuer, row, &forms));
+                }
             }
         }
         Ok(())
@@ -273,7 +290,9 @@ impl Feed {
         loop {
             let Some(reading) = follower.next().await? else { continue };
             let Audience { subscribers, wanted } = self.audience(reading.stream());
-            deliver(&subscribers, private.messages(&reading, wanted).await?);
+            let copy = follower.copy_of(&reading);
+            let is_new = |row: &Decoded| self.seen.admit(copy, reading.stream(), row);
+            deliver(&subscribers, private.messages(&reading, wanted, is_new).await?);
         }
     }
 

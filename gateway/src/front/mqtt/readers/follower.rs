@@ -11,6 +11,7 @@ use weft_client::host::{
     ClientError, FeedEvent, FinalFeed, FinalReadings, LedgerCursor, NodeClient, SignerCache,
     StreamOrigin,
 };
+use weft_formats::{Decoded, signed::SeenReadings};
 
 use super::{ReadingMessage, feed::Feed, issuers::Origin, message, subscriber::Subscriber};
 use crate::{front::mqtt::packets::DisconnectReason, local::LocalFollower};
@@ -42,6 +43,7 @@ pub(super) struct Follower {
     events: FinalFeed,
     start: LedgerCursor,
     issuers: SignerCache,
+    seen: SeenReadings,
     steps: mpsc::Sender<Step>,
     /// Empty unless the session gets private and shared readings.
     pub(super) local: Vec<LocalFollower>,
@@ -56,7 +58,8 @@ impl Follower {
         let events = node.final_feed(None, None, start.feed_position()).await?;
         let (steps, receiver) = mpsc::channel(STEPS_MAX);
         let issuers = SignerCache::default();
-        Ok((Self { events, start, issuers, steps, local: Vec::new() }, receiver))
+        let seen = SeenReadings::default();
+        Ok((Self { events, start, issuers, seen, steps, local: Vec::new() }, receiver))
     }
 
     /// Passes on the messages of `subscriber` until the node refuses for good.
@@ -66,8 +69,9 @@ impl Follower {
         subscriber: &Subscriber,
     ) -> Result<Infallible, DisconnectReason> {
         let steps = self.steps.clone();
+        let seen = self.seen.clone();
         let local = mem::take(&mut self.local).into_iter();
-        let local = try_join_all(local.map(|it| follow_local(it, feed, subscriber, &steps)));
+        let local = try_join_all(local.map(|it| follow_local(it, feed, subscriber, &seen, &steps)));
         tokio::select! {
             ended = self.follow_ledger(feed, subscriber) => ended,
             Err(reason) = local => Err(reason),
@@ -112,7 +116,8 @@ impl Follower {
             let wanted = subscriber.forms(&message::topic(&target.name));
             let forms = feed.forms_of(&target, origin, sequence, wanted, &mut self.issuers).await?;
             if !forms.is_empty() {
-                targets.push((target, forms));
+                let copy = feed.ledger_copy(&target.name, &issuer, sequence);
+                targets.push((target, forms, copy));
             }
         }
         for (row, reading) in (0..).zip(decoded) {
@@ -122,8 +127,10 @@ impl Follower {
                 continue;
             }
             let mut messages = Vec::new();
-            for (target, forms) in &targets {
-                messages.extend(target.messages(&issuer, reading.clone(), forms));
+            for (target, forms, copy) in &targets {
+                if self.seen.admit(*copy, &target.name, &reading) {
+                    messages.extend(target.messages(&issuer, reading.clone(), forms));
+                }
             }
             messages.retain(|message| subscriber.options(message).is_some());
             // A reading can have several topics, and is complete with the last one.
@@ -142,6 +149,7 @@ async fn follow_local(
     mut follower: LocalFollower,
     feed: &Feed,
     subscriber: &Subscriber,
+    seen: &SeenReadings,
     steps: &mpsc::Sender<Step>,
 ) -> Result<(), DisconnectReason> {
     let Some(private) = &feed.private else { return Ok(()) };
@@ -150,7 +158,9 @@ async fn follow_local(
         let mut messages = Vec::new();
         if let Some(reading) = follower.next().await? {
             let wanted = subscriber.forms(&message::topic(reading.stream()));
-            messages = private.messages(&reading, wanted).await?;
+            let copy = follower.copy_of(&reading);
+            let is_new = |row: &Decoded| seen.admit(copy, reading.stream(), row);
+            messages = private.messages(&reading, wanted, is_new).await?;
             messages.retain(|message| subscriber.options(message).is_some());
         }
         // A reading can have several messages, and is complete with the last one.

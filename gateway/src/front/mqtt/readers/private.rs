@@ -14,6 +14,7 @@ use std::{
 
 use weft_client::host::{ClientError, NodeClient, StreamOrigin, StreamPattern, content::Decoded};
 use weft_core::{device::AccountRef, tx::ContentType};
+use weft_formats::signed::MessageCopy;
 
 use super::{
     ReadingMessage,
@@ -84,16 +85,28 @@ impl PrivateAccess {
         self.local.is_disclosed(stream, issuer, sequence).await
     }
 
+    /// As [`LocalReadings::ledger_copy`].
+    pub(super) fn ledger_copy(
+        &self,
+        stream: &str,
+        issuer: &str,
+        sequence: u64,
+    ) -> Option<MessageCopy> {
+        self.local.ledger_copy(stream, issuer, sequence)
+    }
+
     /// Whether new readings of `stream` are private.
     pub(super) fn is_private(&self, stream: &str) -> bool {
         self.local.own.is_private(stream)
     }
 
     /// Returns the messages of a reading, under those of the `wanted` forms that mean its device.
+    /// The caller must deliver each row that it finds new.
     pub(super) async fn messages(
         &self,
         reading: &LocalMessage,
         wanted: BTreeSet<TopicForm>,
+        is_new: impl Fn(&Decoded) -> bool + Send,
     ) -> Result<Vec<ReadingMessage>, ClientError> {
         let stream = reading.stream();
         let (issuer, private_id) = match reading {
@@ -108,7 +121,7 @@ impl PrivateAccess {
         }
         let rows = if forms.is_empty() { Vec::new() } else { reading.decode() };
         let convert = |row| messages_of(stream, issuer, row, reading.is_proved(), &forms);
-        let messages = rows.into_iter().flat_map(convert);
+        let messages = rows.into_iter().filter(is_new).flat_map(convert);
         let origin = reading.origin();
         Ok(messages.map(|message| ReadingMessage { private_id, origin, ..message }).collect())
     }
