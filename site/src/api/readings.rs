@@ -21,7 +21,10 @@ use weft_gateway::{
 use weft_sdk::{
     Error, ErrorKind, SeriesPage,
     site::{
-        api::{FeedLine, LiveStream, ReadingsPage, ReadingsRequest, SiteProblem, SiteReading},
+        api::{
+            FeedLine, LiveStream, ReadingsPage, ReadingsRequest, SignedMessage, SiteProblem,
+            SiteReading,
+        },
         rows::{RowsHead, RowsLine, RowsRequest, order_by_ledger},
     },
 };
@@ -140,8 +143,10 @@ pub(super) async fn feed(
     let follower = readings::local(&site)?.follow(StreamOrigin::Own, after, wants).await;
     let follower = follower.map_err(failure)?;
     let first = line(&follower, Vec::new());
-    let later = stream::unfold(follower, |mut follower| async move {
+    let kind = site.plan.kind;
+    let later = stream::unfold(follower, move |mut follower| async move {
         let mut readings = Vec::new();
+        let mut signed = None;
         if let Ok(next) = timeout(BEAT, next_message(&mut follower)).await {
             // The client connects again, and then gets the error.
             let next = next.ok()?;
@@ -149,8 +154,12 @@ pub(super) async fn feed(
             let proved = next.is_proved();
             let convert = |decoded| SiteReading { decoded, stream: stream.to_owned(), proved };
             readings.extend(next.decode().into_iter().map(convert));
+            signed = follower.copy_of(&next).map(|copy| SignedMessage {
+                issuer: copy.issuer.text(kind),
+                sequence: copy.sequence,
+            });
         }
-        Some((line(&follower, readings), follower))
+        Some((FeedLine { signed, ..line(&follower, readings) }, follower))
     });
     Ok(respond_in_lines(stream::iter([first]).chain(later)))
 }
@@ -183,7 +192,7 @@ async fn next_message(follower: &mut LocalFollower) -> Result<LocalMessage, Live
 }
 
 fn line(follower: &LocalFollower, readings: Vec<SiteReading>) -> FeedLine {
-    FeedLine { position: follower.position().to_string(), readings }
+    FeedLine { position: follower.position().to_string(), readings, signed: None }
 }
 
 fn respond_in_lines(lines: impl Stream<Item: Serialize> + Send + 'static) -> Response {

@@ -1,11 +1,19 @@
 //! Follower: returns final readings in ledger order, each with a cursor for every node.
 
-use std::{collections::VecDeque, fmt, str::FromStr};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    fmt,
+    str::FromStr,
+};
 
 use serde::{Serialize, Serializer};
 use weft_client::host::{
     FeedEvent, FinalFeed, FinalReadings, LedgerCursor,
-    content::{Decoded, history::HistoryPosition},
+    content::{
+        Decoded,
+        history::HistoryPosition,
+        signed::{MessageCopy, Route, SeenReadings},
+    },
 };
 use weft_core::{tx::StreamName, units::CommitIndex};
 
@@ -90,6 +98,7 @@ pub struct Follower {
     admitted: Option<FinalReadings>,
     /// An account whose sealed batches are left out, because their readings arrive another way.
     pub(super) skips_sealed_of: Option<String>,
+    pub(super) seen: SeenReadings,
 }
 
 impl Client {
@@ -124,6 +133,7 @@ impl Client {
             opener,
             admitted: None,
             skips_sealed_of: None,
+            seen: SeenReadings::default(),
         })
     }
 
@@ -183,27 +193,36 @@ impl Follower {
 
     /// Queues the admitted readings, or in place of a sealed batch those of its chunk.
     async fn open_admitted(&mut self) -> Result<(), Error> {
+        let mut signed = BTreeMap::new();
         if let Some(FinalReadings { stream, issuer, body, decoded: rows, .. }) = &mut self.admitted
             && let [decoded] = rows.as_slice()
             && is_sealed(decoded)
             && self.skips_sealed_of.as_ref() != Some(issuer)
         {
             let record = SealedRecord { stream, issuer, body: *body, decoded };
-            *rows =
-                self.opener.open(record).await?.iter().flat_map(OpenedReading::decode).collect();
+            let opened = self.opener.open(record).await?;
+            signed.extend(opened.iter().filter_map(|one| Some((one.item, one.copy?))));
+            *rows = opened.iter().flat_map(OpenedReading::decode).collect();
         }
         if let Some(readings) = self.admitted.take() {
-            self.queue(readings);
+            self.queue(readings, &signed);
         }
         Ok(())
     }
 
-    fn queue(&mut self, readings: FinalReadings) {
+    /// `signed` has the messages of an opened chunk, by item. A skipped row keeps its cursor.
+    fn queue(&mut self, readings: FinalReadings, signed: &BTreeMap<u16, MessageCopy>) {
+        let on_ledger = MessageCopy::parse(Route::Ledger, &readings.issuer, readings.sequence());
         let first = LedgerCursor::first_of(&readings);
         let FinalReadings { stream, issuer, id, body, decoded, commit, committed, .. } = readings;
         for (row, decoded) in (0..).zip(decoded) {
             let cursor = FollowCursor { place: LedgerCursor { row, ..first } };
-            if Some(cursor) > self.after && !is_sealed(&decoded) && self.series.matches(&decoded) {
+            let copy = signed.get(&decoded.item).copied().or(on_ledger);
+            if Some(cursor) > self.after
+                && !is_sealed(&decoded)
+                && self.series.matches(&decoded)
+                && self.seen.admit(copy, &stream, &decoded)
+            {
                 let reading = Box::new(FollowedReading {
                     decoded,
                     stream: stream.clone(),

@@ -10,7 +10,7 @@ use weft_client::host::{
     TimeQuery,
     content::{
         self, Decoded,
-        signed::{self, Demand, Mark, Signatures},
+        signed::{self, Demand, Mark, MessageCopy, Signatures},
     },
 };
 use weft_core::{
@@ -90,6 +90,8 @@ pub struct OpenedReading {
     pub stream: StreamName,
     pub reading: Reading,
     pub mark: Mark,
+    /// `None` without a signature.
+    pub(crate) copy: Option<MessageCopy>,
 }
 
 impl OpenedReading {
@@ -97,9 +99,9 @@ impl OpenedReading {
         match FleetReading::parse(&reading) {
             // A signature of the wrapped bytes says nothing about the stream inside of them.
             Some(FleetReading { stream, reading, .. }) => {
-                Self { item, stream, reading, mark: Mark::Unsigned }
+                Self { item, stream, reading, mark: Mark::Unsigned, copy: None }
             }
-            None => Self { item, stream: stream.clone(), reading, mark },
+            None => Self { item, stream: stream.clone(), reading, mark, copy: None },
         }
     }
 
@@ -260,6 +262,10 @@ impl ChunkReader {
             let opened = readings.into_iter().zip(marks).map(|((item, reading), mark)| {
                 OpenedReading::new(item, reading, mark, &self.query.stream)
             });
+            let copies = signatures.copies();
+            let opened = opened
+                .enumerate()
+                .map(|(index, one)| OpenedReading { copy: copies.get(&index).copied(), ..one });
             let posted = PostedBatch { body, batch, blinding, signatures, is_fleet, is_cut };
             return Ok(Some(ReaderEvent::Chunk(posted.into(), opened.collect())));
         }

@@ -242,6 +242,16 @@ pub struct FeedLine {
     /// The value of `after` that continues behind this line.
     pub position: String,
     pub readings: Vec<SiteReading>,
+    /// Set for the readings of a recent signed message, which the ledger can have too.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub signed: Option<SignedMessage>,
+}
+
+/// The body that a private device has signed.
+#[derive(Serialize, Deserialize)]
+pub struct SignedMessage {
+    pub issuer: String,
+    pub sequence: u64,
 }
 
 /// Request of `POST /login-codes` and of `POST /tickets`.

@@ -7,7 +7,10 @@ use std::{path::Path, thread, time::Duration};
 use futures_util::future::BoxFuture;
 use serde::{Serialize, de::DeserializeOwned};
 use tokio::time::{sleep, timeout};
-use weft_client::host::{ClientError, GatewayClient, SiteAnswer, SiteRequest};
+use weft_client::host::{
+    ClientError, GatewayClient, SiteAnswer, SiteRequest,
+    content::signed::{MessageCopy, Route, SeenReadings},
+};
 use weft_core::{epoch::Trust, tx::NetworkId};
 
 use super::{
@@ -34,6 +37,8 @@ pub struct SiteClient(GatewayClient);
 
 /// The new private readings of a site. Each one arrives once, also across lost connections.
 pub struct SiteFeed {
+    /// For a follower of the ledger that runs beside this feed.
+    pub(crate) seen: SeenReadings,
     site: SiteClient,
     stream: String,
     position: Option<String>,
@@ -204,7 +209,9 @@ impl SiteClient {
     ) -> Result<SiteFeed, Error> {
         let site = self.clone();
         let stream = stream.to_owned();
-        let mut feed = SiteFeed { site, stream, position, answer: None, buffer: Vec::new(), notes };
+        let seen = SeenReadings::default();
+        let mut feed =
+            SiteFeed { seen, site, stream, position, answer: None, buffer: Vec::new(), notes };
         // The first line has only the position.
         feed.next_line().await?;
         Ok(feed)
@@ -303,7 +310,12 @@ impl SiteFeed {
                 let line = serde_json::from_slice::<FeedLine>(&line);
                 let line = line.map_err(|error| self.site.not_a_site(error))?;
                 self.position = Some(line.position);
-                return Ok(line.readings);
+                let copy = line
+                    .signed
+                    .and_then(|it| MessageCopy::parse(Route::Private, &it.issuer, it.sequence));
+                let mut readings = line.readings;
+                readings.retain(|one| self.seen.admit(copy, &one.stream, &one.decoded));
+                return Ok(readings);
             }
             let answer = match &mut self.answer {
                 Some(answer) => answer,

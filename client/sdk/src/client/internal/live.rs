@@ -9,7 +9,11 @@ use std::{
 };
 
 use tokio::sync::Notify;
-use weft_client::host::{SeriesRequest, series::SeriesPage};
+use weft_client::host::{
+    SeriesRequest,
+    content::signed::{MessageCopy, Route},
+    series::SeriesPage,
+};
 use weft_text::parse::wildcard_filter;
 
 use super::{
@@ -118,8 +122,11 @@ impl Internal<'_> {
             }
             Ok::<_, E>(())
         };
-        let of_ledger = |TailReading { reading, decoded, .. }: TailReading| {
+        let seen = feed.as_ref().map(|feed| feed.seen.clone()).unwrap_or_default();
+        let of_ledger = |TailReading { reading, mut decoded, .. }: TailReading| {
             let stream = &reading.content.stream;
+            let copy = MessageCopy::parse(Route::Ledger, &reading.issuer, reading.sequence);
+            decoded.retain(|row| seen.admit(copy, stream, row));
             // A tail has readings before their commit.
             let convert = |decoded| SiteReading { decoded, stream: stream.clone(), proved: false };
             decoded.into_iter().map(convert).try_for_each(&pass)
@@ -158,6 +165,7 @@ impl Internal<'_> {
         let status: SiteStatus = site.get(&["status"]).await?;
         follower.skips_sealed_of = Some(status.gateway);
         let feed = site.feed_after(query.stream.as_str(), site_after, self.client.notes).await?;
+        follower.seen = feed.seen.clone();
         Ok((follower, Some(feed)))
     }
 

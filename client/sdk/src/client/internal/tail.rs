@@ -11,7 +11,10 @@ use serde::Serialize;
 use serde_json::Value;
 use weft_client::host::{
     Cursor, EventFilter, NodeEvent, Reading, ReadingView,
-    content::{Decoded, senml},
+    content::{
+        Decoded, senml,
+        signed::{MessageCopy, Route, SeenReadings},
+    },
 };
 use weft_core::{
     codec::Decode as _,
@@ -90,6 +93,7 @@ impl Internal<'_> {
         let mut events = pin!(self.client.node.events_with_continuation(filter));
         let mut left = options.limit.unwrap_or(u64::MAX);
         let mut is_inside_bundle = false;
+        let seen = SeenReadings::default();
         while (left > 0 || is_inside_bundle)
             && let Some(followed) = events.next().await
         {
@@ -106,10 +110,12 @@ impl Internal<'_> {
                     if !selected.admit(name, &reading.issuer, u64::MAX, notes).await {
                         continue;
                     }
-                    for reading in unseal(*reading, opener.as_mut()).await? {
+                    for (reading, copy) in unseal(*reading, opener.as_mut()).await? {
                         let mut reading = TailReading::new(reading);
                         reading.decoded.retain(|decoded| options.series.matches(decoded));
-                        if options.series.is_all() || !reading.decoded.is_empty() {
+                        let is_selected = options.series.is_all() || !reading.decoded.is_empty();
+                        let stream = &reading.reading.content.stream;
+                        if is_selected && seen.admit_rows(copy, stream, &mut reading.decoded) {
                             visit(reading)?;
                             left = left.saturating_sub(1);
                         }
@@ -159,19 +165,26 @@ impl Internal<'_> {
     }
 }
 
-/// As [`members`], and for a sealed batch the readings that `opener` gets.
-async fn unseal(reading: Reading, opener: Option<&mut BatchOpener>) -> Result<Vec<Reading>, Error> {
+/// As [`members`], and for a sealed batch the readings that `opener` gets. Each comes with its
+/// signed message.
+async fn unseal(
+    reading: Reading,
+    opener: Option<&mut BatchOpener>,
+) -> Result<Vec<(Reading, Option<MessageCopy>)>, Error> {
     let is_sealed = reading.content.content_type == ContentType::SEALED_BATCH.0;
-    let Some(opener) = opener.filter(|_| is_sealed) else { return Ok(members(reading)) };
+    let Some(opener) = opener.filter(|_| is_sealed) else {
+        let copy = MessageCopy::parse(Route::Ledger, &reading.issuer, reading.sequence);
+        return Ok(members(reading).into_iter().map(|member| (member, copy)).collect());
+    };
     let Some(decoded) = &reading.decoded().pop() else { return Ok(Vec::new()) };
     let Reading { content, issuer, body, .. } = &reading;
     let record = SealedRecord { stream: &content.stream, issuer, body: *body, decoded };
     let opened = opener.open(record).await?;
     if opener.is_closed(&content.stream) {
         // Programs without access receive the batch, which is a released interface.
-        return Ok(vec![reading]);
+        return Ok(vec![(reading, None)]);
     }
-    Ok(opened.iter().map(|one| with_content(&reading, &one.reading)).collect())
+    Ok(opened.iter().map(|one| (with_content(&reading, &one.reading), one.copy)).collect())
 }
 
 impl TailReading {
