@@ -157,17 +157,27 @@ impl LocalReadings {
         stream: &str,
         issuer: &str,
     ) -> Result<KeptSequences, LiveError> {
+        self.kept_from(stream, issuer, 0).await
+    }
+
+    /// The result can lack the sequences below `first`, so that a new message costs no history.
+    async fn kept_from(
+        &self,
+        stream: &str,
+        issuer: &str,
+        first: u64,
+    ) -> Result<KeptSequences, LiveError> {
         let Ok(issuer) = parse_address(issuer) else { return Ok(KeptSequences::default()) };
         if self.copies.device_of(stream).is_some() {
             return self.copies.kept_sequences(stream, issuer).await;
         }
-        Ok(self.own.kept_sequences(stream, issuer)?)
+        Ok(self.own.kept_sequences(stream, issuer, first)?)
     }
 
     /// Whether a new message of the ledger is one of [`Self::kept_sequences`]. False after a
     /// failure, because a repeat harms a follower less than a gap does.
     pub async fn is_disclosed(&self, stream: &str, issuer: &str, sequence: u64) -> bool {
-        self.kept_sequences(stream, issuer).await.is_ok_and(|kept| kept.contains(sequence))
+        self.kept_from(stream, issuer, sequence).await.is_ok_and(|kept| kept.contains(sequence))
     }
 
     /// A message of the ledger, if the site can still get it in private. A follower then needs its

@@ -266,11 +266,13 @@ impl LiveReadings {
         Ok(self.with_reader(move |reader| Ok(read(reader)?)).await?.flatten())
     }
 
-    /// The messages that `issuer` has signed in private for the device of `stream`.
+    /// The messages that `issuer` has signed in private for the device of `stream`. The result can
+    /// lack those below the sequence `first`.
     pub(crate) fn kept_sequences(
         &self,
         stream: &str,
         issuer: Address,
+        first: u64,
     ) -> Result<KeptSequences, QueryError> {
         let LiveContext { account, devices, .. } = &self.0.context;
         let Some(name) = device_name(stream) else { return Ok(KeptSequences::default()) };
@@ -278,12 +280,13 @@ impl LiveReadings {
             return Ok(KeptSequences::default());
         }
         let Some(device) = devices.claim(&name) else { return Ok(KeptSequences::default()) };
-        Ok(match self.queue()?.store()?.used_sequences(Signer { issuer, device })? {
-            // This also covers a message that reaches the ledger before the gateway.
-            Some(_) if devices.is_always_private(name.as_str()) => KeptSequences::all(),
-            Some(used) => used.kept(),
-            None => KeptSequences::default(),
-        })
+        let store = self.queue()?.store()?;
+        let signer = Signer { issuer, device };
+        // The streams of such a device have no public part.
+        if devices.is_always_private(name.as_str()) && store.used_sequences(signer)?.is_some() {
+            return Ok(KeptSequences::all());
+        }
+        Ok(store.kept_sequences(signer, first)?)
     }
 
     /// Whether new readings of the stream `name` are private.

@@ -55,7 +55,7 @@ impl FurtherSource for LiveSource {
 
     fn kept_sequences(&self, stream: &str, issuer: Address) -> Result<KeptSequences, FurtherError> {
         let Some(reader) = &self.reader else { return Ok(KeptSequences::default()) };
-        reader.live.kept_sequences(stream, issuer).map_err(failure)
+        reader.live.kept_sequences(stream, issuer, 0).map_err(failure)
     }
 }
 

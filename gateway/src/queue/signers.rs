@@ -5,6 +5,7 @@
 //! Q | issuer 32 | device 36 -> used sequences
 //! R | issuer 32 | device 36 -> count 8          of those that were last seen on the ledger too
 //! S | first id 8 BE         -> last id 8 | message
+//! T | issuer 32 | device 36 | end 8 BE -> start 8   a gap that the used sequences have given up
 //! ```
 //!
 //! Invariant: one write stores a message, its readings, its sequence and its final receipt. The
@@ -12,7 +13,7 @@
 
 use std::{
     collections::{HashMap, VecDeque},
-    ops::RangeInclusive,
+    ops::{Range, RangeInclusive},
 };
 
 use weft_core::{
@@ -22,10 +23,11 @@ use weft_core::{
 };
 use weft_durable::Database;
 use weft_formats::signed::{Message, MessageCopy};
+use weft_series::KeptSequences;
 
 use super::{
     Store, StoreError, WriteBatch,
-    store::{counter, key},
+    store::{counter, key, little},
 };
 use crate::{
     lock::lock,
@@ -37,6 +39,7 @@ const PIN: u8 = b'P';
 const USED: u8 = b'Q';
 const DISCLOSURES: u8 = b'R';
 const MESSAGE: u8 = b'S';
+const CLOSED_GAP: u8 = b'T';
 
 /// Signed messages that the store remembers for its followers. Beyond this limit it forgets the
 /// oldest one, which a follower can then get from the ledger too.
@@ -76,6 +79,10 @@ impl Signer {
     fn key(self, kind: u8) -> Vec<u8> {
         [vec![kind], self.issuer.to_bytes(), self.device.to_bytes()].concat()
     }
+
+    fn gap_key(self, end: u64) -> Vec<u8> {
+        [self.key(CLOSED_GAP), end.to_be_bytes().to_vec()].concat()
+    }
 }
 
 impl Store {
@@ -95,6 +102,24 @@ impl Store {
         signer: Signer,
     ) -> Result<Option<UsedSequences>, StoreError> {
         self.records.get(signer.key(USED))?.map(|value| decode(&value)).transpose()
+    }
+
+    /// Returns the sequences of the messages of `signer` from `first` on.
+    pub(crate) fn kept_sequences(
+        &self,
+        signer: Signer,
+        first: u64,
+    ) -> Result<KeptSequences, StoreError> {
+        // In this order, no gap is missed that a write closes meanwhile.
+        let Some(used) = self.used_sequences(signer)? else { return Ok(KeptSequences::default()) };
+        let mut closed = Vec::new();
+        for item in self.database.range(signer.gap_key(first)..signer.gap_key(u64::MAX)) {
+            let (key, value) = item.into_inner()?;
+            let damaged = || StoreError::Record("a closed gap without its bounds".to_owned());
+            let end = u64::from_be_bytes(*key.last_chunk().ok_or_else(damaged)?);
+            closed.push(little(&value).ok_or_else(damaged)?..end);
+        }
+        Ok(used.kept(first, closed))
     }
 
     /// Returns the sequences that `issuer` has used for each private device.
@@ -166,6 +191,11 @@ impl WriteBatch<'_> {
     pub(super) fn set_signer(&mut self, signer: Signer, pin: Pin, used: &UsedSequences) {
         self.insert(key(PIN, &signer.device.to_bytes()), pin.to_bytes());
         self.insert(signer.key(USED), used.to_bytes());
+    }
+
+    /// A message closes at most one gap, so these records grow more slowly than the readings.
+    pub(super) fn add_closed_gap(&mut self, signer: Signer, gap: &Range<u64>) {
+        self.insert(signer.gap_key(gap.end), gap.start.to_le_bytes());
     }
 }
 

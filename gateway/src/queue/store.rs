@@ -20,7 +20,7 @@
 //! z | device / subject     -> JSON       of a problem with its readings (`problems`)
 //! a, j                     -> retained MQTT messages (`retained`)
 //! g, i                     -> RETAIN flags of recent messages (`retain_flags`)
-//! P, Q, R, S               -> signers and signed messages of private devices (`signers`)
+//! P, Q, R, S, T            -> signers and signed messages of private devices (`signers`)
 //! m | name                 -> counters, the format number (`migrate`), rights (`commands`)
 //! ```
 //!

@@ -138,6 +138,20 @@ impl Finding {
         UsedSequences { name, used, key: self.key, signature: self.signature, receipt }
     }
 
+    /// Returns the part of the `lowest` gap before this body that is given up `after` it.
+    pub(crate) fn closed_gap(
+        &self,
+        lowest: Range<u64>,
+        after: &UsedSequences,
+    ) -> Option<Range<u64>> {
+        let sequence = self.sequence.0;
+        if lowest.start == sequence || after.used.is_fresh(Sequence(lowest.start)) {
+            return None;
+        }
+        let end = if lowest.contains(&sequence) { sequence } else { lowest.end };
+        Some(lowest.start..end)
+    }
+
     fn repeats(&self, used: &UsedSequences) -> Option<MessageId> {
         (used.signature == self.signature).then_some(used.receipt)
     }
@@ -161,9 +175,23 @@ impl UsedSequences {
         Address::of(self.key)
     }
 
-    /// The sequences of the messages that the gateway has stored for certain.
-    pub(crate) fn kept(&self) -> KeptSequences {
-        KeptSequences::of_ranges(used_ranges(&self.used))
+    /// The gap that the next body can close.
+    pub(crate) fn lowest_gap(&self) -> Option<Range<u64>> {
+        self.used.gaps().next()
+    }
+
+    /// The sequences of the stored messages from `first` on. `closed` has each
+    /// [closed gap](Finding::closed_gap) that ends after `first`, ascending.
+    pub(crate) fn kept(&self, first: u64, closed: Vec<Range<u64>>) -> KeptSequences {
+        let mut ranges = Vec::new();
+        let mut start = first;
+        for gap in closed.into_iter().chain(self.used.gaps()) {
+            ranges.push(start..gap.start);
+            // A gap is in both lists if it was closed between their reads.
+            start = start.max(gap.end);
+        }
+        ranges.push(start..self.used.next().0);
+        KeptSequences::of_ranges(ranges)
     }
 
     /// The number of these sequences that the account has also used on the `ledger`.
@@ -322,6 +350,30 @@ mod tests {
                     stored.push((sequence, content));
                 }
             }
+        }
+
+        /// Each of the first bodies leaves a gap. The others split gaps, also the lowest one.
+        #[test]
+        fn exactly_the_stored_sequences_are_kept_beyond_the_limit_of_gaps(
+            count in 250_u64..300,
+            further in vec(prop_oneof![1_u64..200, 1_u64..1_600], 0..60),
+            first in prop_oneof![Just(0_u64), 0_u64..300],
+        ) {
+            let mut used = store(None, &finding(SENSOR, 5, 0));
+            let mut stored = BTreeSet::from([5]);
+            let mut closed = Vec::new();
+            for sequence in (2..count).map(|step| 5 * step).chain(further) {
+                if used.used.is_fresh(Sequence(sequence)) {
+                    let finding = finding(SENSOR, sequence, 0);
+                    let lowest = used.lowest_gap().unwrap();
+                    used = store(Some(used), &finding);
+                    closed.extend(finding.closed_gap(lowest, &used));
+                    stored.insert(sequence);
+                }
+            }
+            closed.retain(|gap| gap.end > first);
+            let kept = Vec::from_iter(used.kept(first, closed).within(0..u64::MAX));
+            prop_assert_eq!(kept, Vec::from_iter(stored.range(first..).copied()));
         }
 
         /// Each step is a private body or a payment. Enough of them close gaps on both sides.

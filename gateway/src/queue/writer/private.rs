@@ -83,7 +83,11 @@ impl Writer {
             Ok(before) => before,
             Err(error) => return self.store.synced.fail(&error),
         };
+        let lowest = before.as_ref().and_then(UsedSequences::lowest_gap);
         let used = finding.use_sequence(name.clone(), before, number);
+        if let Some(gap) = lowest.and_then(|gap| finding.closed_gap(gap, &used)) {
+            writes.add_closed_gap(signer, &gap);
+        }
         let pin = finding.pin(token);
         writes.set_signer(signer, pin, &used);
         if let Some(message) = message {
