@@ -85,7 +85,8 @@ def check_operator(tab: Tab, site: Site) -> None:
     check_pages(tab, "operator", OPERATOR)
     tab.click("Add")
     tab.fill("Name", "Shed")
-    expect(tab.page.get_by_role("checkbox")).to_have_count(0)
+    # No further choice, such as a public device.
+    expect(tab.page.get_by_role("checkbox")).to_have_accessible_name(re.compile("firmware signs"))
     tab.click("Add device")
     token = tab.copy("Password")
     tab.click("Open device")
