@@ -15,9 +15,10 @@ use weft_client::host::{
 };
 use weft_core::tx::ContentType;
 use weft_gateway::local::{LocalFollower, LocalMessage};
+use weft_registry::parse_address;
 use weft_sdk::{Decoded, Error, query::is_sealed};
 
-use super::{local, public::accounts_of};
+use super::local;
 use crate::{signers, site::Site};
 
 /// Private messages gather for up to this time, or up to about this number. Each look at them costs
@@ -262,14 +263,22 @@ async fn public_message(
         let is_new = retain_new(site, seen, &mut readings).await?;
         return Ok(is_new.then_some(Message::Public(readings)));
     }
-    let name = readings.stream.split_once('/').map(|(device, _)| device);
-    let shared = site.received.copies.devices().into_iter().find(|device| {
-        Some(device.name.as_str()) == name && accounts_of(site, device).contains(&readings.issuer)
-    });
-    let Some(device) = shared else { return Ok(None) };
-    readings.stream = format!("{}/{}", device.partner, readings.stream);
+    let Some(stream) = shared_stream(site, &readings) else { return Ok(None) };
+    readings.stream = stream;
     let is_new = retain_new(site, seen, &mut readings).await?;
     Ok(is_new.then_some(Message::SharedPublic(readings)))
+}
+
+/// The name `PARTNER/STREAM`, if the readings are public ones of a shared device.
+fn shared_stream(site: &Site, readings: &FinalReadings) -> Option<String> {
+    let copies = &site.received.copies;
+    let (name, _) = readings.stream.split_once('/')?;
+    let issuer = parse_address(&readings.issuer).ok()?;
+    let first = readings.decoded.first();
+    let content_type = first.map_or(ContentType::RAW, |row| ContentType(row.content_type));
+    let namesakes = copies.devices().into_iter().filter(|device| device.name == name);
+    let mut streams = namesakes.map(|device| format!("{}/{}", device.partner, readings.stream));
+    streams.find(|stream| copies.is_public_reading(stream, issuer, content_type))
 }
 
 /// Removes the readings that the private or the shared source brings. False if none remains.

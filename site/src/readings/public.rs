@@ -123,6 +123,6 @@ impl PublicSource {
 }
 
 /// The accounts that sign the public readings of a shared device: itself, and its gateway.
-pub(super) fn accounts_of(site: &Site, device: &SharedDevice) -> Vec<String> {
+fn accounts_of(site: &Site, device: &SharedDevice) -> Vec<String> {
     vec![device.device.address.text(site.plan.kind), device.issuer.clone()]
 }
