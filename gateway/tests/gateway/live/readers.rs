@@ -7,7 +7,7 @@ use rumqttc::{
         mqttbytes::{QoS as QoS5, v5::Packet as PacketV5},
     },
 };
-use weft_core::address::NetworkKind;
+use weft_core::{address::NetworkKind, device::Scope};
 use weft_gateway::{
     Gateway,
     shared::{SharedCopies, SharedDevice},
@@ -100,6 +100,7 @@ async fn public_readings_of_a_shared_device_reach_only_those_who_name_the_partne
         device: DEVICE,
         signer: acme.account(),
         issuer: acme.account().text(NetworkKind::Test),
+        scopes: vec![Scope::parse(&format!("{name}/*")).unwrap()],
         copy,
     };
     let copies = SharedCopies::new(network.path("shared"), 0);
