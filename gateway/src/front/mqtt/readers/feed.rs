@@ -277,9 +277,8 @@ impl Feed {
             let rows = message::decode_rows(reading, Time::from_millis(committed_ms));
             let copy = self.ledger_copy(&stream.name, origin.issuer, reading.sequence);
             for row in rows.unwrap_or_default() {
-                if self.seen.admit(copy, &stream.name, &row) {
-                    deliver(&subscribers, stream.messages(origin.issuer, row, &forms));
-                }
+                let convert = |row| stream.messages(origin.issuer, row, &forms);
+                deliver(&subscribers, message::unseen(&self.seen, copy, row, convert));
             }
         }
         Ok(())
@@ -291,8 +290,7 @@ impl Feed {
             let Some(reading) = follower.next().await? else { continue };
             let Audience { subscribers, wanted } = self.audience(reading.stream());
             let copy = follower.copy_of(&reading);
-            let is_new = |row: &Decoded| self.seen.admit(copy, reading.stream(), row);
-            deliver(&subscribers, private.messages(&reading, wanted, is_new).await?);
+            deliver(&subscribers, private.messages(&reading, wanted, &self.seen, copy).await?);
         }
     }
 

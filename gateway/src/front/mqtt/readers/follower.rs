@@ -11,7 +11,7 @@ use weft_client::host::{
     ClientError, FeedEvent, FinalFeed, FinalReadings, LedgerCursor, NodeClient, SignerCache,
     StreamOrigin,
 };
-use weft_formats::{Decoded, signed::SeenReadings};
+use weft_formats::signed::SeenReadings;
 
 use super::{ReadingMessage, feed::Feed, issuers::Origin, message, subscriber::Subscriber};
 use crate::{front::mqtt::packets::DisconnectReason, local::LocalFollower};
@@ -128,17 +128,19 @@ impl Follower {
             }
             let mut messages = Vec::new();
             for (target, forms, copy) in &targets {
-                if self.seen.admit(*copy, &target.name, &reading) {
-                    messages.extend(target.messages(&issuer, reading.clone(), forms));
-                }
+                let of_target = target.messages(&issuer, reading.clone(), forms);
+                messages.extend(of_target.into_iter().map(|message| (message, *copy)));
             }
-            messages.retain(|message| subscriber.options(message).is_some());
+            messages.retain(|(message, _)| subscriber.options(message).is_some());
             // A reading can have several topics, and is complete with the last one.
             let count = messages.len();
-            for (sent, message) in (1..).zip(messages) {
+            for (sent, (message, copy)) in (1..).zip(messages) {
                 let after =
                     Place::Ledger(LedgerCursor { row: row + u32::from(sent == count), ..at });
-                send(&self.steps, Step { message: Some(Arc::new(message)), after }).await?;
+                // Only now, or the private copy could be passed over before this step is queued.
+                let is_new = self.seen.admit(copy, &message.topic, &reading);
+                let message = is_new.then(|| Arc::new(message));
+                send(&self.steps, Step { message, after }).await?;
             }
         }
         Ok(())
@@ -159,8 +161,7 @@ async fn follow_local(
         if let Some(reading) = follower.next().await? {
             let wanted = subscriber.forms(&message::topic(reading.stream()));
             let copy = follower.copy_of(&reading);
-            let is_new = |row: &Decoded| seen.admit(copy, reading.stream(), row);
-            messages = private.messages(&reading, wanted, is_new).await?;
+            messages = private.messages(&reading, wanted, seen, copy).await?;
             messages.retain(|message| subscriber.options(message).is_some());
         }
         // A reading can have several messages, and is complete with the last one.

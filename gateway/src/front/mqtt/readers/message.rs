@@ -15,7 +15,10 @@ use weft_core::{
     time::Time,
     tx::{ContentType, Data, StreamName},
 };
-use weft_formats::series::Tags;
+use weft_formats::{
+    series::Tags,
+    signed::{MessageCopy, SeenReadings},
+};
 
 use crate::{device::parse_address, front::mqtt::topics, queue::reader_payload, upload::MessageId};
 
@@ -102,6 +105,22 @@ impl ReadingMessage {
         };
         forms.iter().filter_map(message).collect()
     }
+}
+
+/// Returns those messages of `row` that the other copy of a disclosed reading has not brought. Each
+/// topic counts by itself, because the two copies can have different topics.
+pub(super) fn unseen(
+    seen: &SeenReadings,
+    copy: Option<MessageCopy>,
+    row: Decoded,
+    convert: impl FnOnce(Decoded) -> Vec<ReadingMessage>,
+) -> Vec<ReadingMessage> {
+    if copy.is_none() {
+        return convert(row);
+    }
+    let mut messages = convert(row.clone());
+    messages.retain(|message| seen.admit(copy, &message.topic, &row));
+    messages
 }
 
 /// Returns one reading per member of a batch and per time of a SenML pack.

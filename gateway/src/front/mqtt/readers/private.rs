@@ -14,7 +14,7 @@ use std::{
 
 use weft_client::host::{ClientError, NodeClient, StreamOrigin, StreamPattern, content::Decoded};
 use weft_core::{device::AccountRef, tx::ContentType};
-use weft_formats::signed::MessageCopy;
+use weft_formats::signed::{MessageCopy, SeenReadings};
 
 use super::{
     ReadingMessage,
@@ -101,12 +101,13 @@ impl PrivateAccess {
     }
 
     /// Returns the messages of a reading, under those of the `wanted` forms that mean its device.
-    /// The caller must deliver each row that it finds new.
+    /// The caller must deliver them, because they count as `seen`.
     pub(super) async fn messages(
         &self,
         reading: &LocalMessage,
         wanted: BTreeSet<TopicForm>,
-        is_new: impl Fn(&Decoded) -> bool + Send,
+        seen: &SeenReadings,
+        copy: Option<MessageCopy>,
     ) -> Result<Vec<ReadingMessage>, ClientError> {
         let stream = reading.stream();
         let (issuer, private_id) = match reading {
@@ -121,7 +122,7 @@ impl PrivateAccess {
         }
         let rows = if forms.is_empty() { Vec::new() } else { reading.decode() };
         let convert = |row| messages_of(stream, issuer, row, reading.is_proved(), &forms);
-        let messages = rows.into_iter().filter(is_new).flat_map(convert);
+        let messages = rows.into_iter().flat_map(|row| message::unseen(seen, copy, row, convert));
         let origin = reading.origin();
         Ok(messages.map(|message| ReadingMessage { private_id, origin, ..message }).collect())
     }
