@@ -172,7 +172,7 @@ def check_routes(story: Story, company: Company, principal: Principal, stream: s
     readable = [reading.optional() for reading in principal.readings]
     if principal.kind in (*ROLES.values(), Kind.READER):
         # These also open the public readings that other members have under the same names.
-        public = [it for it in story.world.sent.values() if it.is_public]
+        public = [it for it in story.world.sent.values() if it.is_on_ledger]
         readable += [it.optional() for it in public if it.stream.startswith(principal.prefixes)]
     if principal.kind in ROLES.values():
         # The overview has the devices of partners, whose rows `check_copies` compares.

@@ -17,7 +17,7 @@ from check_readings import (
     query_rows,
     series_intervals,
 )
-from model import ROLES, VISITOR
+from model import ROLES, VISITOR, with_disclosed
 from rules import Rule, Violation
 
 if TYPE_CHECKING:
@@ -33,7 +33,8 @@ def copied(story: Story, owner: Company, reader: Company, stream: str) -> list[R
     """Returns the readings that the site of `reader` has of a stream of `owner`."""
     world = story.world
     stored = owner.folder.of_stream(stream)
-    private = [it for it in stored if not it.is_public]
+    unproved = owner.folder.unproved
+    private = [it.optional() if it.value in unproved else it for it in stored if not it.is_public]
     readings = []
     is_shared = False
     for share in world.ledger.shares:
@@ -59,7 +60,7 @@ def copied(story: Story, owner: Company, reader: Company, stream: str) -> list[R
         if it.is_public and is_shared:
             is_due = present is not None and {it.generation} == copies & {present.generation}
             readings.append(it if is_due else it.optional())
-    return readings
+    return with_disclosed(readings, stored) if is_shared else readings
 
 
 def check_copy(story: Story, owner: Company, reader: Company, stream: str) -> None:
@@ -136,7 +137,7 @@ def check_nobody_else(story: Story, reader: Company, name: str, secrets: list[st
     others |= {f"token {number}": secret for number, secret in enumerate(secrets, 1)}
     visit = partial(story.lab.machines[VISITOR].ask, story.host(reader).address)
     own = {it.value for it in reader.folder.readings}
-    hidden = {it.value for it in story.world.sent.values() if not it.is_public} - own
+    hidden = {it.value for it in story.world.sent.values() if not it.is_on_ledger} - own
 
     def probe() -> Iterator[Violation]:
         answers = {

@@ -16,6 +16,9 @@ if TYPE_CHECKING:
 
 def is_exact(company: Company, watch: Watch) -> bool:
     """Whether the model knows the incidents. An erasure can end one, and let another begin."""
+    # After a restore, the rule can meet a disclosed reading that the site has lost.
+    if any(it.is_disclosed and not it.is_certain for it in company.folder.of_stream(watch.stream)):
+        return False
     return all(stream != watch.stream for stream, _, _ in company.folder.erasures)
 
 

@@ -13,6 +13,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple
 from urllib.parse import quote
 
+from model import with_disclosed
 from program import Answer, Ended, StepError
 from rules import Rule, Violation
 
@@ -295,6 +296,7 @@ def check_partner(story: Story, owner: Company, reader: Company, stream: str) ->
     ]
     for right in rights:
         readings += right.select([it for it in stored if not it.is_public])
+    readings = with_disclosed(readings, stored)
     if not {owner, reader} <= set(world.live()):
         readings = [it.optional() for it in readings]
     expected = Expectation(f"{owner.name}/{stream} at {reader.name}", readings)

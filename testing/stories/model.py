@@ -37,6 +37,8 @@ class Reading:
     is_public: bool
     # False if the promises allow the reading to be absent.
     is_certain: bool = True
+    # Whether somebody has attached the signed message of this private reading to the ledger.
+    is_disclosed: bool = False
 
     def __deepcopy__(self, _memo: object) -> Reading:
         return self
@@ -45,6 +47,11 @@ class Reading:
     def device(self) -> str:
         """The name of its device."""
         return self.stream.partition("/")[0]
+
+    @property
+    def is_on_ledger(self) -> bool:
+        """Whether each member has its value for good."""
+        return self.is_public or self.is_disclosed
 
     def is_within(self, since: int, until: int) -> bool:
         """Whether each possible time lies in the span."""
@@ -57,6 +64,12 @@ class Reading:
     def optional(self) -> Reading:
         """Returns this reading as one that may be absent."""
         return replace(self, is_certain=False)
+
+
+def with_disclosed(readings: list[Reading], stored: list[Reading]) -> list[Reading]:
+    """Adds the disclosed readings among `stored`, which a reader may get without a right."""
+    known = {reading.value for reading in readings}
+    return readings + [it.optional() for it in stored if it.is_disclosed and it.value not in known]
 
 
 @dataclass
@@ -159,6 +172,8 @@ class Folder:
     erasures: list[tuple[str, int, int]] = field(default_factory=list)
     # Streams in which an erasure or a restore may have cost other readings their proof.
     damaged: set[str] = field(default_factory=set)
+    # The values whose proof an undone key of the gateway may have signed.
+    unproved: set[float] = field(default_factory=set)
     # The names of the credentials that have not ended.
     valid: set[str] = field(default_factory=set)
     sales: dict[str, Right] = field(default_factory=dict)
@@ -247,7 +262,7 @@ class Folder:
                 kept.append(reading)
                 continue
             self.damaged.add(stream)
-            if not reading.is_within(since, until):
+            if reading.is_disclosed or not reading.is_within(since, until):
                 kept.append(reading.optional())
         self.readings = kept
 
@@ -281,6 +296,15 @@ class Share:
         return (self.owner, self.right.device, self.right.generation)
 
 
+@dataclass(frozen=True)
+class Renewal:
+    """A replacement of the keys of a site."""
+
+    site: str
+    # The machine that has the earlier keys.
+    thief: str
+
+
 @dataclass
 class Ledger:
     """The state that each member has a copy of."""
@@ -302,6 +326,7 @@ class Ledger:
     guests: set[tuple[str, str]] = field(default_factory=set)
     # The values of the public readings that are known to be final.
     published: set[float] = field(default_factory=set)
+    renewals: list[Renewal] = field(default_factory=list)
 
     def transfer(self, payer: str, receiver: str, amount: int) -> None:
         """Moves money."""
@@ -393,6 +418,16 @@ class Company:
         generation = self.folder.inherited.get(credential.name, right.generation)
         is_present = device and device.generation == generation
         return replace(right, generation=generation) if is_present else None
+
+    def lose_proofs(self, published: set[float]) -> None:
+        """Notes that the ledger refuses all that the gateway has signed with an undone key."""
+        folder = self.folder
+        later = {it for it in folder.readings if it.value not in published}
+        folder.damaged |= {it.stream for it in later}
+        folder.unproved |= {it.value for it in later}
+        folder.readings = [
+            it.optional() if it in later and it.is_public else it for it in folder.readings
+        ]
 
     def succeed(self, device: Device, *, inherits: bool) -> None:
         """Adds a device. Earlier sales and reader tokens cover it only at the owner's request."""
@@ -569,7 +604,7 @@ class World:
     def can_catch_up(self, company: Company, copy: Copy) -> bool:
         """Whether a site with this copy must learn all that the others know."""
         others = [it for it in self.members() if it is not company]
-        if copy.layout != self.layout:
+        if copy.layout != self.layout or copy.ledger.renewals != self.ledger.renewals:
             # A copy that knows none of today's members has nobody to ask.
             known = copy.members - copy.folder.blocked
             blocks_validator = copy.folder.blocked & self.ledger.validators
@@ -600,9 +635,14 @@ class World:
         company.folder.readings += [
             reading if reading.value in self.ledger.published else reading.optional()
             for reading in lost.readings
-            if reading.is_public and reading.value not in kept and sources
+            if reading.is_on_ledger and reading.value not in kept and sources
         ]
         company.is_recovering = True
+
+    def undone_renewal(self, company: Company) -> Renewal | None:
+        """Returns the first renewal of a site that only its own history has."""
+        own = [it for it in company.ledger.renewals if it.site == company.name]
+        return next((it for it in own if it not in self.ledger.renewals), None)
 
     def rejoin(self, company: Company) -> set[Invoice]:
         """Brings a site back from a history of its own. Returns its payments that are lost."""
@@ -616,6 +656,12 @@ class World:
                 company.end(guest)
         self.ledger.declined |= {it for it in old.declined if it.payer == name}
         lost = {it for it in old.paid - self.ledger.paid if it.payer == name}
+        if self.undone_renewal(company):
+            company.lose_proofs(self.ledger.published)
+            company.backup = None
+            company.snapshot = None
+            # The node keeps its new key.
+            self.layout += 1
         company.ledger = Ledger()
         company.has_other_history = False
         return lost

@@ -20,7 +20,7 @@ class Excursion:
 
 @dataclass
 class Watch:
-    """A rule on a stream to which only the steps of alarms send."""
+    """A rule on a stream to which only the steps of alarms and disclosures send."""
 
     name: str
     stream: str

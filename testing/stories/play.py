@@ -18,8 +18,10 @@ from random import Random
 import steps_access
 import steps_companies
 import steps_device_lists  # noqa: F401
+import steps_disclosures  # noqa: F401
 import steps_incidents  # noqa: F401
 import steps_money
+import steps_namesakes  # noqa: F401
 import steps_outages
 import steps_reading
 import steps_renewal  # noqa: F401

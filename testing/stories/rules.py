@@ -32,9 +32,11 @@ class Rule(Enum):
     MEMBERS = "network: each site lists the sites that links connect to a validator, by their names"
     REFUSAL = "network: an ambiguous name selects nobody, and a validator keeps its links"
     REJOIN = "network: a site that rejoins lists each of its payments that is lost"
+    EARLIER_KEYS = "network: a rejoin that undoes a renewal installs the earlier keys, and says so"
     COMMITTEE = "network: an approved change of the validators takes effect"
     FIGURES = "reports: verdict and figures follow from the readings"
     FINDINGS = "reports: the owner is proved, and each doubt about the record has its finding"
+    NAMESAKE = "reports: a name means the same device in a proof as in a query"
     STAMPED = "reports: a time stamp covers each earlier reading, and is in each later backup"
     SCHEDULE = "reports: a schedule sends each ended period once"
     INCIDENTS = "incidents: each excursion is one incident, with its peak and its notes"
@@ -47,7 +49,7 @@ class Rule(Enum):
 
 # No later answer makes up for a violation of these rules. The others may take a while to hold.
 IMMEDIATE = {Rule.SECRECY, Rule.CLOSED, Rule.ENDED, Rule.NO_STRANGERS, Rule.ONCE, Rule.TIME}
-IMMEDIATE |= {Rule.ONE_HISTORY, Rule.REFUSAL, Rule.RENEWED, Rule.HIDDEN}
+IMMEDIATE |= {Rule.ONE_HISTORY, Rule.REFUSAL, Rule.RENEWED, Rule.HIDDEN, Rule.NAMESAKE}
 
 
 @dataclass(frozen=True)

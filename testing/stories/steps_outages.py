@@ -9,7 +9,7 @@ from check_copies import exports_after_stop
 from check_network import check_witness, settle
 from clock import HOUR
 from lab import FOLDER, SITE
-from model import Company, Copy, Kind
+from model import Company, Copy, Kind, Renewal
 from rules import Rule, Violation
 from story import Story, step
 
@@ -309,6 +309,7 @@ def rejoin_site(story: Story, company: Company) -> None:
     check_witness(story, company)
     host.down("TERM")
     host.up("--rejoin")
+    undone = story.world.undone_renewal(company)
     lost = story.world.rejoin(company)
 
     def probe() -> Iterator[Violation]:
@@ -322,3 +323,16 @@ def rejoin_site(story: Story, company: Company) -> None:
                 yield Violation(Rule.REJOIN, f"{company.name} lacks {invoice.name} in {rejoined}")
 
     story.check(probe)
+    if undone:
+        _check_earlier_keys(story, company, undone)
+
+
+def _check_earlier_keys(story: Story, company: Company, undone: Renewal) -> None:
+    """The site has the keys that the thief has, and asks for a new renewal."""
+    host = story.host(company)
+    for key in ("owner.key", "devices/gateway.key"):
+        if host.run("cmp", f"{SITE}/{key}", f"../{undone.thief}/{SITE}/{key}").code != 0:
+            story.report(Violation(Rule.EARLIER_KEYS, f"{company.name} lacks its earlier {key}"))
+    rejoined = host.weft("status", "--json").ok().lines()[0]["site"]["rejoined"]
+    if "`weft renew" not in str(rejoined):
+        story.report(Violation(Rule.EARLIER_KEYS, f"{company.name} lists no renewal: {rejoined}"))

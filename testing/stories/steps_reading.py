@@ -13,7 +13,7 @@ from check_readings import ROWS_MAX, Expectation, Row, check_partner, check_stre
 from check_reports import LIMIT, compare_findings, compare_report
 from clock import HOUR
 from lab import LOOPBACK, Machine
-from model import NEVER, VISITOR, Company, Kind, Reading, Right, Share
+from model import NEVER, VISITOR, Company, Kind, Reading, Right, Share, with_disclosed
 from rules import Rule, Violation
 from steps_access import confirmed, visitable
 from steps_devices import active_devices, new_reading, private_devices, send_now
@@ -77,7 +77,7 @@ def subscribe(story: Story) -> None:
     settle(story)
     caller = story.host(company) if principal.is_local else story.lab.machines[VISITOR]
     login = mqtt_login(story, company, "dashboard", principal)
-    subscriber = _subscribe(story, caller, "weft/#", login)
+    subscriber = start_subscriber(story, caller, "weft/#", login)
     sent = set()
     for device in active_devices(company):
         reading = new_reading(story, device, "air", -18)
@@ -87,7 +87,7 @@ def subscribe(story: Story) -> None:
     readings = [it for it in principal.readings if it.value in sent]
     if principal.kind != Kind.READER:
         readings = [reading.optional() for reading in readings]
-    rows = _collect(story, subscriber, readings)
+    rows = collect_rows(story, subscriber, readings)
     for violation in principal.expect("weft/#", readings).compare_rows(rows):
         story.report(violation)
 
@@ -114,8 +114,8 @@ def follow(story: Story) -> None:
     prove(story, owner)
     stored = owner.folder.of_stream(reading.stream)
     readings = share.right.select(stored) + [it.optional() for it in stored if it.is_public]
-    expected = Expectation(f"weft tail at {share.reader}", readings)
-    for violation in expected.compare_rows(_collect(story, follower, [reading])):
+    expected = Expectation(f"weft tail at {share.reader}", with_disclosed(readings, stored))
+    for violation in expected.compare_rows(collect_rows(story, follower, [reading])):
         story.report(violation)
 
 
@@ -170,7 +170,9 @@ def watch_share(story: Story) -> None:
     # Token and filter must both name the partner.
     ways = [("named", f"weft/{device}/#"), ("named", "weft/#"), ("wide", f"weft/{device}/#")]
     subscribers = [
-        _subscribe(story, host, topic, ["-u", "dashboard", "-P", tokens[name], "-h", LOOPBACK])
+        start_subscriber(
+            story, host, topic, ["-u", "dashboard", "-P", tokens[name], "-h", LOOPBACK]
+        )
         for name, topic in ways
     ]
     reading = new_reading(story, owner.folder.devices[share.right.device], "air", -18)
@@ -184,7 +186,7 @@ def watch_share(story: Story) -> None:
         readings = news if (name, topic) == ways[0] else []
         subject = f"{topic} with the {name} token at {reader.name}"
         expected = Expectation(subject, readings)
-        for violation in expected.compare_rows(_collect(story, subscriber, readings)):
+        for violation in expected.compare_rows(collect_rows(story, subscriber, readings)):
             story.report(violation)
     check_copy(story, owner, reader, reading.stream)
     check_nobody_else(story, reader, f"{partner}/{reading.stream}", [tokens["wide"]])
@@ -193,7 +195,7 @@ def watch_share(story: Story) -> None:
         reader.folder.journal.update(("token", action, name) for action in ("added", "removed"))
 
 
-def _subscribe(story: Story, caller: Machine, topic: str, login: list[str]) -> Popen[str]:
+def start_subscriber(story: Story, caller: Machine, topic: str, login: list[str]) -> Popen[str]:
     """Returns a client that has subscribed, or that a refusal has ended."""
     subscriber = caller.spawn("stdbuf", "-oL", "mosquitto_sub", "-d", "-R", "-t", topic, *login)
     story.lab.transcript.lines[-1] += " & sleep 1"
@@ -214,7 +216,7 @@ def _deadline(story: Story, reader: Popen[str]) -> Iterator[None]:
         timer.cancel()
 
 
-def _collect(story: Story, reader: Popen[str], awaited: list[Reading]) -> list[Row]:
+def collect_rows(story: Story, reader: Popen[str], awaited: list[Reading]) -> list[Row]:
     """Takes one row from each line, until a second after the awaited readings or to the end."""
     assert reader.stdout
     missing = {reading.value for reading in awaited if reading.is_certain}

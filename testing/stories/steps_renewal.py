@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from check_network import check_committee, settle
 from lab import HTTP_PORT, LOOPBACK, SITE
-from model import VISITOR, Company, Kind
+from model import VISITOR, Company, Kind, Renewal
 from rules import Rule, Violation
 from steps_companies import FOUNDER
 from steps_devices import private_devices
@@ -20,11 +20,13 @@ TOKENS = {"local.token": "/site/v1/status", "devices/operator.token": "/admin/de
 def renew(story: Story) -> None:
     """A backup is stolen, so the owner renews the secrets. The thief then tries all of them."""
     world = story.world
-    is_calm = world.is_whole() and not world.open_payments and not world.has_forked
+    is_calm = world.is_whole() and not world.open_payments
+    is_calm &= not any(it.has_other_history for it in world.companies.values())
     is_calm &= not any(it.folder.blocked for it in world.members())
-    company = story.pick_site(world.live() if is_calm else [])
-    keeps_authority = story.pick("authority", ["new", "kept"]) == "kept"
     validators = world.ledger.validators
+    options = [it for it in world.live() if not world.has_forked or it.name not in validators]
+    company = story.pick_site(options if is_calm else [])
+    keeps_authority = story.pick("authority", ["new", "kept"]) == "kept"
     keeps_node = company.name in validators and len(validators) in (2, 3)
 
     host = story.host(company)
@@ -41,11 +43,12 @@ def renew(story: Story) -> None:
         company.folder.backup_key = f"../{company.name}-{story.number()}.key"
         flags.append(f"--backup-key={company.folder.backup_key}")
     _renew(story, company, flags)
+    world.ledger.renewals.append(Renewal(company.name, thief.name))
     ended = {Kind.QUERY} if keeps_authority else {Kind.QUERY, Kind.LOGIN_CODE}
     company.folder.valid -= {it.name for it in company.credentials.values() if it.kind in ended}
     if not keeps_authority:
         company.laptops.clear()
-    world.layout += 1
+    world.layout += company.name in validators
     settle(story)
     old_node = story.nodes[company.name]
     story.nodes[company.name] = story.get(company, "/v1/status")["node"]
