@@ -22,6 +22,7 @@ use crate::{
     Error, SeriesSelector, Share,
     private::{
         chunks::OpenedReading,
+        lookup::gateway_of,
         opener::{BatchOpener, SealedRecord},
     },
     query::{Selector, is_sealed, issuers::FollowFilter},
@@ -122,7 +123,7 @@ impl Client {
         let mut filter = FollowFilter::new(selector, pattern, true);
         filter.begin().await?;
         let feed = node.final_feed(filter.single(), filter.selector.account(), first).await?;
-        let opener = self.opener(&filter, options.share.clone()).await?;
+        let opener = self.opener(&mut filter, options.share.clone()).await?;
         Ok(Follower {
             client: self.clone(),
             feed,
@@ -140,12 +141,16 @@ impl Client {
     /// Opens the sealed batches of the streams that `filter` selects.
     pub(super) async fn opener(
         &self,
-        filter: &FollowFilter,
+        filter: &mut FollowFilter,
         share: Option<Share>,
     ) -> Result<BatchOpener, Error> {
         let mut opener = BatchOpener::new(&self.node, self.settings.key.clone(), share, self.notes);
         opener.registry = self.registry_path();
-        opener.signer = filter.selector.signer().map(str::to_owned);
+        let selector = &filter.selector;
+        let owner = selector.issuer.as_ref().and_then(|issuer| issuer.owner.as_deref());
+        let gateway = gateway_of(&self.node, &opener.registry, owner, &selector.name).await?;
+        opener.signer = gateway.as_deref().or(selector.signer()).map(str::to_owned);
+        filter.gateway = gateway;
         if let Some(stream) = filter.single() {
             opener.require_access(&stream).await?;
         }
@@ -186,9 +191,10 @@ impl Follower {
     }
 
     async fn admits(&mut self, readings: &FinalReadings) -> bool {
-        let FinalReadings { stream, issuer, committed, .. } = readings;
+        let FinalReadings { stream, issuer, committed, decoded, .. } = readings;
+        let is_batch = decoded.iter().all(is_sealed) && self.filter.admits_batch(stream, issuer);
         self.filter.selector.covers(stream)
-            && self.filter.admit(stream, issuer, *committed, self.client.notes).await
+            && (is_batch || self.filter.admit(stream, issuer, *committed, self.client.notes).await)
     }
 
     /// Queues the admitted readings, or in place of a sealed batch those of its chunk.

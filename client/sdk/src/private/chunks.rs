@@ -45,7 +45,7 @@ pub struct ChunkReader {
     pub(super) selection: Option<Demand>,
     has_noted_selection: bool,
     gateway: Arc<RemoteGateway>,
-    device: Address,
+    pub(crate) device: Address,
     query: ChunkQuery,
     client: AccessClient,
     /// An event that has arrived, and is not handled yet.

@@ -4,14 +4,14 @@
 
 use std::path::Path;
 
-use weft_client::host::{FixedPeer, content::foreign};
+use weft_client::host::{FixedPeer, NodeClient, content::foreign};
 use weft_core::{address::Address, tx::StreamName};
 use weft_registry::{DeviceName, parse_address};
 
 use super::share::SavedShare;
 use crate::{
     Error, ErrorKind, Notes, Settings,
-    devices::registry::RegistryAccess,
+    devices::{names::is_url, registry::RegistryAccess},
     site::{
         SiteClient,
         api::{ListedPartner, ListedShare, SiteStatus},
@@ -33,7 +33,48 @@ pub(super) async fn own(
     name: &DeviceName,
     signer: Option<&str>,
 ) -> Result<Option<OwnDevice>, Error> {
-    match ask_for_own(url, name, signer).await {
+    unless_unknown(url, ask_for_own(url, name, signer).await)
+}
+
+/// The account that issues the batches of the private stream `OWNER/stream`, if the gateway or the
+/// site at `url` knows it. The published signer of the name can be a sensor instead.
+pub(crate) async fn gateway_of(
+    node: &NodeClient,
+    url: &Path,
+    owner: Option<&str>,
+    stream: &str,
+) -> Result<Option<String>, Error> {
+    let Some(owner) = owner.filter(|_| is_url(url)) else { return Ok(None) };
+    unless_unknown(url, Box::pin(ask_for_gateway(node, url, owner, stream)).await)
+}
+
+async fn ask_for_gateway(
+    node: &NodeClient,
+    url: &Path,
+    owner: &str,
+    stream: &str,
+) -> Result<Option<String>, Error> {
+    if let Some(site) = site_at(url) {
+        let mut cards = site.members().await?.into_iter().filter_map(|member| member.card);
+        if let Some(card) = cards.find(|card| card.owner == owner) {
+            return Ok(Some(card.gateway));
+        }
+    }
+    let first = stream.split('/').next().unwrap_or_default();
+    let Ok(name) = first.parse::<DeviceName>() else { return Ok(None) };
+    let registry = open_registry(url)?;
+    let claim = registry.record(&name).await?.and_then(|record| record.claim);
+    let Some(claim) = claim else { return Ok(None) };
+    let kind = node.kind().await?;
+    if node.device(&claim.address).await?.owner.text(kind) != owner {
+        return Ok(None);
+    }
+    Ok(registry.account().await?.map(|account| account.text(kind)))
+}
+
+/// Turns a failed lookup into `None`, unless a site has not answered.
+fn unless_unknown<T>(url: &Path, found: Result<Option<T>, Error>) -> Result<Option<T>, Error> {
+    match found {
         // After a lost answer of a site, a shared or bought device could take the name.
         Err(error) if error.kind() == ErrorKind::Unreachable && site_at(url).is_some() => {
             Err(error)

@@ -117,11 +117,16 @@ impl PrivateAccess {
         let search = AccessSearch { node, registry: &self.registry, key, share, notes };
         match &self.place {
             Some(place) => search.open(stream, place.clone().into(), true).await,
-            None => search.find_signed_by(stream, signer).await,
+            None => {
+                let owner = self.owner.as_deref();
+                let gateway = lookup::gateway_of(node, &self.registry, owner, stream.as_str());
+                let gateway = gateway.await?;
+                search.find_signed_by(stream, gateway.as_deref().or(signer)).await
+            }
         }
     }
 
-    /// Whether `stream` can be a private stream that the user may read. Sends no request.
+    /// Whether `stream` can be a private stream that the user may read. Opens no session.
     pub(crate) async fn may_open(
         &self,
         node: &NodeClient,
@@ -132,8 +137,11 @@ impl PrivateAccess {
         let share = self.share.as_ref();
         let notes = Notes::NONE;
         let search = AccessSearch { node, registry: &self.registry, key, share, notes };
+        let owner = self.owner.as_deref();
+        let gateway = lookup::gateway_of(node, &self.registry, owner, stream.as_str()).await;
+        let Ok(gateway) = gateway else { return true };
         self.place.is_some()
-            || search.knows(stream, signer).await
+            || search.knows(stream, gateway.as_deref().or(signer)).await
             || !BoughtFile::find(&self.market, stream.as_str()).is_empty()
     }
 
@@ -232,7 +240,7 @@ impl PrivateAccess {
         self.find(node, stream, query.issuer.as_deref(), notes).await
     }
 
-    /// `None` if the gateway has no such stream, or is not the issuer that `query` selects.
+    /// `None` if the gateway has no such stream, or if `query` selects another issuer and owner.
     async fn open(
         &self,
         access: &StreamAccess,
@@ -251,7 +259,8 @@ impl PrivateAccess {
             reader.selection = accepted.of_device(&access.device.id.text(kind)).await?;
         }
         let is_other = query.issuer.as_ref().is_some_and(|it| *it != reader.issuer().text(kind));
-        Ok((self.share.is_some() || !is_other).then_some(reader))
+        let is_named = self.owner.as_ref().is_some_and(|it| *it == access.device.owner.text(kind));
+        Ok((self.share.is_some() || is_named || !is_other).then_some(reader))
     }
 
     /// All readings of `query`; `None` if the node must answer the query.
@@ -279,6 +288,7 @@ impl PrivateAccess {
                 return Ok(None);
             };
             let mut locator = self.locator(node, stream, reader.issuer().text(kind)).await?;
+            locator.sorted.device = Some(reader.device);
             if query.last.is_none() {
                 self.receive_range(&mut reader, query, filter, &mut locator).await?;
                 return Ok(Some(locator.sorted));

@@ -3,6 +3,7 @@
 use std::{env, io};
 
 use weft_client::host::{FinalReading, TimePage};
+use weft_core::address::Address;
 
 use crate::{
     Error,
@@ -13,13 +14,15 @@ use crate::{
 pub(crate) struct SortedReadings {
     /// The account that signs the stream.
     pub(crate) issuer: String,
+    /// `None` for bought readings.
+    pub(crate) device: Option<Address>,
     sorter: Sorter<u64, FinalReading>,
     count: usize,
 }
 
 impl SortedReadings {
     pub(crate) fn new(issuer: String) -> Self {
-        Self { issuer, sorter: Sorter::new(env::temp_dir()), count: 0 }
+        Self { issuer, device: None, sorter: Sorter::new(env::temp_dir()), count: 0 }
     }
 
     pub(crate) fn push(&mut self, reading: FinalReading) -> Result<(), Error> {

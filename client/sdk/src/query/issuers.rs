@@ -20,6 +20,8 @@ const INDEX_DAMAGED: &str = "index";
 /// Selects the streams and the issuers of a follower, and of `weft tail`.
 pub(crate) struct FollowFilter {
     pub(crate) selector: Selector,
+    /// The gateway of the named device, which need not be its published signer.
+    pub(crate) gateway: Option<String>,
     pattern: Option<StreamFilter>,
     /// Whether the readings of further issuers are omitted.
     hides_others: bool,
@@ -34,7 +36,7 @@ impl FollowFilter {
         hides_others: bool,
     ) -> Self {
         let signers = SignerCache::default();
-        Self { selector, pattern, hides_others, signers, reported: BTreeSet::new() }
+        Self { selector, gateway: None, pattern, hides_others, signers, reported: BTreeSet::new() }
     }
 
     /// The name of the stream, unless it is a pattern.
@@ -56,6 +58,15 @@ impl FollowFilter {
         Ok(())
     }
 
+    /// Whether a sealed batch has private readings of the named device.
+    pub(crate) fn admits_batch(&self, stream: &str, issuer: &str) -> bool {
+        self.gateway.as_deref() == Some(issuer) && self.matches(stream)
+    }
+
+    fn matches(&self, stream: &str) -> bool {
+        self.pattern.as_ref().is_none_or(|it| it.matches(stream) && self.selector.covers(stream))
+    }
+
     /// Whether to show a reading of the ledger time `committed`. Can ask the node.
     pub(crate) async fn admit(
         &mut self,
@@ -64,9 +75,7 @@ impl FollowFilter {
         committed: u64,
         notes: Notes,
     ) -> bool {
-        if let Some(pattern) = &self.pattern
-            && !(pattern.matches(stream) && self.selector.covers(stream))
-        {
+        if !self.matches(stream) {
             return false;
         }
         if !self.selector.needs_resolution() {
@@ -155,6 +164,8 @@ mod tests {
         let mut filter = FollowFilter::new(selector, None, true);
         assert!(!filter.admit("s", "b", 0, Notes::NONE).await);
         assert!(filter.admit("s", "a", 0, Notes::NONE).await);
+        filter.gateway = Some("b".to_owned());
+        assert!(filter.admits_batch("s", "b") && !filter.admits_batch("s", "c"));
         filter.hides_others = false;
         assert!(filter.admit("s", "b", 0, Notes::NONE).await);
     }

@@ -5,19 +5,44 @@
 //!
 //! Invariant: a query returns both parts, or a note names the omitted one. The registry of the
 //! owner notes each change. Other readers search the ledger for a public reading.
+//!
+//! The gateway issues the private readings, also if the published signer is a sensor.
 
+use std::{collections::BTreeSet, future::ready, sync::Arc};
+
+use futures_util::future::BoxFuture;
 use weft_client::host::{FinalReading, NameScope, SeriesFilter, TimePage, TimeQuery};
-use weft_core::time::{Span, Time};
+use weft_core::{
+    address::Address,
+    time::{Span, Time},
+};
 use weft_registry::DeviceName;
 
-use super::{PAGE_READINGS, Query, is_sealed, public_part::PublicPart};
+use super::{
+    PAGE_READINGS, Query, is_sealed,
+    public_part::{PageFilter, PublicPart},
+    retry,
+};
 use crate::{
-    Error, ErrorKind, Notes, Settings, devices::registry::RegistryAccess,
+    Error, ErrorKind, Notes, Settings, argument::ISSUER, devices::registry::RegistryAccess,
     market::bought_file::BoughtFile, private::sorted::SortedReadings,
 };
 
 /// The newest readings of one query that has both parts. A query with more fails.
 const READINGS_MAX: usize = 500_000;
+
+/// The sequences of the private messages of a sensor. Their copies on the ledger do not count.
+struct PrivateSequences(BTreeSet<u64>);
+
+impl PageFilter for PrivateSequences {
+    fn apply(
+        &self,
+        mut page: Vec<FinalReading>,
+    ) -> BoxFuture<'_, Result<Vec<FinalReading>, Error>> {
+        page.retain(|reading| !self.0.contains(&reading.sequence));
+        Box::pin(ready(Ok(page)))
+    }
+}
 
 impl Query {
     /// All readings of a private or bought stream, with those from a time in which its device was
@@ -31,7 +56,10 @@ impl Query {
         let opening = private.readings(&selector.node, stream, selection, filter, notes);
         let mut opened = match opening.await {
             Ok(Some(opened)) => opened,
-            Ok(None) => return Ok(None),
+            Ok(None) => {
+                self.note_bought(notes);
+                return Ok(None);
+            }
             Err(error) => {
                 if error.kind() != ErrorKind::Unreachable || self.has_changed().await != Some(true)
                 {
@@ -50,42 +78,154 @@ impl Query {
         // No earlier reading can displace those of a full page of the newest ones.
         let is_full = selection.last.is_some_and(|last| opened.count() >= last as usize);
         let since = if is_full { opened.oldest().map(Time::from_millis) } else { selection.since };
-        if !self.has_public_part(has_changed, &issuer, since).await {
-            return Ok(Some(opened));
+        let mut parts = Vec::new();
+        if self.has_public_part(has_changed, &issuer, since).await {
+            parts.push(self.public_part(&issuer, filter, notes));
         }
-        if private.requires_proofs {
+        if let Some(device) = opened.device {
+            parts.extend(Box::pin(self.sensor_part(device, &issuer, filter, notes)).await?);
+        }
+        if private.requires_proofs && !parts.is_empty() {
             notes.note(&format!(
                 "note: omitted the readings of {stream} from the time in which its device was \
                  public; prove them with --sealed"
             ));
             return Ok(Some(opened));
         }
-        let public = self.public_part(&issuer, filter, notes);
-        if selection.last.is_some() {
-            let private = opened.next_page(usize::MAX)?.readings;
-            let newest = public.newest_with(&private, |it| &it.decoded, READINGS_MAX).await;
-            let newest = self.unless_refused(newest, notes)?.unwrap_or(private);
-            newest.into_iter().try_for_each(|reading| opened.push(reading))?;
-        } else {
-            self.visit_public(public, notes, |reading| opened.push(reading)).await?;
+        for public in parts {
+            if selection.last.is_some() {
+                let private = opened.next_page(usize::MAX)?.readings;
+                let newest = public.newest_with(&private, |it| &it.decoded, READINGS_MAX).await;
+                let newest = self.unless_refused(newest, notes)?.unwrap_or(private);
+                newest.into_iter().try_for_each(|reading| opened.push(reading))?;
+            } else {
+                self.visit_public(public, notes, |reading| opened.push(reading)).await?;
+            }
         }
         Ok(Some(opened))
     }
 
-    /// Passes each public reading in the range to `visit`, if the private stream that `issuer`
-    /// signs has any.
-    pub(super) async fn visit_public_part(
+    /// Passes each public reading in the range to `visit`, if the private stream of `device`,
+    /// which `issuer` signs, has any.
+    pub(super) async fn visit_public_parts(
         &self,
+        device: Address,
         issuer: &str,
         notes: Notes,
-        visit: impl FnMut(FinalReading) -> Result<(), Error>,
+        mut visit: impl FnMut(FinalReading) -> Result<(), Error>,
     ) -> Result<(), Error> {
+        let all = SeriesFilter::default();
+        let mut parts = Vec::new();
         if self.has_public_part(self.has_changed().await, issuer, self.selection.since).await {
-            let mut public = self.public_part(issuer, &SeriesFilter::default(), notes);
+            parts.push(self.public_part(issuer, &all, notes));
+        }
+        parts.extend(Box::pin(self.sensor_part(device, issuer, &all, notes)).await?);
+        for mut public in parts {
             public.query.last = None;
-            self.visit_public(public, notes, visit).await?;
+            self.visit_public(public, notes, &mut visit).await?;
         }
         Ok(())
+    }
+
+    /// The public readings of the published signer of `device`, unless that is its `gateway`.
+    async fn sensor_part(
+        &self,
+        device: Address,
+        gateway: &str,
+        filter: &SeriesFilter,
+        notes: Notes,
+    ) -> Result<Option<PublicPart>, Error> {
+        let Self { private, selector, stream, selection, .. } = self;
+        if !selector.needs_resolution() {
+            return Ok(None);
+        }
+        let node = &selector.node;
+        let kind = node.kind().await?;
+        let address = device.text(kind);
+        let published = match retry(true, notes, || node.name_of(&address)).await {
+            // A reader with a Grant needs no token for the node.
+            Err(error) if error.kind() != ErrorKind::Unreachable => None,
+            published => published?,
+        };
+        let Some(sensor) = published.map(|name| name.signer) else { return Ok(None) };
+        let issuer = sensor.text(kind);
+        if issuer == gateway || !self.has_public_part(None, &issuer, selection.since).await {
+            return Ok(None);
+        }
+        // The two copies of an undated reading have different times, so all chunks count.
+        let whole = TimeQuery { issuer: selection.issuer.clone(), ..TimeQuery::default() };
+        let mut sequences = BTreeSet::new();
+        if let Some(mut chunks) = private.chunks(node, stream, &whole, Notes::NONE).await? {
+            while let Some((_, readings)) = chunks.next().await? {
+                let copies = readings.iter().filter_map(|reading| reading.copy);
+                sequences.extend(copies.filter(|it| it.issuer == sensor).map(|it| it.sequence));
+            }
+        }
+        let mut part = self.public_part(&issuer, filter, notes);
+        part.without_disclosed = Some(Arc::new(PrivateSequences(sequences)));
+        Ok(Some(part))
+    }
+
+    /// Refuses a range proof of the signer that `page` selects, if the range has private readings
+    /// from a time in which the gateway was not the published signer.
+    pub(super) async fn refuse_omitted_gateway(&self, page: &TimePage) -> Result<(), Error> {
+        let Self { private, selector, stream, selection, .. } = self;
+        let (Some(resolution), Some(signer)) = (&page.resolution, &page.issuer) else {
+            return Ok(());
+        };
+        let since = selection.since.unwrap_or_default().as_millis();
+        let until = selection.until.map_or(u64::MAX, Time::as_millis);
+        let mut omitted = BTreeSet::new();
+        for one in &page.issuers {
+            let named = resolution.signers.iter().find(|it| it.issuer == one.issuer);
+            let counts = named.is_some_and(|it| it.until.is_none_or(|end| one.last_time <= end));
+            let is_seller = resolution.owner.as_ref() == Some(&one.issuer);
+            if !counts && !is_seller && since <= one.last_time && one.first_time < until {
+                omitted.insert(one.issuer.as_str());
+            }
+        }
+        if omitted.is_empty() {
+            return Ok(());
+        }
+        // A session leaves an access receipt, and a signer with batches is the gateway itself.
+        let node = &selector.node;
+        let issuer = Some(signer.clone());
+        let newest = TimeQuery { last: Some(1), issuer, ..TimeQuery::default() };
+        let newest = node.readings_by_time(stream.as_str(), &newest).await?;
+        if newest.readings.iter().any(|reading| is_sealed(&reading.decoded)) {
+            return Ok(());
+        }
+        let chunks = match private.chunks(node, stream, selection, Notes::NONE).await {
+            Err(error) if error.kind() != ErrorKind::Unreachable => None,
+            chunks => chunks?,
+        };
+        let Some(chunks) = chunks else { return Ok(()) };
+        let kind = node.kind().await?;
+        let gateway = chunks.issuer().text(kind);
+        if !omitted.contains(gateway.as_str()) {
+            return Ok(());
+        }
+        Err(Error::usage(format!(
+            "the gateway {gateway} issues the private readings of {stream}, but the published \
+             signer is {signer}; a range proof has the readings of one account"
+        ))
+        .next(format!("write {stream}, and select the account with {ISSUER:#}")))
+    }
+
+    /// Gives a note if the public readings of a named device take the place of bought ones.
+    fn note_bought(&self, notes: Notes) {
+        let Self { private, stream, selection, .. } = self;
+        if let Some(owner) = &private.owner
+            && !private.sealed
+            && selection.after.is_none()
+            && BoughtFile::find(&private.market, stream.as_str())
+                .iter()
+                .any(|it| it.source == *owner)
+        {
+            notes.note(&format!(
+                "note: omitted the bought readings; select them as {stream} with {ISSUER} {owner}"
+            ));
+        }
     }
 
     /// Adds the name of the stream to `error`, if the user wrote the shown name of its device.

@@ -216,6 +216,7 @@ impl Query {
             Box::pin(self.refuse_namesake(&page)).await?;
             self.check_issuers(&page, notes)?;
         }
+        Box::pin(self.refuse_omitted_gateway(&page)).await?;
         let signers = page.resolution.iter().flat_map(|resolution| &resolution.signers);
         let has_posted = |issuer: &&String| page.issuers.iter().any(|one| one.issuer == **issuer);
         let others = signers.map(|it| &it.issuer).filter(|it| Some(*it) != page.issuer.as_ref());

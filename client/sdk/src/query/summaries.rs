@@ -174,7 +174,7 @@ impl Summaries {
         }
         let issuer = chunks.issuer().text(selector.node.kind().await?);
         let add = |reading: FinalReading| running.add(&reading.decoded).map_err(Error::usage);
-        Box::pin(query.visit_public_part(&issuer, self.notes, add)).await?;
+        Box::pin(query.visit_public_parts(chunks.device, &issuer, self.notes, add)).await?;
         self.add_page(running.finish()).map(|()| true)
     }
 

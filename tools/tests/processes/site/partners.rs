@@ -36,9 +36,25 @@ fn one_ticket_adds_a_partner_who_reads_only_the_shared_sensor() {
     assert!(has_text(&acme.folder(), SECRET));
     assert!(!has_text(carrier.home.path(), SECRET));
     check_equal_names(&acme, &freezer, &carrier);
+    check_published_sensor(&acme, &freezer, &carrier);
     // The site checks each share that a partner follows every 2 s, which would add to the count.
     carrier.kill();
     check_requests_of_a_share(&acme);
+}
+
+/// The gateway issues the private readings, also while a sensor is the published signer.
+fn check_published_sensor(acme: &TestSite, freezer: &Sensor, carrier: &TestSite) {
+    acme.run("key new board.key").ok();
+    let board = acme.run("address --key board.key").ok();
+    acme.run(&format!("device name freezer --signed-by {board}")).ok();
+    acme.run("post freezer/temp --data 7.25 --key board.key").ok();
+    acme.publish(freezer, "-16.5");
+    acme.flush();
+    for value in ["7.25", "-16.5"] {
+        let shown = carrier.await_output("read acme/freezer/temp", value);
+        assert!(shown.contains("-18.5"), "{shown}");
+    }
+    acme.run("device name freezer").ok();
 }
 
 /// The count includes the proof of a waiting reading. The polls of the site can add to it, so the

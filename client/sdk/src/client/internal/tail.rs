@@ -86,7 +86,7 @@ impl Internal<'_> {
         let stream = selected.single();
         let mut opener = None;
         if !options.is_sealed {
-            opener = Some(self.client.opener(&selected, options.share.clone()).await?);
+            opener = Some(self.client.opener(&mut selected, options.share.clone()).await?);
         }
         let issuer = selected.selector.account();
         let filter = EventFilter { stream, issuer, after: options.after, ..EventFilter::default() };
@@ -106,8 +106,9 @@ impl Internal<'_> {
                         continue;
                     }
                     let name = &reading.content.stream;
+                    let is_batch = is_sealed && selected.admits_batch(name, &reading.issuer);
                     // A reading may lack its commit, so only the present signer counts.
-                    if !selected.admit(name, &reading.issuer, u64::MAX, notes).await {
+                    if !is_batch && !selected.admit(name, &reading.issuer, u64::MAX, notes).await {
                         continue;
                     }
                     for (reading, copy) in unseal(*reading, opener.as_mut()).await? {
