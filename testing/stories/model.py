@@ -392,6 +392,8 @@ class Company:
     has_other_history: bool = False
     # The public streams with a reading that states a time hours after its commit.
     redated: set[str] = field(default_factory=set)
+    # The devices with a disclosed message that partners would count twice.
+    unshareable: set[str] = field(default_factory=set)
 
     def is_valid(self, credential: Credential, now: int) -> bool:
         """Whether a credential must work."""

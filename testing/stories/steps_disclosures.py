@@ -84,7 +84,12 @@ def disclose(story: Story) -> None:
     topic = "cold" if is_watched else "disclosed"
     is_ledger_first = story.pick("first", ["site", "ledger"]) == "ledger"
     is_ahead = story.pick("signature", ["kept", "kept", "lost"]) == "lost"
-    is_published = story.pick("signer", ["unnamed", "published"]) == "published"
+    # A partner cannot know the sequence of a message that has lost its signature.
+    is_shared = any(device.name in it.received for it in story.world.companies.values())
+    signers = ["unnamed"] if is_ahead and is_shared else ["unnamed", "published"]
+    is_published = story.pick("signer", signers) == "published"
+    if is_ahead and is_published:
+        company.unshareable.add(device.name)
     build_firmware()
     host = story.host(company)
     board = Board(story, company, device, topic)
@@ -131,7 +136,7 @@ def _signer(board: Board, *, is_published: bool) -> Iterator[None]:
     host.weft("device", "name", board.device.name, "--signed-by", sensor).ok()
     board.story.lab.idle(NAMES_S)
     yield
-    # The gateway signs the proofs of private readings, so partners need it as the signer.
+    # A proof or a report of private readings by name needs the gateway as the signer.
     host.weft("device", "name", board.device.name).ok()
     board.story.lab.idle(NAMES_S)
 
