@@ -33,8 +33,7 @@ def copied(story: Story, owner: Company, reader: Company, stream: str) -> list[R
     """Returns the readings that the site of `reader` has of a stream of `owner`."""
     world = story.world
     stored = owner.folder.of_stream(stream)
-    unproved = owner.folder.unproved
-    private = [it.optional() if it.value in unproved else it for it in stored if not it.is_public]
+    private = [it for it in stored if not it.is_public]
     readings = []
     is_shared = False
     for share in world.ledger.shares:

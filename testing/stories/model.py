@@ -172,8 +172,6 @@ class Folder:
     erasures: list[tuple[str, int, int]] = field(default_factory=list)
     # Streams in which an erasure or a restore may have cost other readings their proof.
     damaged: set[str] = field(default_factory=set)
-    # The values whose proof an undone key of the gateway may have signed.
-    unproved: set[float] = field(default_factory=set)
     # The names of the credentials that have not ended.
     valid: set[str] = field(default_factory=set)
     sales: dict[str, Right] = field(default_factory=dict)
@@ -422,14 +420,9 @@ class Company:
         return replace(right, generation=generation) if is_present else None
 
     def lose_proofs(self, published: set[float]) -> None:
-        """Notes that the ledger refuses all that the gateway has signed with an undone key."""
+        """Notes that the chunks since an undone renewal name bodies that the ledger lacks."""
         folder = self.folder
-        later = {it for it in folder.readings if it.value not in published}
-        folder.damaged |= {it.stream for it in later}
-        folder.unproved |= {it.value for it in later}
-        folder.readings = [
-            it.optional() if it in later and it.is_public else it for it in folder.readings
-        ]
+        folder.damaged |= {it.stream for it in folder.readings if it.value not in published}
 
     def succeed(self, device: Device, *, inherits: bool) -> None:
         """Adds a device. Earlier sales and reader tokens cover it only at the owner's request."""

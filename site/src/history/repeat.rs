@@ -1,9 +1,9 @@
 //! Repeat: lists the bodies that the other history lacks, and brings devices, shares and readings
 //! onto it.
 //!
-//! Readings are posted as they are. A change has expired, so it is signed again under its first
-//! sequence, to which the consent of a device is bound: the device keeps its address, and with it
-//! its private readings.
+//! Readings are posted as they are, or signed again if the gateway's key of that time is not in
+//! force. A change has expired, so it is signed again under its first sequence, to which the
+//! consent of a device is bound: the device keeps its address, and with it its private readings.
 //!
 //! Invariants: no payment of the owner is repeated. Each abandoned sequence of the owner is used
 //! up, so nobody can post its body later. The ledger uses a sequence once, so a kill repeats
@@ -18,11 +18,13 @@ use weft_core::{
     address::{Address, NetworkKind},
     codec::Decode as _,
     digest::BodyId,
+    keys::Sign as _,
     tx::{
         Body, ChannelClaim, ChannelClose, DeviceOperation, GrantIssuance, GrantUpdate, Payload,
-        Transaction,
+        Seal, SealedBody, Transaction,
     },
 };
+use weft_keys::Key;
 use weft_registry::parse_address;
 use weft_sdk::{
     ChangeResult, Error, ErrorKind,
@@ -34,7 +36,12 @@ use super::{
     LIST_FORMAT, List, Rejoin,
     abandoned::{AbandonedBody, AbandonedLedger, BodyRole},
 };
-use crate::{alarms, api::shares::end_grants, renewal::return_to_keys_in_force, site::Site};
+use crate::{
+    alarms,
+    api::shares::end_grants,
+    renewal::{has_replaced, return_to_keys_in_force},
+    site::Site,
+};
 
 /// The way in which the effect of a change returns.
 enum Plan {
@@ -48,6 +55,8 @@ enum Plan {
 /// Readings that the node has, and that are not final yet.
 struct Reposts {
     poster: Poster,
+    /// The key of the gateway.
+    key: Arc<Key>,
     open: Vec<BodyId>,
     refused: u64,
 }
@@ -107,14 +116,14 @@ async fn repeat(site: &Site, ledger: &AbandonedLedger, mut list: List) -> Result
     let lost = list.transactions.iter_mut().filter(|it| it.state == AbandonedState::Lost);
     let mut lost = BTreeMap::from_iter(lost.map(|it| (it.body.clone(), it)));
     let key = Arc::new(weft_keys::open(&site.plan.gateway_key)?);
-    let poster = Poster::open(site.node_client().clone(), key, Attach::Here).await?;
-    let mut reposts = Reposts { poster, open: Vec::new(), refused: 0 };
+    let poster = Poster::open(site.node_client().clone(), key.clone(), Attach::Here).await?;
+    let mut reposts = Reposts { poster, key, open: Vec::new(), refused: 0 };
     let mut next = Some(list.first_commit);
     while let Some(first) = next {
         let page = ledger.page(first).await?;
         for found in &page.bodies {
             if found.role == BodyRole::Readings {
-                reposts.send(found).await?;
+                reposts.send(site, found).await?;
             } else if found.role == BodyRole::Change
                 && let Some(listed) = lost.get_mut(&found.sealed.body.id().to_string())
             {
@@ -267,18 +276,37 @@ async fn is_used(node: &NodeClient, body: &Body, kind: NetworkKind) -> Result<bo
 }
 
 impl Reposts {
-    async fn send(&mut self, found: &AbandonedBody) -> Result<(), Error> {
+    async fn send(&mut self, site: &Site, found: &AbandonedBody) -> Result<(), Error> {
         let body = &found.sealed.body;
         if is_used(self.poster.node(), body, self.poster.kind()).await? {
             return Ok(());
         }
-        match self.poster.send(&found.sealed).await {
+        let signed_again = self.sign_again(site, body)?;
+        match self.poster.send(signed_again.as_ref().unwrap_or(&found.sealed)).await {
             Ok(posted) => self.open.push(posted.body),
             Err(error) if error.declined().is_some() => self.refused += 1,
             Err(error) => return Err(error.into()),
         }
         // The other bodies of an account need its registration.
         if body.sequence.registers() { self.settle().await } else { Ok(()) }
+    }
+
+    /// Returns `body` under the present key of the gateway, if a replaced key of the site has
+    /// signed it. The ledger would refuse the original, and with it the public readings and the
+    /// names of new private streams, without which no partner copies those streams.
+    fn sign_again(&self, site: &Site, body: &Body) -> Result<Option<SealedBody>, Error> {
+        let present = self.key.public_key().id();
+        if body.issuer != self.poster.issuer()
+            || body.signing_key() == present
+            || !has_replaced(&site.plan.folder, body.signing_key())
+        {
+            return Ok(None);
+        }
+        // The first key of an account has exactly one encoding.
+        let signer = (present != body.issuer.first_key()).then_some(present);
+        let body = Body { signer, ..body.clone() };
+        let seal = Seal::new(&body, &*self.key).map_err(Error::failed)?;
+        Ok(Some(SealedBody { body, seal }))
     }
 
     async fn settle(&mut self) -> Result<(), Error> {

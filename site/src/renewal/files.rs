@@ -60,6 +60,11 @@ pub(super) fn replaced_key(folder: &Folder, key: impl Display) -> PathBuf {
     folder.path().join("replaced").join(format!("{key}.key"))
 }
 
+/// Whether `key` was a key of the site before a renewal, or before the undoing of one.
+pub(crate) fn has_replaced(folder: &Folder, key: KeyId) -> bool {
+    replaced_key(folder, key).exists()
+}
+
 /// A file is missing if its key was never replaced.
 pub(crate) fn earlier_keys(folder: &Folder) -> Result<Vec<EarlierKeys>, Error> {
     let files = |[owner, gateway]: &[String; 2]| EarlierKeys {

@@ -1,6 +1,7 @@
 # A rolled-back founder continues the ledger of its partner. Once it abandons that partner, the
 # partner reports the second history, and rejoins with its readings but without its payment,
-# and with the keys from before its renewal.
+# and with the keys from before its renewal. The copy also gets a stream whose only batch the
+# undone key has signed.
 invite site=acme company=bolt
 copy_folder site=acme signal=TERM
 pay site=bolt id=invoice-1 to=acme by=bolt
@@ -18,4 +19,4 @@ pay site=acme id=invoice-1 to=visitor by=acme
 start site=bolt
 rejoin site=bolt
 pay_again site=bolt id=invoice-2 by=bolt
-send site=bolt device=truck stream=air degrees=-18 form=http
+send site=bolt device=truck stream=wall degrees=-18 form=http

@@ -139,6 +139,7 @@ fn a_rejoin_that_undoes_a_renewal_returns_to_the_earlier_keys() {
     let mut lost = TestSite::start(&format!("--name acme {QUICK}"));
     let mut carrier = lost.add_partner("carrier", QUICK);
     let truck = carrier.add_sensor("truck");
+    let van = carrier.add_sensor("van");
     lost.kill();
     let backup = back_up(&lost);
     lost.up("");
@@ -146,6 +147,8 @@ fn a_rejoin_that_undoes_a_renewal_returns_to_the_earlier_keys() {
     let owner_key = carrier.folder().join("owner.key");
     let first_key = std::fs::read(&owner_key).unwrap();
     carrier.run("renew first.backup --yes").ok();
+    carrier.publish(&van, "2");
+    carrier.flush();
     carrier.kill();
     lost.kill();
 
@@ -161,6 +164,8 @@ fn a_rejoin_that_undoes_a_renewal_returns_to_the_earlier_keys() {
     assert!(std::fs::read(&owner_key).unwrap() == first_key, "the undone key is still installed");
     let rejoined = carrier.value("status")["site"]["rejoined"].to_string();
     assert!(rejoined.contains("run `weft renew BACKUP`"), "{rejoined}");
+    // The undone key has signed the only batch of this stream.
+    assert_eq!(carrier.value("proof van/temp --out van.range")["count"], 1);
 
     carrier.run("renew second.backup --yes").ok();
     assert!(std::fs::read(&owner_key).unwrap() != first_key, "the second renewal has no effect");
