@@ -4,6 +4,8 @@
 
 use std::io;
 
+use futures_util::FutureExt as _;
+
 use crate::failure::Failure;
 
 /// Waits for a shutdown signal. Signals count from the first poll on.
@@ -37,6 +39,19 @@ pub async fn shutdown_signal() -> Result<(), Failure> {
         _ = shutdown.recv() => {}
     }
     Ok(())
+}
+
+/// As [`shutdown_signal`], but signals count from this call on. A command calls it before it says
+/// that it is ready, because a script may stop it at once.
+pub(crate) fn listen_for_shutdown() -> impl Future<Output = Result<(), Failure>> {
+    let mut signal = Box::pin(shutdown_signal());
+    let early = signal.as_mut().now_or_never();
+    async move {
+        match early {
+            Some(result) => result,
+            None => signal.await,
+        }
+    }
 }
 
 fn no_signals(error: io::Error) -> Failure {

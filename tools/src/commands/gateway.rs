@@ -37,7 +37,7 @@ use crate::{
         gateway::{FileArgs, open, ready},
         logs,
     },
-    signals::shutdown_signal,
+    signals::listen_for_shutdown,
 };
 
 /// Last paragraph of `weft gateway --help`: how devices connect.
@@ -98,9 +98,9 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         return choose_account(account, &config, &settings, output).await;
     }
     let fleet = fleet_endpoint(&config, &settings, output).await?;
-    let mut ended = pin!(shutdown_signal());
     let is_stopping = Arc::new(AtomicBool::new(false));
     let gateway = open(config, Host::default(), is_stopping.clone(), output).await?;
+    let mut ended = pin!(listen_for_shutdown());
     program::warn_if_unoptimised(output);
     let printed = show_ready(gateway.addresses(), fleet, &settings, output).await;
     let asked = match &printed {

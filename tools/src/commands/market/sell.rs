@@ -69,7 +69,7 @@ use crate::{
         telemetry::Gauges,
     },
     output::Output,
-    signals::shutdown_signal,
+    signals::listen_for_shutdown,
     target::open_client,
 };
 
@@ -272,6 +272,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     if !sale.is_private() && !names_input {
         output.note("reading standard input; --from-stream NAME sells a private stream");
     }
+    let asked = listen_for_shutdown();
     show_offer(&sale, rows, client.node(), output).await?;
     let publishing = async {
         if !sale.is_private() {
@@ -294,7 +295,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let served = tokio::select! {
         biased;
         served = serving => served.map_err(Failure::from),
-        asked = shutdown_signal() => asked,
+        asked = asked => asked,
         failed = publishing => failed,
     };
     if args.once {
@@ -615,7 +616,7 @@ async fn sell_pattern(
 impl Sales<'_> {
     /// Returns at a signal. Fails if none of `names` starts.
     async fn serve(&mut self, names: BTreeSet<String>) -> Result<(), Failure> {
-        let mut asked = pin!(shutdown_signal());
+        let mut asked = pin!(listen_for_shutdown());
         let mut searches = interval(SEARCH_INTERVAL);
         searches.set_missed_tick_behavior(MissedTickBehavior::Delay);
         searches.reset();

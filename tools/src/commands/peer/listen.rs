@@ -38,7 +38,7 @@ use crate::{
         frames::{Reply, ReplyKind, RequestId},
         uri,
     },
-    signals::shutdown_signal,
+    signals::listen_for_shutdown,
 };
 
 /// Maximum number of connections that are served at once. Further ones wait in a short queue of
@@ -105,13 +105,13 @@ pub(super) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let _announcement = args.mdns.then(|| Daemon::announce(&account, socket)).transpose()?;
     let (host, port) = advertiser.place("device", socket, |_| "omit --listen".to_owned());
     let uri = format!("weft:{account}@{host}:{port}");
+    let mut stop = Box::pin(listen_for_shutdown());
     output.show(&json!({ "event": "ready", "uri": uri }), || format!("listening  {uri}"))?;
 
     let programs = Semaphore::new(PROGRAMS_MAX);
     let server = Arc::new(Server { args, local, address, kind, programs, journal, output });
     let mut credentials = file.credentials();
     let mut tasks = JoinSet::new();
-    let mut stop = Box::pin(shutdown_signal());
     loop {
         tokio::select! {
             stopped = &mut stop => return stopped,
