@@ -83,13 +83,18 @@ def disclose(story: Story) -> None:
     is_watched = device.name in company.folder.watches
     topic = "cold" if is_watched else "disclosed"
     is_ledger_first = story.pick("first", ["site", "ledger"]) == "ledger"
-    is_ahead = story.pick("signature", ["kept", "kept", "lost"]) == "lost"
     # A partner cannot know the sequence of a message that has lost its signature.
     is_shared = any(device.name in it.received for it in story.world.companies.values())
-    signers = ["unnamed"] if is_ahead and is_shared else ["unnamed", "published"]
+    must_keep = is_shared and device.name in company.published_sensors
+    signatures = ["kept"] if must_keep else ["kept", "kept", "lost"]
+    is_ahead = story.pick("signature", signatures) == "lost"
+    must_hide = is_shared and (is_ahead or device.name in company.lost_signatures)
+    signers = ["unnamed"] if must_hide else ["unnamed", "published"]
     is_published = story.pick("signer", signers) == "published"
-    if is_ahead and is_published:
-        company.unshareable.add(device.name)
+    if is_ahead:
+        company.lost_signatures.add(device.name)
+    if is_published:
+        company.published_sensors.add(device.name)
     build_firmware()
     host = story.host(company)
     board = Board(story, company, device, topic)
