@@ -139,7 +139,7 @@ impl BatchOpener {
             self.streams.insert(stream.to_owned(), found.ok());
         }
         match self.streams.get_mut(stream) {
-            Some(Some(open)) => open.read(record).await,
+            Some(Some(open)) => open.read(record, self.notes).await,
             _ => Ok(Vec::new()),
         }
     }
@@ -162,7 +162,11 @@ impl BatchOpener {
 impl OpenStream {
     /// Returns nothing for a record of another issuer or of an earlier owner. The session is absent
     /// during each wait, so a cancelled call leaves no half-read chunk.
-    async fn read(&mut self, record: SealedRecord<'_>) -> Result<Vec<OpenedReading>, Error> {
+    async fn read(
+        &mut self,
+        record: SealedRecord<'_>,
+        notes: Notes,
+    ) -> Result<Vec<OpenedReading>, Error> {
         let device = &self.access.device;
         let is_earlier = device.generation > 1 && record.decoded.time < device.since.as_millis();
         let Some(chunk) = record.decoded.sealed_batch().map(|it| it.chunk).filter(|_| !is_earlier)
@@ -181,6 +185,17 @@ impl OpenStream {
         } else {
             session.read(chunk, record.body).await?
         };
+        // A rejoin can sign a batch again, so that its chunk names another body.
+        if let Some((posted, _)) = &session.ahead
+            && record.decoded.sealed_batch().is_some_and(|batch| batch == posted.batch)
+            && !is_foreign(&session)
+        {
+            notes.note(&format!(
+                "note: omitted {} readings of {}, whose batch was signed again; `weft read` \
+                 shows them",
+                posted.batch.count, record.stream
+            ));
+        }
         self.session = Some(session);
         Ok(readings)
     }
