@@ -213,7 +213,8 @@ async fn dispatch(
         Part::Node | Part::Gateway => {
             let gateway = GatewayRoutes(front.gateway.clone());
             let Some(login) = login else {
-                return Ok(devices::record(site, request, |it| gateway.call(it)).await);
+                let passed = Box::pin(devices::pass_on_without_login(site, gateway, request)).await;
+                return Ok(passed.unwrap_or_else(|error| admission::for_part(Part::Gateway, error)));
             };
             let operator = OperatorToken::beside(&site.plan.registry).load_or_create()?;
             replace_token(&mut request, &operator)?;
