@@ -173,7 +173,13 @@ impl Book {
 
     /// Whether a provider can still repeat a credit whose decline a restore has lost.
     pub(super) fn may_lack_declines(&self, now: u64) -> bool {
-        self.declines_lost_at.is_some_and(|time| now.saturating_sub(time) < REPEAT_MS)
+        self.waits_until(now).is_some()
+    }
+
+    /// The end of the time in which each new credit of the hook waits, unless it has passed.
+    pub(super) fn waits_until(&self, now: u64) -> Option<u64> {
+        let end = self.declines_lost_at?.saturating_add(REPEAT_MS);
+        (now < end).then_some(end)
     }
 
     pub(super) const fn is_in_use(&self) -> bool {
@@ -281,6 +287,8 @@ mod tests {
         let mut restored_again = backup;
         restored_again.restore(Some(&stored(&on_new_machine)), DAY_MS);
         for mut book in [on_new_machine, restored_again] {
+            assert_eq!(book.waits_until(DAY_MS), Some(REPEAT_MS));
+            assert_eq!(book.waits_until(REPEAT_MS), None);
             assert!(!book.admit(&entry(1, REPEAT_MS - 1), Sender::Hook, unpaid()).unwrap());
             assert!(book.admit(&entry(2, REPEAT_MS - 1), Sender::Owner, unpaid()).unwrap());
             assert!(!book.admit(&entry(1, REPEAT_MS), Sender::Hook, unpaid()).unwrap());

@@ -154,11 +154,13 @@ impl Entry {
 
 pub(crate) fn status(site: &Site) -> CreditStatus {
     let book = site.credits.0.get();
+    let now = machine_time().as_millis();
     CreditStatus {
         has_hook: site.access.get().hook.is_some(),
         token: None,
         daily_limit: book.daily_limit.to_string(),
-        used: book.used(machine_time().as_millis()).to_string(),
+        used: book.used(now).to_string(),
+        waits_until: book.waits_until(now),
         held: book.held.iter().map(Held::listed).collect(),
     }
 }

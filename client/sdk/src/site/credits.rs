@@ -62,6 +62,10 @@ pub struct CreditStatus {
     pub daily_limit: String,
     /// The part of the limit that the last 24 hours have used.
     pub used: String,
+    /// After a restore: the time until which each new credit of the hook waits for the owner, in ms
+    /// since the Unix epoch.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub waits_until: Option<u64>,
     /// The waiting and the declined credits, the oldest first.
     pub held: Vec<ListedCredit>,
 }

@@ -82,6 +82,13 @@ pub(crate) async fn hook(args: HookArgs, output: Output) -> Result<(), Failure> 
     let status = client.internal().change_hook(args.limit, args.renew).await?;
     let host = url_host(site.hosts.first().map_or("127.0.0.1", String::as_str));
     let url = site.public_url.clone().unwrap_or(format!("https://{host}:{}", site.ports.https));
+    if let Some(end) = status.waits_until {
+        output.note(&format!(
+            "note: the site was restored, so each new top-up waits for you until {}; approve it \
+             with `weft market credits approve ID`",
+            date(end)
+        ));
+    }
     output.show(&status, || {
         let token = status.token.as_deref().unwrap_or("unchanged; --renew replaces it");
         let url = url.trim_end_matches('/');
