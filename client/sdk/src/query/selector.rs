@@ -314,7 +314,9 @@ pub(super) fn ambiguity(stream: &str, page: &TimePage) -> Error {
 pub(super) fn candidates(page: &TimePage) -> String {
     let lines = page.issuers.iter().map(|one| {
         let issuer = labelled(&one.issuer);
-        format!("\n  {issuer}  readings: {}, newest: {}", one.readings, date(one.last_time))
+        // A node counts a sealed batch as one, whatever number of readings it has.
+        let count = one.readings;
+        format!("\n  {issuer}  readings or batches: {count}, newest: {}", date(one.last_time))
     });
     Vec::from_iter(lines).concat()
 }

@@ -63,7 +63,7 @@ fn check_ambiguity(node: &SingleNode) {
     run(node.nodes.dir(), &["key", "new", "third.key"]).ok();
     node.await_final(&node.post(&["hall/*", "--data", "7", "--key", "other.key"])[0]);
     let third = |args: &[&str]| node.run(&[args, &["--key", "third.key"]].concat());
-    third(&["read", "hall/room"]).fails(2, &["hall/room is ambiguous", "readings: 1"]);
+    third(&["read", "hall/room"]).fails(2, &["hall/room is ambiguous", "readings or batches: 1"]);
     assert!(third(&["streams", "hall/r*"]).ok().contains("ambiguous: 2 accounts"));
     let matches = third(&["read", "hall/*"]);
     assert!(matches.err.contains("omitted, because hall/room is ambiguous"), "{matches:?}");
