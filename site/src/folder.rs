@@ -24,6 +24,7 @@ use std::{
     fs::{self, File, TryLockError},
     io,
     path::{Path, PathBuf},
+    process::Command,
 };
 
 use weft_sdk::{Error, site::finder};
@@ -32,6 +33,9 @@ pub(crate) const ALARMS: &str = "alarms.json";
 pub(crate) const SHARED: &str = "shared";
 
 const LOCK_FILE: &str = "site.lock";
+
+/// `User=` of the shipped systemd unit.
+const SERVICE_USER: &str = "weft";
 
 /// Entries that an empty volume or mount point has.
 const FOREIGN_ENTRIES: [&str; 1] = ["lost+found"];
@@ -56,14 +60,25 @@ impl Folder {
         std::path::absolute(path).map(Self).map_err(|error| cannot_use(path, &error))
     }
 
-    /// The folder of the system service. The package creates it, with the user of the service as
-    /// its owner.
+    /// The folder of the system service. Creates a missing one as the package does: empty, and with
+    /// the user of the service as its owner.
     pub fn of_service() -> Result<Self, Error> {
-        let path = Path::new(finder::SERVICE_FOLDER);
-        path.read_dir().map_err(|error| {
-            Error::usage(format!("cannot use {}: {error}", path.display()))
-                .next("install the Debian package of weft, and run this with sudo")
-        })?;
+        Self::provide(Path::new(finder::SERVICE_FOLDER), SERVICE_USER)
+    }
+
+    fn provide(path: &Path, user: &str) -> Result<Self, Error> {
+        let refuse = |error: io::Error| {
+            let next = if path.is_symlink() && !path.exists() {
+                "mount the disk that this link points to, or remove the link"
+            } else {
+                "install the Debian package of weft, and run this with sudo"
+            };
+            Error::usage(format!("cannot use {}: {error}", path.display())).next(next)
+        };
+        if !path.exists() && !path.is_symlink() {
+            create_for(user, path).map_err(refuse)?;
+        }
+        path.read_dir().map_err(refuse)?;
         Self::at(path)
     }
 
@@ -364,7 +379,48 @@ pub(crate) fn read_optional(path: &Path) -> Result<Option<String>, Error> {
     }
 }
 
+/// Uses the programs of the system, because a static program cannot look up a user.
+fn create_for(user: &str, path: &Path) -> io::Result<()> {
+    let group = output_of(Command::new("id").args(["-g", user]))?;
+    let flags = ["-d", "-m", "700", "-o", user, "-g", group.trim()];
+    output_of(Command::new("install").args(flags).arg(path))?;
+    weft_durable::sync_parent(path)
+}
+
+fn output_of(command: &mut Command) -> io::Result<String> {
+    let ran = command.output()?;
+    if !ran.status.success() {
+        return Err(io::Error::other(String::from_utf8_lossy(&ran.stderr).trim().to_owned()));
+    }
+    Ok(String::from_utf8_lossy(&ran.stdout).into_owned())
+}
+
 pub(crate) fn cannot_use(path: &Path, error: &io::Error) -> Error {
     Error::failed(format!("cannot use {}: {error}", path.display()))
         .next("check the free space, and run the site as the user who owns its folder")
+}
+
+#[cfg(test)]
+#[cfg(target_os = "linux")]
+mod tests {
+    use std::os::unix::fs::{MetadataExt as _, symlink};
+
+    use super::*;
+
+    #[test]
+    fn a_missing_folder_of_the_service_is_created_only_for_its_user() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("site");
+        Folder::provide(&path, "no-such-user").unwrap_err();
+        assert!(!path.exists());
+
+        let user = rustix::process::geteuid().as_raw().to_string();
+        let link = dir.path().join("link");
+        symlink(&path, &link).unwrap();
+        Folder::provide(&link, &user).unwrap_err();
+        assert!(!path.exists());
+
+        Folder::provide(&path, &user).unwrap();
+        assert_eq!(fs::metadata(&path).unwrap().mode() & 0o777, 0o700);
+    }
 }
