@@ -49,7 +49,7 @@ if [ -n "$data" ]; then
 fi
 echo 'source <(/usr/bin/weft completions bash)' >"$completions/weft"
 install -D -m 644 "$1/NOTICES.txt" "$root/usr/share/doc/weft/copyright"
-install -m 755 "$here/postinst" "$here/prerm" "$root/DEBIAN"
+install -m 755 "$here/postinst" "$here/prerm" "$here/postrm" "$root/DEBIAN"
 
 version=$(sed -n 's/^version = "\(.*\)"$/\1/p' "$here/../../Cargo.toml")
 cat >"$root/DEBIAN/control" <<END

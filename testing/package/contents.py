@@ -66,6 +66,7 @@ def main(folder: Path) -> None:
     debian.expect("weft-site.service", "ExecStart=/usr/bin/weft up --dir /var/lib/weft-site")
     debian.expect("sysusers.d/weft.conf", 'u weft - "Weft site" /var/lib/weft-site')
     debian.expect("postinst", "/var/lib/weft-site", "try-restart weft-site.service")
+    debian.expect("postrm", "/var/lib/weft-site-config")
 
     wheel = Package(folder, "*.whl")
     wheel.expect("licenses/NOTICES.txt", *RUST, *AWS_LC)

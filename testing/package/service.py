@@ -153,8 +153,32 @@ def restore(host: Host, token: str, file: Path, *flags: str) -> None:
     host.run("systemctl", "is-enabled", "weft-site").ok()
 
 
+def refuse_missing_site(host: Host) -> None:
+    """Deletes the folder. The next start fails once, names the cause, and creates no site."""
+    host.run("systemctl", "stop", "weft-site").ok()
+    host.run("rm", "-r", SITE).ok()
+    # The limit of starts also counts those of the earlier steps.
+    host.run("systemctl", "reset-failed").ok()
+    host.run("systemctl", "start", "weft-site")
+    poll("the refusal", lambda: b"ActiveState=failed" in host.service())
+    poll("the cause", lambda: b"no new one was" in host.run("journalctl", "-u", "weft-site").out)
+    restarts = host.run("systemctl", "show", "--property=NRestarts", "--value", "weft-site").out
+    files = host.run("ls", "-A", SITE).ok().out
+    if files or int(restarts):
+        raise StepError(f"the service has restarted {int(restarts)} times, and created {files!r}")
+    print("service: it does not replace a missing site", flush=True)
+
+
+def start_anew(host: Host) -> None:
+    """The owner can ask for a new site, also without its folder."""
+    refuse_missing_site(host)
+    host.run("rmdir", SITE).ok()
+    host.run("weft", "up", "--service", "--name=anew").ok()
+    print("service: `weft up --service` creates a new site on purpose", flush=True)
+
+
 def main(root: Path, program: Path) -> None:
-    """The second host begins after the end of the first."""
+    """Each host begins after the end of the one before."""
     with tempfile.TemporaryDirectory() as name:
         disk = Path(name, "disk")
         disk.mkdir()
@@ -166,6 +190,10 @@ def main(root: Path, program: Path) -> None:
             host.send(token, "lost")
             restore(host, token, file, "--replace")
             print("service: one command restores it while it runs", flush=True)
+            refuse_missing_site(host)
+            host.run("rmdir", SITE).ok()
+            restore(host, token, file, "--replace")
+            print("service: one command restores it without its folder", flush=True)
         with boot(root, program, Path(name, "second"), disk) as host:
             restore(host, token, file)
             print("service: the scheduled backup restores on another host", flush=True)
@@ -174,6 +202,11 @@ def main(root: Path, program: Path) -> None:
             if not status["schedule"]["last"] or not file.exists():
                 raise StepError(f"the schedule does not continue: {status}")
             print("service: the schedule continues there", flush=True)
+        with boot(root, program, Path(name, "third"), disk) as host:
+            host.run("systemctl", "enable", "--now", "weft-site").ok()
+            poll("the first site", lambda: host.run("weft", "status").code == 0)
+            print("service: systemctl alone creates the first site", flush=True)
+            start_anew(host)
 
 
 if __name__ == "__main__":

@@ -124,7 +124,7 @@ fn restore_service(
     let was_active = system::is_active();
     system::stop()?;
     let restored = restore::restore(backup, folder, existing);
-    // In an empty folder, the service would found a new site.
+    // In an empty folder, the service would fail, or found a new site.
     if restored.is_err() && was_active && folder.settings().exists() {
         system::start()?;
     }

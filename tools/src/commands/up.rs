@@ -74,10 +74,14 @@ pub(crate) struct Args {
     /// The site has started itself again, and has printed its banner before
     #[arg(long, hide = true)]
     restarted: bool,
+    /// The unit of the system service starts the site, so no person has named the folder
+    #[arg(long, hide = true, env = "WEFT_UNATTENDED")]
+    unattended: bool,
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let mut has_banner = args.restarted;
+    let is_unattended = args.unattended;
     let Args { dir, name, join, port, host, set, accept_rollback, rejoin, service, log, .. } = args;
     let ticket = join.filter(|ticket| !ticket.is_empty());
     let options = StartOptions {
@@ -98,6 +102,9 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let dir = dir.map_or_else(unselected_folder, Ok)?;
     let folder = Folder::at(&dir)?;
     folder.require_own()?;
+    if is_unattended {
+        refuse_missing_site(&folder)?;
+    }
     let lock = folder.lock()?;
     check_copies(&folder, output)?;
     let prepared = tokio::select! {
@@ -146,6 +153,19 @@ fn unselected_folder() -> Result<PathBuf, Failure> {
     let create = format!("for a new site, add `--dir {}`", quote(folder.display()));
     Err(Failure::usage("cannot find your site; no new one was created")
         .next(format!("{advice}; if it is lost, run `weft restore BACKUP`; {create}")))
+}
+
+/// Fails if the service had a site that is gone. systemd does not restart after this exit code.
+fn refuse_missing_site(folder: &Folder) -> Result<(), Failure> {
+    if folder.settings().exists() || finder::moved_site_advice().is_none() {
+        return Ok(());
+    }
+    let cause =
+        format!("cannot find the site in {}; no new one was created", folder.path().display());
+    Err(Failure::usage(cause).next(
+        "mount its disk or move it back, and run `sudo systemctl start weft-site`; if it is lost, \
+         run `sudo weft restore BACKUP --service`; for a new site, run `sudo weft up --service`",
+    ))
 }
 
 fn check_copies(folder: &Folder, output: Output) -> Result<(), Failure> {

@@ -1,11 +1,11 @@
 //! Tests of the systemd units: their commands start with the environment that they set.
 
-use std::{fs, path::Path};
+use std::{fs, path::Path, process::Command};
 
 use crate::support::{Process, base_port, run, weft};
 
-/// Runs `ExecStart` of a unit with its environment until it is ready. All folders are below `dir`.
-fn becomes_ready(dir: &Path, name: &str, flags: &[&str], first_word: &str) {
+/// `ExecStart` of a unit with its environment. All folders are below `dir`.
+fn command_of(dir: &Path, name: &str, flags: &[&str]) -> Command {
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../deploy").join(name);
     let unit = fs::read_to_string(file).unwrap();
     let place = |text: &str| {
@@ -24,7 +24,11 @@ fn becomes_ready(dir: &Path, name: &str, flags: &[&str], first_word: &str) {
         let (key, value) = setting.split_once('=').unwrap();
         started.env(key, value);
     }
-    let line = Process::spawn(dir, name, started).line();
+    started
+}
+
+fn becomes_ready(dir: &Path, name: &str, flags: &[&str], first_word: &str) {
+    let line = Process::spawn(dir, name, command_of(dir, name, flags)).line();
     assert!(line.starts_with(first_word), "{name}: {line:?}");
 }
 
@@ -56,4 +60,12 @@ fn systemd_units_start_ready_services() {
     let flags = Vec::from_iter(flags.iter().map(String::as_str));
     becomes_ready(dir.path(), "weft-site.service", &flags, "site");
     assert!(path("state/weft-site/site.toml").exists());
+
+    // The unit's user has the folder of the site as its home.
+    fs::remove_dir_all(path("state/weft-site")).unwrap();
+    let mut command = command_of(dir.path(), "weft-site.service", &flags);
+    command.env("HOME", path("state/weft-site"));
+    let refused = Process::spawn(dir.path(), "missing-site", command);
+    assert_eq!(refused.wait().code(), Some(2));
+    assert!(!path("state/weft-site").exists());
 }
