@@ -191,6 +191,11 @@ pub fn unusable_site() -> Option<Error> {
     // The package creates the closed folder also on a machine that never runs a site.
     let enabled = || Path::new(SERVICE_LINK).is_symlink().then(|| service.to_owned());
     let closed = selected_folder().or_else(enabled)?;
+    if closed == service && matches!(service.join(SETTINGS_FILE).try_exists(), Ok(false)) {
+        let cause = format!("the service has no site in {SERVICE_FOLDER}");
+        let next = format!("`sudo journalctl -u weft-site` names the next step; {other}");
+        return Some(Error::new(ErrorKind::Unreachable, cause).next(next));
+    }
     denied(&closed).then(|| {
         Error::usage(format!("this user is not logged in to the site in {}", closed.display()))
             .next(format!("run `weft login $(sudo weft login --new)` once; {other}"))
