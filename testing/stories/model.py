@@ -391,7 +391,7 @@ class Company:
     # The public streams with a reading that states a time hours after its commit.
     redated: set[str] = field(default_factory=set)
     # The devices with a disclosed message that has lost its signature, and those whose sensor was
-    # the published signer. Partners would count such a message twice if a device is in both.
+    # the published signer. No device is in both.
     lost_signatures: set[str] = field(default_factory=set)
     published_sensors: set[str] = field(default_factory=set)
 

@@ -58,9 +58,7 @@ def share(story: Story) -> None:
     given = [it for it in world.ledger.shares if it.owner == owner.name]
     readers = [owner.name, *(it.reader for it in given if it.right.device == right.device)]
     readers += owner.folder.blocked
-    counts_twice = right.device in owner.lost_signatures & owner.published_sensors
-    members = [] if counts_twice else world.members()
-    reader = story.pick("with", [it.name for it in members if it.name not in readers])
+    reader = story.pick("with", [it.name for it in world.members() if it.name not in readers])
     name = story.name_at(owner, reader)
     story.host(owner).weft("share", right.device, "--with", name, *flags).ok()
     owner.folder.reserve(reader, name)

@@ -83,12 +83,11 @@ def disclose(story: Story) -> None:
     is_watched = device.name in company.folder.watches
     topic = "cold" if is_watched else "disclosed"
     is_ledger_first = story.pick("first", ["site", "ledger"]) == "ledger"
-    # A partner cannot know the sequence of a message that has lost its signature.
-    is_shared = any(device.name in it.received for it in story.world.companies.values())
-    must_keep = is_shared and device.name in company.published_sensors
+    # A reader of chunks cannot know the sequence of a message that has lost its signature.
+    must_keep = device.name in company.published_sensors
     signatures = ["kept"] if must_keep else ["kept", "kept", "lost"]
     is_ahead = story.pick("signature", signatures) == "lost"
-    must_hide = is_shared and (is_ahead or device.name in company.lost_signatures)
+    must_hide = is_ahead or device.name in company.lost_signatures
     signers = ["unnamed"] if must_hide else ["unnamed", "published"]
     is_published = story.pick("signer", signers) == "published"
     if is_ahead:
