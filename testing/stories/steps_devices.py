@@ -286,7 +286,8 @@ def import_file(story: Story) -> None:
     _import(story, company, file)
     company.folder.imports[stream] = file
     company.folder.add(readings)
-    story.world.sent |= {reading.value: reading for reading in readings}
+    # An import stores the oldest reading first, and can span two batches.
+    story.world.sent |= {it.value: it for it in sorted(readings, key=lambda it: it.earliest)}
     check_stream(story, company, stream, is_proved=False)
 
 
