@@ -165,7 +165,7 @@ fn a_rejoin_that_undoes_a_renewal_returns_to_the_earlier_keys() {
     let rejoined = carrier.value("status")["site"]["rejoined"].to_string();
     assert!(rejoined.contains("run `weft renew BACKUP`"), "{rejoined}");
     // The undone key has signed the only batch of this stream.
-    assert_eq!(carrier.value("proof van/temp --out van.range")["count"], 1);
+    assert_eq!(carrier.run("read van/temp --sealed --json").ok().lines().count(), 1);
 
     carrier.run("renew second.backup --yes").ok();
     assert!(std::fs::read(&owner_key).unwrap() != first_key, "the second renewal has no effect");
