@@ -53,7 +53,7 @@ fn check_published_sensor(acme: &TestSite, freezer: &Sensor, carrier: &TestSite)
     acme.publish(freezer, "-16.5");
     acme.flush();
     for value in ["7.25", "-16.5"] {
-        let shown = carrier.await_output("read acme/freezer/temp", value);
+        let shown = carrier.await_output("read acme/freezer/temp --since 1h", value);
         assert!(shown.contains("-18.5"), "{shown}");
     }
     acme.run("device name freezer").ok();
