@@ -206,19 +206,27 @@ pub(super) fn names<'a>(members: impl Iterator<Item = &'a Member>) -> String {
 
 fn absence(site: &Site, absent: &str) -> Error {
     let cause = format!("no connection to {absent}, which must learn the new key first");
-    let error = match site.renewal.started.elapsed() > RECONNECT_TIME {
+    unless_restarted(site, cause)
+        .next("start that site, or give it up with `weft invite NAME --block`")
+}
+
+/// An obstacle that needs people only if it lasts, because each restart causes it for a moment.
+fn unless_restarted(site: &Site, cause: impl std::fmt::Display) -> Error {
+    match site.renewal.started.elapsed() > RECONNECT_TIME {
         true => needs_people(cause),
         false => Error::new(ErrorKind::Unreachable, cause),
-    };
-    error.next("start that site, or give it up with `weft invite NAME --block`")
+    }
 }
 
 /// Fails if the site would lose its members or its vote on proposals with the node key `new`.
 async fn require_admitted(site: &Site, view: &NetworkView, new: NodeId) -> Result<(), Error> {
     let card = site.members.own_card().ok_or_else(|| Error::failed("the site has no card"))?;
     if !site.network.check(card).await.is_some_and(|checked| checked.is_in_force()) {
-        return Err(needs_people("the site cannot confirm its new keys on the ledger yet")
-            .next("start the members that `weft doctor` names as missing"));
+        return Err(unless_restarted(
+            site,
+            "the site cannot confirm its new keys on the ledger yet",
+        )
+        .next("start the members that `weft doctor` names as missing"));
     }
     let config = view.info.config.decoded();
     if is_listed_governor(config, &site.plan.node_key)? {
