@@ -132,6 +132,12 @@ def report_topics(site: Site, tokens: list[str], load: Load) -> None:
             time.sleep(PAUSE_S)
 
 
+def counted_topics(site: Site) -> list[str]:
+    """Returns the stream of each count, without the journals of the site."""
+    streams = [it["stream"] for it in site.weft.run("--json", "count", "list").lines()]
+    return [it for it in streams if not it.startswith("$journal/")]
+
+
 def check_load(site: Site, receiver: str) -> None:
     """Pays beside new topics, a new sale and kills."""
     users = [site.log_in(f"pc{number}") for number in range(LOGINS)]
@@ -163,8 +169,7 @@ def check_load(site: Site, receiver: str) -> None:
     require("invoices without exactly one payment", [it for it in load.bodies if paid[it] != 1], [])
     require("the balance", int(site.weft.value("balance", receiver)["balance"]), IDS * AMOUNT)
     require("offers", len(site.weft.run("--json", "market", "list").ok().lines()), 1)
-    counts = TOPICS + 1
-    poll("the counts", lambda: len(site.weft.run("--json", "count", "list").lines()) == counts)
+    poll("the counts", lambda: len(counted_topics(site)) == TOPICS + 1)
     print(
         f"ok  {len(load.bodies)} ids from {LOGINS} logins are paid once in {seconds:.0f} s, beside "
         f"{TOPICS} new topics, a sale and {KILLS} kills, which failed {len(load.interrupted)} "
