@@ -170,9 +170,8 @@ impl Query {
     /// from a time in which the gateway was not the published signer.
     pub(super) async fn refuse_omitted_gateway(&self, page: &TimePage) -> Result<(), Error> {
         let Self { private, selector, stream, selection, .. } = self;
-        let (Some(resolution), Some(signer)) = (&page.resolution, &page.issuer) else {
-            return Ok(());
-        };
+        let Some(resolution) = &page.resolution else { return Ok(()) };
+        let Some(signer) = &page.issuer else { return Ok(()) };
         let since = selection.since.unwrap_or_default().as_millis();
         let until = selection.until.map_or(u64::MAX, Time::as_millis);
         let mut omitted = BTreeSet::new();
