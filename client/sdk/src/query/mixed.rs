@@ -127,7 +127,8 @@ impl Query {
         Ok(())
     }
 
-    /// The public readings of the published signer of `device`, unless that is its `gateway`.
+    /// The public readings of the published signer of `device`, unless that is its `gateway`. A
+    /// note names each earlier signer that has some.
     async fn sensor_part(
         &self,
         device: Address,
@@ -142,13 +143,23 @@ impl Query {
         let node = &selector.node;
         let kind = node.kind().await?;
         let address = device.text(kind);
-        let published = match retry(true, notes, || node.name_of(&address)).await {
+        let published = match retry(true, notes, || node.name_grants(&address)).await {
             // A reader with a Grant needs no token for the node.
-            Err(error) if error.kind() != ErrorKind::Unreachable => None,
+            Err(error) if error.kind() != ErrorKind::Unreachable => Vec::new(),
             published => published?,
         };
-        let Some(sensor) = published.map(|name| name.signer) else { return Ok(None) };
+        let Some(sensor) = published.first().map(|name| name.signer) else { return Ok(None) };
         let issuer = sensor.text(kind);
+        let signers = BTreeSet::from_iter(published.iter().map(|name| name.signer.text(kind)));
+        for earlier in signers {
+            let is_joined = earlier == gateway || earlier == issuer;
+            if !is_joined && self.has_public_part(None, &earlier, selection.since).await {
+                notes.note(&format!(
+                    "note: omitted the public readings of an earlier signer; select them as \
+                     {stream} with {ISSUER} {earlier}"
+                ));
+            }
+        }
         if issuer == gateway || !self.has_public_part(None, &issuer, selection.since).await {
             return Ok(None);
         }
