@@ -57,6 +57,11 @@ fn check_published_sensor(acme: &TestSite, freezer: &Sensor, carrier: &TestSite)
         assert!(shown.contains("-18.5"), "{shown}");
     }
     acme.run("device name freezer").ok();
+    // The sensor is an earlier signer now, and its reading does not vanish in silence.
+    let read = || carrier.run("read acme/freezer/temp --since 1h");
+    WAIT.every_ms(200).until(|| read().err.contains("an earlier signer"));
+    let omitted = format!("read freezer/temp --since 1h --issuer {board}");
+    assert!(carrier.run(&omitted).ok().contains("7.25"));
 }
 
 /// The count includes the proof of a waiting reading. The polls of the site can add to it, so the
