@@ -29,9 +29,9 @@ pub use self::{
 pub const LOGIN_PREFIX: &str = "login_";
 
 /// The next step if a site does not answer, or has another authority than its login names.
-pub(crate) const UNREACHABLE_STEP: &str = "run `weft doctor` on its machine; after a new address \
-    or a renewal of its secrets, run `weft login` again, because a login needs the authority that \
-    it has saved";
+pub(crate) const UNREACHABLE_STEP: &str = "run `weft doctor` on its machine, with sudo for a \
+    service; after a new address or a renewal of its secrets, run `weft login` again, because a \
+    login needs the authority that it has saved";
 
 /// The refusal of the buyers' port, which no token changes.
 pub const ONLY_PURCHASES: &str =
