@@ -213,8 +213,7 @@ async fn dispatch(
         Part::Node | Part::Gateway => {
             let gateway = GatewayRoutes(front.gateway.clone());
             let Some(login) = login else {
-                let passed = Box::pin(devices::pass_on_without_login(site, gateway, request)).await;
-                return Ok(passed.unwrap_or_else(|error| admission::for_part(Part::Gateway, error)));
+                return Ok(devices::record(site, request, |it| gateway.call(it)).await);
             };
             let operator = OperatorToken::beside(&site.plan.registry).load_or_create()?;
             replace_token(&mut request, &operator)?;

@@ -30,6 +30,7 @@ use weft_core::tx::NetworkId;
 use weft_formats::series::DeclarationError;
 
 use self::privacy::PrivacyFilter;
+pub(crate) use self::signed::shows_readings;
 use crate::agreements::ReportedStreams;
 use crate::clock::Clock;
 use crate::config::SealMode;

@@ -24,7 +24,7 @@ use crate::{
 const READINGS_MAX: usize = 1_024;
 
 /// Whether the ledger learns a reading from `body`. The registration has an empty one.
-pub(super) fn shows_readings(body: &Body) -> bool {
+pub(crate) fn shows_readings(body: &Body) -> bool {
     match &body.payload {
         Payload::Data(data) if body.sequence.registers() => !data.bytes.is_empty(),
         payload => payload.has_readings(),

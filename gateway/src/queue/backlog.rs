@@ -16,6 +16,7 @@
 
 mod bundles;
 mod interval;
+mod order;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Bound;
@@ -101,13 +102,18 @@ struct Waiting {
 }
 
 #[derive(Debug, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 struct DeviceQueue {
     waiting: VecDeque<Waiting>,
     /// Number of waiting messages that cannot be members of a bundle.
     singles: usize,
     is_batched: bool,
     is_fleet: bool,
-    /// The newest EPCIS event or derived reading, up to which batches wait [`URGENT_WAIT_MS`].
+    /// Whether a public reading is among the messages, or was since the queue began.
+    has_public: bool,
+    /// Messages from this number on wait for private readings of the device.
+    behind_from: Option<MessageId>,
+    /// The newest urgent message, up to which batches wait [`URGENT_WAIT_MS`].
     last_urgent: Option<MessageId>,
     is_sending: bool,
     /// Earliest time of the next batch, after a failure.
@@ -122,11 +128,11 @@ impl DeviceQueue {
 
     /// The waiting messages that are not held.
     fn due(&self, now: Time) -> impl Iterator<Item = &Waiting> {
-        self.waiting.iter().filter(move |one| one.held_until <= now)
+        self.leading().filter(move |one| one.held_until <= now)
     }
 
     fn is_free(&self, now: Time) -> bool {
-        !self.is_sending && now >= self.not_before
+        !self.is_sending && now >= self.not_before && self.leading().next().is_some()
     }
 }
 
@@ -163,6 +169,8 @@ pub(crate) struct Backlog {
     refilled: Time,
     traffic: Traffic,
     gathered: Gathered,
+    /// The devices with both public and private readings; see [`order`].
+    changed: BTreeSet<DeviceName>,
     /// Bytes that may still be added before the disk is measured again.
     disk_allowance: u64,
     /// Time at which the waiting messages were loaded. It limits their times of arrival.
@@ -193,6 +201,7 @@ impl Backlog {
             refilled: Time::ZERO,
             traffic: Traffic::new(),
             gathered: Gathered::new(),
+            changed: BTreeSet::new(),
             disk_allowance: u64::MAX,
             loaded: Time::ZERO,
         }
@@ -218,11 +227,13 @@ impl Backlog {
         self.bytes += bytes;
         self.disk_allowance = self.disk_allowance.saturating_sub(bytes);
         if let Some(stream) = self.gathered_stream(entry) {
-            return self.gathered.add(stream, entry, packing);
+            self.gathered.add(stream, entry, packing);
+            return self.order_device(&entry.device);
         }
         let is_batched = packing == Packing::Batch;
         let queue = self.queues.entry(entry.flow().clone()).or_default();
         queue.is_fleet = matches!(entry.content, Content::Fleet(_));
+        queue.has_public = queue.has_public || order::is_public_reading(&entry.content);
         // One message without batching must not turn a bulk write into a body per reading.
         let has_full_batch = queue.is_batched && queue.waiting.len() >= self.limits.batch;
         let is_event = matches!(&entry.content, Content::Private { stream, .. }
@@ -249,6 +260,7 @@ impl Backlog {
         };
         let at = queue.waiting.partition_point(|other| other.id < entry.id);
         queue.waiting.insert(at, waiting);
+        self.order_device(&entry.device);
     }
 
     /// Removes messages that are in flight now.
@@ -275,6 +287,7 @@ impl Backlog {
                 }
             }
         }
+        self.order_changed();
     }
 
     /// Returns the next batch to send at `now`, and marks its device as sending. `is_idle` allows
@@ -383,6 +396,7 @@ impl Backlog {
                 self.queues.remove(device);
             }
         }
+        self.order_changed();
     }
 
     /// Delays the next body with `entry` until `not_before`, because a body took no effect.

@@ -142,7 +142,7 @@ impl Backlog {
 
     /// Takes one message of each ready device in turn. Also returns whether the bundle is full.
     fn select_members(&self, now: Time) -> (Vec<(&DeviceName, &Waiting)>, bool) {
-        let ready = self.ready_devices(now).map(|(name, queue)| (name, queue.waiting.iter()));
+        let ready = self.ready_devices(now).map(|(name, queue)| (name, queue.leading()));
         let mut turns = VecDeque::from_iter(ready.take(Bundle::MEMBERS_MAX));
         let mut selected = Vec::new();
         let mut room = Bundle::MEMBERS_BYTES_MAX;

@@ -5,7 +5,7 @@
 //! on which the restore check relies. One such bundle is sealed and submitted at a time.
 
 use std::{
-    collections::{BTreeMap, VecDeque},
+    collections::{BTreeMap, BTreeSet, VecDeque},
     time::Duration,
 };
 
@@ -15,7 +15,7 @@ use weft_core::{
     tx::{Bundle, StreamName},
 };
 
-use super::{Backlog, Packing, ScheduledBatch, Waiting};
+use super::{Backlog, DeviceQueue, Packing, ScheduledBatch, Waiting};
 use crate::{
     device::{DeviceName, EventStream},
     live::journal_stream,
@@ -33,11 +33,14 @@ const MEMBER_BYTES: usize = SealedBatch::BYTES + 24;
 #[derive(Debug)]
 pub(super) struct Gathered {
     streams: BTreeMap<StreamName, StreamQueue>,
+    /// The number of streams of each device that has some.
+    devices: BTreeMap<DeviceName, usize>,
     /// The streams that wait no longer, each with its last message for which that holds.
     due: BTreeMap<StreamName, MessageId>,
     /// Arrival of the oldest message that is not due.
     opened: Option<Time>,
-    is_sending: bool,
+    /// The devices of the bundle that is being submitted.
+    pub(super) sending: BTreeSet<DeviceName>,
     /// Earliest time of the next bundle, after a failure.
     pub(super) not_before: Time,
 }
@@ -61,15 +64,19 @@ impl Gathered {
     pub(super) const fn new() -> Self {
         Self {
             streams: BTreeMap::new(),
+            devices: BTreeMap::new(),
             due: BTreeMap::new(),
             opened: None,
-            is_sending: false,
+            sending: BTreeSet::new(),
             not_before: Time::ZERO,
         }
     }
 
     pub(super) fn add(&mut self, stream: &StreamName, entry: &Entry, packing: Packing) {
-        let new = || StreamQueue { device: entry.device.clone(), waiting: VecDeque::new() };
+        let new = || {
+            *self.devices.entry(entry.device.clone()).or_default() += 1;
+            StreamQueue { device: entry.device.clone(), waiting: VecDeque::new() }
+        };
         let queue = &mut self.streams.entry(stream.clone()).or_insert_with(new).waiting;
         let Entry { id, received, .. } = *entry;
         let at = queue.partition_point(|other| other.id < id);
@@ -99,10 +106,29 @@ impl Gathered {
         if first.is_none_or(|first| self.due.get(stream).is_some_and(|last| *last < first)) {
             self.due.remove(stream);
         }
-        if first.is_none() {
-            self.streams.remove(stream);
+        if first.is_none()
+            && let Some(StreamQueue { device, .. }) = self.streams.remove(stream)
+            && let Some(others @ 1..) = self.devices.remove(&device).map(|count| count - 1)
+        {
+            self.devices.insert(device, others);
         }
         removed
+    }
+
+    pub(super) fn has_device(&self, device: &DeviceName) -> bool {
+        self.devices.contains_key(device) || self.sending.contains(device)
+    }
+
+    /// The oldest message of `device`.
+    pub(super) fn first_of(&self, device: &DeviceName) -> Option<MessageId> {
+        self.oldest().filter(|(other, _)| *other == device).map(|(_, first)| first.id).min()
+    }
+
+    /// Makes all messages of `device` due.
+    pub(super) fn release_device(&mut self, device: &DeviceName) {
+        let own = self.streams.iter().filter(|(_, queue)| queue.device == *device);
+        let newest = own.filter_map(|(name, queue)| Some((name.clone(), queue.waiting.back()?.id)));
+        self.due.extend(newest);
     }
 
     /// The device and the oldest message of each stream.
@@ -126,15 +152,23 @@ impl Gathered {
     }
 
     /// Takes the due streams that fit into one body, those with the oldest messages first.
-    fn select(&self, members_max: usize) -> Vec<ScheduledBatch> {
+    fn select(
+        &self,
+        members_max: usize,
+        public: &BTreeMap<DeviceName, DeviceQueue>,
+    ) -> Vec<ScheduledBatch> {
+        let leading = |queue: &StreamQueue| match public.get(&queue.device) {
+            Some(public) => queue.waiting.partition_point(|one| !public.precedes(one.id)),
+            None => queue.waiting.len(),
+        };
         let due = self.due.keys().filter_map(|stream| self.streams.get_key_value(stream));
-        let mut due = Vec::from_iter(due);
+        let mut due = Vec::from_iter(due.filter(|(_, queue)| leading(queue) > 0));
         due.sort_by_key(|(_, queue)| queue.waiting.front().map(|one| one.id));
         let mut selected = Vec::new();
         let mut bytes = 0;
         let mut count = 0;
         for (stream, queue) in due.into_iter().take(members_max) {
-            let taken = queue.waiting.iter().take(queue.chunk_length());
+            let taken = queue.waiting.iter().take(queue.chunk_length().min(leading(queue)));
             bytes += MEMBER_BYTES + stream.as_str().len();
             count += taken.len();
             if bytes > Bundle::MEMBERS_BYTES_MAX || count > BODY_MESSAGES_MAX {
@@ -207,20 +241,21 @@ impl Backlog {
             gathered.opened = None;
             gathered.release_below(u64::MAX);
         }
-        if gathered.is_sending || now < gathered.not_before {
+        if !gathered.sending.is_empty() || now < gathered.not_before {
             return Vec::new();
         }
         let members_max = if self.traffic.is_allowed { Bundle::MEMBERS_MAX } else { 1 };
-        let selected = gathered.select(members_max);
-        gathered.is_sending = !selected.is_empty();
+        let selected = gathered.select(members_max, &self.queues);
+        gathered.sending.extend(selected.iter().map(|chunk| chunk.device.clone()));
         selected
     }
 
     /// Ends the bundle of [`Self::next_chunks`]. The next one starts at `not_before` at the
     /// earliest.
     pub(crate) fn release_chunks(&mut self, not_before: Time) {
-        self.gathered.is_sending = false;
+        self.gathered.sending.clear();
         self.gathered.not_before = self.gathered.not_before.max(not_before);
+        self.order_changed();
     }
 }
 
