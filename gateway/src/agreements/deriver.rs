@@ -40,7 +40,9 @@ pub(crate) type NewStreams = BTreeMap<DeviceName, BTreeSet<String>>;
 
 impl Deriver {
     pub(crate) fn new(reported: Arc<ReportedStreams>) -> Self {
-        let changes = reported.version.subscribe();
+        let mut changes = reported.version.subscribe();
+        // The sender waits until the reports of the start are adopted, also if there are none.
+        changes.mark_changed();
         Self { reported, changes, version: 0, streams: BTreeMap::new() }
     }
 

@@ -382,6 +382,7 @@ fn write_accepted(file: &Path, reports: &ReportsByStream) -> io::Result<()> {
 mod tests {
     use std::sync::Arc;
 
+    use futures_util::FutureExt as _;
     use weft_core::{
         digest::KeyId,
         market::batch::Reading,
@@ -431,6 +432,16 @@ mod tests {
         deriver.refresh();
         let device = "box".parse().unwrap();
         deriver.derive(&Entry { id: MessageId(0), device, received: now, content }, now)
+    }
+
+    #[test]
+    fn the_reports_of_the_start_wake_the_writer() {
+        let dir = tempfile::tempdir().unwrap();
+        let config = config(dir.path(), SealMode::Device);
+        let reported = ReportedStreams::open(&config, Address::of(KeyId([1; 32]))).unwrap();
+        let mut deriver = Deriver::new(Arc::new(reported));
+        assert!(deriver.changed().now_or_never().is_some());
+        assert!(deriver.changed().now_or_never().is_none());
     }
 
     #[tokio::test]
