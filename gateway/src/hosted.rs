@@ -4,11 +4,12 @@ pub(crate) mod access;
 mod rows;
 
 use std::{
+    collections::BTreeMap,
     error::Error,
     io,
     path::Path,
     sync::{Arc, Mutex},
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use axum::Router;
@@ -42,11 +43,16 @@ use crate::{
     device::{Claims, DeviceName, DeviceProblem, DeviceProblems, Registry, RetainMode},
     lock::lock,
     private::{ChunkStore, DeletionRules, chunk_stream, purge_erased},
-    queue::{Backlog, CurrentStore, Store, StoreError},
+    queue::{Backlog, Content, CurrentStore, Entry, Store, StoreError, is_public_reading},
+    upload::MessageId,
 };
 
 /// Interval at which a flush looks for the end of its messages.
 const FLUSH_POLL: Duration = Duration::from_millis(50);
+
+/// Longest wait of a flush for a body that a sensor has signed. Such a body waits for no batch, but
+/// the gateway can hold it for as long as its device is disabled.
+const SIGNED_TIME: Duration = Duration::from_secs(3);
 
 /// The additions of a site. The default is a plain gateway.
 #[derive(Default)]
@@ -289,6 +295,51 @@ impl QueueHandle {
             sleep(FLUSH_POLL).await;
         }
     }
+
+    /// As [`Self::flush`], for the public readings of these devices, or of all.
+    pub async fn flush_public(&self, devices: Option<Arc<[DeviceName]>>) -> Result<(), String> {
+        let end = self.current.store().and_then(|store| store.next_id());
+        let end = end.map_err(|error| error.to_string())?;
+        let start = Instant::now();
+        loop {
+            let awaits_signed = start.elapsed() < SIGNED_TIME;
+            let is_awaited = move |entry: &Entry| {
+                let is_signed = matches!(entry.content, Content::Sealed(_));
+                entry.id.0 < end
+                    && (awaits_signed || !is_signed)
+                    && is_public_reading(&entry.content)
+            };
+            let (current, devices) = (self.current.clone(), devices.clone());
+            let looked = spawn_blocking(move || newest(&current, devices.as_deref(), is_awaited));
+            let looked = looked.await.unwrap_or(Err(StoreError::Stopped));
+            let waiting = looked.map_err(|error| error.to_string())?;
+            if waiting.is_empty() {
+                return Ok(());
+            }
+            waiting.iter().for_each(|(device, id)| lock(&self.backlog).hurry(device, *id));
+            self.wakeup.notify_one();
+            sleep(FLUSH_POLL).await;
+        }
+    }
+}
+
+/// The newest selected message of each of these devices that has one, or of all.
+fn newest(
+    current: &CurrentStore,
+    devices: Option<&[DeviceName]>,
+    is_selected: impl Fn(&Entry) -> bool,
+) -> Result<BTreeMap<DeviceName, MessageId>, StoreError> {
+    let store = current.store()?;
+    let of_all = devices.is_none().then(|| store.messages()).into_iter().flatten();
+    let of_named = devices.into_iter().flatten().flat_map(|device| store.messages_of(device));
+    let mut newest = BTreeMap::new();
+    for entry in of_all.chain(of_named) {
+        let entry = entry?;
+        if is_selected(&entry) {
+            newest.insert(entry.device, entry.id);
+        }
+    }
+    Ok(newest)
 }
 
 fn has_private_below(current: &CurrentStore, end: u64) -> Result<bool, StoreError> {

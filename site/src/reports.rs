@@ -21,7 +21,7 @@ use weft_sdk::{
 };
 
 use crate::{
-    api::{devices::find_record, readings::prove_waiting},
+    api::{devices::find_record, readings::prove_all},
     journal,
     readings::failure,
     site::Site,
@@ -69,7 +69,7 @@ pub(crate) async fn make(site: &Site, request: ReportRequest) -> Result<MadeRepo
     let _permit = site.reports.acquire().await.map_err(Error::failed)?;
     let shared = site.received.source_of(&request.stream);
     let is_shared = shared.is_some();
-    let unproved = if is_shared { None } else { prove_waiting(site).await.err() };
+    let unproved = if is_shared { None } else { prove_all(site).await.err() };
     let trusted = trusted_file(site);
     let trusted = trusted.as_deref();
     // The owner's gateway supplies the evidence, so the report has its present erasures.

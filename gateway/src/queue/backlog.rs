@@ -32,7 +32,7 @@ use crate::clock::Clock;
 use crate::device::{DeviceName, EventStream};
 use crate::upload::MessageId;
 
-pub(crate) use self::bundles::ScheduledMember;
+pub(crate) use self::{bundles::ScheduledMember, order::is_public_reading};
 
 /// Maximum age of the oldest message of a live device, in milliseconds.
 const LIVE_BELOW_MS: u64 = 30_000;
@@ -233,7 +233,7 @@ impl Backlog {
         let is_batched = packing == Packing::Batch;
         let queue = self.queues.entry(entry.flow().clone()).or_default();
         queue.is_fleet = matches!(entry.content, Content::Fleet(_));
-        queue.has_public = queue.has_public || order::is_public_reading(&entry.content);
+        queue.has_public = queue.has_public || is_public_reading(&entry.content);
         // One message without batching must not turn a bulk write into a body per reading.
         let has_full_batch = queue.is_batched && queue.waiting.len() >= self.limits.batch;
         let is_event = matches!(&entry.content, Content::Private { stream, .. }
@@ -346,6 +346,13 @@ impl Backlog {
             {
                 waiting.held_until = until;
             }
+        }
+    }
+
+    /// Makes the message `id` urgent, so that its batch gathers no longer than a second.
+    pub(crate) fn hurry(&mut self, device: &DeviceName, id: MessageId) {
+        if let Some(queue) = self.queues.get_mut(device) {
+            queue.last_urgent = queue.last_urgent.max(Some(id));
         }
     }
 

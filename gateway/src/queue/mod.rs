@@ -49,7 +49,9 @@ mod writer;
 
 pub(crate) use self::derived::has_derived_name;
 pub(crate) use arrivals::{Arrival, Arrivals};
-pub(crate) use backlog::{Backlog, Limits, Packing, QueueStats, ScheduledBatch, ScheduledMember};
+pub(crate) use backlog::{
+    Backlog, Limits, Packing, QueueStats, ScheduledBatch, ScheduledMember, is_public_reading,
+};
 pub(crate) use batch::{BodyContent, NextBody, member_of, next_body};
 pub(crate) use current::CurrentStore;
 pub(crate) use dedup::ConfirmedAcks;

@@ -271,7 +271,7 @@ impl Store {
     }
 
     /// Returns the messages of one flow that are not final, in their order.
-    pub(super) fn messages_of(
+    pub(crate) fn messages_of(
         &self,
         flow: &DeviceName,
     ) -> impl Iterator<Item = Result<Entry, StoreError>> + use<> {

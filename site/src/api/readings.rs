@@ -10,7 +10,7 @@ use axum::{
     extract::{Query, State, rejection::QueryRejection},
     response::{IntoResponse as _, Response},
 };
-use futures_util::{Stream, StreamExt as _, stream};
+use futures_util::{Stream, StreamExt as _, TryFutureExt as _, future::try_join, stream};
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 use weft_client::host::{SeriesParams, StreamFilter, StreamOrigin, machine_time, series::Selector};
@@ -165,14 +165,27 @@ pub(super) async fn feed(
 }
 
 pub(super) async fn flush(State(site): State<Arc<Site>>) -> Answer<()> {
-    Ok(Json(prove_waiting(&site).await?))
+    Ok(Json(prove_all(&site).await?))
 }
 
 /// Ends the proof interval, and waits until its readings are final.
 pub(crate) async fn prove_waiting(site: &Site) -> Result<(), Error> {
+    await_flush(site, site.parts()?.queue.flush()).await
+}
+
+/// As [`prove_waiting`], and ends the batches of public readings too.
+pub(crate) async fn prove_all(site: &Site) -> Result<(), Error> {
+    let queue = &site.parts()?.queue;
+    await_flush(site, try_join(queue.flush(), queue.flush_public(None)).map_ok(drop)).await
+}
+
+async fn await_flush(
+    site: &Site,
+    flush: impl Future<Output = Result<(), String>>,
+) -> Result<(), Error> {
     let is_stalled = stalled_since(&site.node).is_some();
     let limit = if is_stalled { Duration::ZERO } else { FLUSH_TIME };
-    match timeout(limit, site.parts()?.queue.flush()).await {
+    match timeout(limit, flush).await {
         Ok(flushed) => flushed.map_err(Error::failed),
         Err(_) => {
             let cause = "the ledger does not prove the newest readings now, so they are left out";

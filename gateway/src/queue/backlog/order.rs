@@ -17,7 +17,7 @@ use crate::{
 };
 
 /// A private device also sends reports to agreements and transfers, which must wait for no chunk.
-pub(super) fn is_public_reading(content: &Content) -> bool {
+pub(crate) fn is_public_reading(content: &Content) -> bool {
     match content {
         Content::Reading { stream, .. } => !has_derived_name(stream),
         Content::Sealed(bytes) => {

@@ -75,10 +75,10 @@ impl Internal<'_> {
         }
     }
 
-    /// Lets a site prove its waiting readings, if `pattern` selects one of its private streams.
+    /// Lets a site post its waiting readings. The following read reports a site that is away.
     pub async fn flush_streams(&self, pattern: &str) {
-        // Also after a proved newest reading, because a backlog with older times can wait.
-        if self.newest_live(pattern).await.is_ok_and(|newest| !newest.is_empty()) {
+        // Whatever the newest reading is, because a batch or a backlog with older times can wait.
+        if self.newest_live(pattern).await.is_ok() {
             self.flush_site().await;
         }
     }

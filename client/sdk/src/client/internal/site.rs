@@ -367,7 +367,7 @@ impl Internal<'_> {
         Ok(self.noted(self.require_site()?.delete(&["shares"], &query).await?))
     }
 
-    /// Lets a site post its waiting private readings. Gives a note if they do not become final.
+    /// Lets a site post its waiting readings. Gives a note if they do not become final.
     pub async fn flush_site(&self) {
         if let Some(site) = self.site()
             && let Err(error) = site.post::<()>(&["flush"], &()).await
