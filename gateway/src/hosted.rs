@@ -296,8 +296,8 @@ impl QueueHandle {
         }
     }
 
-    /// As [`Self::flush`], for the public readings of these devices, or of all.
-    pub async fn flush_public(&self, devices: Option<Arc<[DeviceName]>>) -> Result<(), String> {
+    /// As [`Self::flush`], for the public readings of one device, or of all.
+    pub async fn flush_public(&self, device: Option<DeviceName>) -> Result<(), String> {
         let end = self.current.store().and_then(|store| store.next_id());
         let end = end.map_err(|error| error.to_string())?;
         let start = Instant::now();
@@ -309,8 +309,8 @@ impl QueueHandle {
                     && (awaits_signed || !is_signed)
                     && is_public_reading(&entry.content)
             };
-            let (current, devices) = (self.current.clone(), devices.clone());
-            let looked = spawn_blocking(move || newest(&current, devices.as_deref(), is_awaited));
+            let (current, device) = (self.current.clone(), device.clone());
+            let looked = spawn_blocking(move || newest(&current, device.as_ref(), is_awaited));
             let looked = looked.await.unwrap_or(Err(StoreError::Stopped));
             let waiting = looked.map_err(|error| error.to_string())?;
             if waiting.is_empty() {
@@ -323,15 +323,15 @@ impl QueueHandle {
     }
 }
 
-/// The newest selected message of each of these devices that has one, or of all.
+/// The newest selected message of `device`, or of each device.
 fn newest(
     current: &CurrentStore,
-    devices: Option<&[DeviceName]>,
+    device: Option<&DeviceName>,
     is_selected: impl Fn(&Entry) -> bool,
 ) -> Result<BTreeMap<DeviceName, MessageId>, StoreError> {
     let store = current.store()?;
-    let of_all = devices.is_none().then(|| store.messages()).into_iter().flatten();
-    let of_named = devices.into_iter().flatten().flat_map(|device| store.messages_of(device));
+    let of_all = device.is_none().then(|| store.messages()).into_iter().flatten();
+    let of_named = device.into_iter().flat_map(|device| store.messages_of(device));
     let mut newest = BTreeMap::new();
     for entry in of_all.chain(of_named) {
         let entry = entry?;

@@ -213,7 +213,7 @@ async fn dispatch(
         Part::Node | Part::Gateway => {
             let gateway = GatewayRoutes(front.gateway.clone());
             let Some(login) = login else {
-                return Ok(devices::record(site, request, |it| gateway.call(it)).await);
+                return Ok(devices::call(site, gateway, request).await);
             };
             let operator = OperatorToken::beside(&site.plan.registry).load_or_create()?;
             replace_token(&mut request, &operator)?;

@@ -1,10 +1,11 @@
 //! Changes of devices that a login sends to the management routes of the gateway.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use axum::{body::Body, extract::Request, http::Method, response::Response};
 use percent_encoding::percent_decode_str;
 use serde::{Deserialize, de::IgnoredAny};
+use tokio::time::timeout;
 use weft_sdk::{Error, site::credentials::CredentialKind};
 
 use super::{GatewayRoutes, read_while_logged_in};
@@ -12,8 +13,12 @@ use crate::{
     access::caller::LoggedIn,
     api::{devices::find_record, rights},
     credentials, journal,
-    site::Site,
+    site::{Site, stalled_since},
 };
+
+/// Longest wait for the last public readings of a device. A client waits 30 s for the answer, and
+/// shows the new token only then.
+const PUBLIC_TIME: Duration = Duration::from_secs(10);
 
 #[derive(Deserialize)]
 struct TokenMember {
@@ -28,10 +33,7 @@ pub(super) async fn pass_on(
     gateway: GatewayRoutes,
     request: Request,
 ) -> Result<Response, Error> {
-    let is_change = [Method::PUT, Method::PATCH].contains(request.method());
-    let name = request.uri().path().strip_prefix("/admin/devices/");
-    let Some(name) = name.filter(|_| is_change) else { return Ok(gateway.call(request).await) };
-    let name = percent_decode_str(name).decode_utf8_lossy().into_owned();
+    let Some(name) = changed_device(&request) else { return Ok(gateway.call(request).await) };
     let (head, body) = request.into_parts();
     let body = read_while_logged_in(site, login, body).await?;
     if !login.role.is_owner() {
@@ -44,22 +46,42 @@ pub(super) async fn pass_on(
     let has_token = serde_json::from_slice(&body).is_ok_and(|it: TokenMember| it.token.is_some());
     let mut request = Request::from_parts(head, Body::from(body));
     request.extensions_mut().insert(login.clone());
-    let response = record(site, request, |request| gateway.call(request)).await;
+    let response = call(site, gateway, request).await;
     if has_token && response.status().is_success() {
         credentials::record(site, login, CredentialKind::Device, &name)?;
     }
     Ok(response)
 }
 
-/// Runs the `handler` of a request for the gateway. The journal records a change of a device.
-pub(super) async fn record<F: Future<Output = Response>>(
-    site: &Arc<Site>,
-    request: Request,
-    handler: impl FnOnce(Request) -> F,
-) -> Response {
+/// Calls the gateway. The journal records a change of a device.
+pub(super) async fn call(site: &Arc<Site>, gateway: GatewayRoutes, request: Request) -> Response {
     if !request.uri().path().starts_with("/admin/devices/") {
-        return handler(request).await;
+        return gateway.call(request).await;
     }
+    let changed = changed_device(&request);
     let route = format!("{} /admin/devices/{{name}}", request.method());
-    Box::pin(journal::attend(site, route, request, handler)).await
+    let response = Box::pin(journal::attend(site, route, request, |it| gateway.call(it))).await;
+    if let Some(name) = changed.filter(|_| response.status().is_success()) {
+        await_last_public(site, &name).await;
+    }
+    response
+}
+
+fn changed_device(request: &Request) -> Option<String> {
+    let name = request.uri().path().strip_prefix("/admin/devices/")?;
+    let is_change = [Method::PUT, Method::PATCH].contains(request.method());
+    is_change.then(|| percent_decode_str(name).decode_utf8_lossy().into_owned())
+}
+
+/// Private readings show from their acknowledgement on, and public ones only when final. So a
+/// device that has become private gets its token only when no read would have a hole between them.
+async fn await_last_public(site: &Site, name: &str) {
+    if stalled_since(&site.node).is_none()
+        && let Ok(device) = find_record(site, name).await
+        && device.was_public
+        && let Ok(parts) = site.parts()
+        && timeout(PUBLIC_TIME, parts.queue.flush_public(Some(device.name))).await != Ok(Ok(()))
+    {
+        tracing::info!(name, "a device is private before its public readings are final");
+    }
 }

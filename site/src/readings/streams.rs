@@ -2,12 +2,9 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-    time::Duration,
     vec,
 };
 
-use tokio::time::timeout;
 use weft_client::host::{
     FinalReading, NameScope, ReadRights, Resolution, StreamFilter, StreamOrigin, StreamPattern,
     StreamSummary,
@@ -17,13 +14,7 @@ use weft_registry::DeviceRecord;
 use weft_sdk::{Error, query::is_sealed};
 
 use super::{failure, local, public::PublicSource};
-use crate::{
-    api::devices::load_files,
-    site::{Site, stalled_since},
-};
-
-/// Longest wait for the last public readings of a device that has become private.
-const PUBLIC_TIME: Duration = Duration::from_secs(5);
+use crate::{api::devices::load_files, site::Site};
 
 /// A stream, with the sources that can have its readings.
 #[derive(Clone, Default)]
@@ -145,7 +136,6 @@ impl<'a> StreamSearch<'a> {
 
     /// Returns the streams, sorted by name.
     pub(crate) async fn run(&self, site: &Site) -> Result<Vec<SiteStream>, Error> {
-        self.await_last_public(site).await;
         let devices = BTreeMap::from_iter(self.devices.iter().map(|it| (it.name.as_str(), it)));
         let is_wanted = |name: &str| name > self.after && (self.is_wanted)(name);
         let select = |name: &str| {
@@ -177,20 +167,6 @@ impl<'a> StreamSearch<'a> {
             }
         }
         Ok(found.into_values().take(self.limit).collect())
-    }
-
-    /// Private readings show from their acknowledgement on, and public ones only when final. So a
-    /// read just after a device has become private would have a hole before the private ones.
-    async fn await_last_public(&self, site: &Site) {
-        let changed = self.devices.iter().filter(|it| it.private && PublicSource::of(it).is_some());
-        let changed = Arc::<[_]>::from_iter(changed.map(|device| device.name.clone()));
-        if !changed.is_empty()
-            && stalled_since(&site.node).is_none()
-            && let Ok(parts) = site.parts()
-        {
-            // The owner also reads while the ledger is slow.
-            let _ = timeout(PUBLIC_TIME, parts.queue.flush_public(Some(changed))).await;
-        }
     }
 
     /// The first streams in the list of the node that `select` accepts, and that are the site's.
