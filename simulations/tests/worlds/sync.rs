@@ -308,6 +308,7 @@ fn readings_survive_a_sync(history: History, by: By) {
         }
         world.fault(&Fault::Crash(late));
         world.fault(&Fault::Restart(late));
+        assert!(stage != 2 || sync(&world).is_some(), "the node goes live with half a ledger");
     }
     world.run(secs(50)).unwrap();
     world.finish_and_check(secs(10)).unwrap();
