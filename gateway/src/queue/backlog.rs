@@ -99,6 +99,7 @@ struct Waiting {
     held_until: Time,
     /// Whether the message has imported readings, and thus is a chunk by itself.
     is_history: bool,
+    is_public_reading: bool,
 }
 
 #[derive(Debug, Default)]
@@ -233,7 +234,8 @@ impl Backlog {
         let is_batched = packing == Packing::Batch;
         let queue = self.queues.entry(entry.flow().clone()).or_default();
         queue.is_fleet = matches!(entry.content, Content::Fleet(_));
-        queue.has_public = queue.has_public || is_public_reading(&entry.content);
+        let is_public_reading = is_public_reading(&entry.content);
+        queue.has_public = queue.has_public || is_public_reading;
         // One message without batching must not turn a bulk write into a body per reading.
         let has_full_batch = queue.is_batched && queue.waiting.len() >= self.limits.batch;
         let is_event = matches!(&entry.content, Content::Private { stream, .. }
@@ -257,6 +259,7 @@ impl Backlog {
             member_bytes,
             held_until: Time::ZERO,
             is_history: entry.content.is_history(),
+            is_public_reading,
         };
         let at = queue.waiting.partition_point(|other| other.id < entry.id);
         queue.waiting.insert(at, waiting);

@@ -89,6 +89,7 @@ impl Gathered {
                 member_bytes: None,
                 held_until: Time::ZERO,
                 is_history: entry.content.is_history(),
+                is_public_reading: false,
             },
         );
         if packing == Packing::Prompt || queue.len() >= CHUNK_MESSAGES_MAX {
@@ -157,9 +158,9 @@ impl Gathered {
         members_max: usize,
         public: &BTreeMap<DeviceName, DeviceQueue>,
     ) -> Vec<ScheduledBatch> {
-        let leading = |queue: &StreamQueue| match public.get(&queue.device) {
-            Some(public) => queue.waiting.partition_point(|one| !public.precedes(one.id)),
-            None => queue.waiting.len(),
+        let leading = |queue: &StreamQueue| {
+            let end = public.get(&queue.device).and_then(DeviceQueue::private_end);
+            queue.waiting.partition_point(|one| end.is_none_or(|end| one.id < end))
         };
         let due = self.due.keys().filter_map(|stream| self.streams.get_key_value(stream));
         let mut due = Vec::from_iter(due.filter(|(_, queue)| leading(queue) > 0));

@@ -33,10 +33,19 @@ impl DeviceQueue {
         self.waiting.iter().take_while(|one| self.behind_from.is_none_or(|from| one.id < from))
     }
 
-    /// Whether the private reading `id` must wait for a public one of this queue.
-    pub(super) fn precedes(&self, id: MessageId) -> bool {
-        let has_earlier = self.waiting.front().is_some_and(|first| first.id < id);
-        self.has_public && (self.is_sending || has_earlier)
+    /// Private readings from this number on wait for a public one of this queue.
+    pub(super) fn private_end(&self) -> Option<MessageId> {
+        match (self.has_public, self.is_sending) {
+            (false, _) => None,
+            (true, true) => Some(MessageId(0)),
+            (true, false) => self.first_public(),
+        }
+    }
+
+    /// Reports do not count. They lie between the readings of a signed message, which loses its
+    /// signature if two chunks share it.
+    fn first_public(&self) -> Option<MessageId> {
+        self.waiting.iter().find(|one| one.is_public_reading).map(|one| one.id)
     }
 }
 
@@ -55,13 +64,16 @@ impl Backlog {
         let Self { queues, gathered, changed, .. } = self;
         changed.retain(|device| {
             let Some(queue) = queues.get_mut(device) else { return false };
+            let Some(public) = queue.first_public() else {
+                queue.behind_from = None;
+                return false;
+            };
             let private = gathered.first_of(device);
-            let public = queue.waiting.front().map(|first| first.id);
             queue.behind_from =
                 gathered.sending.contains(device).then_some(MessageId(0)).or(private);
-            match private.zip(public) {
-                Some((private, public)) if private < public => gathered.release_device(device),
-                Some(_) => queue.last_urgent = queue.last_urgent.max(public),
+            match private {
+                Some(private) if private < public => gathered.release_device(device),
+                Some(_) => queue.last_urgent = queue.last_urgent.max(Some(public)),
                 None => {}
             }
             queue.behind_from.is_some()
@@ -115,6 +127,13 @@ mod tests {
         Entry { id: MessageId(id), device: "meter".parse().unwrap(), received, content }
     }
 
+    fn report(id: u64) -> Entry {
+        let mut report = entry(id, false, Time::ZERO);
+        let Content::Reading { stream, .. } = &mut report.content else { panic!() };
+        *stream = "meter/s0#temp".to_owned();
+        report
+    }
+
     /// Takes the messages that are due at `now` out of the backlog.
     fn seal(backlog: &mut Backlog, all: &[Entry], now: Time) -> Vec<Entry> {
         let mut batches = backlog.next_chunks(now);
@@ -129,13 +148,18 @@ mod tests {
     #[test]
     fn a_report_to_an_agreement_ends_no_proof_interval() {
         let mut backlog = backlog();
-        let private = entry(0, true, Time::ZERO);
-        let mut report = entry(1, false, Time::ZERO);
-        let Content::Reading { stream, .. } = &mut report.content else { panic!() };
-        *stream = "meter/s0#temp".to_owned();
-        let all = [private, report];
+        let all = [entry(0, true, Time::ZERO), report(1)];
         all.iter().for_each(|one| backlog.add(one, Packing::Single));
         assert_eq!(seal(&mut backlog, &all, Time::ZERO), all[1..]);
+    }
+
+    #[test]
+    fn a_report_splits_no_message_before_a_change_of_privacy() {
+        let mut backlog = backlog();
+        let reading = |id, is_private| entry(id, is_private, Time::ZERO);
+        let all = [reading(0, true), report(1), reading(2, true), report(3), reading(4, false)];
+        all.iter().for_each(|one| backlog.add(one, Packing::Single));
+        assert_eq!(seal(&mut backlog, &all, Time::ZERO), [reading(0, true), reading(2, true)]);
     }
 
     proptest! {
