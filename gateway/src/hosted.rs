@@ -14,7 +14,11 @@ use std::{
 
 use axum::Router;
 use futures_util::future::BoxFuture;
-use tokio::{sync::Notify, task::spawn_blocking, time::sleep};
+use tokio::{
+    sync::{Notify, Semaphore},
+    task::spawn_blocking,
+    time::sleep,
+};
 use weft_client::host::NodeClient;
 use weft_core::{
     address::Address,
@@ -203,6 +207,7 @@ pub struct QueueHandle {
     pub(crate) wakeup: Arc<Notify>,
     pub(crate) chunks: Arc<ChunkStore>,
     problems: Arc<DeviceProblems>,
+    scans: Arc<Semaphore>,
 }
 
 /// Lets a stream wait for the proof interval despite one follower, until the drop.
@@ -233,6 +238,7 @@ impl QueueHandle {
             wakeup: wakeup.clone(),
             chunks: chunks.clone(),
             problems: problems.clone(),
+            scans: Arc::new(Semaphore::new(1)),
         }
     }
 
@@ -286,10 +292,7 @@ impl QueueHandle {
             // In each round, because the writer schedules a message after it has stored it.
             lock(&self.backlog).end_proof_interval(end);
             self.wakeup.notify_one();
-            let current = self.current.clone();
-            let looked = spawn_blocking(move || has_private_below(&current, end)).await;
-            let looked = looked.unwrap_or(Err(StoreError::Stopped));
-            if !looked.map_err(|error| error.to_string())? {
+            if !self.scan(move |current| has_private_below(current, end)).await? {
                 return Ok(());
             }
             sleep(FLUSH_POLL).await;
@@ -309,10 +312,9 @@ impl QueueHandle {
                     && (awaits_signed || !is_signed)
                     && is_public_reading(&entry.content)
             };
-            let (current, device) = (self.current.clone(), device.clone());
-            let looked = spawn_blocking(move || newest(&current, device.as_ref(), is_awaited));
-            let looked = looked.await.unwrap_or(Err(StoreError::Stopped));
-            let waiting = looked.map_err(|error| error.to_string())?;
+            let device = device.clone();
+            let look = move |current: &CurrentStore| newest(current, device.as_ref(), is_awaited);
+            let waiting = self.scan(look).await?;
             if waiting.is_empty() {
                 return Ok(());
             }
@@ -320,6 +322,21 @@ impl QueueHandle {
             self.wakeup.notify_one();
             sleep(FLUSH_POLL).await;
         }
+    }
+
+    /// Runs one scan of the queue at a time. A scan outlasts a caller that gives up, so repeated
+    /// flushes would otherwise take the threads that the writes of the queue need.
+    async fn scan<T: Send + 'static>(
+        &self,
+        look: impl FnOnce(&CurrentStore) -> Result<T, StoreError> + Send + 'static,
+    ) -> Result<T, String> {
+        let turn = self.scans.clone().acquire_owned().await;
+        let current = self.current.clone();
+        let looked = spawn_blocking(move || {
+            let _turn = turn;
+            look(&current)
+        });
+        looked.await.unwrap_or(Err(StoreError::Stopped)).map_err(|error| error.to_string())
     }
 }
 
