@@ -69,7 +69,12 @@ pub(crate) async fn make(site: &Site, request: ReportRequest) -> Result<MadeRepo
     let _permit = site.reports.acquire().await.map_err(Error::failed)?;
     let shared = site.received.source_of(&request.stream);
     let is_shared = shared.is_some();
-    let unproved = if is_shared { None } else { prove_all(site).await.err() };
+    let unproved = if is_shared {
+        None
+    } else {
+        let device = find_record(site, device_of(&request.stream)).await.ok();
+        prove_all(site, device.map(|device| device.name)).await.err()
+    };
     let trusted = trusted_file(site);
     let trusted = trusted.as_deref();
     // The owner's gateway supplies the evidence, so the report has its present erasures.

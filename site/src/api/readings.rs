@@ -15,6 +15,7 @@ use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 use weft_client::host::{SeriesParams, StreamFilter, StreamOrigin, machine_time, series::Selector};
 use weft_gateway::{
+    device::DeviceName,
     live::{LiveError, LiveQuery},
     local::{LocalFollower, LocalMessage},
 };
@@ -165,7 +166,7 @@ pub(super) async fn feed(
 }
 
 pub(super) async fn flush(State(site): State<Arc<Site>>) -> Answer<()> {
-    Ok(Json(prove_all(&site).await?))
+    Ok(Json(prove_all(&site, None).await?))
 }
 
 /// Ends the proof interval, and waits until its readings are final.
@@ -173,10 +174,10 @@ pub(crate) async fn prove_waiting(site: &Site) -> Result<(), Error> {
     await_flush(site, site.parts()?.queue.flush()).await
 }
 
-/// As [`prove_waiting`], and ends the batches of public readings too.
-pub(crate) async fn prove_all(site: &Site) -> Result<(), Error> {
+/// As [`prove_waiting`], and ends the public batches of `device`, or of all devices.
+pub(crate) async fn prove_all(site: &Site, device: Option<DeviceName>) -> Result<(), Error> {
     let queue = &site.parts()?.queue;
-    await_flush(site, try_join(queue.flush(), queue.flush_public(None)).map_ok(drop)).await
+    await_flush(site, try_join(queue.flush(), queue.flush_public(device)).map_ok(drop)).await
 }
 
 async fn await_flush(
