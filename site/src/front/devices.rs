@@ -46,9 +46,12 @@ pub(super) async fn pass_on(
     let has_token = serde_json::from_slice(&body).is_ok_and(|it: TokenMember| it.token.is_some());
     let mut request = Request::from_parts(head, Body::from(body));
     request.extensions_mut().insert(login.clone());
-    let response = call(site, gateway, request).await;
+    let response = attend(site, gateway, request).await;
     if has_token && response.status().is_success() {
         credentials::record(site, login, CredentialKind::Device, &name)?;
+    }
+    if response.status().is_success() {
+        await_last_public(site, &name).await;
     }
     Ok(response)
 }
@@ -59,12 +62,16 @@ pub(super) async fn call(site: &Arc<Site>, gateway: GatewayRoutes, request: Requ
         return gateway.call(request).await;
     }
     let changed = changed_device(&request);
-    let route = format!("{} /admin/devices/{{name}}", request.method());
-    let response = Box::pin(journal::attend(site, route, request, |it| gateway.call(it))).await;
+    let response = attend(site, gateway, request).await;
     if let Some(name) = changed.filter(|_| response.status().is_success()) {
         await_last_public(site, &name).await;
     }
     response
+}
+
+async fn attend(site: &Arc<Site>, gateway: GatewayRoutes, request: Request) -> Response {
+    let route = format!("{} /admin/devices/{{name}}", request.method());
+    Box::pin(journal::attend(site, route, request, |it| gateway.call(it))).await
 }
 
 fn changed_device(request: &Request) -> Option<String> {
