@@ -7,7 +7,7 @@
 //! Invariants:
 //! - Each kept chunk is held by its number, or else guarded by its batch. So no answer of the
 //!   seller leads to a second payment for a batch.
-//! - A number is passed without an [`Omission`] only if the seller has confirmed its numbering.
+//! - A number is passed without an [`Omission`] only if the seller confirms its numbering or age.
 
 use std::{
     collections::BTreeSet,
@@ -22,7 +22,7 @@ use super::{
     ChunkSet, End, Held, Holdings, Omission, OmissionCause, Predecessor, Subscribed,
     facts::{ALL_TIMES, Decision, Facts},
     measured_times,
-    wanted::{SortedTimes, first_wanted},
+    wanted::{SortedTimes, early_end, first_wanted},
 };
 use crate::{frame::PeriodQuote, window::WINDOW_MAX};
 
@@ -242,9 +242,11 @@ fn inherit_without_chunks(facts: &Facts, since: Time, next: u64) -> Decision<Sta
     let by_time = first_wanted(facts, since, 0)?.start;
     let is_near = next <= stock.end.min(by_time.saturating_add(WINDOW_MAX as u64));
     let first = if is_near { by_time.max(next) } else { by_time };
+    // Under other numbers, the position accounts for none of the chunks before it.
+    let accounted = early_end(facts, since, stock.start..by_time)?.min(next);
     let passed = vec![
         omit(0..stock.start.min(next), OmissionCause::Unconfirmed),
-        omit(next..by_time, OmissionCause::NotNewer),
+        omit(accounted..by_time, OmissionCause::NotNewer),
         omit(by_time..first, OmissionCause::GivenUp),
     ];
     Ok(Start { first, passed, ..Start::default() })

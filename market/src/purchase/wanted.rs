@@ -72,6 +72,16 @@ pub(super) fn first_wanted(facts: &Facts, since: Time, from: u64) -> Decision<Ra
     Ok(if run.is_empty() || run.start < from { next..next } else { run.clone() })
 }
 
+/// The end of the leading `chunks` that the seller quotes as measured before `since`.
+pub(super) fn early_end(facts: &Facts, since: Time, chunks: Range<u64>) -> Decision<u64> {
+    if chunks.is_empty() || since == ALL_TIMES.start {
+        return Ok(chunks.start);
+    }
+    let run = &facts.run(ALL_TIMES.start..since, chunks.clone())?.chunks;
+    let is_leading = run.start == chunks.start && run.end > chunks.start;
+    Ok(if is_leading { run.end.min(chunks.end) } else { chunks.start })
+}
+
 impl StartFilter {
     /// Whether the session must stop before an unpaid chunk whose batch ends at `last`. The seller
     /// then says whether the chunk is wanted, because a message can be older than its measurements.

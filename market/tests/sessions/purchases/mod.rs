@@ -28,7 +28,8 @@ const TURNS: u32 = 600;
 const READINGS_MAX: u64 = 4;
 
 /// Further seeds that have found faults.
-const KEPT_SEEDS: &[u64] = &[118, 132, 138, 351, 421, 589, 590, 756, 883, 1_063, 1_445];
+const KEPT_SEEDS: &[u64] =
+    &[118, 132, 138, 351, 421, 589, 590, 756, 883, 1_063, 1_445, 2_507, 2_427_520_452];
 
 static KEY: LazyLock<Arc<DeviceKey>> = LazyLock::new(|| Arc::new(buyer_key()));
 
