@@ -30,7 +30,7 @@ embed() {
 # With NODE_ENV=production, npm would leave out the compiler.
 npm_config_include=dev sh xtask/lint/install.sh
 rm -rf "$package"
-node target/tools/javascript/node_modules/typescript/bin/tsc --project client/js >&2
+node target/tools/javascript/node_modules/@typescript/native/bin/tsc --project client/js >&2
 embed market-wasm.js market
 # `cargo xtask wasm` compares this module with the one that nodes serve.
 cp "$wasm" target/js/market.wasm

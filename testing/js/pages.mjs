@@ -61,7 +61,7 @@ describe("pages", { timeout: 600_000 }, () => {
       return `${name}.mts`;
     });
     const tools = `${root}/target/tools/javascript/node_modules`;
-    const flags = ["--strict", "--noEmit", "--module", "nodenext"];
+    const flags = ["--strict", "--noEmit", "--module", "nodenext", "--types", "node"];
     await run(`${tools}/.bin/tsc`, [...flags, "--typeRoots", `${tools}/@types`, ...files]);
   });
 

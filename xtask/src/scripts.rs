@@ -45,7 +45,8 @@ const MYPY: &str = "target/tools/python/bin/mypy --cache-dir target/tools/mypy \
                     --ignore-missing-imports --no-error-summary";
 const ESLINT: &str = "node target/tools/javascript/node_modules/eslint/bin/eslint.js \
                       --config xtask/lint/eslint.config.mjs";
-const TSC: &str = "node target/tools/javascript/node_modules/typescript/bin/tsc --pretty false";
+const TSC: &str = "node target/tools/javascript/node_modules/@typescript/native/bin/tsc \
+                   --pretty false";
 /// Has the list of the files, because tsc takes no list together with a file of settings.
 const TSC_PROJECT: &str = "target/tsconfig.json";
 
@@ -65,7 +66,7 @@ pub(crate) fn step(shell: &Shell) -> Result<Passed> {
         check_javascript(shell, &javascript)?;
         notes.push(format!("{} in JavaScript and TypeScript", javascript.len()));
     } else {
-        unchecked.push("JavaScript (install nodejs and npm first)");
+        unchecked.push("JavaScript (install Node.js 26 and npm first)");
     }
     let unchecked = (!unchecked.is_empty())
         .then(|| format!("not checked: new files in {}", unchecked.join(" and ")));
