@@ -44,7 +44,7 @@ jobs:
       - if: matrix.name == 'linux-x86_64'
         uses: actions/setup-node@v6
         with:
-          node-version: 24
+          node-version: 26
       - if: matrix.name == 'linux-x86_64'
         run: >-
           rustup target add wasm32-unknown-unknown thumbv6m-none-eabi thumbv7em-none-eabi

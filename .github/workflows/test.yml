@@ -24,6 +24,9 @@ jobs:
           fetch-depth: 0
           ref: ${{ github.event.pull_request.head.sha }}
       - uses: ./.github/actions/rust
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26
       # As root, because the script installs Debian packages.
       - run: sudo --preserve-env env "PATH=$PATH" .ci/run
         env:

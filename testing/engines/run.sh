@@ -6,12 +6,12 @@
 #     sh testing/engines/run.sh                                    2,000 modules
 #     WEFT_SEED=5000 WEFT_MODULES=20000 sh testing/engines/run.sh
 #
-# Only in ./check --release. It needs Node.js 20 or later, and Chromium.
+# Only in ./check --release. It needs Node.js 26 or later, and Chromium.
 set -eu
 cd "$(dirname "$0")/../.."
 for program in node chromium; do
     if ! command -v "$program" >/dev/null 2>&1; then
-        echo "engines: $program is missing; run 'apt-get install nodejs chromium'" >&2
+        echo "engines: $program is missing; install Node.js 26 and Chromium" >&2
         exit 1
     fi
 done

@@ -1,4 +1,4 @@
-// Server-sent events. `EventSource` sends no token, has no backpressure, and is not in Node 20.
+// Server-sent events. `EventSource` sends no token, has no backpressure, and is not in Node.js.
 
 import { BYTES_MAX, type Chunks, notANode } from "./http.js";
 
