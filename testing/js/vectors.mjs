@@ -88,6 +88,26 @@ test("the archive is small, needs no install script, and has the version of Weft
   assert.equal(manifest.version, /^version = "(.*)"/m.exec(workspace)?.[1]);
 });
 
+test("an abandoned store of purchases releases its lock, and the program continues", async () => {
+  writeFileSync("abandon.js", `import { setTimeout } from "node:timers/promises";
+    import { openStore } from "./node_modules/weft-client/dist/node/purchase-files.js";
+    const open = (offer) => openStore({ directory: "stores", address: "buyer", offer }, true);
+    async function abandon() {
+      const store = await open("abandoned");
+      for (const batch of ["first", "second"]) await store.keep({ batch });
+      await store.chunks().next();
+    }
+    const held = await open("held");
+    await abandon();
+    for (let round = 0; round < 5; round += 1) await setTimeout(20).then(() => gc());
+    await (await open("abandoned")).close();
+    console.log(await open("held").catch((error) => error.code));
+    await held.close();`);
+  const { stdout, stderr } = await run("node", ["--expose-gc", "abandon.js"]);
+  assert.equal(stdout, "directory_locked\n");
+  assert.equal(stderr, "");
+});
+
 test("bundles of esbuild need no other file", async () => {
   const [[, file]] = cases("key");
   const source = `import { Key } from "weft-client";

@@ -16,6 +16,26 @@ import { openLocked, syncFolder } from "./counter-file.js";
 /** Time in which an ended purchase releases its files. */
 const LOCK_TIME_MS = 3_000;
 
+const abandonedFiles = new FinalizationRegistry<FileHandle>((handle) => {
+  // No caller is left that could receive an error.
+  handle.close().catch(() => undefined);
+});
+
+/**
+ * A file that stays open between two readings. A caller may drop the iterator of a purchase without
+ * ending it, and Node.js ends the process when it collects an open `FileHandle`. So the handle is
+ * closed when this object is collected.
+ */
+class HeldFile {
+  constructor(readonly handle: FileHandle) {
+    abandonedFiles.register(this, handle);
+  }
+
+  close(): Promise<void> {
+    return this.handle.close();
+  }
+}
+
 export async function openStore(
   { directory, address, offer }: StoreName, writes: boolean, signal?: AbortSignal,
 ): Promise<PurchaseStore> {
@@ -29,12 +49,12 @@ export async function openStore(
     await lock?.close();
     return fail(error);
   });
-  let lines: FileHandle | undefined;
+  let lines: HeldFile | undefined;
   const keep = async (chunk: KeptChunk) => {
     const isFirst = !lines;
-    lines ??= await open(`${stem}.chunks`, "a", 0o600);
-    await lines.appendFile(`${isFirst ? "\n" : ""}${JSON.stringify(chunk)}\n`);
-    await lines.datasync();
+    lines ??= new HeldFile(await open(`${stem}.chunks`, "a", 0o600));
+    await lines.handle.appendFile(`${isFirst ? "\n" : ""}${JSON.stringify(chunk)}\n`);
+    await lines.handle.datasync();
     if (isFirst) await syncFolder(stem);
   };
   return {
@@ -96,7 +116,7 @@ async function takeLock(directory: string, path: string, signal?: AbortSignal) {
   const limit = new TimeLimit(LOCK_TIME_MS, signal);
   limit.start();
   try {
-    return await openLocked(path, limit.signal);
+    return new HeldFile(await openLocked(path, limit.signal));
   } catch (error) {
     signal?.throwIfAborted();
     if (!limit.signal.aborted) throw error;
@@ -123,12 +143,13 @@ async function replace(path: string, text: string): Promise<void> {
 }
 
 async function* readChunks(path: string): AsyncGenerator<KeptChunk, void> {
-  const file = await open(path).catch((error) => {
+  const handle = await open(path).catch((error) => {
     if (!hasCode(error, "ENOENT")) throw error;
   });
-  if (!file) return;
+  if (!handle) return;
+  const file = new HeldFile(handle);
   try {
-    for await (const line of file.readLines()) {
+    for await (const line of handle.readLines()) {
       const chunk = parseChunk(line);
       if (chunk) yield chunk;
     }
