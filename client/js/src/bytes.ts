@@ -5,7 +5,6 @@ import { UsageError } from "./errors.js";
 /** Bytes, or text that stands for its UTF-8. */
 export type Bytes = string | ArrayBuffer | ArrayBufferView;
 
-const DIGITS = "0123456789abcdef";
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
@@ -21,14 +20,7 @@ export function toText(bytes: Uint8Array): string {
 }
 
 export function toHex(input: Bytes): string {
-  // A proof has kilobytes, for which a string per byte is slow.
-  const bytes = toBytes(input);
-  const digits = new Uint8Array(2 * bytes.length);
-  bytes.forEach((byte, at) => {
-    digits[2 * at] = DIGITS.charCodeAt(byte >> 4);
-    digits[2 * at + 1] = DIGITS.charCodeAt(byte & 15);
-  });
-  return toText(digits);
+  return toBytes(input).toHex();
 }
 
 export function fromHex(hex: string): Uint8Array {

@@ -159,8 +159,7 @@ export class Client {
    * or paid stream the code `sealed`.
    */
   async read(stream: string, options: ReadOptions = {}): Promise<Reading[]> {
-    const readings = [];
-    for await (const reading of this.scan(stream, options)) readings.push(reading);
+    const readings = await Array.fromAsync(this.scan(stream, options));
     return readings.sort((one, other) => one.time.getTime() - other.time.getTime());
   }
 

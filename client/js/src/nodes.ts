@@ -105,7 +105,7 @@ export class Nodes {
 
 function toUrl(address: string): string {
   const text = address.includes("://") ? address : `http://${address}`;
-  const url = URL.canParse(text) ? new URL(text) : undefined;
+  const url = URL.parse(text);
   if (url?.username || url?.password) {
     throw new UsageError(`the address of ${url.host} has credentials; use the option token`);
   }

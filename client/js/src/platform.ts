@@ -36,7 +36,7 @@ export const platform: Platform = {
   async readWasm(name) {
     const { default: base64 } =
       await (name === "market" ? import("./market-wasm.js") : import("./weft-wasm.js"));
-    const packed = Uint8Array.from(atob(base64), (char) => char.charCodeAt(0));
+    const packed = Uint8Array.fromBase64(base64);
     const bytes = new Blob([packed]).stream().pipeThrough(new DecompressionStream("gzip"));
     return new Response(bytes).arrayBuffer();
   },

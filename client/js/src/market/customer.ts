@@ -40,8 +40,8 @@ export async function accountToken(
   const { id } = await call("key", toHex(signer.key));
   const first = await call("address", { id, prefix }) === signer.address ? 0 : 1;
   const [sealed] = await call("seal", { signer: { ...signer, network }, first, drafts });
-  const base64 = btoa(String.fromCharCode(...fromHex(sealed?.bytes ?? "")));
-  return `account_${base64.replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "")}`;
+  const bytes = fromHex(sealed?.bytes ?? "");
+  return `account_${bytes.toBase64({ alphabet: "base64url", omitPadding: true })}`;
 }
 
 export async function paymentProofs(

@@ -86,7 +86,7 @@ export class Seller {
    */
   async exchange(payload: Payment, hello: string, signal?: AbortSignal) {
     const json = toBytes(JSON.stringify({ x402Version: 2, accepted: this.accepted, payload }));
-    const headers = { "payment-signature": btoa(String.fromCharCode(...json)) };
+    const headers = { "payment-signature": json.toBase64() };
     const body = fromHex(hello);
     const request = { path: "chunks", headers, body, waits: true, accepts: 402, signal };
     const answer = await this.request(request, this.urls.slice(0, 1));
