@@ -10,7 +10,7 @@ import {
   ask, button, field, form, menu, note, numberField, section, sideBySide,
 } from "./forms.js";
 import { showNotice } from "./login.js";
-import { DIAGNOSTIC_ORDER, byName, groupBy, quantitiesOf } from "./quantities.js";
+import { DIAGNOSTIC_ORDER, byName, quantitiesOf } from "./quantities.js";
 import { counted, deviceHref, sentence, titleOf } from "./wording.js";
 
 /** @import { Device } from "./api.js" */
@@ -190,7 +190,7 @@ function sensorList(rows) {
 function requireDistinctNames(rows) {
   const nameOf = (/** @type {Editor} */ { element }) =>
     textOf(element) || inputOf(element).placeholder;
-  for (const [name, same] of groupBy(rows, nameOf)) {
+  for (const [name, same] of Map.groupBy(rows, nameOf)) {
     if (same.length > 1 && same.some((row) => row.patches().length)) {
       throw new Error(`several sensors have the name "${name}"; give each one its own`);
     }
@@ -214,12 +214,12 @@ function overdueEditor(device, stored) {
 /** @type {(device: Device, stored: Description[]) => HTMLElement} */
 function deviceForm({ name, streams }, stored) {
   const quantities = quantitiesOf(streams).filter(({ value }) => value.name);
-  const fields = [...groupBy(quantities, ({ value }) => value.name).values()]
+  const fields = [...Map.groupBy(quantities, ({ value }) => value.name).values()]
     .sort(([a], [b]) => a.order - b.order || byName(a.value.name, b.value.name));
   const values = fields.map((all) => fieldRow(name, all, stored));
   const isMain = fields.map((all) => all.some((it) => it.isOnHome || it.order < DIAGNOSTIC_ORDER));
   const further = values.filter((_, at) => !isMain[at]).map(({ element }) => element);
-  const bySensor = groupBy(quantities.filter(({ sensor }) => sensor !== null),
+  const bySensor = Map.groupBy(quantities.filter(({ sensor }) => sensor !== null),
     ({ reading }) => reading.default_sensor ?? reading.sensor ?? "");
   const sensors = [...bySensor].sort(([a], [b]) => byName(a, b))
     .map(([topic, all]) => sensorRow(topic, all, stored));

@@ -130,8 +130,7 @@ function askForNote(device) {
 /** @param {File} file */
 async function digestOf(file) {
   const digest = new Uint8Array(await crypto.subtle.digest("SHA-256", await file.arrayBuffer()));
-  const digits = Array.from(digest, (byte) => byte.toString(16).padStart(2, "0"));
-  return { name: file.name, sha256: digits.join("") };
+  return { name: file.name, sha256: digest.toHex() };
 }
 
 /** @param {Entry} entry */

@@ -46,7 +46,8 @@ export const byName = new Intl.Collator("en", { numeric: true }).compare;
  */
 export function quantitiesOf(readings) {
   const quantities = readings.flatMap(quantitiesOfReading);
-  for (const group of groupBy(quantities, (it) => JSON.stringify([it.sensor, it.name])).values()) {
+  const groups = Map.groupBy(quantities, (it) => JSON.stringify([it.sensor, it.name]));
+  for (const group of groups.values()) {
     if (group.length > 1) group.forEach((it) => (it.label = distinctLabel(it, group)));
   }
   return quantities.sort((a, b) => byName(a.sensor ?? "", b.sensor ?? "")
@@ -73,22 +74,12 @@ function distinctLabel({ name, stream, tags, value }, namesakes) {
   return `${name} · ${isByField ? value.name : Object.values(tags).join(" ")}`;
 }
 
-/** @type {<T, K>(items: T[], keyOf: (item: T) => K) => Map<K, T[]>} */
-export function groupBy(items, keyOf) {
-  const groups = new Map();
-  for (const item of items) {
-    if (!groups.has(keyOf(item))) groups.set(keyOf(item), []);
-    groups.get(keyOf(item)).push(item);
-  }
-  return groups;
-}
-
 /** A relay reports its state in several topics, which can disagree. @param {Quantity[]} all */
 export function newestOfEach(all) {
   /** @param {Quantity} quantity */
   const keyOf = ({ reading, value, tags, name }) =>
     JSON.stringify([reading.default_sensor, value.name, tags, name]);
-  return [...groupBy(all, keyOf).values()]
+  return [...Map.groupBy(all, keyOf).values()]
     .map((same) => same.toSorted((a, b) => b.time - a.time)[0]);
 }
 

@@ -8,7 +8,6 @@ import {
   ask, button, confirm, field, item, list, menu, note, notices, numberField, optionalNumber,
   textBox,
 } from "./forms.js";
-import { groupBy } from "./quantities.js";
 import { counted, sentence, topicOf } from "./wording.js";
 
 /**
@@ -85,7 +84,8 @@ export async function askToSell(name, streams) {
         [["", "Leave them out"], [all, "Sell them again"]]),
     ];
   };
-  const options = new Map([...groupBy(streams, ({ stream }) => stream)].map(([stream, values]) => {
+  const byStream = Map.groupBy(streams, ({ stream }) => stream);
+  const options = new Map([...byStream].map(([stream, values]) => {
     const sensors = [...new Set(values.flatMap(({ sensor }) => sensor ?? []))];
     const topic = topicOf(stream);
     return [stream, sensors.length ? `${topic} (${sensors.join(", ")})` : topic];

@@ -4,7 +4,7 @@ import { el, refresh, replace } from "../shared/dom.js";
 import { pill, untrusted } from "../shared/words.js";
 import { note } from "./forms.js";
 import { slot } from "./page.js";
-import { ageOf, figureOf, groupBy, newestOfEach, quantitiesOf, selectorOf } from "./quantities.js";
+import { ageOf, figureOf, newestOfEach, quantitiesOf, selectorOf } from "./quantities.js";
 import { copyPill } from "./received.js";
 import { hasRole } from "./session.js";
 import { showStates, switches } from "./switches.js";
@@ -32,7 +32,7 @@ export const isBridge = ({ streams }) => streams.some(({ sensor }) => sensor !==
  * @type {(device: Device) => Sensor[]}
  */
 function sensorsOf(device) {
-  const groups = groupBy(quantitiesOf(device.streams), ({ sensor }) => sensor);
+  const groups = Map.groupBy(quantitiesOf(device.streams), ({ sensor }) => sensor);
   const commands = device.enabled && hasRole("operator") ? Object.entries(device.commands) : [];
   /** @param {string} command */
   const sensorOf = (command) => device.states[command]?.sensor ?? null;
