@@ -48,7 +48,7 @@ export PYTHONPATH="$root/testing/compat"
 case $only in
 '' | console*)
     [ -d "$root/target/axe/node_modules/axe-core" ] ||
-        npm install --silent --no-audit --prefix "$root/target/axe" axe-core@4.14.1
+        npm install --silent --no-audit --prefix "$root/target/axe" axe-core@4.14.2
     full=--full
     [ "$only" != console ] || full=
     "$venv/bin/python" "$here/console.py" --weft "$weft" $full ${1:+--pictures "$1"}
