@@ -37,7 +37,7 @@ fi
 if ! [ -x "$venv/bin/python" ] || ! "$venv/bin/python" -c 'import playwright' 2>/dev/null; then
     python3 -m venv "$venv"
     # Without its own browsers: chromium is Debian's.
-    "$venv/bin/pip" install --quiet --disable-pip-version-check playwright==1.65.2
+    "$venv/bin/pip" install --quiet --disable-pip-version-check playwright==1.66.1
 fi
 weft=${WEFT:-$root/target/release/weft}
 # The load comes from `weft bench`, which is a program beside `weft`.

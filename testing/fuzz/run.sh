@@ -5,7 +5,7 @@ set -eu
 cd "$(dirname "$0")/../.."
 PATH=$PWD/target/tools/bin:$PATH
 command -v cargo-fuzz >/dev/null ||
-    cargo install --debug --locked --root target/tools --version 0.13.1 cargo-fuzz
+    cargo install --debug --locked --root target/tools --version 0.13.2 cargo-fuzz
 
 # The fuzzer tests the library versions that ship.
 cp Cargo.lock testing/fuzz/Cargo.lock

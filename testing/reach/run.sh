@@ -16,7 +16,7 @@ if [ "${1:-}" != inside ]; then
     [ -n "${WEFT:-}" ] || (cd "$root" && cargo build --release --package weft)
     if ! "$tools/bin/python" -c 'import marionette_driver, playwright' 2>/dev/null; then
         python3 -m venv "$tools"
-        "$tools/bin/pip" install --quiet marionette_driver==3.8.0 playwright==1.65.2 setuptools
+        "$tools/bin/pip" install --quiet marionette_driver==3.8.0 playwright==1.66.1 setuptools
     fi
     export MBEDTLS3="${MBEDTLS3:-$tools/mbedtls}"
     if ! [ -d "$MBEDTLS3" ] && command -v micromamba >/dev/null; then

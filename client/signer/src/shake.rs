@@ -92,7 +92,7 @@ pub(crate) fn hash(parts: &[&[u8]], out: &mut [u8]) {
 
 #[cfg(test)]
 mod tests {
-    use sha3::{Shake256, digest::ExtendableOutput as _};
+    use ::shake::{Shake256, digest::ExtendableOutput as _};
 
     use super::*;
 

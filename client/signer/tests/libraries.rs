@@ -8,7 +8,7 @@ use fips204::{
     ml_dsa_44::KG,
     traits::{KeyGen as _, SerDes as _, Signer as _},
 };
-use sha3::{Shake128, digest::ExtendableOutput as _};
+use shake::{Shake128, digest::ExtendableOutput as _};
 use weft_core::{
     codec::SliceSink,
     keys::{KeyError, Scheme, SeedKey, Signer as _},

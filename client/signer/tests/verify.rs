@@ -8,7 +8,7 @@ use fips204::{
     ml_dsa_44, ml_dsa_65,
     traits::{SerDes as _, Verifier as _},
 };
-use sha3::{Shake128, digest::ExtendableOutput as _};
+use shake::{Shake128, digest::ExtendableOutput as _};
 use weft_core::keys::{
     DeviceKey, DeviceVerifier, PublicKey, Scheme, Sign as _, Signature, Verify as _,
 };

@@ -4,7 +4,7 @@
 //! Implements FIPS 204 line by line with independent schoolbook code, so that it shares no bug with
 //! a library; its keys are compared with theirs. Algorithm numbers are those of FIPS 204.
 
-use sha3::{
+use shake::{
     Shake128, Shake256,
     digest::{ExtendableOutput as _, Update as _, XofReader},
 };

@@ -32,6 +32,7 @@ impl Log for DatabaseLog {
         let has_log = !dispatcher::get_default(|current| current.is::<NoSubscriber>());
         let message = record.args();
         match record.level() {
+            _ if is_cache_advice(record) => tracing::debug!(target: "fjall", "{message}"),
             Level::Error | Level::Warn if !has_log => {
                 let _unreported = writeln!(io::stderr(), "warning: database: {message}");
             }
@@ -43,4 +44,46 @@ impl Log for DatabaseLog {
     }
 
     fn flush(&self) {}
+}
+
+/// lsm-tree warns at each start if a cache has less than 4 MB per core. Most stores have a small,
+/// fixed cache on purpose, so an operator could not follow that advice.
+fn is_cache_advice(record: &Record<'_>) -> bool {
+    record.args().as_str().is_some_and(|text| text.starts_with("Cache shard capacity is less than"))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::atomic::{AtomicBool, Ordering};
+
+    use fjall::KeyspaceCreateOptions;
+
+    use super::*;
+    use crate::Database;
+
+    static HAS_ADVICE: AtomicBool = AtomicBool::new(false);
+
+    struct Listener;
+
+    impl Log for Listener {
+        fn enabled(&self, _: &Metadata<'_>) -> bool {
+            true
+        }
+
+        fn log(&self, record: &Record<'_>) {
+            HAS_ADVICE.fetch_or(is_cache_advice(record), Ordering::Relaxed);
+        }
+
+        fn flush(&self) {}
+    }
+
+    #[test]
+    fn the_advice_of_the_library_on_a_small_cache_is_recognised() {
+        log::set_logger(&Listener).unwrap();
+        log::set_max_level(LevelFilter::Warn);
+        let dir = tempfile::tempdir().unwrap();
+        let keyspace = ("records", KeyspaceCreateOptions::default());
+        Database::open(&dir.path().join("store"), keyspace, 1 << 20, 1 << 20).unwrap();
+        assert!(HAS_ADVICE.load(Ordering::Relaxed));
+    }
 }

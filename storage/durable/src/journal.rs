@@ -37,7 +37,7 @@ pub(crate) fn repair(dir: &Path) -> fjall::Result<()> {
     }
     let marker = dir.join(MARKER);
     if journals.is_empty() {
-        // fjall 3.1.13 would restart its write counter at zero, and so hide the data in its tables.
+        // fjall 3.1.14 would restart its write counter at zero, and so hide the data in its tables.
         tracing::warn!(dir = %dir.display(), "the journal is missing; the newest writes are lost");
         replace_with(&dir.join("0.jnl"), false, |_| Ok(()))?;
     } else if marker.try_exists()? {

@@ -79,7 +79,7 @@ mod tests {
 
     #[test]
     fn what_is_written_is_read() -> Result<()> {
-        let made_with = [("rustc".to_owned(), "rustc 1.95.0 (5980 \"x\")".to_owned())].into();
+        let made_with = [("rustc".to_owned(), "rustc 1.100.1 (20dd \"x\")".to_owned())].into();
         let instructions = [("decode".to_owned(), 81_995)].into();
         let baseline = Baseline { made_with, instructions };
         assert_eq!(Baseline::parse(&baseline.text()?)?, baseline);

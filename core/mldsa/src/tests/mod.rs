@@ -1,4 +1,4 @@
-//! Tests of each backend against direct transcriptions of FIPS 204 and against `sha3`.
+//! Tests of each backend against direct transcriptions of FIPS 204 and against `shake`.
 //!
 //! Verdicts on published vectors and on malicious signatures are in `core/tests/schemes`.
 

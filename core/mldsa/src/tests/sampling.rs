@@ -1,9 +1,9 @@
-//! SHAKE and rejection sampling against `sha3` and FIPS 204 section 7.3.
+//! SHAKE and rejection sampling against `shake` and FIPS 204 section 7.3.
 
 use std::{array::from_fn, iter::repeat_with};
 
 use proptest::prelude::*;
-use sha3::digest::{ExtendableOutput, XofReader as _};
+use shake::digest::{ExtendableOutput, XofReader as _};
 
 use super::SETS;
 use crate::{
@@ -13,7 +13,7 @@ use crate::{
     sample::{MatrixEntry, sample_challenge, sample_matrix},
 };
 
-/// The endless output of a function of `sha3`.
+/// The endless output of a function of `shake`.
 fn output<H: ExtendableOutput + Default>(input: &[u8]) -> impl Iterator<Item = u8> + use<H> {
     let mut hasher = H::default();
     hasher.update(input);
@@ -27,7 +27,7 @@ fn output<H: ExtendableOutput + Default>(input: &[u8]) -> impl Iterator<Item = u
 
 /// The candidates that `CoeffFromThreeBytes` (Algorithm 14) accepts.
 fn accepted(bytes: &[u8]) -> impl Iterator<Item = i32> {
-    let candidates = bytes.chunks_exact(3).map(|three| {
+    let candidates = bytes.as_chunks::<3>().0.iter().map(|three| {
         i32::from(three[2] % 128) * 65_536 + i32::from(three[1]) * 256 + i32::from(three[0])
     });
     candidates.filter(|candidate| *candidate < Q)
@@ -35,10 +35,10 @@ fn accepted(bytes: &[u8]) -> impl Iterator<Item = i32> {
 
 #[test]
 fn shake256_is_right_for_each_length_and_split() {
-    let input: Vec<u8> = output::<sha3::Shake128>(b"input").take(3 * SHAKE256_RATE + 2).collect();
+    let input: Vec<u8> = output::<shake::Shake128>(b"input").take(3 * SHAKE256_RATE + 2).collect();
     for length in 0..input.len() {
         let input = &input[..length];
-        let expected: Vec<u8> = output::<sha3::Shake256>(input).take(2 * SHAKE256_RATE).collect();
+        let expected: Vec<u8> = output::<shake::Shake256>(input).take(2 * SHAKE256_RATE).collect();
         for backend in Backend::supported() {
             for split in [0, 1, 64, 135, 136, 137].map(|split| length.min(split)) {
                 let mut shake = Shake256::new(backend);
@@ -61,7 +61,7 @@ proptest! {
             sample_matrix(backend, &seed, &mut entries.collect::<Vec<_>>());
             for (column, actual) in (0..).zip(polys) {
                 let input = [&seed[..], &[column, row]].concat();
-                let bytes: Vec<u8> = output::<sha3::Shake128>(&input).take(900).collect();
+                let bytes: Vec<u8> = output::<shake::Shake128>(&input).take(900).collect();
                 let coefficients: Vec<i32> = accepted(&bytes).take(N).collect();
                 let mut expected = Poly(coefficients.try_into().unwrap());
                 backend.0.reorder(&mut expected);
@@ -96,7 +96,7 @@ proptest! {
     fn the_challenge_is_sampled_as_specified(random in prop::collection::vec(any::<u8>(), 48)) {
         for set in SETS {
             let commitment = &random[..set.commitment_bytes()];
-            let mut bytes = output::<sha3::Shake256>(commitment);
+            let mut bytes = output::<shake::Shake256>(commitment);
             let signs: Vec<u8> = bytes.by_ref().take(8).collect();
             let mut expected = Poly::ZERO;
             for (bit, i) in (N - set.challenge_weight()..N).enumerate() {
