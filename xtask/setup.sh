@@ -122,7 +122,9 @@ PATH=$PATH:/usr/sbin
 { has mosquitto_pub && has coap-client-notls && has curl && has jq; } ||
     want "test gateway and guides" mosquitto-clients libcoap3-bin curl jq
 python3 -c 'import ensurepip, venv' >/dev/null 2>&1 || want "test the Python package" python3-venv
-has npm || want "check JavaScript" nodejs npm
+# Debian's Node.js is too old.
+{ has npm && node -e 'process.exit(parseInt(process.versions.node) < 26 ? 1 : 0)'; } ||
+    say "to check JavaScript, please install Node.js 26 with npm"
 has chromium || want "test console and explorer" chromium
 [ "$(uname -sm)" != "Linux x86_64" ] || [ -f /usr/lib32/crt1.o ] ||
     want "test the portable client" libc6-dev-i386 "lib32gcc-$(cc -dumpversion)-dev"
@@ -143,6 +145,15 @@ fi
 # For the verifier in browsers and the client on microcontrollers.
 add_target wasm32-unknown-unknown
 add_target thumbv7em-none-eabihf
+
+# The templates of agreements keep their compiler, because their bytes are their ids on the ledger.
+toolchain=$(sed -n 's/.* TOOLCHAIN: &str = "\(.*\)";$/\1/p' "$(dirname "$0")/src/templates.rs")
+if has rustup && ! rustup toolchain list | grep -q "^$toolchain-"; then
+    say "rustup toolchain install $toolchain"
+    $(! has timeout || echo timeout 300) rustup toolchain install "$toolchain" --profile minimal \
+        --no-self-update >/dev/null 2>&1 || say "went on without: Rust $toolchain"
+fi
+(export RUSTUP_TOOLCHAIN="$toolchain" RUSTUP_AUTO_INSTALL=0 && add_target wasm32-unknown-unknown)
 
 [ "$1" = release ] || exit 0
 

@@ -1,6 +1,7 @@
 //! Comparison of the compiled templates in `modules/templates/compiled` with a new build.
 //!
 //! The digest of a module is its id on the ledger, so all machines must build the same bytes.
+//! The templates therefore keep the compiler of their release.
 //!
 //! Invariant: this step changes no source. The error names the command that copies the new files.
 
@@ -10,6 +11,9 @@ use anyhow::{Context as _, Result, ensure};
 
 use crate::shell::{Command, Shell};
 use crate::wasm::{TARGET, read, remaps};
+
+/// `xtask/setup.sh` reads this line.
+pub(crate) const TOOLCHAIN: &str = "1.95.0";
 
 const COMMITTED: &str = "modules/templates/compiled";
 const ENTRIES: &str = "modules/templates/examples";
@@ -22,9 +26,19 @@ const FLAGS: &str =
 
 const LOWER: &str = "target/debug/examples/lower";
 
+/// Whether this machine has [`TOOLCHAIN`] with the target for WebAssembly.
+pub(crate) fn has_toolchain(shell: &Shell) -> bool {
+    let list = Command::new(&format!("rustup target list --installed --toolchain {TOOLCHAIN}"));
+    let listed = shell.output(&list.env("RUSTUP_AUTO_INSTALL", "0"));
+    listed.is_ok_and(|(ran, targets)| ran && targets.lines().any(|target| target == TARGET))
+}
+
 /// Builds and compares all templates, and returns their number.
 pub(crate) fn compare(shell: &Shell) -> Result<usize> {
-    let build = "cargo build --package weft-templates --examples --profile module";
+    let build = format!(
+        "rustup run {TOOLCHAIN} cargo build --locked --package weft-templates --examples \
+         --profile module"
+    );
     let flags = format!("{FLAGS} {}", remaps(shell.root()));
     shell.run(&Command::new(&format!("{build} --target {TARGET}")).env("RUSTFLAGS", &flags))?;
     fs::create_dir_all(shell.root().join(LOWERED)).context("cannot create target/modules")?;

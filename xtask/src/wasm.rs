@@ -31,7 +31,7 @@ const BUILT: &str = "target/wasm32-unknown-unknown/browser/weft_verifier.wasm";
 const SERVED: &str = "node/explorer/verifier.wasm";
 
 /// The compiler that made the committed modules. Another one makes other bytes.
-const COMPILER: &str = "rustc 1.95.0 (59807616e 2026-04-14)";
+const COMPILER: &str = "rustc 1.100.1 (20ddd0171 2026-11-25)";
 
 const VECTORS: &str = "node client/verifier/tests/vectors.mjs";
 /// Longest that a page should load for one check, in bytes.
@@ -62,17 +62,24 @@ pub(crate) fn step(shell: &Shell) -> Result<Passed> {
     let mut passed = if compiler.trim() == COMPILER {
         Passed { note: compare(shell)?, unchecked: None }
     } else {
-        let line = format!("not compared: {SERVED} and the templates, which {COMPILER} made");
+        let line = format!("not compared: {SERVED}, which {COMPILER} made");
         Passed { note: "NOT COMPARED".to_owned(), unchecked: Some(line) }
     };
     shell.run(&Command::new(VECTORS))?;
     passed.note += ", passes its vectors";
+    if templates::has_toolchain(shell) {
+        passed.note += &format!("; {} templates", templates::compare(shell)?);
+    } else {
+        let add = format!("rustup toolchain install {} --target {TARGET}", templates::TOOLCHAIN);
+        let line = format!("not compared: the templates; type `{add}`");
+        passed.unchecked =
+            Some(Vec::from_iter(passed.unchecked.into_iter().chain([line])).join("\n"));
+    }
     Ok(passed)
 }
 
-/// Fails unless the committed files equal a new build. Returns their number and sizes.
+/// Fails unless the committed files equal a new build. Returns their sizes.
 fn compare(shell: &Shell) -> Result<String> {
-    let templates = templates::compare(shell)?;
     let mut files = build_client(shell)?;
     let mut sizes = Vec::new();
     let mut copies = String::new();
@@ -91,7 +98,7 @@ fn compare(shell: &Shell) -> Result<String> {
     if !copies.is_empty() {
         bail!("the served files are not what the sources make; please type{copies}");
     }
-    Ok(format!("{templates} templates; verifier {}, as served", sizes.join(", ")))
+    Ok(format!("verifier {}, as served", sizes.join(", ")))
 }
 
 /// The files of the TypeScript client for the market page.

@@ -35,6 +35,7 @@ pub trait Record: Sized {
     /// Overwrites the items of an array. Bytes are copied at once, which needs less fuel.
     #[doc(hidden)]
     #[inline(always)]
+    #[expect(clippy::chunks_exact_to_as_chunks, reason = "`as_chunks` takes no generic length")]
     fn read_items(items: &mut [Self], bytes: &[u8]) {
         for (item, bytes) in items.iter_mut().zip(bytes.chunks_exact(Self::BYTES)) {
             item.read(bytes);

@@ -1,5 +1,7 @@
 //! Lowered code against the original instructions.
 
+use std::assert_matches;
+
 use wasmparser::{Parser, Payload};
 use weft_vm::{Entry, Fault, InvalidModule, instrument, lower};
 
@@ -87,7 +89,7 @@ fn instructions_without_a_replacement_are_named() {
         ("(i64.extend_i32_u (table.size 0))", "table.size"),
     ] {
         let error = lower(&program(body, "(table 1 funcref)")).unwrap_err();
-        assert!(matches!(&error, InvalidModule::Instruction { name, .. } if name == expected));
+        assert_matches!(&error, InvalidModule::Instruction { name, .. } if name == expected);
     }
 }
 
