@@ -67,5 +67,5 @@ incremental = false
 MANIFEST
 say "building kryoptic $version (once, about a minute)"
 (cd "$dir/build" && cargo build --quiet --target-dir target)
-cp "$dir"/build/target/debug/deps/libkryoptic_pkcs11*.so "$dir/libkryoptic_pkcs11.so"
+cp "$(find "$dir/build/target" -name 'libkryoptic_pkcs11*.so')" "$dir/libkryoptic_pkcs11.so"
 rm -r "$dir/build"

@@ -52,6 +52,6 @@ emulate armhf armv7-unknown-linux-gnueabihf qemu-arm-static -cpu cortex-a7
 # With the built libraries, but without Weft's packages: cargo would keep those of other sources.
 mkdir "$work/build"
 cp -a target/release "$work/build"
-rm -rf "$work"/build/release/.fingerprint/weft-*
+rm -rf "$work"/build/release/build/weft "$work"/build/release/build/weft-*
 cargo install --locked --git "file://$PWD" --root "$work/cargo" --target-dir "$work/build" weft
 python3 -B testing/package/installed.py "$work/cargo"
