@@ -55,7 +55,7 @@ impl Attacher {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeSet;
+    use std::{assert_matches, collections::BTreeSet};
 
     use weft_core::{
         address::Address,
@@ -142,6 +142,6 @@ mod tests {
         let tx = Attacher::new(sealed(&key(), 0, 0), point([1, 2]), 0).finish(0);
         let refusal =
             admit(tx.to_bytes().into(), &Rules::new(&genesis()), |_| None, &DeviceVerifier);
-        assert!(matches!(refusal, Err(Refusal::Work { expected: 13, .. })));
+        assert_matches!(refusal, Err(Refusal::Work { expected: 13, .. }));
     }
 }

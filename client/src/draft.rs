@@ -231,6 +231,8 @@ pub enum DraftError {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use proptest::prelude::*;
     use weft_core::{
         digest::BodyId,
@@ -325,7 +327,7 @@ mod tests {
         assert_eq!(transfer.reference(), "thanks");
         assert_eq!(SealedBody::from_bytes(&sealed.to_bytes()), Ok(sealed));
         let nothing = builder(&key).transfer(Sequence(1), Vec::new(), []);
-        assert!(matches!(nothing, Err(DraftError::Payload(_))));
+        assert_matches!(nothing, Err(DraftError::Payload(_)));
     }
 
     #[test]
@@ -354,7 +356,7 @@ mod tests {
         let claim = Claim { index: 0, word: PayWord([1; 32]), path: ClaimPath::default() };
         let nothing = ChannelClose { channel: BodyId([1; 32]), claim: Some(claim) };
         let nothing = builder(&key).payload(Sequence(1), Payload::ChannelClose(nothing));
-        assert!(matches!(nothing, Err(DraftError::Payload(_))), "a claim of no ticks");
+        assert_matches!(nothing, Err(DraftError::Payload(_)), "a claim of no ticks");
         let stream = StreamName::parse("s").unwrap();
         let bytes = vec![0; PAYLOAD_BYTES_MAX].into();
         let long = Payload::Data(Data { stream, content_type: ContentType::RAW, bytes });
@@ -386,7 +388,7 @@ mod tests {
         let actual = Sequence(Sequence::LIMIT);
         assert_eq!(reading(Sequence::LIMIT, "a", 0), Err(DraftError::Sequence { actual }));
         for stream in ["", "a\nb", &"x".repeat(65)] {
-            assert!(matches!(reading(1, stream, 0), Err(DraftError::Payload(_))), "{stream:?}");
+            assert_matches!(reading(1, stream, 0), Err(DraftError::Payload(_)), "{stream:?}");
         }
     }
 

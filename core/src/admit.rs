@@ -381,6 +381,7 @@ impl Rules {
 #[cfg(test)]
 mod tests {
     use alloc::vec;
+    use core::assert_matches;
 
     use super::*;
     use crate::{
@@ -481,6 +482,6 @@ mod tests {
 
     #[test]
     fn the_first_body_is_no_rotation() {
-        assert!(matches!(admitted(0, rotation(0)), Err(Refusal::Malformed(_))));
+        assert_matches!(admitted(0, rotation(0)), Err(Refusal::Malformed(_)));
     }
 }

@@ -2,7 +2,7 @@
 
 #![expect(clippy::unwrap_used, reason = "a test that fails there is a test that fails")]
 
-use std::{fs, sync::Arc};
+use std::{assert_matches, fs, sync::Arc};
 
 use bytes::Bytes;
 use weft_core::{
@@ -171,7 +171,7 @@ fn lists_are_ordered_limited_and_from_one_table<S: Subject>() {
 fn a_directory_is_locked_and_has_one_format() {
     let dir = tempfile::tempdir().unwrap();
     let store = FjallStore::open(dir.path()).unwrap();
-    assert!(matches!(FjallStore::open(dir.path()), Err(StoreError::Locked { .. })));
+    assert_matches!(FjallStore::open(dir.path()), Err(StoreError::Locked { .. }));
     drop(store);
     fs::write(dir.path().join("format"), "weft-shelf 9\n").unwrap();
     let refused = FjallStore::open(dir.path()).unwrap_err().to_string();

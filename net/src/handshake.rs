@@ -244,6 +244,8 @@ pub(crate) fn listen_address(hello: &Hello, remote: SocketAddr) -> Option<Socket
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     fn hello(listening: Option<&str>) -> Hello {
@@ -262,12 +264,12 @@ mod tests {
 
         let genesis = Hello { genesis: GenesisId([9; 32]), ..hello(None) };
         let error = check_compatible(&ours, &genesis).unwrap_err();
-        assert!(matches!(error, HandshakeError::WrongGenesis { .. }));
+        assert_matches!(error, HandshakeError::WrongGenesis { .. });
         assert_eq!(error.close_frame().code, CloseCode::WrongNetwork);
 
         let parameters = Hello { parameters: [9; 32], ..hello(None) };
         let error = check_compatible(&ours, &parameters).unwrap_err();
-        assert!(matches!(error, HandshakeError::WrongParameters { .. }));
+        assert_matches!(error, HandshakeError::WrongParameters { .. });
         assert!(error.to_string().contains("expected 02020202, actual 09090909"));
     }
 

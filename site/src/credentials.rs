@@ -3,7 +3,7 @@
 //! The credentials stay in the stores of their parts, and the list is made of those stores. So it
 //! also has the credentials whose origin the site does not know.
 
-use std::{collections::BTreeMap, convert::Infallible, time::Duration};
+use std::{collections::BTreeMap, time::Duration};
 
 use tokio::{task::spawn_blocking, time::sleep};
 use weft_client::host::machine_time;
@@ -168,7 +168,7 @@ fn take_login(access: &mut Access, name: &str) -> Result<EndedCredential, Error>
 }
 
 /// Stores the last uses, and completes the end of a login after a kill, until the drop.
-pub(crate) async fn run(site: &Site) -> Infallible {
+pub(crate) async fn run(site: &Site) -> ! {
     loop {
         note_reader_uses(site);
         if let Err(error) = remove_ended_tokens(site).await.and(site.last_uses.store()) {

@@ -387,7 +387,7 @@ impl Site {
     }
 
     /// Applies the alarm rules, until the future is dropped. Needs no progress of the ledger.
-    pub async fn raise_alarms(&self) -> std::convert::Infallible {
+    pub async fn raise_alarms(&self) -> ! {
         Box::pin(alarms::run(self)).await
     }
 
@@ -408,7 +408,7 @@ impl Site {
 
     /// Pays starting balances, revokes ended shares and writes the daily backups, until
     /// the future is dropped.
-    pub async fn maintain(&self) -> std::convert::Infallible {
+    pub async fn maintain(&self) -> ! {
         let upkeep = Box::pin(async {
             restore::await_ledger(self).await;
             history::complete(self).await;

@@ -1,6 +1,6 @@
 //! Upkeep: brings the ledger in line with `access.toml`, also after a crash or a standstill.
 
-use std::{convert::Infallible, time::Duration};
+use std::time::Duration;
 
 use tokio::time::timeout;
 use weft_sdk::{
@@ -18,7 +18,7 @@ const RETRY_PAUSE: Duration = Duration::from_secs(3);
 /// Further payments of a starting balance, each after the final refusal of the one before.
 const PAYMENT_RETRIES: u32 = 8;
 
-pub(crate) async fn run(site: &Site) -> Infallible {
+pub(crate) async fn run(site: &Site) -> ! {
     let mut changes = site.access.changes();
     loop {
         let access = changes.borrow_and_update().clone();

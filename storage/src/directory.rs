@@ -158,7 +158,7 @@ fn format_line(format: u8) -> String {
 
 #[cfg(test)]
 mod tests {
-    use std::fs;
+    use std::{assert_matches, fs};
 
     use super::*;
 
@@ -184,7 +184,7 @@ mod tests {
         let temp = tempfile::tempdir().unwrap();
         let first = Directory::open(temp.path()).unwrap();
         let second = Directory::open(temp.path());
-        assert!(matches!(second, Err(StoreError::Locked { .. })));
+        assert_matches!(second, Err(StoreError::Locked { .. }));
         drop(first);
         Directory::open(temp.path()).unwrap();
     }
@@ -196,7 +196,7 @@ mod tests {
             let temp = tempfile::tempdir().unwrap();
             fs::write(temp.path().join("format"), found).unwrap();
             let refused = Directory::open(temp.path()).unwrap_err();
-            assert!(matches!(refused, StoreError::Format { .. }), "{found:?}: {refused}");
+            assert_matches!(refused, StoreError::Format { .. }, "{found:?}: {refused}");
             assert_eq!(fs::read(temp.path().join("format")).unwrap(), found.as_bytes());
         }
     }

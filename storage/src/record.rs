@@ -227,7 +227,6 @@ fn key(tag: &[u8; 1], fields: &[&[u8]]) -> Vec<u8> {
 #[cfg(test)]
 mod tests {
     use weft_core::{
-        codec::Encode as _,
         tx::CommitRef,
         units::{CommitIndex, Round},
     };

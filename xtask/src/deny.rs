@@ -116,6 +116,8 @@ fn classify(passed: bool, said: &str) -> Result<Verdict> {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     #[test]
@@ -135,14 +137,14 @@ fatal: unable to access 'https://host/db/': Could not resolve host: host
     fn any_other_failure_is_not_taken_for_the_network() {
         let said = "2026-11-23 [ERROR] failed to parse deny.toml";
         let verdict = classify(false, said);
-        assert!(matches!(verdict, Ok(Verdict::Failed { is_unreachable: false, .. })));
+        assert_matches!(verdict, Ok(Verdict::Failed { is_unreachable: false, .. }));
     }
 
     #[test]
     fn a_found_advisory_fails_and_silence_passes() {
         let found = "error[vulnerability]: use after free\n\nadvisories FAILED\n";
         assert!(classify(false, found).is_err());
-        assert!(matches!(classify(true, "advisories ok"), Ok(Verdict::Clean)));
+        assert_matches!(classify(true, "advisories ok"), Ok(Verdict::Clean));
     }
 
     #[test]

@@ -1,5 +1,7 @@
 //! Cases that the campaign in `simulations/tests/delivery` meets rarely, or cannot tell apart.
 
+use core::assert_matches;
+
 use Outcome::{Applied, BadKey, Expired, NotMember, SeqUsed};
 
 use super::*;
@@ -155,5 +157,5 @@ fn a_stale_or_void_attachment_needs_another_one() {
 
 #[test]
 fn the_outcome_of_a_later_protocol_is_a_refusal() {
-    assert!(matches!(Verdict::of_outcome(parse_outcome("later")), Some(Verdict::Refused(_))));
+    assert_matches!(Verdict::of_outcome(parse_outcome("later")), Some(Verdict::Refused(_)));
 }

@@ -202,7 +202,7 @@ fn write_private(path: &Path, bytes: &[u8], mode: u32) -> io::Result<()> {
 
 #[cfg(all(test, unix))]
 mod tests {
-    use std::os::unix::fs::PermissionsExt as _;
+    use std::{assert_matches, os::unix::fs::PermissionsExt as _};
 
     use super::*;
 
@@ -215,7 +215,7 @@ mod tests {
         assert_eq!(Seed::load(&path).unwrap(), seed);
         assert_eq!(fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o600);
         let other = Seed::generate(Scheme::MlDsa65).unwrap();
-        assert!(matches!(other.store(&path), Err(KeyFileError::Exists { .. })));
+        assert_matches!(other.store(&path), Err(KeyFileError::Exists { .. }));
         assert_eq!(Seed::load(&path).unwrap(), seed);
         assert_eq!(fs::read_dir(path.parent().unwrap()).unwrap().count(), 1, "no draft is left");
     }

@@ -335,6 +335,8 @@ pub enum RegistryError {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
     use crate::{Quota, Token};
 
@@ -353,7 +355,7 @@ mod tests {
 
         for text in ["[devices.'a/b']\ntoken = ''", "devices = 3", "[devices.a]\nenabled = true"] {
             fs::write(&path, text).unwrap();
-            assert!(matches!(Registry::load(&path), Err(RegistryError::Syntax { .. })), "{text}");
+            assert_matches!(Registry::load(&path), Err(RegistryError::Syntax { .. }), "{text}");
         }
     }
 

@@ -99,7 +99,8 @@ impl Parameters {
         let mut shake = Shake::new(RATE_256);
         shake.absorb(digest);
         let mut used = 0;
-        for ((t1, end), row) in t1.chunks_exact(packed_bytes(T1_BITS)).zip(ends).zip(0..) {
+        let (rows, _) = t1.as_chunks::<{ packed_bytes(T1_BITS) }>();
+        for ((t1, end), row) in rows.iter().zip(ends).zip(0..) {
             multiply_key(t1, &challenge, &mut sum);
             for (response, column) in responses.chunks_exact(response_bytes).zip(0..) {
                 self.unpack_response(response, &mut poly)?;

@@ -204,6 +204,8 @@ fn with_decimal_comma(text: &str) -> Option<f64> {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use proptest::prelude::*;
     use weft_core::tx::ContentType;
 
@@ -233,7 +235,7 @@ mod tests {
         ] {
             assert_eq!(number(name, payload), expected, "{name} of {payload}");
         }
-        assert!(matches!(number("a/b#@Cel", r#"{"v":3,"u":"V"}"#), Err(FieldError::Unit(_))));
+        assert_matches!(number("a/b#@Cel", r#"{"v":3,"u":"V"}"#), Err(FieldError::Unit(_)));
     }
 
     proptest! {

@@ -73,7 +73,8 @@ impl Initiator {
         let trust = verifier.trust();
         let transcript = Transcript::new(trust.genesis, binding);
         let mut kem_seed = Zeroizing::new([0; 64]);
-        for (half, label) in kem_seed.chunks_exact_mut(32).zip([Label::KemD, Label::KemZ]) {
+        let (halves, _) = kem_seed.as_chunks_mut::<32>();
+        for (half, label) in halves.iter_mut().zip([Label::KemD, Label::KemZ]) {
             half.copy_from_slice(&*transcript.derive(label, seed));
         }
         let (private, public) = mlkem768::generate_key_pair(*kem_seed).into_parts();

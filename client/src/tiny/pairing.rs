@@ -118,6 +118,8 @@ impl<'a> Pairing<'a> {
 
 #[cfg(all(test, feature = "alloc"))]
 mod tests {
+    use std::assert_matches;
+
     use weft_core::{
         codec::{Decode as _, Encode as _},
         device::BatchProof,
@@ -181,7 +183,7 @@ mod tests {
             pairing.handle_request(PairingTopic::Claim, request, &signer, Time::ZERO, &mut out)
         };
         for length in [0, 32, 71, 73] {
-            assert!(matches!(claim(&[1; 73][..length]), Err(SealError::Shape(_))), "{length}");
+            assert_matches!(claim(&[1; 73][..length]), Err(SealError::Shape(_)), "{length}");
         }
         assert_eq!(claim(&[1; 72]), Ok(answer_bytes(Scheme::MlDsa44)));
     }

@@ -2,6 +2,8 @@
 
 #![allow(clippy::indexing_slicing, clippy::unwrap_used, reason = "a test may panic")]
 
+use std::assert_matches;
+
 use weft_core::{
     codec::{Decode as _, Encode as _, NoRoom, Sink as _, SliceSink},
     digest::{BodyId, KeyId, TxId},
@@ -113,10 +115,10 @@ fn a_refused_reading_uses_no_sequence() {
     assert_eq!(short, Err(SealError::Room(NoRoom { expected, actual: expected - 1 })));
     for stream in ["", "a\nb", &"x".repeat(65)] {
         let refused = device.seal(&Reading { stream, ..text(b"1") }, &mut out);
-        assert!(matches!(refused, Err(SealError::Shape(_))), "{stream:?}");
+        assert_matches!(refused, Err(SealError::Shape(_)), "{stream:?}");
     }
     let batch = Reading { content_type: ContentType::SEALED_BATCH, ..text(b"1") };
-    assert!(matches!(device.seal(&batch, &mut out), Err(SealError::Shape(_))));
+    assert_matches!(device.seal(&batch, &mut out), Err(SealError::Shape(_)));
     let sealed = device.seal(&text(b"1"), &mut out[..expected]).unwrap();
     assert_eq!(sealed.sequence, Sequence(1));
     SealedBody::from_bytes(&out[..sealed.bytes]).unwrap();

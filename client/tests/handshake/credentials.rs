@@ -1,5 +1,7 @@
 //! State proofs in a handshake: state of the device, age, time, committee changes and Grants.
 
+use std::assert_matches;
+
 use weft_client::peer::{
     Credentials, Initiator, PeerError,
     PeerError::{Refused, Unverified},
@@ -145,7 +147,7 @@ fn the_proof_of_a_grant_ages_by_itself() {
     };
     assert_eq!(ask(&[25]), Err(Refused(Refusal::Stale)));
     assert_eq!(ask(&[25, 20]), Ok(hours(4)));
-    assert!(matches!(ask(&[0; Credentials::GRANTS_MAX + 1]), Err(PeerError::TooLarge { .. })));
+    assert_matches!(ask(&[0; Credentials::GRANTS_MAX + 1]), Err(PeerError::TooLarge { .. }));
 }
 
 #[test]

@@ -1,5 +1,7 @@
 //! D11: a handshake succeeds only if each side authenticated the other, on any link.
 
+use std::assert_matches;
+
 use proptest::{prelude::*, sample::Index};
 use weft_client::peer::{
     FrameKind, Initiator, PeerError, Refusal, Responder, Session, Target, model,
@@ -155,7 +157,7 @@ fn every_field_of_the_hello_is_authenticated() {
     }
     let mut beyond_modulus = hello;
     beyond_modulus[74..77].fill(0xff);
-    assert!(matches!(door.answer(&beyond_modulus), Err(PeerError::Malformed(_))));
+    assert_matches!(door.answer(&beyond_modulus).err(), Some(PeerError::Malformed(_)));
 }
 
 #[test]
@@ -231,7 +233,7 @@ fn another_device_or_network_gets_no_answer() {
     let (_, hello) = robot.hello(&door, None);
     assert_eq!(Party::new(3, &network()).answer(&hello).err(), Some(PeerError::OtherAddress));
     let elsewhere = Party::new(2, &model::ModelNetwork::new("other", 1));
-    assert!(matches!(elsewhere.answer(&hello), Err(PeerError::OtherNetwork { .. })));
+    assert_matches!(elsewhere.answer(&hello).err(), Some(PeerError::OtherNetwork { .. }));
 }
 
 #[test]
@@ -250,7 +252,7 @@ fn a_session_opens_each_frame_once_in_order_and_in_one_direction() {
 
     let longest = vec![7; Session::MESSAGE_BYTES_MAX];
     let too_long = door.seal(&[&longest[..], &[7]].concat(), ZERO);
-    assert!(matches!(too_long, Err(PeerError::TooLarge { .. })));
+    assert_matches!(too_long, Err(PeerError::TooLarge { .. }));
     for message in [longest, Vec::new()] {
         assert_eq!(robot.open(&door.seal(&message, hours(24)).unwrap(), hours(24)), Ok(message));
     }

@@ -12,6 +12,8 @@ mod sale;
 mod settlement;
 mod stored_chunks;
 
+use std::assert_matches;
+
 use weft_client::host::market::{
     Budget, BuyerEndpoint, MarketError, PurchaseEvent, StreamPurchase,
 };
@@ -55,7 +57,8 @@ async fn run(sale: &Sale, budget: Budget, last: u64) -> String {
 async fn each_chunk_arrives_once_however_the_channel_has_aged() {
     for is_running in [true, false] {
         let mut sale = Sale::open(Unit::Chunk, 100).await;
-        let mut running = Some(sale.buy(Budget::of(1_000)).await.unwrap()).filter(|_| is_running);
+        let purchase = sale.buy(Budget::of(1_000)).await.unwrap();
+        let mut running = is_running.then_some(purchase);
         // Close to the expiry, within the grace, and settled.
         for (chunk, minutes) in (0..).zip([0, DAY - 5, DAY + 30, 3 * DAY, 9 * DAY]) {
             sale.advance(minutes).await;
@@ -95,7 +98,7 @@ async fn the_limit_counts_the_payments_of_settled_channels() {
     let seen = run(&sale, FROM_START, 9).await;
     assert!(seen.contains("3 SpendCap"), "{seen}");
     let refused = sale.buy(FROM_START).await.err();
-    assert!(matches!(refused, Some(MarketError::Ended(EndReason::SpendCap { .. }))));
+    assert_matches!(refused, Some(MarketError::Ended(EndReason::SpendCap { .. })));
     assert_eq!(sale.ledger.state().outflow_max, 1_000);
 }
 
@@ -173,7 +176,7 @@ async fn a_purchase_ends_with_its_offer_and_keeps_its_position() {
     while matches!(event, Some(Ok(PurchaseEvent::Waiting(_)))) {
         event = purchase.next().await;
     }
-    assert!(matches!(event, Some(Err(MarketError::NoOffer))), "{event:?}");
+    assert_matches!(event, Some(Err(MarketError::NoOffer)));
     assert_eq!(purchase.records().position(&sale.listing.id).unwrap().unwrap().lacking, 1);
 }
 

@@ -1,6 +1,6 @@
 //! Event stream: resumes after the last event when a connection is lost.
 
-use std::sync::Arc;
+use std::{assert_matches, sync::Arc};
 
 use futures_util::{Stream, StreamExt as _};
 use serde_json::json;
@@ -107,13 +107,13 @@ async fn a_refusal_or_a_failed_first_connection_ends_the_stream() {
     })
     .await;
     let mut events = Box::pin(node.client.events(EventFilter::default()));
-    assert!(matches!(events.next().await, Some(Err(ClientError::Refused(_)))));
+    assert_matches!(events.next().await, Some(Err(ClientError::Refused(_))));
     assert!(events.next().await.is_none());
 
     let node = ScriptedNode::start(|_, _| Reply::Close).await;
     tokio::time::pause();
     let mut events = Box::pin(node.client.events(EventFilter::default()));
-    assert!(matches!(events.next().await, Some(Err(ClientError::Unreachable { .. }))));
+    assert_matches!(events.next().await, Some(Err(ClientError::Unreachable { .. })));
     assert!(events.next().await.is_none());
 }
 
@@ -145,5 +145,5 @@ async fn the_first_connection_waits_for_a_starting_node() {
     })
     .await;
     let mut events = Box::pin(node.client.events(EventFilter::default()));
-    assert!(matches!(events.next().await, Some(Ok(NodeEvent::Reading(_)))));
+    assert_matches!(events.next().await, Some(Ok(NodeEvent::Reading(_))));
 }

@@ -1,6 +1,6 @@
 //! Failover: requests move to the next node of the same network, and cursors do not.
 
-use std::{sync::Arc, time::Duration};
+use std::{assert_matches, sync::Arc, time::Duration};
 
 use serde_json::json;
 use weft_client::host::{Attach, Cursor, FinalOutcome, NodeClient, Poster};
@@ -91,7 +91,7 @@ async fn a_poster_sends_its_own_copy_if_the_next_node_lacks_or_withholds_a_body(
     let poster = Poster::open(client(&[&first, &second]), key, Attach::AtNode).await.unwrap();
     let body = poster.post(reading()).await.unwrap().body;
     let outcome = poster.finish(body, Duration::from_secs(60)).await.unwrap();
-    assert!(matches!(outcome, FinalOutcome::Outcome(_)));
+    assert_matches!(outcome, FinalOutcome::Outcome(_));
     let sent = second.requests("POST /v1/bodies");
     assert_eq!(sent.iter().map(|sent| sent.sealed_body().body.id()).collect::<Vec<_>>(), [body; 2]);
 }

@@ -1,6 +1,6 @@
 //! Poster: retries, sequences and registration.
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{assert_matches, collections::BTreeSet, sync::Arc, time::Duration};
 
 use futures_util::future::join_all;
 use serde_json::json;
@@ -165,7 +165,7 @@ async fn an_unacknowledged_registration_is_sent_again_first() {
     let once = Retry { tries: 1, ..Retry::default() };
     let poster = poster(&node, Attach::AtNode).await.with_retry(once);
     let failed = poster.post(reading()).await.unwrap_err();
-    assert!(matches!(failed.error, ClientError::Unreachable { .. }), "{failed}");
+    assert_matches!(failed.error, ClientError::Unreachable { .. }, "{failed}");
     let second = poster.post(NewReading::text("hall", "another")).await.unwrap();
     assert_eq!(second.sequence, Sequence(1));
     let sent = node.requests("POST /v1/bodies");
@@ -250,7 +250,7 @@ async fn an_invalid_reading_uses_no_sequence() {
     let poster = poster(&node, Attach::AtNode).await;
     let long = NewReading::now("hall", ContentType::RAW, vec![0; 25 * 1024]);
     let error = poster.post(long).await.unwrap_err().error;
-    assert!(matches!(error, ClientError::Draft(DraftError::TooLong { .. })), "{error}");
+    assert_matches!(error, ClientError::Draft(DraftError::TooLong { .. }));
     assert_eq!(poster.next_sequence().await, Sequence(4));
     poster.count_from(Sequence(2)).await;
     assert_eq!(poster.next_sequence().await, Sequence(4), "never back");
@@ -264,7 +264,7 @@ async fn a_key_of_an_unsupported_scheme_is_refused_immediately() {
     let key = Arc::new(HostKey::from_seed(Scheme::MlDsa65, &[1; 32]).unwrap());
     let opened = Poster::open(node.client.clone(), key, Attach::Here).await;
     let error = opened.err().unwrap();
-    assert!(matches!(error, ClientError::Scheme { .. }), "{error}");
+    assert_matches!(error, ClientError::Scheme { .. });
     assert!(error.to_string().contains("ml-dsa-65") && error.to_string().contains("ml-dsa-44"));
 }
 

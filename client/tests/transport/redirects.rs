@@ -1,5 +1,7 @@
 //! Redirects: the new address receives the same request.
 
+use std::assert_matches;
+
 use serde_json::json;
 use weft_client::host::ClientError;
 
@@ -30,7 +32,7 @@ async fn a_submission_arrives_whole_after_redirects() {
 async fn a_redirect_loop_ends_with_an_error() {
     let node = ScriptedNode::start(|request, _| Reply::Redirect(307, request.target.clone())).await;
     let error = node.client.status().await.unwrap_err();
-    assert!(matches!(error, ClientError::Unreachable { .. }), "{error}");
+    assert_matches!(error, ClientError::Unreachable { .. });
     assert!(error.to_string().contains("redirects"), "{error}");
     assert!(node.all_requests().len() < 10);
 }

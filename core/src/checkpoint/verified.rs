@@ -249,6 +249,7 @@ impl VerifiedCheckpoint {
 #[cfg(test)]
 mod tests {
     use alloc::{vec, vec::Vec};
+    use core::assert_matches;
 
     use super::*;
     use crate::{
@@ -328,15 +329,15 @@ mod tests {
         assert_eq!(verified, VerifiedCheckpoint::own(checkpoint.clone()));
         assert_eq!(verified.reference(), checkpoint.reference());
         let other = parse(&checkpoint, NetworkId([2; 4]));
-        assert!(matches!(other, Err(CheckpointRefusal::Network { .. })));
+        assert_matches!(other, Err(CheckpointRefusal::Network { .. }));
         let mut stolen = checkpoint.clone();
         stolen.core.author = Author(1);
         let verdict = parse(&stolen, NETWORK).unwrap().verify(&DeviceVerifier);
-        assert!(matches!(verdict, Err(CheckpointRefusal::Signature(_))));
+        assert_matches!(verdict, Err(CheckpointRefusal::Signature(_)));
         stolen.core.author = Author(4);
         let stranger = parse(&stolen, NETWORK).unwrap_err();
         assert_eq!(stranger, CheckpointRefusal::Stranger { actual: Author(4) });
         let long = CheckpointCandidate::parse(vec![0; 33_000].into(), NETWORK, &committee());
-        assert!(matches!(long, Err(CheckpointRefusal::TooLong { actual: 33_000 })));
+        assert_matches!(long, Err(CheckpointRefusal::TooLong { actual: 33_000 }));
     }
 }

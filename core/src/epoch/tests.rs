@@ -1,7 +1,7 @@
 //! Tests of configs and of proofs across epochs, over random sequences of committee changes.
 
 use alloc::{string::ToString as _, vec, vec::Vec};
-use std::sync::LazyLock;
+use std::{assert_matches, sync::LazyLock};
 
 use proptest::{collection, prelude::*, sample::Index};
 
@@ -277,7 +277,7 @@ fn replaced_committee_proves_the_commits_up_to_the_recovery_only() {
     assert_eq!(verdict(at(9)), Ok(()));
     assert_eq!(verdict(at(10)), Ok(()));
     for last in [at(8), CommitRecord { time: Time::ZERO, ..at(9) }] {
-        assert!(matches!(verdict(last), Err(EpochProofError::Replaced { .. })));
+        assert_matches!(verdict(last), Err(EpochProofError::Replaced { .. }));
     }
     let file = recovered(&at(9)).to_string();
     let edited = file.replace("recovered_after = [9]", "recovered_after = [99]");

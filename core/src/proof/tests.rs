@@ -1,6 +1,7 @@
 //! Tests of proofs: integrity of every byte, reports of missing parts, and sizes.
 
 use alloc::{collections::BTreeMap, vec, vec::Vec};
+use core::assert_matches;
 
 use bytes::Bytes;
 
@@ -272,17 +273,17 @@ fn a_seal_is_always_checked() {
 fn rejects_another_network_and_another_committee() {
     let (proof, good) = proof(4, 5, 9, None);
     let elsewhere = proof.verify(&good, NetworkId([0; 4]), &DeviceVerifier, None);
-    assert!(matches!(elsewhere, Err(ProofError::Network { .. })));
+    assert_matches!(elsewhere, Err(ProofError::Network { .. }));
     let (larger, _) = committee(10);
-    assert!(matches!(
+    assert_matches!(
         verify(&proof, &larger),
         Err(ProofError::Certificate(CertificateError::Weight { expected: 7, actual: 3 }))
-    ));
+    );
     let strangers = Committee::of((100..104).map(|at| key(at).public_key().clone())).unwrap();
-    assert!(matches!(
+    assert_matches!(
         verify(&proof, &strangers),
         Err(ProofError::Certificate(CertificateError::Signature { .. }))
-    ));
+    );
 }
 
 /// Sizes of the proof of a 12-byte reading with seal, key and beacon, in a short chain. A long

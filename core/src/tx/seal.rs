@@ -1,7 +1,6 @@
 //! Seal: the signature of a body. No id covers it, so seals can be pruned.
 
 use alloc::vec::Vec;
-use core::convert::Infallible;
 
 use bytes::Bytes;
 
@@ -67,7 +66,7 @@ impl Encode for Seal {
 }
 
 /// Writes existing bytes.
-fn copy(bytes: &[u8]) -> impl FnOnce(&mut Vec<u8>) -> Result<(), Infallible> {
+fn copy(bytes: &[u8]) -> impl FnOnce(&mut Vec<u8>) -> Result<(), !> {
     move |out| {
         out.put(bytes);
         Ok(())

@@ -1,5 +1,7 @@
 //! Keys of one scheme are never accepted as another, and invalid keys are rejected with a reason.
 
+use std::assert_matches;
+
 use weft_core::keys::{
     DeviceKey, DeviceVerifier, Dilithium2Key, HostKey, HostVerifier, KeyError, Scheme, Sign,
     Signature, SignatureError, Verify,
@@ -77,7 +79,7 @@ fn scheme_3_has_no_seeds() {
         DeviceKey::from_seed(Scheme::Dilithium2, &seed).unwrap_err(),
         HostKey::from_seed(Scheme::Dilithium2, &seed).unwrap_err(),
     ] {
-        assert!(matches!(error, KeyError::Unsupported { scheme: Scheme::Dilithium2, .. }));
+        assert_matches!(error, KeyError::Unsupported { scheme: Scheme::Dilithium2, .. });
     }
 }
 

@@ -4,6 +4,8 @@ mod incidents;
 mod review;
 mod sensors;
 
+use std::assert_matches;
+
 use jiff::tz::TimeZone;
 use proptest::prelude::*;
 use weft_core::{
@@ -180,7 +182,7 @@ fn limits_need_one_series_whose_gaps_no_other_reading_fills() {
         (START + 2 * DAY_MS, "air,room=a t=\"error\""),
         (DECEMBER.to, "air,room=a t=9"),
     ]);
-    assert!(matches!(december(proof.clone(), at_most(5.0)), Err(ReportError::SeveralSeries(_))));
+    assert_matches!(december(proof.clone(), at_most(5.0)), Err(ReportError::SeveralSeries(_)));
     let tags = "room=a".parse().unwrap();
     let choices = Choices { fields: vec!["air.t".to_owned()], tags, ..at_most(5.0) };
     let figures = december(proof, choices).unwrap().figures;
@@ -293,7 +295,7 @@ fn a_chosen_unit_cannot_replace_that_of_the_readings() {
         december(imported([(START, r#"{"temp_f": 4}"#)]), choices)
     };
     assert_eq!(report("degF").unwrap().limits(), "at most 5 °F");
-    assert!(matches!(report("°C"), Err(ReportError::Setting(_))));
+    assert_matches!(report("°C"), Err(ReportError::Setting(_)));
 }
 
 #[test]
@@ -327,7 +329,7 @@ fn a_file_survives_other_line_ends_but_no_addition() {
         assert_eq!(verify(same).unwrap().figures.readings, 5);
     }
     assert!(html.starts_with(&file::self_check(&html, &DeviceVerifier).unwrap()));
-    assert!(matches!(verify(html + "<style></style>"), Err(ReportError::Changed { .. })));
+    assert_matches!(verify(html + "<style></style>"), Err(ReportError::Changed { .. }));
 }
 
 #[test]
@@ -336,7 +338,7 @@ fn a_changed_reading_gives_no_report() {
     proof.readings_mut().next().unwrap().bytes = "0".into();
     let digits = |bytes: &[u8]| data_encoding::BASE64.encode(bytes);
     let html = written(at_most(5.0)).replace(&digits(PROOF), &digits(&proof.to_bytes()));
-    assert!(matches!(verify(html), Err(ReportError::Proof(_))));
+    assert_matches!(verify(html), Err(ReportError::Proof(_)));
 }
 
 proptest! {

@@ -10,7 +10,6 @@ mod reads;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    convert::Infallible,
     future::pending,
     sync::{Arc, Mutex},
     time::Duration,
@@ -214,7 +213,7 @@ impl Follower {
     }
 
     /// Follows the ledger while any device has commands.
-    pub(super) async fn run(&self) -> Infallible {
+    pub(super) async fn run(&self) -> ! {
         let mut renewal = RightsRenewal {
             follower: self,
             files: self.devices.command_changes(),

@@ -23,7 +23,6 @@ mod rights;
 mod token;
 
 use std::collections::BTreeMap;
-use std::convert::Infallible;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -173,7 +172,7 @@ impl Commands {
         })
     }
 
-    async fn keep_up(&self) -> Infallible {
+    async fn keep_up(&self) -> ! {
         loop {
             next_tick(UPKEEP_PERIOD).await;
             self.limits.remove_idle();

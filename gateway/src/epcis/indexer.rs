@@ -4,7 +4,6 @@
 
 use std::{
     collections::BTreeMap,
-    convert::Infallible,
     sync::{Arc, Mutex},
     time::Duration,
 };
@@ -32,7 +31,7 @@ pub(super) struct Indexer {
     pub(super) context: Arc<Context>,
     pub(super) store: Arc<TraceStore>,
     pub(super) device: AccountRef,
-    tasks: Mutex<BTreeMap<StreamName, JoinSet<Infallible>>>,
+    tasks: Mutex<BTreeMap<StreamName, JoinSet<!>>>,
 }
 
 impl Indexer {
@@ -85,7 +84,7 @@ impl Indexer {
     }
 }
 
-async fn index(prover: StreamProver, stream: PrivateStream) -> Infallible {
+async fn index(prover: StreamProver, stream: PrivateStream) -> ! {
     loop {
         let Err(error) = copy_chunks(&prover, &stream).await;
         tracing::error!(%error, stream = %stream.name, "cannot index events; retrying");
@@ -105,10 +104,7 @@ async fn next_chunk(prover: &StreamProver, stream: &PrivateStream) -> Result<u64
     Ok(if prover.can_resume(body).await? { next } else { 0 })
 }
 
-async fn copy_chunks(
-    prover: &StreamProver,
-    stream: &PrivateStream,
-) -> Result<Infallible, EpcisError> {
+async fn copy_chunks(prover: &StreamProver, stream: &PrivateStream) -> Result<!, EpcisError> {
     let chunks = prover.context.chunks.open().await?;
     let mut finished = chunks.follow(stream);
     let mut next = next_chunk(prover, stream).await?;
@@ -132,7 +128,7 @@ async fn copy_chunks(
     }
 }
 
-async fn retry_proofs(prover: StreamProver) -> Infallible {
+async fn retry_proofs(prover: StreamProver) -> ! {
     loop {
         let cause = prover.retry_proofs().await;
         tracing::error!(cause, stream = %prover.origin.stream, "cannot prove events; retrying");

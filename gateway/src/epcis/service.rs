@@ -5,7 +5,6 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    convert::Infallible,
     fs,
     io::{self, ErrorKind},
     path::{Path, PathBuf},
@@ -104,7 +103,7 @@ impl Epcis {
         self.open_company(slot).await.map(Some)
     }
 
-    async fn apply_settings(&self) -> Infallible {
+    async fn apply_settings(&self) -> ! {
         let mut reported = BTreeSet::new();
         loop {
             for settings in self.context.ingest.devices.trace_settings().companies.values() {

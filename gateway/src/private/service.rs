@@ -3,7 +3,7 @@
 //! Invariant: a gateway without that file, or with nothing to serve, opens no further port. Only
 //! commands then create the store. The file can belong to a fleet gateway with the same registry.
 
-use std::{convert::Infallible, net::SocketAddr, sync::Arc, time::Duration};
+use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 use tokio::{sync::watch, task::JoinSet, time::sleep};
 use weft_client::host::{
@@ -91,7 +91,7 @@ impl PrivateService {
     }
 
     /// Commands have receipts also at a gateway without readers.
-    async fn post_roots(&self) -> Infallible {
+    async fn post_roots(&self) -> ! {
         while !self.chunks.exists() {
             next_tick(REGISTRY_POLL_PERIOD).await;
         }
@@ -109,7 +109,7 @@ impl PrivateService {
         Upkeep { ingest: &self.ingest, chunks: &self.chunks, host: &self.host, store }
     }
 
-    async fn serve(&self, consumer: &dyn ChunkConsumer, queue: &Arc<CurrentStore>) -> Infallible {
+    async fn serve(&self, consumer: &dyn ChunkConsumer, queue: &Arc<CurrentStore>) -> ! {
         self.endpoint_other_than(None).await;
         while !self.ingest.seals_readings() && !self.chunks.exists() {
             next_tick(REGISTRY_POLL_PERIOD).await;
@@ -131,7 +131,7 @@ impl PrivateService {
     }
 
     /// Serves readers at the current address and with the current key of the file.
-    async fn listen(&self, service: &Arc<AccessService>) -> Infallible {
+    async fn listen(&self, service: &Arc<AccessService>) -> ! {
         loop {
             let endpoint @ (address, seed) = self.endpoint_other_than(None).await;
             let error = tokio::select! {

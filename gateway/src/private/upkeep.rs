@@ -6,7 +6,6 @@
 //!
 //! Invariant: all three run under one lock, so a purge covers each deletion that marked it.
 
-use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -72,7 +71,7 @@ pub(super) struct Upkeep<'a> {
 
 impl Upkeep<'_> {
     /// Posts the roots over new receipts at once, and then after each period.
-    pub(super) async fn post_roots(&self) -> Infallible {
+    pub(super) async fn post_roots(&self) -> ! {
         self.chunks.wait_until_checked().await;
         loop {
             if let Err(error) = self.store.post_roots(|root| self.enqueue(root)).await {
@@ -83,7 +82,7 @@ impl Upkeep<'_> {
     }
 
     /// Erases the streams of sold and retired devices, after each period or change of a device.
-    pub(super) async fn erase_streams(&self, consumer: &dyn ChunkConsumer) -> Infallible {
+    pub(super) async fn erase_streams(&self, consumer: &dyn ChunkConsumer) -> ! {
         let devices = &self.ingest.devices;
         let count_names = || devices.registry().devices.len() + devices.claims().devices.len();
         let mut changes = devices.changes();
@@ -107,7 +106,7 @@ impl Upkeep<'_> {
     }
 
     /// Deletes the fleet chunks that are older than `keep`, and reports the oldest unread one.
-    pub(super) async fn prune_fleet(&self, keep: Span, metrics: &Metrics) -> Infallible {
+    pub(super) async fn prune_fleet(&self, keep: Span, metrics: &Metrics) -> ! {
         loop {
             let now = self.host.now();
             let store = self.store;
@@ -123,7 +122,7 @@ impl Upkeep<'_> {
     }
 
     /// Frees the disk space of deleted chunks once a day.
-    pub(super) async fn reclaim_space(&self) -> Infallible {
+    pub(super) async fn reclaim_space(&self) -> ! {
         sleep(RECLAIM_START).await;
         loop {
             if let Err(error) = self.store.reclaim().await {
@@ -134,7 +133,7 @@ impl Upkeep<'_> {
     }
 
     /// Applies each change of the rules that a command has made without the management routes.
-    pub(super) async fn follow_rules(&self) -> Infallible {
+    pub(super) async fn follow_rules(&self) -> ! {
         loop {
             next_tick(REGISTRY_POLL_PERIOD).await;
             if self.chunks.rules.has_changed()
@@ -235,7 +234,7 @@ impl<'a> Deleter<'a> {
     }
 
     /// Runs after each period, after each change of the rules, and for a backup.
-    pub(super) async fn run(mut self) -> Infallible {
+    pub(super) async fn run(mut self) -> ! {
         let chunks = self.upkeep.chunks;
         chunks.wait_until_checked().await;
         let mut rules = chunks.rules.retentions.subscribe();

@@ -94,9 +94,12 @@ impl GroupCommit {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::{
-        Barrier,
-        atomic::{AtomicUsize, Ordering},
+    use std::{
+        assert_matches,
+        sync::{
+            Barrier,
+            atomic::{AtomicUsize, Ordering},
+        },
     };
 
     use futures_util::FutureExt as _;
@@ -142,10 +145,10 @@ mod tests {
         synced.sync(|| Ok(())).unwrap();
         assert_eq!(synced.await_failure().now_or_never(), None);
         let broken = || Err(StoreError::Disk("it is full".to_owned()));
-        assert!(matches!(synced.sync(broken), Err(StoreError::Disk(_))));
-        assert!(matches!(synced.failure(), Some(StoreError::Disk(_))));
+        assert_matches!(synced.sync(broken), Err(StoreError::Disk(_)));
+        assert_matches!(synced.failure(), Some(StoreError::Disk(_)));
         assert_eq!(synced.await_failure().now_or_never(), Some(()));
         let never = || panic!("no further sync may run");
-        assert!(matches!(synced.sync(never), Err(StoreError::Stopped)));
+        assert_matches!(synced.sync(never), Err(StoreError::Stopped));
     }
 }

@@ -1,6 +1,6 @@
 //! Tests of the queue store: comparison with a model, and migration from format 1.
 
-use std::collections::BTreeMap;
+use std::{assert_matches, collections::BTreeMap};
 
 use fjall::{Database, KeyspaceCreateOptions};
 use proptest::prelude::*;
@@ -270,7 +270,7 @@ fn a_newer_format_is_refused_and_not_changed() {
     store.records.insert(super::store::FORMAT, 3_u64.to_le_bytes()).unwrap();
     drop(store);
     let refused = Store::open(dir.path()).err().unwrap();
-    assert!(matches!(refused, StoreError::Format { found: 3, known: 2 }), "{refused}");
+    assert_matches!(refused, StoreError::Format { found: 3, known: 2 });
 }
 
 #[test]

@@ -1,5 +1,7 @@
 //! MQTT with an independent client (rumqttc, with its own codec), in both versions.
 
+use std::assert_matches;
+
 use rumqttc::v5::mqttbytes::v5::{
     ConnectReturnCode, DisconnectReasonCode, Packet as PacketV5, PubAckReason, PublishProperties,
     SubscribeReasonCode,
@@ -149,10 +151,7 @@ async fn v5_refusals_have_reason_codes_and_keep_the_connection() {
     let (_client, mut events) = v5_client(&gateway, "a", "wrong");
     let refused = tokio::time::timeout(DEADLINE, events.poll()).await.unwrap().unwrap_err();
     let code = ConnectReturnCode::BadUserNamePassword;
-    assert!(
-        matches!(&refused, v5::ConnectionError::ConnectionRefused(found) if *found == code),
-        "{refused:?}"
-    );
+    assert_matches!(&refused, v5::ConnectionError::ConnectionRefused(found) if *found == code);
     gateway.shutdown().await;
 }
 
@@ -196,7 +195,7 @@ async fn v3_refusals_send_receipts_and_do_not_block_later_messages() {
     told.sort();
     assert_eq!(told, expected);
     let (_, mut events) = v4_client(&gateway, "a", "wrong");
-    assert!(matches!(end(&mut events).await, ConnectionError::ConnectionRefused(_)));
+    assert_matches!(end(&mut events).await, ConnectionError::ConnectionRefused(_));
     let (_, metrics) = get(&gateway, "/metrics", "").await;
     for reason in ["login", "not_allowed", "format", "quota"] {
         let line = format!("weft_gateway_refused_total{{reason=\"{reason}\"}} 1");

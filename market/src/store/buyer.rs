@@ -612,7 +612,7 @@ fn decode_range(value: &Bytes) -> Result<Range<u64>, StoreError> {
 mod tests {
     use std::sync::Arc;
 
-    use weft_core::{codec::Encode as _, units::Amount};
+    use weft_core::units::Amount;
 
     use super::*;
     use crate::store::MemoryStore;

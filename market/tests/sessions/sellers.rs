@@ -1,5 +1,7 @@
 //! Dishonest sellers: a buyer never loses more than its exposure.
 
+use std::assert_matches;
+
 use weft_core::{
     digest::PayWord,
     market::batch::{SealLevel, ciphertext_digest},
@@ -168,7 +170,7 @@ fn a_seller_cannot_claim_a_payment_that_was_not_made() {
     world.seller = None;
     let welcome = Welcome { paid: 9, word: PayWord([8; 32]), next: 0 };
     world.seller_sends(&ToBuyer::Welcome(welcome));
-    assert!(matches!(world.ending(), Some(EndReason::Broken(_))), "{:?}", world.ending());
+    assert_matches!(world.ending(), Some(EndReason::Broken(_)), "{:?}", world.ending());
 }
 
 /// The pay chain proves the payments that the buyer's disk has lost.

@@ -1,6 +1,6 @@
 //! The planner of a subscription in virtual time, with kills, lost answers and new prices.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{assert_matches, collections::BTreeMap, sync::Arc};
 
 use proptest::{collection::vec, prelude::*};
 use weft_core::{codec::Reader, digest::BodyId, market::terms::Unit, time::Time, units::Amount};
@@ -152,7 +152,7 @@ impl World {
             }
             Action::Report(notice) => self.notices.push(notice),
             Action::Stop(id) => {
-                assert!(matches!(self.tasks.insert(id, action), Some(Action::Buy { .. })));
+                assert_matches!(self.tasks.insert(id, action), Some(Action::Buy { .. }));
             }
             Action::Probe(id) | Action::Refund(id) | Action::Buy { offer: id, .. } => {
                 assert!(self.tasks.insert(id, action).is_none());

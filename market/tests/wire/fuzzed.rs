@@ -1,5 +1,7 @@
 //! Runs the fuzz targets with a small corpus.
 
+use std::assert_matches;
+
 use proptest::{collection::vec, prelude::*};
 use weft_core::fuzz::run_changed;
 use weft_market::fuzz::TARGETS;
@@ -28,7 +30,7 @@ fn a_splitter_rejects_invalid_tags_and_lengths() {
     for tag in [4, 5, 6, 7, 8, 19, 21, 23, 24, 27, 29, 30, 33] {
         let [a, b, c, d] = u32::MAX.to_le_bytes();
         let refused = split(&[tag, a, b, c, d]);
-        assert!(matches!(refused, Err(FrameError::TooLong { .. })), "{refused:?}");
+        assert_matches!(refused, Err(FrameError::TooLong { .. }));
     }
     let fits = (CIPHERTEXT_BYTES_MAX + 72) as u32;
     assert_eq!(FRAME_BYTES_MAX, fits as usize + 5);

@@ -1,5 +1,7 @@
 //! A second application protocol, on the node's socket and on a separate endpoint.
 
+use std::assert_matches;
+
 use crate::world::*;
 use weft_core::{
     machine::ToNet,
@@ -26,7 +28,7 @@ async fn talk(accepted: &AlpnConnection, dialled: &quinn::Connection) {
 async fn peers_and_a_second_protocol_share_a_socket() {
     let (mut one, mut two) = (Node::open(1).await, Node::open(2).await);
     let mut listener = one.net.accept_alpn(OTHER).unwrap();
-    assert!(matches!(one.net.accept_alpn(OTHER), Err(NetError::AlpnInUse)));
+    assert_matches!(one.net.accept_alpn(OTHER), Err(NetError::AlpnInUse));
     two.dial(&one);
     one.until_up(two.id).await;
     two.until_up(one.id).await;
@@ -52,7 +54,7 @@ async fn a_node_rejects_a_protocol_that_it_does_not_serve() {
     let node = Node::open(1).await;
     let (buyer, _none) = endpoint(3, OTHER).await;
     let refused = buyer.dial(node.address()).await;
-    assert!(matches!(refused, Err(HandshakeError::Lost(_))), "{refused:?}");
+    assert_matches!(refused, Err(HandshakeError::Lost(_)));
 }
 
 #[tokio::test]
@@ -61,7 +63,7 @@ async fn a_dial_reaches_only_the_requested_key() {
     let (buyer, _none) = endpoint(2, OTHER).await;
     let address = seller.local_addr().unwrap();
     let wrong = buyer.dial(PeerAddress { id: identity(9).node_id(), address }).await;
-    assert!(matches!(wrong, Err(HandshakeError::WrongNode { .. })), "{wrong:?}");
+    assert_matches!(wrong, Err(HandshakeError::WrongNode { .. }));
     let dialled = buyer.dial(PeerAddress { id: seller.id(), address }).await.unwrap();
     let accepted = soon("a connection", listener.accept()).await.unwrap();
     talk(&accepted, &dialled).await;

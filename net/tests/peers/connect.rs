@@ -1,6 +1,6 @@
 //! Handshake: accepted and rejected connections.
 
-use std::{net::Ipv4Addr, sync::Arc, time::Duration};
+use std::{assert_matches, net::Ipv4Addr, sync::Arc, time::Duration};
 
 use crate::world::*;
 use weft_core::{
@@ -58,7 +58,7 @@ async fn dropping_the_net_ends_all_tasks() {
     let Node { net, mut events, .. } = a;
     drop(net);
     b.until_down(identity(1).node_id()).await;
-    assert!(matches!(soon("an event", events.recv()).await, Some(FromNet::PeerDown { .. })));
+    assert_matches!(soon("an event", events.recv()).await, Some(FromNet::PeerDown { .. }));
     assert_eq!(soon("the end of all tasks", events.recv()).await, None);
 }
 
@@ -185,7 +185,7 @@ async fn accepts_up_to_the_limit_and_fixed_peers_beyond() {
     );
 
     let fixed = raw_peer(9, &mut node).await;
-    assert!(matches!(node.up(fixed.id), Some(FromNet::PeerUp { fixed: true, inbound: true, .. })));
+    assert_matches!(node.up(fixed.id), Some(FromNet::PeerUp { fixed: true, inbound: true, .. }));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -212,7 +212,7 @@ async fn connections_per_prefix_are_limited() {
         endpoint.connect_with(config, target, SERVER_NAME).unwrap()
     };
     let refused = soon("an outcome", dial()).await;
-    assert!(matches!(refused, Err(quinn::ConnectionError::ConnectionClosed(_))), "{refused:?}");
+    assert_matches!(refused, Err(quinn::ConnectionError::ConnectionClosed(_)));
 
     let (_endpoint, gone) = peers.pop().unwrap();
     gone.close(0_u8.into(), b"");

@@ -1,6 +1,6 @@
 //! Exactly one connection per pair of nodes, and a new one soon after a loss.
 
-use std::{net::SocketAddr, sync::Arc, time::Duration};
+use std::{assert_matches, net::SocketAddr, sync::Arc, time::Duration};
 
 use crate::world::*;
 use tokio::runtime::Runtime;
@@ -126,10 +126,8 @@ async fn node_keeps_its_own(node_number: u8, peer_number: u8, own_first: bool) -
     node.until(|event| matches!(event, FromNet::Message { .. }).then_some(())).await;
     assert_eq!(node.net.peers().len(), 1);
     let own_stays = kept.stable_id() == own.stable_id();
-    assert!(matches!(
-        node.up(peer.id),
-        Some(FromNet::PeerUp { inbound, .. }) if *inbound != own_stays
-    ));
+    assert_matches!(node.up(peer.id),
+        Some(FromNet::PeerUp { inbound, .. }) if *inbound != own_stays);
     own_stays
 }
 
@@ -159,7 +157,7 @@ async fn mutually_fixed_nodes_keep_one_connection() {
             Node::with(2, at(b_address), hello())
         );
         talk(&mut a, &mut b, round).await;
-        assert!(matches!(a.up(b_id), Some(FromNet::PeerUp { fixed: true, .. })));
+        assert_matches!(a.up(b_id), Some(FromNet::PeerUp { fixed: true, .. }));
         let connected = async {
             while !a.net.fixed()[0].connected || a.net.fixed()[0].error.is_some() {
                 tokio::task::yield_now().await;
@@ -211,7 +209,7 @@ async fn a_fixed_peer_that_starts_late_is_reached() {
     };
     soon("a note", noted).await;
     let error = a.net.fixed()[0].error.clone().unwrap();
-    assert!(matches!(*error, HandshakeError::Late { .. }), "{error}");
+    assert_matches!(*error, HandshakeError::Late { .. }, "{error}");
     assert_eq!(a.next_now(), None, "DialFailed is for dials of the machine");
 
     let mut b = Node::with(2, NetConfig { listen: address, ..config }, hello()).await;

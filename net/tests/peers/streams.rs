@@ -1,6 +1,6 @@
 //! Messages, faults and backpressure on the control and gossip streams.
 
-use std::time::Duration;
+use std::{assert_matches, time::Duration};
 
 use crate::world::*;
 use bytes::Bytes;
@@ -204,7 +204,7 @@ async fn a_stream_that_ends_inside_a_frame_is_a_fault() {
     let bytes = frame(&transaction(1, 100));
     gossip.write_all(&bytes[..50]).await.unwrap();
     gossip.finish().unwrap();
-    assert!(matches!(fault_of(&mut node, &raw).await, Fault::Malformed(_)));
+    assert_matches!(fault_of(&mut node, &raw).await, Fault::Malformed(_));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,6 +1,6 @@
 //! Authentication: certificates, signatures and key exchanges, valid and invalid.
 
-use std::{net::Ipv4Addr, sync::Arc};
+use std::{assert_matches, net::Ipv4Addr, sync::Arc};
 
 use crate::world::*;
 use quinn::crypto::rustls::{QuicClientConfig, QuicServerConfig};
@@ -107,7 +107,7 @@ fn certified_key(certificates: Vec<CertificateDer<'static>>, own_key: u8) -> Cer
 /// Waits until the node closes the connection before Hello: TLS failed at its end.
 async fn refused_by_tls(connection: &quinn::Connection) {
     let error = soon("the end of the connection", connection.closed()).await;
-    assert!(matches!(error, quinn::ConnectionError::ConnectionClosed(_)), "{error:?}");
+    assert_matches!(error, quinn::ConnectionError::ConnectionClosed(_));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -183,7 +183,7 @@ async fn x25519_alone_is_refused_at_both_ends() {
     let node = Node::open(1).await;
     let honest = certified_key(certificate_of(2).await, 2);
     let refused = dial_with(classic(), Some(honest), ALPN, node.address()).await;
-    assert!(matches!(refused, Err(quinn::ConnectionError::ConnectionClosed(_))), "{refused:?}");
+    assert_matches!(refused, Err(quinn::ConnectionError::ConnectionClosed(_)));
 
     let honest = certified_key(certificate_of(2).await, 2);
     let mut config = rustls::ServerConfig::builder_with_provider(Arc::new(classic()))
@@ -210,5 +210,5 @@ async fn another_protocol_is_refused() {
     let node = Node::open(1).await;
     let honest = certified_key(certificate_of(2).await, 2);
     let refused = dial_with(provider(), Some(honest), b"h3", node.address()).await;
-    assert!(matches!(refused, Err(quinn::ConnectionError::ConnectionClosed(_))), "{refused:?}");
+    assert_matches!(refused, Err(quinn::ConnectionError::ConnectionClosed(_)));
 }

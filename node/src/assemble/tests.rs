@@ -3,7 +3,10 @@
 mod disk_limit;
 mod disk_share;
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::{
+    assert_matches,
+    sync::atomic::{AtomicBool, Ordering},
+};
 
 use bytes::Bytes;
 use serde_json::Value;
@@ -13,7 +16,7 @@ use weft_core::{
     codec::Encode as _,
     digest::{BodyId, KeyId, StreamId, TxId},
     ingest::QueueLimits,
-    keys::{HostKey, PublicKey, Scheme, Sign as _},
+    keys::{HostKey, PublicKey, Scheme},
     machine::{Batch, LogEntry, Reads, Table},
     message::PeerAddress,
     params::Params,
@@ -233,7 +236,7 @@ async fn fail_a_write(wake_bytes_min: usize) {
     store.full.store(true, Ordering::Relaxed);
     assert_eq!(post(2).await, 503, "never acknowledged");
     let cause = cause.wait_for(Option::is_some).await.unwrap().clone();
-    assert!(matches!(cause, Some(StopCause::Store { .. })), "{cause:?}");
+    assert_matches!(cause, Some(StopCause::Store { .. }));
     // The API stays up to report the cause.
     let ready = http.get(format!("{url}/readyz")).send().await.unwrap();
     assert_eq!(ready.status(), 503);

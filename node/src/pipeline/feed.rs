@@ -278,6 +278,8 @@ impl Drop for Waiter {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     const ID: TxId = TxId([7; 32]);
@@ -301,7 +303,7 @@ mod tests {
         feed.refused_one(&ID, forged.receipt(), reason.clone());
         assert_eq!(forged.outcome().await, Some(Outcome::Refused(reason)));
         feed.attached(&ID, Position(0), false);
-        assert!(matches!(honest.outcome().await, Some(Outcome::Attached { .. })));
+        assert_matches!(honest.outcome().await, Some(Outcome::Attached { .. }));
     }
 
     #[tokio::test]

@@ -1,6 +1,6 @@
 //! Bundles: each member is a reading of its own on every route, also for released clients.
 
-use std::collections::BTreeSet;
+use std::{assert_matches, collections::BTreeSet};
 
 use futures_util::StreamExt as _;
 use serde_json::{Value, json};
@@ -154,7 +154,7 @@ impl Fleet {
         assert_eq!(by_body.attachments, [tx]);
         for found in [node.transaction(tx).await.unwrap(), by_body] {
             assert_eq!((found.id, found.body, found.time), (tx, body, START_MS + 4));
-            assert!(matches!(found.content, BodyView::Data(data) if data.stream == "hall/a"));
+            assert_matches!(found.content, BodyView::Data(data) if data.stream == "hall/a");
         }
         assert_eq!(node.transaction(self.tx).await.unwrap().content, BodyView::Other);
         let whole = self.get(&format!("/v1/transactions/{}", self.tx)).await.json;

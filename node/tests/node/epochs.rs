@@ -1,6 +1,6 @@
 //! Epoch changes: parameters, committee and protocol, as clients and verifiers see them.
 
-use std::sync::Arc;
+use std::{assert_matches, sync::Arc};
 
 use serde_json::{Value, json};
 use tokio::time::timeout;
@@ -182,7 +182,7 @@ async fn a_node_stops_at_a_newer_protocol_and_continues_after_its_upgrade() {
     assert_eq!(api.outcome(&world.governor("a"), upgrade).await, "applied");
 
     let cause = timeout(PATIENCE, outdated.stopped()).await.unwrap();
-    assert!(matches!(cause, StopCause::Unsupported { protocol: 2, supported: 1, .. }), "{cause}");
+    assert_matches!(cause, StopCause::Unsupported { protocol: 2, supported: 1, .. });
     Api::of(&outdated).get("/readyz").await.expect(503);
     outdated.shutdown().await;
     let upgraded = world.start("b", &[&validator]).await;

@@ -1,6 +1,6 @@
 //! Start, shutdown and restart.
 
-use std::net::SocketAddr;
+use std::{assert_matches, net::SocketAddr};
 
 use weft_core::keys::Scheme;
 use weft_node::{Config, ConfigError, Node, Seed, Setting, StartError, StopCause, genesis_file};
@@ -74,18 +74,18 @@ async fn two_nodes_cannot_share_a_directory_or_a_port() {
     let node = world.start("a", &[]).await;
     let again = world.config("a", &[]);
     let error = Node::start(again, world.genesis.clone(), &World::seed("b")).await.unwrap_err();
-    assert!(matches!(error, StartError::Store(_)), "{error}");
+    assert_matches!(error, StartError::Store(_));
     assert!(error.to_string().contains("in use"), "{error}");
 
     let mut taken = world.config("b", &[]);
     taken.api.listen = node.api_addr();
     let error = Node::start(taken, world.genesis.clone(), &World::seed("b")).await.unwrap_err();
-    assert!(matches!(error, StartError::Api { .. }), "{error}");
+    assert_matches!(error, StartError::Api { .. });
 
     let mut taken = world.config("c", &[]);
     taken.p2p.listen = node.p2p_addr();
     let error = Node::start(taken, world.genesis.clone(), &World::seed("c")).await.unwrap_err();
-    assert!(matches!(error, StartError::Net(_)), "{error}");
+    assert_matches!(error, StartError::Net(_));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -95,11 +95,11 @@ async fn starts_from_files() {
     config.node.key_file = world.data_dir("files/node.key");
     config.node.genesis_file = world.data_dir("files/genesis.toml");
     let missing = Node::open(config.clone()).await.unwrap_err();
-    assert!(matches!(missing, StartError::Key(_)), "{missing}");
+    assert_matches!(missing, StartError::Key(_));
     let seed = Seed::generate(Scheme::MlDsa44).unwrap();
     seed.store(&config.node.key_file).unwrap();
     let missing = Node::open(config.clone()).await.unwrap_err();
-    assert!(matches!(missing, StartError::Genesis(_)), "{missing}");
+    assert_matches!(missing, StartError::Genesis(_));
     genesis_file::store(&world.genesis, &config.node.genesis_file).unwrap();
     let node = Node::open(config).await.unwrap();
     assert_eq!(node.id(), seed.node_id().unwrap());
@@ -107,7 +107,7 @@ async fn starts_from_files() {
     let wrong = Seed::generate(Scheme::MlDsa65).unwrap();
     let config = world.config("b", &[]);
     let error = Node::start(config, world.genesis.clone(), &wrong).await.unwrap_err();
-    assert!(matches!(error, StartError::Scheme { .. }), "{error}");
+    assert_matches!(error, StartError::Scheme { .. });
 }
 
 fn environment(pairs: &[(&str, &str)]) -> Vec<(String, String)> {
@@ -190,5 +190,5 @@ fn an_invalid_setting_is_reported_with_its_origin() {
         assert!(error.to_string().contains(expected), "{key}: {error}");
     }
     let missing = Config::load(Some(&dir.path().join("no.toml")), [], &[]).unwrap_err();
-    assert!(matches!(missing, ConfigError::Unreadable { .. }));
+    assert_matches!(missing, ConfigError::Unreadable { .. });
 }

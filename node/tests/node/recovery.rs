@@ -1,5 +1,7 @@
 //! Recovery commands: authentication, and a recovery file after the loss of the committee.
 
+use std::assert_matches;
+
 use weft_client::host::{
     Readers,
     network::{RecoveryCommand, Trust, TrustError},
@@ -83,12 +85,12 @@ async fn a_recovery_file_starts_an_epoch_that_verifiers_must_trust_anew() {
     let epoch = client.network_config(1).await.unwrap();
     assert_eq!((epoch.previous, epoch.next, epoch.from_recovery_file), (Some(0), None, true));
     let mut trust = Trust::from(&world.genesis);
-    assert!(matches!(client.advance_trust(&mut trust).await, Err(TrustError::Unsigned(1))));
+    assert_matches!(client.advance_trust(&mut trust).await, Err(TrustError::Unsigned(1)));
     trust.assume(&handover);
     for body in [before, after] {
         let proof = client.epoch_proof(body, 1).await.unwrap();
         proof.verify(&trust.config, trust.network(), &HostVerifier, None).unwrap();
     }
     let mut foreign = Trust::from(&World::of(&["c"]).genesis);
-    assert!(matches!(client.advance_trust(&mut foreign).await, Err(TrustError::OtherConfig(0))));
+    assert_matches!(client.advance_trust(&mut foreign).await, Err(TrustError::OtherConfig(0)));
 }

@@ -1,5 +1,7 @@
 //! Tests of sealing, opening and chunking.
 
+use std::assert_matches;
+
 use proptest::prelude::*;
 use weft_core::{
     market::batch::{Reading, SealLevel, ciphertext_digest},
@@ -72,7 +74,7 @@ fn ciphertext_opens_with_its_own_batch_only() {
     ];
     for other in others {
         let opened = open(&other, &key, &ciphertext);
-        assert!(matches!(opened, Err(OpenError::Garbage(_))), "{opened:?}");
+        assert_matches!(opened, Err(OpenError::Garbage(_)));
     }
 }
 
@@ -92,7 +94,7 @@ fn batch_with_wrong_description_is_rejected() {
         let data = additional_data(&batch);
         cipher::encrypt(&key, nonce(&batch), &data, &mut bytes);
         let opened = open(&batch, &key, &bytes);
-        assert!(matches!(opened, Err(OpenError::Garbage(_))), "{opened:?}");
+        assert_matches!(opened, Err(OpenError::Garbage(_)));
     }
     let mut bytes = b"no chunk".to_vec();
     let data = additional_data(&batch);

@@ -1,6 +1,6 @@
 //! Validator: the unmodified machine as a network for members, under the newest protocol.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{assert_matches, collections::BTreeMap, sync::Arc};
 
 use weft_core::{
     address::Address,
@@ -194,7 +194,7 @@ impl Validator {
                 }
             }
             Event::Refused { reason, .. } => {
-                assert!(matches!(reason, SubmitRefusal::EnoughAttachments { .. }), "{reason}");
+                assert_matches!(reason, SubmitRefusal::EnoughAttachments { .. });
                 self.unordered -= 1;
             }
             Event::EpochStarted(epoch) => {

@@ -1,5 +1,7 @@
 //! Byzantine peers do not stop honest nodes, which keep their limits and blame only the attacker.
 
+use std::assert_matches;
+
 use weft_core::{machine::Fault, params::ATTACHMENTS_MAX, time::Span};
 use weft_simulations::{
     Posting, Settings, World,
@@ -83,7 +85,7 @@ fn slow_invalid_messages_end_the_connection_at_once() {
         let byzantine = world.id(byzantine);
         for node in honest {
             let faults = &world.node(node).events().blamed[&byzantine];
-            assert!(matches!(faults[..], [Fault::Refused(_)]), "{attack:?}: {faults:?}");
+            assert_matches!(faults[..], [Fault::Refused(_)], "{attack:?}: {faults:?}");
         }
     }
 }
@@ -146,7 +148,7 @@ fn too_many_requests_end_the_connection() {
     let byzantine = world.id(byzantine);
     for node in honest {
         let faults = &world.node(node).events().blamed[&byzantine];
-        assert!(matches!(faults[..], [Fault::TooManyRequests { .. }, ..]), "{faults:?}");
+        assert_matches!(faults[..], [Fault::TooManyRequests { .. }, ..], "{faults:?}");
     }
 }
 

@@ -1,7 +1,7 @@
 //! Erasures in the alarms: forgets each value and tag that only an erased or expired reading had
 //! supplied.
 
-use std::{convert::Infallible, time::Duration};
+use std::time::Duration;
 
 use tokio::task::spawn_blocking;
 use weft_gateway::hosted::next_tick;
@@ -48,7 +48,7 @@ impl Erasures for Applied {
     }
 }
 
-pub(super) async fn follow(site: &Site) -> Infallible {
+pub(super) async fn follow(site: &Site) -> ! {
     loop {
         if let Err(error) = apply(site, EXPIRY_INTERVAL_MS).await {
             tracing::debug!(%error, "the alarms can still have erased readings");

@@ -1,6 +1,6 @@
 //! Feed of the alarms: passes the new and the newest readings of the reading service to the rules.
 
-use std::{collections::BTreeMap, convert::Infallible};
+use std::collections::BTreeMap;
 
 use weft_client::host::StreamOrigin;
 use weft_gateway::live::LiveQuery;
@@ -22,7 +22,7 @@ use crate::{
 };
 
 /// Runs until the future is dropped.
-pub(super) async fn follow(site: &Site) -> Infallible {
+pub(super) async fn follow(site: &Site) -> ! {
     follow::follow(site, &*site.alarms).await
 }
 

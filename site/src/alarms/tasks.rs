@@ -4,7 +4,6 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    convert::Infallible,
     time::Duration,
 };
 
@@ -36,7 +35,7 @@ const DISK_RECOVERY: Duration = Duration::from_secs(3_600);
 const NOT_STORED: &str = "alarms are not stored, so a restart can repeat reports";
 
 /// Runs until the future is dropped.
-pub(crate) async fn run(site: &Site) -> Infallible {
+pub(crate) async fn run(site: &Site) -> ! {
     // Incidents and forgotten sensors outlast the last rule.
     tokio::select! {
         never = apply_rules(site) => never,
@@ -45,7 +44,7 @@ pub(crate) async fn run(site: &Site) -> Infallible {
     }
 }
 
-async fn apply_rules(site: &Site) -> Infallible {
+async fn apply_rules(site: &Site) -> ! {
     let mut has_rules = site.alarms.has_rules.subscribe();
     loop {
         // The site keeps the sender, so neither wait fails.
@@ -74,7 +73,7 @@ pub(crate) async fn stop(site: &Site) {
 
 /// Passes the newest readings to the rules that lack them: after a request that was cut short, an
 /// erasure, or the arrival of a partner's history.
-async fn start_rules(site: &Site) -> Infallible {
+async fn start_rules(site: &Site) -> ! {
     let mut next_attempts = BTreeMap::new();
     loop {
         let filled = site.received.take_filled();
@@ -101,7 +100,7 @@ async fn start_rules(site: &Site) -> Infallible {
 }
 
 /// The first reading of a sensor, or the description of a partner, can give a word its meaning.
-async fn translate_rules(site: &Site) -> Infallible {
+async fn translate_rules(site: &Site) -> ! {
     loop {
         super::translate_rules(site).await;
         sleep(WORDS_INTERVAL).await;
@@ -109,8 +108,8 @@ async fn translate_rules(site: &Site) -> Infallible {
 }
 
 /// Warns before the site deletes proofs or the readings of partners for lack of room.
-async fn watch_storage(site: &Site) -> Infallible {
-    let Ok(settings) = site.settings() else { return std::future::pending().await };
+async fn watch_storage(site: &Site) -> ! {
+    let Ok(settings) = site.settings() else { std::future::pending().await };
     let folder = &site.plan.folder;
     site.alarms.state().handle_pruning(now(), warnings::pruning(folder, settings));
     let mut seen_full: Option<Instant> = None;
@@ -133,7 +132,7 @@ async fn watch_storage(site: &Site) -> Infallible {
     }
 }
 
-async fn keep_time(site: &Site) -> Infallible {
+async fn keep_time(site: &Site) -> ! {
     let mut timer = interval(TICK);
     timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut deliveries = FuturesUnordered::new();

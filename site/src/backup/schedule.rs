@@ -3,7 +3,6 @@
 //! Invariant: a file is deleted only after a newer one is on disk, checked and recorded.
 
 use std::{
-    convert::Infallible,
     fs,
     path::{Path, PathBuf},
     sync::Arc,
@@ -62,6 +61,7 @@ pub(crate) struct Backups {
 }
 
 /// The state of the schedule for the alarms.
+#[derive(Debug)]
 pub(crate) enum BackupHealth {
     /// No backup is missing, or none is scheduled.
     Fine,
@@ -158,7 +158,7 @@ struct Target {
 }
 
 /// Runs until the future is dropped.
-pub(crate) async fn run(site: &Site) -> Infallible {
+pub(crate) async fn run(site: &Site) -> ! {
     let backups = &site.backups;
     loop {
         let state = backups.state.get();

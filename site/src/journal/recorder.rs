@@ -12,7 +12,6 @@
 
 use std::{
     collections::BTreeMap,
-    convert::Infallible,
     sync::{
         Arc, Mutex, MutexGuard, PoisonError,
         atomic::{AtomicU64, Ordering},
@@ -197,7 +196,7 @@ impl Drop for ClaimGuard {
 }
 
 /// Records the changes that no request completes, until the future is dropped.
-pub(crate) async fn run(site: &Site) -> Infallible {
+pub(crate) async fn run(site: &Site) -> ! {
     let recorder = &site.journal;
     let mut next_search = Instant::now();
     loop {

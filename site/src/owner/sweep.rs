@@ -2,7 +2,7 @@
 //!
 //! Left out on purpose: sending an open body. Its caller has left, and may have paid otherwise.
 
-use std::{convert::Infallible, time::Duration};
+use std::time::Duration;
 
 use tokio::time::{Instant, sleep, timeout};
 use weft_client::host::machine_time;
@@ -29,7 +29,7 @@ const POLL: Duration = Duration::from_millis(200);
 /// they show a clock that is ahead.
 const CATCH_UP_TIME: Duration = Duration::from_secs(10);
 
-pub(crate) async fn run(site: &Site) -> Infallible {
+pub(crate) async fn run(site: &Site) -> ! {
     // The first lock sets the start of the scans.
     while let Err(error) = SigningLock::acquire(site).await.map(drop) {
         tracing::debug!(%error, "the signer waits");

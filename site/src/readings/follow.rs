@@ -6,7 +6,7 @@
 //! Invariant: only a device, its gateway and the published signers of an own one supply public
 //! messages, so no other account can pose as a device.
 
-use std::{convert::Infallible, time::Duration};
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
@@ -132,7 +132,7 @@ impl Message {
 }
 
 /// Passes each message after the positions of `consumer` to it, until the future is dropped.
-pub(crate) async fn follow(site: &Site, consumer: &dyn Consumer) -> Infallible {
+pub(crate) async fn follow(site: &Site, consumer: &dyn Consumer) -> ! {
     let seen = &SeenReadings::default();
     let private = || async {
         let Err(error) = relay_local(site, StreamOrigin::Own, seen, consumer).await;
@@ -147,9 +147,9 @@ pub(crate) async fn follow(site: &Site, consumer: &dyn Consumer) -> Infallible {
     }
 }
 
-async fn repeat<F>(readings: &str, follow: impl Fn() -> F) -> Infallible
+async fn repeat<F>(readings: &str, follow: impl Fn() -> F) -> !
 where
-    F: Future<Output = Result<Infallible, Error>>,
+    F: Future<Output = Result<!, Error>>,
 {
     let mut logged = String::new();
     loop {
@@ -175,7 +175,7 @@ async fn relay_local(
     origin: StreamOrigin,
     seen: &SeenReadings,
     consumer: &dyn Consumer,
-) -> Result<Infallible, Error> {
+) -> Result<!, Error> {
     let from = match origin {
         StreamOrigin::Own => consumer.positions().private,
         StreamOrigin::Shared => consumer.positions().shared,
@@ -210,7 +210,7 @@ async fn follow_ledger(
     site: &Site,
     seen: &SeenReadings,
     consumer: &dyn Consumer,
-) -> Result<Infallible, Error> {
+) -> Result<!, Error> {
     // A node that fetches the other history would bring all earlier readings again.
     site.history.await_rejoined().await;
     let Err(error) = relay_ledger(site, seen, consumer).await;
@@ -224,7 +224,7 @@ async fn relay_ledger(
     site: &Site,
     seen: &SeenReadings,
     consumer: &dyn Consumer,
-) -> Result<Infallible, Error> {
+) -> Result<!, Error> {
     // A committee recovery can end the ledger before the stored position.
     let end = ledger_end(site).await?;
     let mut position = consumer.positions().public.min(end);

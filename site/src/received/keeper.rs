@@ -2,7 +2,6 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    convert::Infallible,
     fs,
     sync::Arc,
     time::Duration,
@@ -55,7 +54,7 @@ struct Keeper<'a> {
     gateways: BTreeMap<String, Arc<OwnerGateway>>,
     /// By the number of the copy.
     copies: BTreeMap<u32, KeptCopy>,
-    tasks: JoinSet<Infallible>,
+    tasks: JoinSet<!>,
     /// Whether the store has no copy that the catalog lacks.
     is_clean: bool,
     /// The last commit before the previous comparison with the ledger.
@@ -90,14 +89,14 @@ fn demand_of(text: &str) -> Demand {
 }
 
 /// Runs until the future is dropped.
-pub(crate) async fn run(site: &Site) -> Infallible {
+pub(crate) async fn run(site: &Site) -> ! {
     tokio::select! {
         never = follow_ledger(site) => never,
         never = tend_store(site) => never,
     }
 }
 
-async fn follow_ledger(site: &Site) -> Infallible {
+async fn follow_ledger(site: &Site) -> ! {
     let mut keeper = Keeper {
         site,
         names: NameCache::default(),
@@ -126,7 +125,7 @@ async fn follow_ledger(site: &Site) -> Infallible {
 }
 
 /// Purges deleted readings from the files, and builds the index.
-async fn tend_store(site: &Site) -> Infallible {
+async fn tend_store(site: &Site) -> ! {
     let copies = &site.received.copies;
     let mut next_erasure_purge = Instant::now();
     let mut next_expiry_purge = Instant::now() + ERASURE_PURGE_PAUSE;

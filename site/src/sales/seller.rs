@@ -1,8 +1,6 @@
 //! Seller of a site: opens port and store, runs a task per stream, and starts anew after a failure.
 
-use std::{
-    collections::BTreeSet, convert::Infallible, net::SocketAddr, path::PathBuf, time::Duration,
-};
+use std::{collections::BTreeSet, net::SocketAddr, path::PathBuf, time::Duration};
 
 use futures_util::{FutureExt as _, StreamExt as _, stream::FuturesUnordered};
 use tokio::{
@@ -85,7 +83,7 @@ async fn keep_selling(site: &Site) {
     }
 }
 
-async fn keep_searching(site: &Site) -> Infallible {
+async fn keep_searching(site: &Site) -> ! {
     loop {
         site.sales.wait_for(|stored| !stored.sales.is_empty()).await;
         sleep(PAUSE).await;

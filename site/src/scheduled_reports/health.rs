@@ -55,6 +55,8 @@ pub(super) fn by_subject(
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     #[test]
@@ -71,7 +73,7 @@ mod tests {
         assert_eq!(subjects.len(), 3, "two failed destinations, and the missing report");
         for (subject, health) in subjects {
             assert!(subject.starts_with("schedule haccp ("), "{subject}");
-            assert!(matches!(health, BackupHealth::Problem(text) if !text.contains("550")));
+            assert_matches!(health, BackupHealth::Problem(text) if !text.contains("550"));
         }
     }
 }

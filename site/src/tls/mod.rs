@@ -8,7 +8,7 @@ mod issue;
 #[cfg(test)]
 mod tests;
 
-use std::{convert::Infallible, net::IpAddr, time::Duration};
+use std::{net::IpAddr, time::Duration};
 
 use weft_client::host::{Authorities, machine_time};
 use weft_sdk::Error;
@@ -45,8 +45,8 @@ pub(crate) fn renew(
 }
 
 /// Follows the addresses of the machine, until the future is dropped.
-pub(crate) async fn follow(site: &Site) -> Infallible {
-    let Ok(settings) = site.settings() else { return std::future::pending().await };
+pub(crate) async fn follow(site: &Site) -> ! {
+    let Ok(settings) = site.settings() else { std::future::pending().await };
     let mut covered = None;
     let mut has_failed = false;
     loop {

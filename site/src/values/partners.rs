@@ -7,7 +7,6 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    convert::Infallible,
     time::Duration,
 };
 
@@ -121,7 +120,7 @@ fn opens(site: &Site, grant: &Grant, record: &DeviceRecord, stream: &str) -> boo
 }
 
 /// Keeps the descriptions of shared devices up to date, until the future is dropped.
-pub(crate) async fn run(site: &Site) -> Infallible {
+pub(crate) async fn run(site: &Site) -> ! {
     let mut asked = BTreeMap::new();
     let mut due = Instant::now();
     loop {

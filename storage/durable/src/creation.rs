@@ -137,7 +137,7 @@ fn or_default<T: Default>(result: io::Result<T>) -> io::Result<T> {
 /// Interrupted creations are repaired, and databases with data stay as they are.
 #[cfg(test)]
 mod tests {
-    use std::{collections::BTreeMap, path::PathBuf};
+    use std::{assert_matches, collections::BTreeMap, path::PathBuf};
 
     use fjall::{Keyspace, KeyspaceCreateOptions};
 
@@ -221,7 +221,7 @@ mod tests {
     fn an_unused_database_stays_while_it_is_open() {
         let dir = tempfile::tempdir().unwrap();
         let (database, records) = open(dir.path()).unwrap();
-        assert!(matches!(open(dir.path()), Err(fjall::Error::Locked)));
+        assert_matches!(open(dir.path()).err(), Some(fjall::Error::Locked));
         add_record(&database, &records);
         drop((database, records));
         assert_eq!(open(dir.path()).unwrap().1.len().unwrap(), 1);

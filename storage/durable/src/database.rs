@@ -1,6 +1,6 @@
 //! A fjall database with one keyspace, so that batches stay atomic after damage to the journal.
 //!
-//! In fjall 3.1.13, each write to a full memtable queues a message for the worker. During a long
+//! In fjall 3.1.14, each write to a full memtable queues a message for the worker. During a long
 //! compaction these messages fill the channel, and the worker then blocks for ever on a message to
 //! itself (fjall-rs/fjall#323). So the writer seals each full memtable itself, and waits while too
 //! many are sealed. The channel then holds a few messages per memtable.
@@ -358,7 +358,7 @@ pub fn is_disk_full(error: &(dyn Error + 'static), dir: &Path) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use fjall::{KeyspaceCreateOptions, KvSeparationOptions, Readable as _};
+    use fjall::{KeyspaceCreateOptions, KvSeparationOptions};
 
     use super::*;
 

@@ -91,7 +91,7 @@ impl OpenFiles {
     pub fn take_connection(&self, spare: usize) -> Option<FilePermit<'_>> {
         let most = self.connections_max().saturating_sub(spare);
         let take = |open: usize| (open < most).then_some(open + 1);
-        self.connections.fetch_update(Relaxed, Relaxed, take).ok()?;
+        self.connections.try_update(Relaxed, Relaxed, take).ok()?;
         Some(FilePermit { counter: &self.connections, files: 1 })
     }
 

@@ -40,7 +40,7 @@ pub(crate) fn of_opening(source: Box<dyn Error + Send + Sync>, dir: &Path) -> St
 
 #[cfg(test)]
 mod tests {
-    use std::io;
+    use std::{assert_matches, io};
 
     use super::*;
 
@@ -56,10 +56,10 @@ mod tests {
         for cause in causes {
             let text = of_write("a sync failed", &*cause, dir.path());
             assert!(text.contains("is full"), "{cause} became {text}");
-            assert!(matches!(of_opening(cause, dir.path()), StoreError::Full { .. }));
+            assert_matches!(of_opening(cause, dir.path()), StoreError::Full { .. });
         }
         let other = fjall::Error::Io(io::Error::from(io::ErrorKind::PermissionDenied));
         assert!(of_write("a sync failed", &other, dir.path()).starts_with("a sync failed: "));
-        assert!(matches!(of_opening(other.into(), dir.path()), StoreError::Open { .. }));
+        assert_matches!(of_opening(other.into(), dir.path()), StoreError::Open { .. });
     }
 }

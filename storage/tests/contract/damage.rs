@@ -1,6 +1,6 @@
 //! Damaged and missing files: intact data is served, and the operator is informed.
 
-use std::{fs, path::Path};
+use std::{assert_matches, fs, path::Path};
 
 use weft_core::{admit::Verified, digest::TxId, machine::Reads as _};
 use weft_storage::{Lost, Opened, Store as _, StoreError, read_for_client};
@@ -58,7 +58,7 @@ fn a_damaged_reading_fails_the_request_and_not_the_store() {
     for tx in small_world() {
         let read = read_for_client(&store, |store| store.transaction(&tx.id()));
         if tx.body_id() == damaged.body_id() {
-            assert!(matches!(read, Err(StoreError::Unreadable { .. })), "{read:?}");
+            assert_matches!(read, Err(StoreError::Unreadable { .. }));
         } else {
             assert_eq!(read.unwrap().as_ref(), Some(tx.bytes()));
         }

@@ -33,7 +33,7 @@ fn nth(n: u64) -> std::sync::Arc<weft_core::admit::Verified> {
 fn child() {
     let dir = env::var_os(DIR).unwrap();
     let store = open(Path::new(&dir)).unwrap().store;
-    for round in 0.. {
+    for round in 0..u64::MAX {
         let next = store.next_position().0;
         let txs: Vec<_> = (next..=next + round % 5).map(nth).collect();
         let mut batch = Model::default().batch(&txs);

@@ -2,7 +2,7 @@
 //! consistent.
 
 use std::{
-    fs,
+    assert_matches, fs,
     path::{Path, PathBuf},
 };
 
@@ -317,7 +317,7 @@ fn an_unreadable_disk_stops_the_store() {
     let first = small_world()[0].clone();
     assert!(store.entry(&first.id()).is_some(), "keys are in other files");
     assert_eq!(store.sealed_body(&first.body_id()), None);
-    assert!(matches!(store.health(), Err(StoreError::Stopped { .. })));
+    assert_matches!(store.health(), Err(StoreError::Stopped { .. }));
     assert_eq!(store.entry(&first.id()), None, "reads after a failure answer nothing");
     model.log.clear();
     let refused = store.commit(&model.batch(&small_world()[..1]), true).unwrap_err();

@@ -107,6 +107,8 @@ fn breach(subject: &str) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     #[test]
@@ -130,7 +132,7 @@ mod tests {
             (&long, "allowed are 72"),
         ] {
             let found = breaches(&format!("a1\0{subject}\0Why.\n\u{1}\n"));
-            assert!(matches!(&*found, [one] if one.text.contains(text)), "{subject}: {found:?}");
+            assert_matches!(&*found, [one] if one.text.contains(text), "{subject}: {found:?}");
         }
         let [found] = &*breaches("a1\0core: move it\0\n\u{1}\n") else {
             panic!("a missing body is one finding");

@@ -14,7 +14,7 @@ use super::{
 use crate::options::FormatOptions;
 
 /// Separators to try if the arguments do not set one.
-pub(crate) const SEPARATORS: [u8; 4] = [b',', b';', b'\t', b'|'];
+pub(crate) const SEPARATORS: [u8; 4] = *b",;\t|";
 
 /// Position of the rows, and names of the columns.
 #[derive(Clone, Debug, PartialEq, Eq)]

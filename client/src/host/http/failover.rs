@@ -298,6 +298,8 @@ fn combine(mut first: ClientError, further: ClientError) -> ClientError {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     #[test]
@@ -310,7 +312,7 @@ mod tests {
             assert_eq!(split(text), [text]);
         }
         for text in ["a:1,", ",", "http://a,b"] {
-            assert!(matches!(NodeClient::new(text), Err(ClientError::Url { .. })), "{text}");
+            assert_matches!(NodeClient::new(text), Err(ClientError::Url { .. }), "{text}");
         }
     }
 
@@ -327,7 +329,7 @@ mod tests {
         }
         for text in ["", "node", "ftp://host", "http://", "https://:1", "a b", "mailto:x", "host:x"]
         {
-            assert!(matches!(NodeClient::new(text), Err(ClientError::Url { .. })), "{text:?}");
+            assert_matches!(NodeClient::new(text), Err(ClientError::Url { .. }), "{text:?}");
         }
     }
 }

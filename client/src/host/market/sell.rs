@@ -243,7 +243,7 @@ impl StreamSale {
         self.observe(slice::from_ref(&reading), None).await?;
         let less = |room: usize| room.checked_sub(1);
         // An error means that the sample is full.
-        let _ = self.sample_room.fetch_update(Ordering::Relaxed, Ordering::Relaxed, less);
+        let _ = self.sample_room.try_update(Ordering::Relaxed, Ordering::Relaxed, less);
         Ok(self.service.publish(reading).await?)
     }
 

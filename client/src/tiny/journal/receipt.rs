@@ -145,6 +145,8 @@ pub(super) fn hex<const BYTES: usize>(digits: &[u8]) -> Option<[u8; BYTES]> {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     fn applied() -> String {
@@ -192,7 +194,7 @@ mod tests {
             let mut damaged = json.clone();
             damaged[bit / 8] ^= 1 << (bit % 8);
             let parsed = Receipt::parse(&damaged);
-            assert!(matches!(parsed, None | Some(Receipt::Final(_, Outcome::Applied))), "{bit}");
+            assert_matches!(parsed, None | Some(Receipt::Final(_, Outcome::Applied)), "{bit}");
         }
     }
 }

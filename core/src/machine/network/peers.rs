@@ -434,6 +434,8 @@ const fn fault_points(fault: &Fault) -> u64 {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use rand_chacha::rand_core::SeedableRng as _;
 
     use super::*;
@@ -525,7 +527,7 @@ mod tests {
                 Fault::Misplaced { name: "hello" },
                 &mut out,
             );
-            assert!(matches!(out.messages[..], [ToNet::Drop { .. }]));
+            assert_matches!(out.messages[..], [ToNet::Drop { .. }]);
             peers.report_fault(
                 at(0),
                 peer,

@@ -39,7 +39,7 @@ pub(super) fn to_cbor(records: &[Resolved]) -> Vec<u8> {
     encoder.into_writer()
 }
 
-type Written = Result<(), minicbor::encode::Error<core::convert::Infallible>>;
+type Written = Result<(), minicbor::encode::Error<!>>;
 
 /// Writes keys in the order of deterministic CBOR: 0 to 8, then -1.
 fn write(records: &[Resolved], encoder: &mut Encoder<Vec<u8>>) -> Written {

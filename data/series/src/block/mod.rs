@@ -292,6 +292,8 @@ fn absorb(row: &mut Row, mut earlier: Row) {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use proptest::prelude::*;
     use weft_core::tx::ContentType;
     use weft_formats::line_protocol;
@@ -324,7 +326,7 @@ mod tests {
     fn points_with_one_version_stay_packed() {
         let rows = (0..64).map(|it| row("t=1", START_NS + it * 1_000_000, true, it));
         for block in merge(rows.collect(), 32, false).unwrap() {
-            assert!(matches!(block.content, Content::Packed(..)));
+            assert_matches!(block.content, Content::Packed(..));
             assert_eq!(block.summaries().len(), 1);
         }
     }
@@ -335,7 +337,7 @@ mod tests {
         let rows =
             |step| (0..6_000).map(|it| row(&fields, START_NS + it * step, true, it)).collect();
         assert_eq!(merge(rows(0), 256, true).unwrap()[0].row_count(), 1);
-        assert!(matches!(merge(rows(1), 256, true), Err(SeriesError::TooManyPoints(_))));
+        assert_matches!(merge(rows(1), 256, true), Err(SeriesError::TooManyPoints(_)));
     }
 
     proptest! {

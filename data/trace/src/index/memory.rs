@@ -1,6 +1,6 @@
 //! Trace store in memory, for the readings of a trace file.
 
-use std::{collections::BTreeSet, convert::Infallible, ops::RangeInclusive};
+use std::{collections::BTreeSet, ops::RangeInclusive};
 
 use super::{Entry, IndexKey, Lookup, Order, Scan};
 
@@ -21,7 +21,7 @@ impl MemoryLookup {
 }
 
 impl Lookup for MemoryLookup {
-    type Error = Infallible;
+    type Error = !;
 
     fn scan(
         &self,
@@ -29,7 +29,7 @@ impl Lookup for MemoryLookup {
         range: RangeInclusive<Order>,
         scan: Scan,
         limit: usize,
-    ) -> Result<Vec<Order>, Infallible> {
+    ) -> Result<Vec<Order>, !> {
         let found = self.index.range((key, *range.start())..=(key, *range.end()));
         let found = found.map(|(_, order)| *order);
         Ok(match scan {
@@ -38,7 +38,7 @@ impl Lookup for MemoryLookup {
         })
     }
 
-    fn entry(&self, position: u64) -> Result<Option<Entry>, Infallible> {
+    fn entry(&self, position: u64) -> Result<Option<Entry>, !> {
         Ok(usize::try_from(position).ok().and_then(|index| self.entries.get(index)).cloned())
     }
 }

@@ -1,5 +1,7 @@
 //! Verification of a trace file from the gateway of a development network.
 
+use std::assert_matches;
+
 use serde_json::{Value, json};
 use weft_core::keys::DeviceVerifier;
 use weft_trace::{FileError, TraceFile, Verification};
@@ -60,6 +62,6 @@ fn content_without_a_proof_is_marked_or_omitted() {
     let noted = verify(|file| file["notes"] = json!(["all is well"])).unwrap();
     assert_eq!((noted.notes.len(), noted.trace.unwrap().warnings.len()), (1, 0));
     assert!(!verify(|file| file["batches"] = json!([])).unwrap().faults.is_empty());
-    assert!(matches!(verify(|file| file["events"] = json!([])), Err(FileError::Damaged(_))));
-    assert!(matches!(verify(|file| file["version"] = 2.into()), Err(FileError::Version(2))));
+    assert_matches!(verify(|file| file["events"] = json!([])), Err(FileError::Damaged(_)));
+    assert_matches!(verify(|file| file["version"] = 2.into()), Err(FileError::Version(2)));
 }

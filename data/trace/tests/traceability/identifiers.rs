@@ -1,5 +1,7 @@
 //! Spellings of identifiers.
 
+use std::assert_matches;
+
 use proptest::prelude::*;
 use weft_trace::{Id, IdError, LocalKind};
 
@@ -32,10 +34,10 @@ fn each_spelling_has_one_normal_form() {
 #[test]
 fn damaged_numbers_are_refused() {
     for text in ["(01)09521321100016", "https://example.org/01/09521321100016/10/A"] {
-        assert!(matches!(Id::parse(text), Err(IdError::CheckDigit { expected: 5, .. })));
+        assert_matches!(Id::parse(text), Err(IdError::CheckDigit { expected: 5, .. }));
     }
     for text in ["(01)9.52132E+12", "(00)95213210000000032", "https://id.gs1.org/01/9.52132E+12"] {
-        assert!(matches!(Id::parse(text), Err(IdError::Digits { .. })), "{text}");
+        assert_matches!(Id::parse(text), Err(IdError::Digits { .. }), "{text}");
     }
 }
 

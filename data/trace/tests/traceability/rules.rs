@@ -1,6 +1,6 @@
 //! The parts of a trace that the model lacks: texts, loggers, warnings, limits and cost.
 
-use std::{cell::Cell, convert::Infallible, ops::RangeInclusive};
+use std::{assert_matches, cell::Cell, ops::RangeInclusive};
 
 use serde_json::{Value, json};
 use weft_trace::{
@@ -156,8 +156,8 @@ fn a_code_must_name_one_item() {
     assert_eq!(result("00095213210000000032").unwrap(), "(00)095213210000000032");
     let Err(TraceError::Ambiguous { candidates, .. }) = result("B") else { panic!("one item") };
     assert_eq!(candidates.len(), 2);
-    assert!(matches!(result("C"), Err(TraceError::Unknown(_))));
-    assert!(matches!(result("(01)1"), Err(TraceError::BadIdentifier(_))));
+    assert_matches!(result("C"), Err(TraceError::Unknown(_)));
+    assert_matches!(result("(01)1"), Err(TraceError::BadIdentifier(_)));
 }
 
 #[test]
@@ -175,7 +175,7 @@ fn sixteen_containers_can_be_nested() {
 struct CountingLookup(MemoryLookup, Cell<usize>);
 
 impl Lookup for CountingLookup {
-    type Error = Infallible;
+    type Error = !;
 
     fn scan(
         &self,
@@ -183,13 +183,13 @@ impl Lookup for CountingLookup {
         range: RangeInclusive<Order>,
         scan: Scan,
         limit: usize,
-    ) -> Result<Vec<Order>, Infallible> {
+    ) -> Result<Vec<Order>, !> {
         self.0
             .scan(key, range, scan, limit)
             .inspect(|found| self.1.update(|sum| sum + 1 + found.len()))
     }
 
-    fn entry(&self, position: u64) -> Result<Option<Entry>, Infallible> {
+    fn entry(&self, position: u64) -> Result<Option<Entry>, !> {
         self.1.update(|sum| sum + 1);
         self.0.entry(position)
     }

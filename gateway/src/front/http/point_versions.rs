@@ -105,6 +105,8 @@ fn has_quoted_number(point: &Point<'_>) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use proptest::prelude::*;
     use weft_formats::line_protocol;
 
@@ -126,7 +128,7 @@ mod tests {
         assert_ne!(first[0].1, second[0].1);
         assert_eq!(first[2], (Delivery::Untracked, None));
         let strings = identify("a v=\"5\"\nb v=\"on\",w=1.10");
-        assert!(matches!(*strings, [(_, Some(_)), (_, None)]));
+        assert_matches!(*strings, [(_, Some(_)), (_, None)]);
     }
 
     proptest! {

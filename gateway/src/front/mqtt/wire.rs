@@ -269,6 +269,8 @@ fn position(bytes: &mut BytesMut) -> Option<Position> {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use proptest::prelude::*;
     use rmqtt_codec::{v3, v5};
 
@@ -300,14 +302,14 @@ mod tests {
     fn connect_is_decoded_in_all_versions_and_unknown_levels_are_reported() {
         for (name, level) in [("MQIsdp", 3), ("MQTT", 4)] {
             let read = first(&connect(name, level, CLEAN_START, &[], "c")).unwrap();
-            assert!(matches!(read, Some(Frame::Packet(MqttPacket::V3(_)))), "{name}: {read:?}");
+            assert_matches!(read, Some(Frame::Packet(MqttPacket::V3(_))), "{name}: {read:?}");
         }
         for level in [0, 6, 0x83, 0x84] {
             let read = first(&connect("MQTT", level, CLEAN_START, &[], "c"));
-            assert!(matches!(read, Err(CodecError::Version)), "{level}: {read:?}");
+            assert_matches!(read, Err(CodecError::Version), "{level}: {read:?}");
         }
         for other in [&b"GET / HTTP/1.1\r\n"[..], &connect("AMQP", 4, 0, &[], "c")] {
-            assert!(matches!(first(other), Err(CodecError::Malformed)));
+            assert_matches!(first(other), Err(CodecError::Malformed));
         }
     }
 
@@ -322,7 +324,7 @@ mod tests {
             assert!(connect.clean_start && connect.client_id.is_empty());
         }
         let read = first(&connect("MQTT", 4, 0, &[], ""));
-        assert!(matches!(read, Err(CodecError::ClientId)), "{read:?}");
+        assert_matches!(read, Err(CodecError::ClientId));
         assert!(first(&connect("MQTT", 4, CLEAN_START, &[], "")).is_ok());
     }
 

@@ -159,7 +159,7 @@ async fn each_reading_appears_once_whichever_chunks_are_final() {
     let is_final = |subset: usize, chunk: usize| subset >> chunk & 1 == 1;
     with_store(&network, async |store| {
         for (subset, name) in names.iter().enumerate() {
-            for (chunk, readings) in sent[subset].chunks_exact(2).enumerate() {
+            for (chunk, readings) in sent[subset].as_chunks::<2>().0.iter().enumerate() {
                 store.seal(&stream(name), readings.to_vec()).await.unwrap();
                 if is_final(subset, chunk) {
                     store.finish(&stream(name), readings[0].0, BodyId([1; 32])).await.unwrap();

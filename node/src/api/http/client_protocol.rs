@@ -3,8 +3,6 @@
 //! A client states it in the header `weft-protocol`. A page of another origin uses the parameter
 //! `protocol`, because an older node would refuse the preflight for that header.
 
-use std::convert::Infallible;
-
 use axum::{
     extract::FromRequestParts,
     http::{StatusCode, request::Parts},
@@ -39,9 +37,9 @@ impl ClientProtocol {
 }
 
 impl<S: Send + Sync> FromRequestParts<S> for ClientProtocol {
-    type Rejection = Infallible;
+    type Rejection = !;
 
-    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Infallible> {
+    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, !> {
         let header = parts.headers.get(PROTOCOL_HEADER).and_then(|value| value.to_str().ok());
         let mut pairs = parts.uri.query().unwrap_or_default().split('&');
         let stated = header.or_else(|| pairs.find_map(|pair| pair.strip_prefix("protocol=")));

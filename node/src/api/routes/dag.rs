@@ -11,8 +11,6 @@ mod sample;
 mod stored;
 mod watcher;
 
-use std::convert::Infallible;
-
 use axum::{
     extract::State,
     response::{
@@ -141,7 +139,7 @@ struct CheckpointView {
 async fn dag(
     State(api): State<SharedApi>,
     Params(query): Params<DagParams>,
-) -> ApiResult<Sse<impl Stream<Item = Result<Event, Infallible>> + Send>> {
+) -> ApiResult<Sse<impl Stream<Item = Result<Event, !>> + Send>> {
     let rate = rate(query.rate.as_deref())?;
     let recent = recent(query.recent.as_deref())?;
     let slot = api.subscribers.clone().try_acquire_owned();

@@ -17,7 +17,7 @@ mod resume;
 mod subscriber;
 mod takeover;
 
-use std::{collections::VecDeque, convert::Infallible, time::Duration};
+use std::{collections::VecDeque, time::Duration};
 
 use axum::{
     Extension,
@@ -162,7 +162,7 @@ async fn events(
     Params(query): Params<EventParams>,
     protocol: ClientProtocol,
     headers: HeaderMap,
-) -> ApiResult<Sse<impl Stream<Item = Result<Event, Infallible>> + Send>> {
+) -> ApiResult<Sse<impl Stream<Item = Result<Event, !>> + Send>> {
     let kinds = Kinds::parse(query.kinds.as_deref().unwrap_or("attached"))?;
     let filter = Filter::new(&api, reader, &query, kinds).await?;
     let last = headers.get("last-event-id").map(|id| id.to_str().unwrap_or_default());

@@ -8,7 +8,7 @@
 //! Left out on purpose: payments to this route. Channels are opened on the ledger, and payments go
 //! to the seller.
 
-use std::{convert::Infallible, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use axum::{
     Extension,
@@ -247,7 +247,7 @@ async fn live(
 fn events(
     receiver: broadcast::Receiver<PurchaseEvent>,
     slot: OwnedSemaphorePermit,
-) -> Sse<impl Stream<Item = Result<Event, Infallible>> + Send> {
+) -> Sse<impl Stream<Item = Result<Event, !>> + Send> {
     let state = Some((receiver, Arc::new(slot)));
     let events = stream::unfold(state, |state| async move {
         let (mut receiver, slot) = state?;

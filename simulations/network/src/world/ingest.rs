@@ -123,6 +123,8 @@ impl Ingest {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use weft_core::{
         address::Address,
         codec::Encode as _,
@@ -207,9 +209,9 @@ mod tests {
         let first = fixture.receive(Source::Gossip(PEER), &bytes).input;
         let Some(Input::Admitted { tx, .. }) = first else { panic!("{first:?}") };
         let second = fixture.receive(Source::Gossip(PEER), &bytes).input;
-        assert!(matches!(second, Some(Input::Repeated { id, .. }) if id == tx.id()), "{second:?}");
+        assert_matches!(second, Some(Input::Repeated { id, .. }) if id == tx.id());
         let answer = fixture.receive(Source::Answer(PEER), &bytes).input;
-        assert!(matches!(answer, Some(Input::Admitted { .. })), "not attached yet: {answer:?}");
+        assert_matches!(answer, Some(Input::Admitted { .. }), "not attached yet: {answer:?}");
         fixture.ingest.attached(&tx.id());
         assert!(fixture.receive(Source::Answer(PEER), &bytes).input.is_none());
     }
@@ -224,14 +226,14 @@ mod tests {
         };
         first.learn_key();
         let Some(Input::Admitted { tx, .. }) = receive(&first, &bytes) else { panic!("refused") };
-        assert!(matches!(receive(&second, &bytes), Some(Input::KeyMissing { .. })));
+        assert_matches!(receive(&second, &bytes), Some(Input::KeyMissing { .. }));
         second.learn_key();
         let again = receive(&second, &bytes);
         let is_shared = |other| std::sync::Arc::ptr_eq(&tx, other);
-        assert!(matches!(&again, Some(Input::Admitted { tx, .. }) if is_shared(tx)), "{again:?}");
+        assert_matches!(&again, Some(Input::Admitted { tx, .. }) if is_shared(tx));
         let mut forged = bytes.to_vec();
         *forged.last_mut().unwrap() ^= 1;
-        assert!(matches!(receive(&second, &forged), Some(Input::Misbehaved { .. })));
+        assert_matches!(receive(&second, &forged), Some(Input::Misbehaved { .. }));
     }
 
     #[test]
@@ -240,13 +242,13 @@ mod tests {
         let bytes = fixture.reading(1, &fixture.key).unwrap();
         let id = fixture.key.public_key().id();
         let missing = fixture.receive(Source::Gossip(PEER), &bytes).input;
-        assert!(matches!(missing, Some(Input::KeyMissing { key, .. }) if key == id), "{missing:?}");
+        assert_matches!(missing, Some(Input::KeyMissing { key, .. }) if key == id);
         assert_eq!(fixture.ingest.held_bytes(), bytes.len());
         fixture.learn_key();
         let released = fixture.ingest.key_known(&id);
         let inputs = released.into_iter().map(|held| fixture.ingest.check(held, &fixture.store));
         let inputs: Vec<_> = inputs.map(|applied| applied.input).collect();
-        assert!(matches!(inputs.as_slice(), [Some(Input::Admitted { .. })]), "{inputs:?}");
+        assert_matches!(inputs.as_slice(), [Some(Input::Admitted { .. })], "{inputs:?}");
         assert_eq!(fixture.ingest.held_bytes(), 0);
     }
 

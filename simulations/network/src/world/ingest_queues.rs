@@ -203,6 +203,8 @@ impl IngestQueues {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use weft_core::{
         admit::Rules,
         digest::{BodyId, NodeId},
@@ -266,7 +268,7 @@ mod tests {
             numbers.map(|number| attachment.id(&BodyId([number; 32]))).collect()
         };
         let inputs = queues.take();
-        assert!(matches!(inputs[9], Input::PeerDown { .. }));
+        assert_matches!(inputs[9], Input::PeerDown { .. });
         for (inputs, numbers) in [(&inputs[..9], 0..9), (&inputs[10..], 9..20)] {
             let (mut left, mut came) = (ids(inputs), expected(numbers));
             assert_ne!(left, came, "random order");

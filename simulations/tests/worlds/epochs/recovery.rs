@@ -1,5 +1,7 @@
 //! Lost disks and keys: the resume rule in a later epoch, and recoveries of a stopped network.
 
+use std::assert_matches;
+
 use weft_core::{
     commit::CommitRecord,
     epoch::Handover,
@@ -124,7 +126,7 @@ fn recovery_needs_a_standstill_and_one_commit_on_a_quorum() {
     world.fault(&Fault::Rollback(1));
     world.fault(&Fault::FreezeClock(1));
     world.run(secs(10)).unwrap();
-    assert!(matches!(sign(&mut world, 1, &[0]), Err(RecoveryRefusal::TooEarly { .. })));
+    assert_matches!(sign(&mut world, 1, &[0]), Err(RecoveryRefusal::TooEarly { .. }));
     let (node, actual) = (world.id(1), status(&world, 1).anchor.index);
     assert_eq!(sign(&mut world, 2, &[0]), Err(RecoveryRefusal::OtherCommit { node, actual }));
 }
@@ -178,7 +180,7 @@ fn recovery_file_replaces_lost_keys_on_each_node_that_gets_it() {
         result(world, node)
     };
     let (first, last) = (world.node(2).events().commits[0].record.clone(), last_commit(&world, 2));
-    assert!(matches!(trust(&mut world, 2, &first), Err(RecoveryRefusal::OtherCommit { .. })));
+    assert_matches!(trust(&mut world, 2, &first), Err(RecoveryRefusal::OtherCommit { .. }));
     (2..6).for_each(|node| trust(&mut world, node, &last).unwrap());
     change(&mut world, &[params(0)]);
 

@@ -3,7 +3,7 @@
 //! Invariant: a step reaches the journal only after `alarms.json` has it, under an id that a repeat
 //! keeps. So a kill neither loses nor doubles an incident.
 
-use std::{collections::BTreeMap, convert::Infallible, time::Duration};
+use std::{collections::BTreeMap, time::Duration};
 
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -81,7 +81,7 @@ struct Gathering<'a> {
 }
 
 /// Runs until the future is dropped.
-pub(in crate::alarms) async fn write(site: &Site) -> Infallible {
+pub(in crate::alarms) async fn write(site: &Site) -> ! {
     let mut stored = site.alarms.stored_records.subscribe();
     let mut failures = 0;
     loop {

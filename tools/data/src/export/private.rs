@@ -2,7 +2,7 @@
 //!
 //! A pass ends the span of each stream, so that only one stream has rows in memory.
 
-use std::{collections::HashMap, convert::Infallible, time::Duration};
+use std::{collections::HashMap, time::Duration};
 
 use tokio::time::sleep;
 
@@ -46,7 +46,7 @@ impl<'a> PrivateExport<'a> {
     }
 
     /// Makes one pass per `interval`, so new streams join by themselves.
-    pub(super) async fn follow(&mut self, interval: Duration) -> Result<Infallible, Failure> {
+    pub(super) async fn follow(&mut self, interval: Duration) -> Result<!, Failure> {
         loop {
             self.pass(&self.site.streams().await?).await?;
             sleep(interval).await;

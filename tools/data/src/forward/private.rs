@@ -2,7 +2,7 @@
 //!
 //! Each stream has a cursor file of its own, in the folder `CURSOR.private`.
 
-use std::{collections::HashMap, convert::Infallible, fs, io, path::PathBuf, time::Duration};
+use std::{collections::HashMap, fs, io, path::PathBuf, time::Duration};
 
 use tokio::time::sleep;
 
@@ -42,7 +42,7 @@ impl<'a> PrivateForward<'a> {
         Ok(private)
     }
 
-    pub(super) async fn follow(&mut self) -> Result<Infallible, Failure> {
+    pub(super) async fn follow(&mut self) -> Result<!, Failure> {
         loop {
             self.pass().await?;
             sleep(PAUSE).await;

@@ -7,7 +7,7 @@
 //!
 //! The token of the device is stored in the folder, because the registry holds only hashes.
 
-use std::{convert::Infallible, env, net::SocketAddr, path::Path, sync::Arc};
+use std::{env, net::SocketAddr, path::Path, sync::Arc};
 
 use weft_client::host::NodeClient;
 use weft_core::keys::Scheme;
@@ -126,7 +126,7 @@ impl DemoGateway {
     }
 
     /// Raises alarms and revokes ended shares, until the future is dropped.
-    pub(super) async fn maintain(&self) -> Infallible {
+    pub(super) async fn maintain(&self) -> ! {
         tokio::select! {
             never = self.site.raise_alarms() => never,
             never = self.site.maintain() => never,

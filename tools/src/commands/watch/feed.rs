@@ -8,7 +8,7 @@
 //! Only a first start fails for an error of the node. Later the feed tries again, and the alarms
 //! report the outage, so that the receiver of a webhook learns of an expired token or Grant too.
 
-use std::{collections::BTreeSet, convert::Infallible, future::pending, time::Duration};
+use std::{collections::BTreeSet, future::pending, time::Duration};
 
 use tokio::{
     sync::mpsc::{Receiver, Sender, channel},
@@ -91,7 +91,7 @@ impl Feed {
 
     /// Continues at the position, or at the newest readings if there is none, if it `is_pruned`,
     /// or if the node has another history.
-    async fn follow(&mut self, is_pruned: &mut bool) -> Result<Infallible, Failure> {
+    async fn follow(&mut self, is_pruned: &mut bool) -> Result<!, Failure> {
         let (network, now) = self.last_commit().await?;
         if let Some(stored) = self.position.as_ref().filter(|stored| stored.network != network) {
             let cause = format!("the state file belongs to another network, {}", stored.network);
@@ -166,7 +166,7 @@ impl Feed {
         mut follower: Follower,
         mut position: Position,
         selector: &SeriesSelector,
-    ) -> Result<Infallible, Failure> {
+    ) -> Result<!, Failure> {
         // A ledger time whose commit the follower has not completed yet.
         let mut awaited = None;
         let mut asked_at = None::<Instant>;

@@ -1,5 +1,7 @@
 //! A step of the clock is a halt of the ledger: an offer and an agreement outlast it.
 
+use std::assert_matches;
+
 use data_encoding::BASE64;
 use weft_client::host::{Attach, machine_time};
 use weft_core::{
@@ -82,5 +84,5 @@ async fn an_offer_is_renewed_and_an_agreement_extended_after_a_halt() {
     assert_eq!((earlier.spec.end, earlier.extension), (current.end_in_force(), None));
     let page = json(&site.get(&format!("/v1/agreements/{id}/steps")).1);
     let halt = page["steps"].as_array().unwrap().iter().find(|step| step["action"] == "halt");
-    assert!(matches!(decoded::<Step>(&halt.unwrap()["bytes"]).action, Action::TopUp { .. }));
+    assert_matches!(decoded::<Step>(&halt.unwrap()["bytes"]).action, Action::TopUp { .. });
 }

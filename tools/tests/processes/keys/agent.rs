@@ -1,7 +1,7 @@
 //! Tests of `weft key serve`: its limits, its socket and faulty clients.
 
 use std::{
-    fs,
+    assert_matches, fs,
     io::{Read as _, Write as _},
     net::Shutdown,
     os::unix::{fs::PermissionsExt as _, net::UnixStream},
@@ -190,7 +190,7 @@ fn faulty_clients_do_not_stop_the_agent() {
         stream.write_all(request).unwrap();
         stream.shutdown(Shutdown::Write).unwrap();
         stream.read_to_end(&mut response).unwrap();
-        assert!(matches!(Response::from_bytes(&response), Ok(Response::Failed(_))));
+        assert_matches!(Response::from_bytes(&response), Ok(Response::Failed(_)));
     }
     // More silent clients than the agent serves at once: each one is closed.
     let silent: Vec<_> = (0..70).map(|_| open()).collect();

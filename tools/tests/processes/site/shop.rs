@@ -1,5 +1,7 @@
 //! A shop, as a stranger sees it: its facts, a top-up, and proofs that outlast a restore.
 
+use std::assert_matches;
+
 use super::{
     backup::{back_up, restore},
     *,
@@ -56,7 +58,7 @@ fn a_stranger_tops_up_buys_and_proves_what_a_restore_has_undone() {
     let proofs = Vec::from_iter(checked.out.lines().map(json));
     checked.fails(4, &[&format!("the shop's ledger lacks: {}", proofs.len())]);
     // The claim can be a part of the closing.
-    assert!(matches!(proofs.len(), 3 | 4), "top-up, deposit, claim and closing: {proofs:?}");
+    assert_matches!(proofs.len(), 3 | 4, "top-up, deposit, claim and closing: {proofs:?}");
     let top_up = stranger.home.path().join(proofs[0]["file"].as_str().unwrap());
     assert!(proofs[0]["summary"].as_str().unwrap().contains("pay-1"));
     let verify = format!("verify {}", top_up.display());

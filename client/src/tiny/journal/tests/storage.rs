@@ -1,5 +1,7 @@
 //! Flash of the journal: wear, limits, the stored format, and damage beyond one bit.
 
+use std::assert_matches;
+
 use weft_core::keys::Scheme;
 
 use super::{super::*, chip::Chip, world::*};
@@ -53,7 +55,7 @@ fn invalid_reading_is_refused_and_writes_nothing() {
     let too_long = JournalError::TooLong { limit: 136, actual: 137 };
     assert_eq!(world.record("a", &[1; 137]), Err(too_long));
     for stream in ["", "a\nb", &"x".repeat(65)] {
-        assert!(matches!(world.record(stream, b"1"), Err(JournalError::Seal(_))), "{stream:?}");
+        assert_matches!(world.record(stream, b"1"), Err(JournalError::Seal(_)), "{stream:?}");
     }
     let batch = Reading { content_type: ContentType::BATCH, ..text("a", b"1") };
     assert_eq!(world.start().record(&batch, Time::ZERO), Err(JournalError::ContentType(65_001)));
@@ -61,7 +63,7 @@ fn invalid_reading_is_refused_and_writes_nothing() {
     assert_eq!(late, Err(JournalError::Time(1 << 48)));
     let mut out = [0; buffer_bytes(Scheme::MlDsa44, 0, 0) - 1];
     let short = world.start().next_message(&sender(), &mut out);
-    assert!(matches!(short, Err(JournalError::Seal(SealError::Room(_)))));
+    assert_matches!(short, Err(JournalError::Seal(SealError::Room(_))));
     assert_eq!(world.chip.erasures, 0);
     assert_eq!(world.record("a", &[1; 136]), Ok(()));
 }

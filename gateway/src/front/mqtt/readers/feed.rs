@@ -5,7 +5,6 @@
 
 use std::{
     collections::BTreeSet,
-    convert::Infallible,
     pin::pin,
     sync::{Arc, Mutex, Weak},
     time::Duration,
@@ -231,7 +230,7 @@ impl Feed {
         }
     }
 
-    async fn follow(&self, commit: u64) -> Result<Infallible, DisconnectReason> {
+    async fn follow(&self, commit: u64) -> Result<!, DisconnectReason> {
         let kinds = EventKinds { attached: true, committed: true, certified: false };
         let filter = EventFilter { kinds, ..EventFilter::default() };
         let mut events = pin!(self.node.events_after_commit(filter, commit));

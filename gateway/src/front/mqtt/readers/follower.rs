@@ -3,7 +3,7 @@
 //! Invariant: the follower has the reader's credential of this connection, so missed readings are
 //! subject to the present rights.
 
-use std::{convert::Infallible, mem, sync::Arc};
+use std::{mem, sync::Arc};
 
 use futures_util::future::try_join_all;
 use tokio::sync::mpsc;
@@ -67,7 +67,7 @@ impl Follower {
         mut self,
         feed: &Feed,
         subscriber: &Subscriber,
-    ) -> Result<Infallible, DisconnectReason> {
+    ) -> Result<!, DisconnectReason> {
         let steps = self.steps.clone();
         let seen = self.seen.clone();
         let local = mem::take(&mut self.local).into_iter();
@@ -82,7 +82,7 @@ impl Follower {
         &mut self,
         feed: &Feed,
         subscriber: &Subscriber,
-    ) -> Result<Infallible, DisconnectReason> {
+    ) -> Result<!, DisconnectReason> {
         loop {
             match self.events.next_or_progress().await? {
                 Some(FeedEvent::Readings(readings)) => {

@@ -58,7 +58,7 @@ fn longer_run<T>(samples: &[T], count: usize, time: fn(&T) -> u64, now_ms: u64) 
 
 #[cfg(test)]
 mod tests {
-    use std::{collections::BTreeSet, convert::Infallible};
+    use std::collections::BTreeSet;
 
     use futures_util::FutureExt as _;
     use proptest::{collection::btree_set, prelude::*};
@@ -74,7 +74,7 @@ mod tests {
             let refusal = part.iter().find_map(&judge);
             requests += 1;
             stored.extend(part.iter().filter(|_| refusal.is_none()));
-            Ok::<_, Infallible>(refusal)
+            Ok::<_, !>(refusal)
         };
         let Ok((refused, _)) = write_all(samples, |it| *it, NOW_MS, write).now_or_never().unwrap();
         (stored, refused.len(), requests)

@@ -1,6 +1,7 @@
 //! Pending checkpoints: their dependencies, and the events that complete them.
 
 use alloc::{vec, vec::Vec};
+use core::assert_matches;
 
 use super::{super::*, draw::*};
 use crate::{digest::TxId, params::TIPS_MAX};
@@ -97,7 +98,7 @@ fn reference_with_a_wrong_id_is_never_resolved() {
     let mut refs: Vec<CheckpointRef> = drawing.made.iter().map(|one| one.reference()).collect();
     refs[3].id = refs[2].id;
     let liar = make((2, 0), 200, refs, vec![]);
-    assert!(matches!(add(&mut node, &liar).status, CheckpointStatus::Waiting { .. }));
+    assert_matches!(add(&mut node, &liar).status, CheckpointStatus::Waiting { .. });
 }
 
 #[test]

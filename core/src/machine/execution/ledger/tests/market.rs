@@ -1,6 +1,7 @@
 //! Tests of the market rules: comparison with the reference market, and each rejection.
 
 use alloc::{collections::BTreeSet, vec, vec::Vec};
+use core::assert_matches;
 
 use proptest::{collection::vec as many, prelude::*, sample::Index};
 
@@ -302,7 +303,7 @@ fn fetched_ledger_has_the_market_indexes() {
     let shown = pair.store.tables().bytes(Table::Object, &key.0).unwrap();
     let proof = Ledger::prove(&key, &pair.store.tables()).unwrap();
     assert!(proof.verify(&root, &key, &shown));
-    assert!(matches!(Object::from_bytes(&shown), Ok(Object::Channel(channel)) if channel.id == id));
+    assert_matches!(Object::from_bytes(&shown), Ok(Object::Channel(channel)) if channel.id == id);
     pair.store.flush();
 
     // The joining node had another ledger, with an offer that the source lacks.

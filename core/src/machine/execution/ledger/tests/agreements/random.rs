@@ -140,7 +140,7 @@ impl Model {
             Operation::Timer(days, script) => {
                 let at = now + days * DAY;
                 let is_kept = entry.timers_run < 2 && at < entry.proposed + 10 * DAY;
-                entry.timer = Some((at, script.clone())).filter(|_| is_active && is_kept);
+                entry.timer = (is_active && is_kept).then(|| (at, script.clone()));
                 (LAB, say(id, timer(at, answer(&script))), is_active)
             }
             Operation::Vote(by, payments) => {

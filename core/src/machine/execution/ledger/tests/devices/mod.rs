@@ -95,7 +95,7 @@ impl Fleet {
     fn rights(&self, to: u8, actions: Actions) -> Rights {
         let receiver = Receiver::Account(self.named(to));
         let rights = Rights::new(receiver, actions, Scope::parse("a/*").unwrap());
-        Rights { device: Some(self.named(SENSOR)).filter(|_| actions.are_on_devices()), ..rights }
+        Rights { device: actions.are_on_devices().then(|| self.named(SENSOR)), ..rights }
     }
 
     /// Offers a device for 300, and lets `buyer` buy it.

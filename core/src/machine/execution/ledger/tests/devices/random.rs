@@ -86,7 +86,8 @@ impl Scenario {
     }
 
     fn expiry(&mut self) -> Option<u64> {
-        Some(self.time()).filter(|_| !self.one_in(3))
+        let time = self.time();
+        (!self.one_in(3)).then_some(time)
     }
 
     fn rights(&mut self, device: u8) -> Rights {
@@ -123,7 +124,8 @@ impl Scenario {
             3..6 => DeviceOperation::Enable,
             6..9 => DeviceOperation::SetKey(rotation(self.pick(&NEW_KEYS).unwrap())),
             9..14 => {
-                let buyer = Some(self.below(ACCOUNTS)).filter(|_| self.one_in(4));
+                let account = self.below(ACCOUNTS);
+                let buyer = self.one_in(4).then_some(account);
                 sale(buyer, self.below(200).into(), self.time())
             }
             14 => DeviceOperation::Sell(None),
