@@ -26,15 +26,20 @@ const AT_REST: std::ops::RangeInclusive<usize> = 9..=10;
 const AWAKE: std::ops::RangeInclusive<usize> = 90..=110;
 
 fn settings(seed: u64, validators: u64) -> Settings {
-    let mut settings = Settings { validators, rests: true, copies: true, ..Settings::new(seed) };
+    let mut settings = Settings { validators, copies: true, ..Settings::new(seed) };
     settings.limits.history = History::UNLIMITED;
     settings
 }
 
 /// A mesh of validators with the round time of sites, after a minute without load.
 fn idle(settings: Settings) -> World {
+    idle_with(settings, true)
+}
+
+fn idle_with(settings: Settings, rests: bool) -> World {
     let validators = usize::try_from(settings.validators).unwrap();
     let mut world = World::new(settings);
+    world.set_rests(rests);
     world.mesh(validators);
     world.run(secs(2)).unwrap();
     let changes = vec![Change::Protocol(3)];
@@ -86,7 +91,7 @@ fn post(world: &mut World, node: usize) -> (Time, Span, Time) {
 fn idle_sites_make_a_tenth_of_the_rounds_and_send_a_tenth_of_the_bytes() {
     for validators in [1, 4] {
         let [resting, separate] = [(true, AT_REST), (false, AWAKE)].map(|(rests, pace)| {
-            let mut world = idle(Settings { rests, ..settings(1, validators) });
+            let mut world = idle_with(settings(1, validators), rests);
             let follower = world.add_node();
             world.connect(follower, 0);
             world.run(secs(60)).unwrap();
@@ -121,7 +126,7 @@ fn a_transaction_after_an_hour_of_rest_has_its_own_time_and_is_final_at_once() {
     for validators in [1, 4] {
         let [resting, separate] = [true, false].map(|rests| {
             let latencies = (0..5).map(|seed| {
-                let mut world = idle(Settings { rests, ..settings(seed, validators) });
+                let mut world = idle_with(settings(seed, validators), rests);
                 let pause = if rests && seed == 0 { secs(3_600) } else { secs(seed * 2) };
                 world.run(pause).unwrap();
                 let (submitted, latency, dated) = post(&mut world, 0);
@@ -256,6 +261,7 @@ fn a_far_anchor_is_refused_for_good_at_rest_but_not_in_a_standstill() {
 #[test]
 fn a_deposit_returns_when_it_is_due() {
     let mut world = World::new(Settings { clients: 2, ..settings(11, 4) });
+    world.set_rests(true);
     world.mesh(4);
     let exchange = Exchange::on(world, &[0, 0]).unwrap();
     let trade = Trade::new(exchange, Limits::default(), Amount(2_000), secs(95)).unwrap();

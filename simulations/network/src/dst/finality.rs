@@ -32,13 +32,30 @@ const PATIENCE: Span = Span::from_secs(120);
 /// Factor by which the clients of sites are slower, so that faults also meet a network at rest.
 const SITE_SLOWDOWN: u64 = 15;
 
+/// Longest mean time between two bodies of a poster that is not at a site.
+const EVERY_MAX: Span = Span::from_secs(2);
+
+impl Plan {
+    /// Whether the nodes are those of sites. The load then begins after a rest. The released type
+    /// of a plan cannot get a field for this, so its seed and its slow posters tell.
+    pub(super) fn is_of_sites(&self) -> bool {
+        let of_sensors = self.sensors.iter().map(|sensor| &sensor.posting.every);
+        self.campaign == CampaignKind::Finality
+            && draws_sites(self.seed)
+            && of_sensors.chain(&self.clients).any(|every| *every > EVERY_MAX)
+    }
+}
+
+const fn draws_sites(seed: u64) -> bool {
+    seed % 5 == 3
+}
+
 /// The plan of a seed. Some plans contain a sale between two honest nodes, and some of these end
 /// with an outage of the ledger. A quarter of the others upgrade to the newest protocol. In a fifth
 /// of all plans, the nodes are those of sites.
 pub(super) fn draw(seed: u64) -> Plan {
     let mut plan = unsold(seed);
-    if seed % 5 == 3 {
-        plan.options.rests = true;
+    if draws_sites(seed) {
         let of_sensors = plan.sensors.iter_mut().map(|sensor| &mut sensor.posting.every);
         for every in of_sensors.chain(&mut plan.clients) {
             *every = Span::from_millis(every.as_millis() * SITE_SLOWDOWN);
@@ -79,9 +96,9 @@ pub(super) fn unsold(seed: u64) -> Plan {
         nodes += 1;
     }
     let ms = Span::from_millis;
-    let clients = (0..clients).map(|_| dice.span(ms(200), ms(2_000))).collect();
+    let clients = (0..clients).map(|_| dice.span(ms(200), EVERY_MAX)).collect();
     let posting = Posting {
-        every: dice.span(ms(100), ms(2_000)),
+        every: dice.span(ms(100), EVERY_MAX),
         roams: 5,
         twice: dice.pick(&[0, 30]).copied().unwrap_or(0),
         ..Posting::default()
@@ -169,4 +186,15 @@ fn byzantine_validators(dice: &mut Dice, count: usize) -> Vec<PlannedFault> {
 /// Maximum number of faulty validators out of `count`.
 const fn faulty(count: usize) -> usize {
     count.saturating_sub(1) / 3
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_fifth_of_the_drawn_plans_are_of_sites_and_no_unsold_one() {
+        assert_eq!((0..200).filter(|seed| draw(*seed).is_of_sites()).count(), 40);
+        assert!(!(0..200).any(|seed| unsold(seed).is_of_sites()));
+    }
 }

@@ -112,9 +112,6 @@ pub struct Options {
     pub waiting_bytes: [u64; 2],
     /// Number of entries of the duplicate filter.
     pub seen_max: usize,
-    /// Whether the nodes are those of sites. The load then begins after a rest.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub rests: bool,
 }
 
 impl Default for Options {
@@ -136,7 +133,6 @@ impl Default for Options {
             tips_max: limits.tips_max,
             waiting_bytes: [limits.waiting_bytes_per_peer, limits.waiting_bytes_max],
             seen_max: settings.seen_max,
-            rests: settings.rests,
         }
     }
 }
@@ -151,11 +147,7 @@ impl Options {
         settings.busy = self.busy;
         settings.queues.group_max = self.group_max;
         settings.seen_max = self.seen_max;
-        settings.rests = self.rests;
         let limits = &mut settings.limits;
-        if self.rests {
-            limits.history = History::UNLIMITED;
-        }
         limits.peers_target = self.peers_target;
         [limits.rounds.min, limits.rounds.idle, limits.rounds.leader_timeout] = self.round_times;
         limits.live_count_max = self.live_count_max;
@@ -230,11 +222,15 @@ impl Plan {
             CampaignKind::Epochs => super::epochs::adjust(&mut settings.limits),
             CampaignKind::Agreements => super::agreements::adjust(&mut settings),
         }
+        if self.is_of_sites() {
+            settings.limits.history = History::UNLIMITED;
+        }
         // On perfect links a window only adds delays, which a plan draws by itself.
         let Links { bytes_per_ms, uplink_bytes_per_ms, loss_ppm, .. } = settings.links;
         let window = bytes_per_ms.or(uplink_bytes_per_ms).is_some() || loss_ppm > 0;
         let mut world =
             World::with_transport(settings, &Transport { window, ..Transport::default() });
+        world.set_rests(self.is_of_sites());
         for _ in 0..self.nodes {
             world.add_node();
         }

@@ -110,7 +110,7 @@ impl Plan {
     /// Runs the plan.
     pub fn run(&self) -> Result<Report, Violation> {
         let mut world = self.world();
-        if self.options.rests {
+        if self.is_of_sites() {
             world.run(TIME_AT_REST)?;
         }
         if let Some(sale) = &self.sale {
@@ -179,7 +179,7 @@ impl Plan {
     fn finality(&self, world: &mut World) -> Result<Time, Violation> {
         world.run_until_final(self.patience)?;
         let finished = world.now();
-        if self.options.rests {
+        if self.is_of_sites() {
             world.run(TIME_AT_REST)?;
         }
         far_anchors::send(world);

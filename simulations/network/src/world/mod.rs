@@ -122,6 +122,8 @@ pub(crate) enum WorldEvent {
 pub struct World {
     pub(crate) now: Time,
     pub(crate) settings: Settings,
+    /// Whether new nodes rest while the network is idle, as those of sites do.
+    rests: bool,
     pub(crate) seed: Seed,
     pub(crate) genesis: Genesis,
     pub(crate) rules: Rules,
@@ -197,6 +199,7 @@ impl World {
             works: seed.dice("work", 0),
             meter: Meter::default(),
             settings,
+            rests: false,
         }
     }
 
@@ -304,7 +307,8 @@ impl World {
     /// Adds an honest node and starts it.
     pub fn add_node(&mut self) -> usize {
         let number = self.parties.len();
-        let mut node = Node::new(number as u64, &self.genesis, &self.settings, &self.shared);
+        let mut node =
+            Node::new(number as u64, &self.genesis, &self.settings, &self.shared, self.rests);
         node.start(self.now);
         self.add(Party::Node(Box::new(node)))
     }
@@ -313,14 +317,15 @@ impl World {
     pub fn add_archive(&mut self) -> usize {
         let mut settings = self.settings.clone();
         settings.limits.history = History::All;
-        let mut node = Node::new(self.parties.len() as u64, &self.genesis, &settings, &self.shared);
+        let number = self.parties.len() as u64;
+        let mut node = Node::new(number, &self.genesis, &settings, &self.shared, self.rests);
         node.start(self.now);
         self.add(Party::Node(Box::new(node)))
     }
 
     /// Sets whether the nodes that are added from now on can rest.
     pub const fn set_rests(&mut self, rests: bool) {
-        self.settings.rests = rests;
+        self.rests = rests;
     }
 
     /// Wakes a running node, as a client of a site does that needs the present ledger time.

@@ -131,6 +131,7 @@ impl Node {
         genesis: &Genesis,
         settings: &Settings,
         shared: &SharedValues,
+        rests: bool,
     ) -> Self {
         let seed = Seed::new(settings.seed);
         let key = key_of(settings.scheme, seed, number);
@@ -144,7 +145,7 @@ impl Node {
             key,
             scheme: settings.scheme,
             limits: settings.limits.clone(),
-            rests: settings.rests,
+            rests,
             costs,
             queues: settings.queues.clone(),
             seen_max: settings.seen_max,

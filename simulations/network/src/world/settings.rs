@@ -42,8 +42,6 @@ pub struct Settings {
     pub copies: bool,
     /// Limits and timers of the machines.
     pub limits: Limits,
-    /// Whether the nodes rest while the network is idle, as those of sites do.
-    pub rests: bool,
     /// Queue limits before the machine. The defaults are those of a real node.
     pub queues: QueueLimits,
     /// Behaviour of the network links.
@@ -77,7 +75,6 @@ impl Settings {
             scheme: Scheme::Toy,
             copies: false,
             limits: Limits::default(),
-            rests: false,
             queues: QueueLimits::default(),
             links: Links::default(),
             disks: Disks::default(),

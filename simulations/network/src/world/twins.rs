@@ -20,7 +20,8 @@ impl World {
     /// and `node` talks to all others. Returns the number of the new machine.
     pub fn twin(&mut self, node: usize, side: &[usize]) -> usize {
         let number = self.parties.len();
-        let mut twin = Node::new(node as u64, &self.genesis, &self.settings, &self.shared);
+        let mut twin =
+            Node::new(node as u64, &self.genesis, &self.settings, &self.shared, self.rests);
         twin.move_to(number as u64);
         twin.take_copy(self.node(node));
         twin.corrupt(Behaviour::Twin);
