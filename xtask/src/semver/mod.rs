@@ -16,8 +16,9 @@ use crate::setup::SEMVER;
 use crate::shell::{Command, Shell};
 use crate::steps::Passed;
 
-/// The last release of each version. Their APIs must keep working.
-const RELEASES: [&str; 3] = ["f9514399", "6d2d8ec4", "8ba6a9fd"];
+/// The last release of each version. Their APIs must keep working. The newest one is first, because
+/// it has the largest API, and the step ends at the first failure.
+const RELEASES: [&str; 3] = ["8ba6a9fd", "6d2d8ec4", "f9514399"];
 const FOLDER: &str = "target/semver";
 const RUSTDOC_FLAGS: &str = "-Z unstable-options --output-format json --document-private-items \
                              --document-hidden-items --cap-lints allow";
