@@ -75,6 +75,8 @@ def _functions(board: Board, firmware: Path) -> dict[int, tuple[int, str]]:
     """Returns start and name of the function for each address of code."""
     functions = {}
     symbols = run(f"{board.tools}-nm", "--demangle", "--print-size", str(firmware))
+    # The symbol of a method reads `<path::Type>::name`.
+    symbols = re.sub(r" <([\w:]+)>::", r" \1::", symbols)
     for address, size, name in re.findall(r"^(\w{8}) (\w{8}) [tTwW] (.*)$", symbols, re.MULTILINE):
         start = int(address, 16) & ~1
         functions.update(dict.fromkeys(range(start, start + int(size, 16)), (start, name)))
