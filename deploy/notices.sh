@@ -93,6 +93,9 @@ print_without_file() {
     *Apache-2.0*) echo "Used under the Apache License 2.0, whose text is above." ;;
     *' 0BSD') echo "This licence requires no notice." ;;
     'alloc-stdlib '*) echo "A part of the project alloc-no-stdlib, whose notice is above." ;;
+    'cookie-factory MIT')
+        echo "Copyright 2017-2023 Geoffroy Couprie. The text of its licence is that of nom, below."
+        ;;
     *) [ -n "$headers" ] || fail "$1 has no text of its licence $2; add a rule for it to $0" ;;
     esac
     printf '%s\n' "$headers"
