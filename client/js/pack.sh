@@ -11,7 +11,9 @@ cd "$(dirname "$0")/../.."
 package=target/js/package
 
 # The flags of `cargo xtask wasm`: the module has no local paths, and both builds share libraries.
-remaps=
+compiler=$(rustc -vV | sed -n 's/^commit-hash: //p')
+sources=$(rustc --print sysroot)/lib/rustlib/src/rust
+remaps="--remap-path-prefix=$sources=/rustc/$compiler$(printf '\037')"
 for registry in "${CARGO_HOME:-$HOME/.cargo}"/registry/src/*; do
     remaps="$remaps--remap-path-prefix=$registry=/registry$(printf '\037')"
 done

@@ -113,7 +113,8 @@ fn build_client(shell: &Shell) -> Result<Vec<(&'static str, Vec<u8>)>> {
 fn build(shell: &Shell, feature: &str, bytes_max: usize) -> Result<Vec<u8>> {
     let features = format!("--no-default-features --features {feature}");
     let build = format!("{BUILD} {features} --target {TARGET} -- {LINK}");
-    shell.run(&Command::new(&build).env("RUSTFLAGS", &remaps(shell.root())))?;
+    let flags = format!("{} {}", remap_of_std(shell)?, remaps(shell.root()));
+    shell.run(&Command::new(&build).env("RUSTFLAGS", &flags))?;
     let built = read(shell, BUILT)?;
     if built.len() > bytes_max {
         bail!("the verifier for {feature} has {} bytes, allowed are {bytes_max}", built.len());
@@ -126,6 +127,15 @@ pub(crate) fn has_target(shell: &Shell, target: &str) -> Result<bool> {
     let print = Command::new(&format!("rustc --print target-libdir --target {target}"));
     let (known, said) = shell.output(&print)?;
     Ok(known && Path::new(said.trim()).is_dir())
+}
+
+/// With the component `rust-src`, the compiler would write the local paths of its own library.
+fn remap_of_std(shell: &Shell) -> Result<String> {
+    let sysroot = shell.read(&Command::new("rustc --print sysroot"))?;
+    let version = shell.read(&Command::new("rustc -vV"))?;
+    let commit = version.lines().find_map(|line| line.strip_prefix("commit-hash: "));
+    let commit = commit.context("`rustc -vV` names no commit")?;
+    Ok(format!("--remap-path-prefix={}/lib/rustlib/src/rust=/rustc/{commit}", sysroot.trim()))
 }
 
 /// Replaces the local folder names that would otherwise be part of the file.
