@@ -1,6 +1,7 @@
 //! Words in rules: turns the shown word of a state into the state that the sensors send.
 //!
-//! Invariant: a word is replaced only if it then means the same for each selected series.
+//! Invariant: a word is replaced only if it then means the same for each selected series, and if
+//! no sensor can send that word itself.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -37,6 +38,12 @@ pub(super) fn is_same(word: &str, other: &str) -> bool {
     word.trim().to_lowercase() == other.trim().to_lowercase()
 }
 
+/// Whether a state is a number, or a truth value such as `on`.
+fn is_number(state: &str) -> bool {
+    let value = NamedValue { text: Some(state.to_owned()), ..NamedValue::default() };
+    state.trim().parse::<f64>().is_ok() || has_state(&value, "0") || has_state(&value, "1")
+}
+
 /// `states` as the sensors send them. `option` names them in an error.
 pub(crate) fn sent_states(
     option: &str,
@@ -68,6 +75,17 @@ pub(crate) fn sent_states(
                  with one rule for each kind of sensor"
             )));
         }
+        // With tilted=open, a window still sends "open", which the replaced rule would miss.
+        if let Some(text) = meant.iter().find(|state| !is_number(state)) {
+            let cause = format!(
+                "{word:?} is the shown word for the state {text:?} of {field}, and a sensor that \
+                 sends texts can also send {word:?} itself"
+            );
+            return Err(Error::usage(cause).next(format!(
+                "name the state that the sensor sends, as in `{option} {text}`; if it also sends \
+                 {word:?}, add {word}={word} to the words of the value, and name both states"
+            )));
+        }
         sent.extend(meant.iter().map(|state| (*state).to_owned()));
     }
     Ok(sent)
@@ -85,6 +103,7 @@ mod tests {
     #[test]
     fn a_word_becomes_its_state_unless_it_has_several_meanings() {
         let door = || series("contact", &[("false", "open"), ("true", "closed")], false);
+        let window = |words| vec![series("window", words, true)];
         for (word, selected, expected) in [
             ("Open", vec![door(), series("contact", &[], false)], Some("false")),
             ("false", vec![door(), series("battery", &[], false)], Some("false")),
@@ -94,6 +113,10 @@ mod tests {
             ("open", vec![door(), series("battery_low", &[], false)], None),
             ("open", vec![door(), series("contact", &[], true)], None),
             ("open", vec![door(), series("contact", &[("true", "open")], false)], None),
+            ("open", window(&[("ON", "open"), ("OFF", "closed")]), Some("ON")),
+            ("open", window(&[("tilted", "open")]), None),
+            ("open", window(&[("tilted", "open"), ("open", "open")]), Some("open")),
+            ("tilted", window(&[("tilted", "open")]), Some("tilted")),
         ] {
             let sent = sent_states("--is", &[word.to_owned()], &selected);
             assert_eq!(sent.ok().map(|it| it.join(" ")).as_deref(), expected, "{word}");
