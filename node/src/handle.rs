@@ -202,6 +202,12 @@ impl NodeHandle {
         self.api.get()?.upgrade()?.body_positions(bodies).await.ok()
     }
 
+    /// The oldest commit that the node has kept or fetched. `None` if the store cannot be read.
+    pub async fn oldest_commit(&self) -> Option<u64> {
+        let api = self.api.get()?.upgrade()?;
+        api.read(|store| Archive::new(store).lowest().0).await.ok()
+    }
+
     /// Admits only `nodes` as peers, and disconnects all others. No limit and no ban keeps the
     /// nodes of `links` out.
     pub fn admit_only(&self, nodes: BTreeSet<NodeId>, links: BTreeSet<NodeId>) {
