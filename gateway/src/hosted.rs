@@ -134,7 +134,10 @@ pub type Front = dyn Fn(Router) -> Router + Send + Sync;
 impl Host {
     /// The client for the gateway's own requests.
     pub(crate) fn node_client(&self, node: &NodeClient) -> NodeClient {
-        self.node_token.as_deref().into_iter().fold(node.clone(), NodeClient::with_token)
+        match &self.node_token {
+            Some(token) => node.clone().with_token(token),
+            None => node.clone(),
+        }
     }
 
     pub(crate) fn rules(&self) -> HostRules {

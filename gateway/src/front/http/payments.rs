@@ -56,7 +56,10 @@ impl PaymentProofs {
         if let Some((_, found)) = self.kept.get(&key).filter(|(at, _)| at.elapsed() < KEPT_TIME) {
             return Ok(Some(found));
         }
-        let node = token.into_iter().fold(self.node.clone(), NodeClient::with_token);
+        let node = match token {
+            Some(token) => self.node.clone().with_token(token),
+            None => self.node.clone(),
+        };
         let found = fetch(&node, query).await?;
         Ok(found.inspect(|found| self.kept.insert(key, (Instant::now(), found.clone()))))
     }
