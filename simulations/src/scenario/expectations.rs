@@ -144,5 +144,5 @@ fn summary(rule: &str, results: &[ExpectationResult]) -> String {
         return format!("[MISSED: {}]", misses.join("; "));
     }
     let found = Vec::from_iter(results.iter().map(|one| one.found.trim_start_matches(FOUND)));
-    format!("[met: {rule}; {FOUND}{}]", found.join(", "))
+    format!("[expected {rule}, and the runs gave {}]", found.join(", "))
 }

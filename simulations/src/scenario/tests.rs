@@ -302,8 +302,8 @@ fn caption_shows_the_verdicts_of_its_claims_and_measurements() {
         (figures.figures[0].caption.meaning.clone(), misses)
     };
     let (text, misses) = caption("0.9..1.1 * tips_theory", 40.0);
-    assert!(misses == 0 && text.starts_with("As predicted [met: tips 0.9..1.1"), "{text}");
-    assert!(text.contains("[met: simulated / measured 0.7..1.3"), "{text}");
+    assert!(misses == 0 && text.starts_with("As predicted [expected tips 0.9..1.1"), "{text}");
+    assert!(text.contains("[expected simulated / measured 0.7..1.3"), "{text}");
     let (text, misses) = caption("<35", 149.0);
     assert!(misses == 2 && text.starts_with("As predicted [MISSED: tips <35 at"), "{text}");
     assert!(text.contains("[MISSED: tips 0.7..1.3 * the measured 149"), "{text}");
