@@ -159,7 +159,9 @@ def refuse_missing_site(host: Host) -> None:
     host.run("rm", "-r", SITE).ok()
     # The limit of starts also counts those of the earlier steps.
     host.run("systemctl", "reset-failed").ok()
-    host.run("systemctl", "start", "weft-site")
+    started = host.run("systemctl", "start", "weft-site")
+    if started.code == 0:
+        raise StepError(f"a failed start has succeeded: {started}")
     poll("the refusal", lambda: b"ActiveState=failed" in host.service())
     poll("the cause", lambda: b"no new one was" in host.run("journalctl", "-u", "weft-site").out)
     restarts = host.run("systemctl", "show", "--property=NRestarts", "--value", "weft-site").out
@@ -204,7 +206,7 @@ def main(root: Path, program: Path) -> None:
             print("service: the schedule continues there", flush=True)
         with boot(root, program, Path(name, "third"), disk) as host:
             host.run("systemctl", "enable", "--now", "weft-site").ok()
-            poll("the first site", lambda: host.run("weft", "status").code == 0)
+            host.run("weft", "status").ok()
             print("service: systemctl alone creates the first site", flush=True)
             start_anew(host)
 

@@ -35,7 +35,7 @@ use crate::{
     program,
     service::{
         gateway::{FileArgs, open, ready},
-        logs,
+        logs, readiness,
     },
     signals::listen_for_shutdown,
 };
@@ -102,6 +102,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let gateway = open(config, Host::default(), is_stopping.clone(), output).await?;
     let mut ended = pin!(listen_for_shutdown());
     program::warn_if_unoptimised(output);
+    readiness::report(output);
     let printed = show_ready(gateway.addresses(), fleet, &settings, output).await;
     let asked = match &printed {
         Err(_) => Ok(()),

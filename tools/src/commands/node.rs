@@ -19,6 +19,7 @@ use crate::{
     service::{
         chain_start, logs,
         node::{gone, not_started},
+        readiness,
     },
     signals::shutdown_signal,
 };
@@ -85,6 +86,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     };
     let mut stopped = pin!(node.stopped());
     program::warn_if_unoptimised(output);
+    readiness::report(output);
     let printed = ready(&node, output);
     let asked = match printed {
         Err(_) => Ok(()),

@@ -25,7 +25,7 @@ use crate::{
     output::Output,
     program,
     service::{
-        logs,
+        logs, readiness,
         site::{End, serve},
     },
     signals::shutdown_signal,
@@ -115,6 +115,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
 
     let is_new = prepared.is_new;
     let on_start = async |site: &Site| -> Result<(), Failure> {
+        readiness::report(output);
         if !has_banner {
             show_banner(site, &folder, is_new, output).await?;
             has_banner = true;

@@ -4,6 +4,7 @@ pub(crate) mod chain_start;
 pub(crate) mod gateway;
 pub(crate) mod logs;
 pub(crate) mod node;
+pub(crate) mod readiness;
 pub(crate) mod site;
 pub(crate) mod system;
 pub(crate) mod target_folder;

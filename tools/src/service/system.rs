@@ -39,7 +39,8 @@ pub(crate) fn stop() -> Result<(), Failure> {
 pub(crate) fn start() -> Result<(), Failure> {
     // Earlier failures would count against the limit of starts. This fails if there were none.
     let _ = on_unit(&["reset-failed"]);
-    on_unit(&["enable", "--now"]).map(drop)
+    on_unit(&["enable"])?;
+    on_unit(&["start"]).map(drop).map_err(with_start_advice)
 }
 
 /// Waits for a status that `is_ready` accepts, and in the end takes any status.
@@ -49,8 +50,8 @@ pub(crate) async fn await_status(is_ready: fn(&SiteStatus) -> bool) -> Result<Si
         match status_of(Path::new(SERVICE_FOLDER)).await {
             Ok(status) if is_ready(&status) || Instant::now() > deadline => return Ok(status),
             Err(_) if Instant::now() > deadline || on_unit(&["is-failed", "--quiet"]).is_ok() => {
-                return Err(Failure::failed("the service of the site does not start")
-                    .next(format!("`journalctl -u {UNIT}` has the cause")));
+                let failure = Failure::failed("the service of the site does not start");
+                return Err(with_start_advice(failure));
             }
             _ => sleep(POLL).await,
         }
@@ -83,7 +84,7 @@ pub(super) async fn allow_writes_to(folder: &Path, output: Output) -> Result<(),
     })?;
     output.note(&format!("note: {DROP_IN} lets the service write to {name}; it restarts now"));
     systemctl(&["daemon-reload"])?;
-    on_unit(&["restart"])?;
+    on_unit(&["restart"]).map_err(with_start_advice)?;
     await_status(|_| true).await.map(drop)
 }
 
@@ -122,6 +123,10 @@ fn create_for_service(folder: &Path) -> io::Result<std::path::PathBuf> {
         weft_durable::sync_parent(folder)?;
     }
     canonical_path(folder)
+}
+
+fn with_start_advice(failure: Failure) -> Failure {
+    failure.next(format!("`journalctl -u {UNIT}` has the cause"))
 }
 
 fn on_unit(words: &[&str]) -> Result<String, Failure> {

@@ -1,6 +1,6 @@
 //! Tests of the systemd units: their commands start with the environment that they set.
 
-use std::{fs, path::Path, process::Command};
+use std::{fs, os::unix::net::UnixDatagram, path::Path, process::Command};
 
 use crate::support::{Process, base_port, run, weft};
 
@@ -27,9 +27,25 @@ fn command_of(dir: &Path, name: &str, flags: &[&str]) -> Command {
     started
 }
 
+/// Returns the socket on which `command` reports its start.
+fn listen_as_systemd(command: &mut Command, path: &Path) -> UnixDatagram {
+    let socket = UnixDatagram::bind(path).unwrap();
+    socket.set_nonblocking(true).unwrap();
+    command.env("NOTIFY_SOCKET", path);
+    socket
+}
+
+fn has_reported(socket: &UnixDatagram) -> bool {
+    let mut message = [0; 64];
+    socket.recv(&mut message).is_ok_and(|length| message[..length] == *b"READY=1\n")
+}
+
 fn becomes_ready(dir: &Path, name: &str, flags: &[&str], first_word: &str) {
-    let line = Process::spawn(dir, name, command_of(dir, name, flags)).line();
+    let mut command = command_of(dir, name, flags);
+    let socket = listen_as_systemd(&mut command, &dir.join(format!("{name}.socket")));
+    let line = Process::spawn(dir, name, command).line();
     assert!(line.starts_with(first_word), "{name}: {line:?}");
+    assert_eq!(has_reported(&socket), cfg!(target_os = "linux"), "{name}");
 }
 
 #[test]
@@ -65,7 +81,9 @@ fn systemd_units_start_ready_services() {
     fs::remove_dir_all(path("state/weft-site")).unwrap();
     let mut command = command_of(dir.path(), "weft-site.service", &flags);
     command.env("HOME", path("state/weft-site"));
+    let socket = listen_as_systemd(&mut command, &path("refused.socket"));
     let refused = Process::spawn(dir.path(), "missing-site", command);
     assert_eq!(refused.wait().code(), Some(2));
+    assert!(!has_reported(&socket));
     assert!(!path("state/weft-site").exists());
 }
