@@ -67,6 +67,24 @@ async function funded(key) {
   return buyer;
 }
 
+/**
+ * A node prunes only after hours, so this proxy hides the history of ours. Returns its URL.
+ * @param {() => number} lowest the oldest commit that the node claims to have
+ */
+function hideHistory(lowest) {
+  return listen(createServer((asked, answer) => {
+    const [route] = (asked.url ?? "").split("?");
+    const send = (/** @type {object} */ value) => answer.end(JSON.stringify(value));
+    if (route.startsWith("/v1/proofs/")) return answer.writeHead(410).end();
+    if (route === "/v1/readings") return send({ readings: [], pruned_before: 1 });
+    if (route === "/v1/status") return send({ finality: { lowest: lowest() } });
+    const { method, headers } = asked;
+    const passed = forward(node.api + asked.url, { method, headers }, (response) =>
+      response.pipe(answer.writeHead(response.statusCode ?? 502, response.headers)));
+    return asked.pipe(passed.on("error", () => answer.destroy()));
+  }));
+}
+
 test("a stranger finds a stream, and pays for each reading of a period once", async () => {
   const time = (/** @type {number} */ at) => new Date(Date.UTC(2026, 0, 1, 0, at));
   const rows = Array.from({ length: COUNT }, (_, at) => `${time(at).toISOString()},${at},=1+1`);
@@ -182,19 +200,8 @@ test("a period selects within a pack, and the seller proves what a node has prun
   const pack = Array.from({ length: 6 }, (_, v) => ({ n: "t", v, t: 1_767_225_600 + v * 3600 }));
   seller.input.write(`${JSON.stringify(pack)}\n`);
   await seller.published(1);
-  // A node prunes only after hours, so a proxy hides the history of this one.
   let lowest = 1;
-  const pruned = await listen(createServer((asked, answer) => {
-    const [route] = (asked.url ?? "").split("?");
-    const send = (/** @type {object} */ value) => answer.end(JSON.stringify(value));
-    if (route.startsWith("/v1/proofs/")) return answer.writeHead(410).end();
-    if (route === "/v1/readings") return send({ readings: [], pruned_before: 1 });
-    if (route === "/v1/status") return send({ finality: { lowest } });
-    const { method, headers } = asked;
-    const passed = forward(node.api + asked.url, { method, headers }, (response) =>
-      response.pipe(answer.writeHead(response.statusCode ?? 502, response.headers)));
-    return asked.pipe(passed.on("error", () => answer.destroy()));
-  }));
+  const pruned = await hideHistory(() => lowest);
   await funded("pruned.key");
   const buyer = new Client(pruned, { key: "pruned.key" });
   const options = { since: "2026-01-01 02:00", until: "2026-01-01 04:00", maxSpend: 99 };
@@ -208,6 +215,51 @@ test("a period selects within a pack, and the seller proves what a node has prun
   forgesProofs = false;
   assert.deepEqual((await buy()).map(({ value }) => value), [2, 3]);
   await seller.kill();
+});
+
+test("a seller of many streams proves the pruned batches of a bundle", async () => {
+  await eventually(async () => (await weft("network")).config.protocol >= 8);
+  const owner = "--key net/demo0.key";
+  const ports = ["mqtt", "http", "coap"].map((name) => `--set=${name}.listen=127.0.0.1:0`);
+  const gateway = start(program, ["--json", "gateway", "--node", node.api, ...ports]);
+  const { http } = await gateway.next('"ready"');
+  // The command needs a fixed UDP port. The system has just given out this number for TCP.
+  const readers = new URL(http).host;
+  const { token } = await weft(`device new van --private --claim --listen ${readers} ${owner}`);
+  const headers = { authorization: `Bearer ${token}` };
+  const post = (/** @type {string} */ stream, /** @type {string} */ body) => eventually(async () =>
+    (await fetch(`${http}/up/van/${stream}`, { method: "POST", headers, body })).ok);
+  /** @type {number[]} */
+  const sent = [];
+  const sendBoth = async () => {
+    await Promise.all(["air", "oil"].map((stream) => post(stream, String(sent.length))));
+    sent.push(sent.length);
+  };
+  await sendBoth();
+  for (const stream of ["air", "oil"]) {
+    await eventually(async () => !!await weft(`read van/${stream} ${owner}`).catch(() => null));
+  }
+  const seller = await sell("van/# --per net-reading");
+  const hasMemberProof = async () => {
+    const proof = () => fetch(`${target}/v1/offers/${seller.offer}/proofs/${sent.length - 1}`);
+    await eventually(async () => (await proof()).ok);
+    const file = Buffer.from((await (await proof()).json()).proof, "hex");
+    return String(file).startsWith("weft.prf\x03");
+  };
+  await seller.published(2);
+  // Batches share a bundle only if they are ready at the same moment.
+  while (!await hasMemberProof()) {
+    assert.ok(sent.length < 20, "the seller posts no bundle");
+    await sendBoth();
+    await seller.published(2);
+  }
+
+  await funded("bundle.key");
+  const buyer = new Client(await hideHistory(() => 1e9), { key: "bundle.key" });
+  const purchase = buyer.purchase(seller.offer, { since: "1h", maxSpend: 99 });
+  assert.deepEqual((await take(purchase, sent.length)).map(({ value }) => value), sent);
+  await seller.kill();
+  await gateway.kill();
 });
 
 test("a subscription follows new streams and prices, within its budget", async () => {

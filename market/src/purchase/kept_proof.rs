@@ -22,5 +22,25 @@ pub fn is_valid_kept_proof(
 
 /// The batch that a proof `file` names. Nothing verifies it, so it must decide no payment.
 pub fn stated_batch(file: &[u8]) -> Option<BodyId> {
-    Some(InclusionProof::from_bytes(file).ok()?.linked.proof.body.id())
+    batch_id(&InclusionProof::from_bytes(file).ok()?)
+}
+
+/// The id by which sellers and buyers name the batch in `proof`. For a member of a bundle, that is
+/// not the id of the body in the proof.
+#[doc(hidden)]
+pub fn batch_id(proof: &InclusionProof) -> Option<BodyId> {
+    proof.claimed_ids().map(|(_, body)| body)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_member_of_a_bundle_has_the_id_by_which_its_seller_names_it() {
+        let file = include_bytes!("../../../testing/compat/files/member.proof");
+        let proof = InclusionProof::from_bytes(file).unwrap();
+        let bundle = proof.opening.unwrap().bundle_id(&proof.linked.proof.body).unwrap();
+        assert_eq!(stated_batch(file), Some(bundle.member(1)));
+    }
 }

@@ -47,7 +47,7 @@ pub use self::{
     gaps::{Gap, GapCause},
     held::ChunkMark,
     holdings::{Held, Holdings, Omission, OmissionCause, Predecessor, Subscribed},
-    kept_proof::{is_valid_kept_proof, stated_batch},
+    kept_proof::{batch_id, is_valid_kept_proof, stated_batch},
     period::{
         PERIOD_READINGS_MAX, PeriodChunks, PeriodCost, PeriodTally, RUNS_MAX, is_affordable,
         measured_times,

@@ -15,7 +15,10 @@ use weft_core::{
     keys::HostVerifier,
     tx::Data,
 };
-use weft_market::{drive::LedgerError, purchase::is_valid_kept_proof};
+use weft_market::{
+    drive::LedgerError,
+    purchase::{batch_id, is_valid_kept_proof},
+};
 
 use super::ledger::{found_or_none, ledger_error, refused};
 use crate::host::{NodeClient, codes, network::TrustError};
@@ -71,7 +74,10 @@ impl KeptProofVerifier {
         }
         *last = Some((epoch, trust));
         let body = &proof.linked.proof.body;
-        Ok(body.payload.reading().map(|data| (body.id(), body.issuer, data.clone())))
+        let (Some(id), Some(data)) = (batch_id(&proof), body.payload.reading()) else {
+            return Ok(None);
+        };
+        Ok(Some((id, body.issuer, data.clone())))
     }
 
     /// The committee of `epoch`, or else the trusted one that is nearest to it.

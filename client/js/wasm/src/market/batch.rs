@@ -14,7 +14,7 @@ use weft_core::{
     market::{batch::SealedBatch, objects::Listing},
     outcome::Outcome,
 };
-use weft_market::purchase::is_valid_kept_proof;
+use weft_market::purchase::{batch_id, is_valid_kept_proof};
 
 use super::listing;
 use crate::{
@@ -86,7 +86,7 @@ pub(super) fn verify_kept(request: Argument<'_>) -> Answer {
     let (listing, _) = listing(request.field("offer"))?;
     let chunk = request.field("chunk").number()?;
     let batch = offered(&proof, &listing).filter(|batch| batch.chunk == chunk);
-    let body = proof.linked.proof.body.id();
+    let Some(body) = batch_id(&proof) else { return Ok(Value::Null) };
     Ok(batch.map(|batch| object(vec![("body", hex(&body)), ("kept", hex(&batch))])).into())
 }
 
