@@ -6,13 +6,17 @@ use serde_json::Value;
 use tempfile::TempDir;
 use weft_testing::Wait;
 
-use crate::support::{Ended, Process, base_port, ended, http, json, run};
+use crate::support::{Ended, Process, base_port, ended, http, json, proxy, run};
 
 /// Most checks run the program, so the pause is longer than usual.
 const WAIT: Wait = weft_testing::WAIT.every_ms(100);
 
 const SELLER: &str = "weft-dev/demo1.key";
 const BUYER: &str = "weft-dev/demo0.key";
+
+/// The list of a node that has pruned all readings.
+const NO_STREAMS: &str = "HTTP/1.1 200 OK\r\nconnection: close\r\n\r\n\
+    {\"streams\": [], \"next\": \"\", \"more\": false, \"pruned_before\": 1}";
 
 /// `weft dev` with one node.
 struct Dev {
@@ -33,7 +37,11 @@ impl Dev {
 
     fn args<'a>(&'a self, line: &'a str, key: &'a str) -> Vec<&'a str> {
         let node = self.ready["nodes"][0]["api"].as_str().unwrap();
-        line.split(' ').chain(["--json", "--key", key, "--node", node]).collect()
+        let mut args = Vec::from_iter(line.split(' ').chain(["--json", "--key", key]));
+        if !args.contains(&"--node") {
+            args.extend(["--node", node]);
+        }
+        args
     }
 
     fn run(&self, line: &str, key: &str) -> Ended {
@@ -179,6 +187,14 @@ fn a_pattern_lists_an_ended_stream_only_at_the_request_of_its_owner() {
     let seller = sell("--per chunk");
     let offer = listed()[0]["id"].as_str().unwrap().to_owned();
     WAIT.until(|| listed()[0]["profile"]["since"].is_u64());
+
+    // A restart continues the sale, also if the node has pruned each batch of the stream.
+    assert!(seller.terminate().success());
+    let pruned = proxy(dev.ready["nodes"][0]["api"].as_str().unwrap(), |line, forward| {
+        if line.starts_with("GET /v1/streams?") { NO_STREAMS.into() } else { forward() }
+    });
+    assert!(sell(&format!("--per chunk --node {pruned}")).terminate().success());
+    let seller = sell("--per chunk");
 
     // A running seller closes the channels of the ended offer.
     dev.run(&format!("market buy {offer} --max 1000 --from 0 --limit 1"), BUYER).ok();

@@ -19,6 +19,8 @@ use super::{
 };
 use crate::{
     Client, Error, ErrorKind, Notes,
+    account::address_of,
+    devices::{PAGE, for_each},
     private::access::{AccessSearch, Gateways},
     query::is_sealed,
     site::sales::device_of,
@@ -92,31 +94,37 @@ impl<'a> PatternSource<'a> {
         }
     }
 
-    /// The names with the pattern that have sealed batches on the ledger, of devices that this
-    /// machine knows a gateway for. Above the limit, the streams of earlier sales come first.
+    /// The names with the pattern that have sealed batches on the ledger, or an offer of this
+    /// directory, of devices that this machine knows a gateway for. Above the limit, the streams of
+    /// earlier sales come first.
     pub async fn names(&self) -> Result<BTreeSet<String>, Error> {
         let mut selection = Selection::default();
         let mut after = None;
         let covering = self.pattern.covering();
+        let mut unlisted = BTreeSet::new();
         loop {
             let page = self.market.node.streams(Some(&covering), after.as_deref()).await?;
+            // A node forgets a silent stream with its last batch, but the chunks stay for sale.
+            if after.is_none() && page.pruned_before.is_some() {
+                unlisted = self.offered().await?;
+            }
             for stream in page.streams {
                 let is_public = stream.last.is_some_and(|last| !is_sealed(&last.decoded));
                 let Ok(name) = StreamName::parse(&stream.name) else { continue };
-                if !is_public
-                    && self.pattern.matches(&stream.name)
-                    && !self.except.iter().any(|except| except.matches(&stream.name))
-                    && self.search.knows(&name, None).await
-                {
-                    let was_sold = self.market.shared_mark(&name).exists()
-                        || self.market.seller_dir(&name).exists();
-                    selection.add(stream.name, was_sold);
+                unlisted.remove(&name);
+                if !is_public && self.selects(&name).await {
+                    selection.add(stream.name, self.was_sold(&name));
                 }
             }
             if !page.more {
                 break;
             }
             after = Some(page.next);
+        }
+        for name in unlisted {
+            if self.selects(&name).await {
+                selection.add(name.to_string(), true);
+            }
         }
         if selection.is_cut {
             self.limit_note.call_once(|| {
@@ -151,6 +159,34 @@ impl<'a> PatternSource<'a> {
         let sale = seller.start(&name, Some((source.connect().await?, source)), ended).await?;
         self.relisted().extend(is_named.then(|| name.to_string()));
         Ok(Some(sale))
+    }
+
+    /// The streams that this directory has sold, and that still have an offer.
+    async fn offered(&self) -> Result<BTreeSet<StreamName>, Error> {
+        // A user without a key has no offer.
+        let Ok(seller) = address_of(self.search.key) else { return Ok(BTreeSet::new()) };
+        let seller = &seller.text(self.market.node.kind().await?);
+        let page = async |after: Option<String>| {
+            self.market.node.offers(after.as_deref(), PAGE, None, Some(seller)).await
+        };
+        let mut names = BTreeSet::new();
+        let listing = for_each(page, |listed| {
+            let name = StreamName::parse(&listed.offer.stream).ok();
+            names.extend(name.filter(|name| self.was_sold(name)));
+            Ok(())
+        });
+        listing.await?;
+        Ok(names)
+    }
+
+    async fn selects(&self, name: &StreamName) -> bool {
+        self.pattern.matches(name.as_str())
+            && !self.except.iter().any(|except| except.matches(name.as_str()))
+            && self.search.knows(name, None).await
+    }
+
+    fn was_sold(&self, name: &StreamName) -> bool {
+        self.market.shared_mark(name).exists() || self.market.seller_dir(name).exists()
     }
 
     /// At a site, the owner's command covers only the devices that existed at its start.
