@@ -9,7 +9,6 @@ use weft_text::labels;
 use weft_watch::{OpenAlarm, Rules};
 
 use super::{receiver::Receiver, rule::Reminders};
-use crate::values::Descriptions;
 
 /// Maximum number of receivers of one rule.
 const RECEIVERS_MAX: usize = 8;
@@ -203,8 +202,9 @@ impl Definition {
         weft_watch::subject(&self.stream, &self.tags, &self.fields)
     }
 
-    pub(super) fn has_shown_word(&self, descriptions: &Descriptions) -> bool {
-        self.when.is.iter().chain(&self.when.is_not).any(|state| descriptions.has_word(state))
+    /// The bad states of the rule, or else its good ones.
+    pub(super) fn states(&self) -> &[String] {
+        if self.when.is.is_empty() { &self.when.is_not } else { &self.when.is }
     }
 
     pub(super) fn filter(&self) -> Result<StreamFilter, Error> {

@@ -17,7 +17,7 @@ use crate::{
     site::Site,
     values::{
         self, Descriptions,
-        words::{Selected, sent_states},
+        words::{NamedStates, Selected},
     },
 };
 
@@ -77,14 +77,15 @@ pub(super) async fn devices(site: &Site, rule: &Definition) -> Result<Vec<Device
     Ok(devices)
 }
 
-/// Replaces the shown words among the states of a rule, because readings do not have them.
+/// Gives a rule the states for which `named` now stands, because readings lack the shown words.
 pub(super) async fn translate_words(
     site: &Site,
     definition: &mut Definition,
+    named: &mut NamedStates,
     devices: &[DeviceRecord],
 ) -> Result<(), Error> {
     let descriptions = Descriptions::of(site);
-    if !definition.has_shown_word(&descriptions) {
+    if !descriptions.has_any_word(named) {
         return Ok(());
     }
     let filter = definition.filter()?;
@@ -105,8 +106,13 @@ pub(super) async fn translate_words(
         let shown = fields.iter().map(|field| descriptions.value(stream, tags, field));
         selected.extend(shown.map(|shown| Selected::new(shown, None)));
     }
-    when.is = sent_states("--is", &when.is, &selected)?;
-    when.is_not = sent_states("--is-not", &when.is_not, &selected)?;
+    if when.is.is_empty() {
+        named.translate("--is-not", &selected)?;
+        when.is_not = named.sent();
+    } else {
+        named.translate("--is", &selected)?;
+        when.is = named.sent();
+    }
     definition.check()
 }
 

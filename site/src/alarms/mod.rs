@@ -45,7 +45,7 @@ use crate::api::readings::parse_filter;
 use crate::journal::{self, Entry, Fact, Facts, digest, of_stream};
 use crate::readings::follow::Positions;
 use crate::site::Site;
-use crate::values::Descriptions;
+use crate::values::{Descriptions, words::NamedStates};
 use rule::Rule;
 
 pub use self::{
@@ -75,7 +75,8 @@ pub(crate) async fn add(site: &Site, new: NewRule) -> Result<ListedRule, Error> 
     let ends = Positions::at_end(site).await?;
     let admitted = definition.clone();
     let admit = move |state: &mut State| state.admit(&admitted, may_replace, ends);
-    store(site, definition, new.into(), admit).await
+    let named = NamedStates::default().of(definition.states());
+    store(site, definition, named, new.into(), admit).await
 }
 
 /// Changes a rule. The open incidents that it still checks stay, and are not reported again.
@@ -86,7 +87,8 @@ pub(crate) async fn edit(site: &Site, name: &str, change: RuleChange) -> Result<
         return Err(Error::usage(format!("the rule {name} cannot get another name"))
             .next("add a rule with the new name, and remove this one"));
     }
-    store(site, definition, change, |_| Ok(())).await
+    let named = site.alarms.state().rule(name)?.named.of(definition.states());
+    store(site, definition, named, change, |_| Ok(())).await
 }
 
 /// Holds back the messages of a rule for a time, or with `None` no longer.
@@ -166,6 +168,7 @@ fn show(site: &Site, name: &str) -> Result<ListedRule, Error> {
 async fn store(
     site: &Site,
     mut definition: Definition,
+    mut named: NamedStates,
     mut change: RuleChange,
     prepare: impl FnOnce(&mut State) -> Result<(), Error> + Send + 'static,
 ) -> Result<ListedRule, Error> {
@@ -185,7 +188,7 @@ async fn store(
     // The owner may have accepted a signer a moment ago, and a rule reads the past only once.
     site.signers.forget().await;
     if let Some(new) = &mut change.rule {
-        feed::translate_words(site, &mut definition, &devices).await?;
+        feed::translate_words(site, &mut definition, &mut named, &devices).await?;
         new.clone_from(&definition);
     }
     let mut present = BTreeSet::from_iter(devices.iter().map(|device| device.name.to_string()));
@@ -197,30 +200,33 @@ async fn store(
     let name = definition.name.clone();
     let stored = site.alarms.change(move |state| {
         prepare(state)?;
-        state.edit(&name, change, exists)
+        state.edit(&name, change, exists)?;
+        state.name_states(&name, named)
     });
     stored.await?;
     start(site, &definition, &devices).await;
     show(site, &definition.name)
 }
 
-/// Translates the shown words in all rules, because a word can be described after its rule was
-/// added. Such a rule would otherwise never match a reading.
+/// Translates the shown words in all rules, because a word can be described or corrected after its
+/// rule was added. Such a rule would otherwise match no reading, or the wrong ones.
 pub(crate) async fn translate_rules(site: &Site) {
     let descriptions = Descriptions::of(site);
-    let rules = Vec::from_iter(site.alarms.state().rules().iter().map(|it| it.definition.clone()));
-    for before in rules {
+    let with_names =
+        |rule: &Rule| (rule.definition.clone(), rule.named.of(rule.definition.states()));
+    let rules = Vec::from_iter(site.alarms.state().rules().iter().map(with_names));
+    for (before, mut named) in rules {
         let mut after = before.clone();
         let mut devices = Vec::new();
         let translate = async {
-            if before.has_shown_word(&descriptions) {
+            if descriptions.has_any_word(&named) {
                 devices = feed::devices(site, &before).await?;
-                feed::translate_words(site, &mut after, &devices).await?;
+                feed::translate_words(site, &mut after, &mut named, &devices).await?;
             }
             Ok::<(), Error>(())
         };
         let result = translate.await.map_err(|error| error.cause().to_owned());
-        site.alarms.state().translate(&before, result.clone().map(|()| after.clone()));
+        site.alarms.state().translate(&before, result.clone().map(|()| (after.clone(), named)));
         if result.is_ok() && after != before {
             start(site, &after, &devices).await;
         }

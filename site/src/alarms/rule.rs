@@ -11,6 +11,7 @@ use super::{
     outbox::{IncidentRef, Notification, Outboxes},
     receiver::Receiver,
 };
+use crate::values::words::NamedStates;
 
 #[derive(Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -26,6 +27,8 @@ pub(super) struct Rule {
     pub(super) reminders: Option<Reminders>,
     #[serde(default, skip_serializing_if = "Incidents::is_unused")]
     pub(super) incidents: Incidents,
+    #[serde(default, skip_serializing_if = "NamedStates::are_literal")]
+    pub(super) named: NamedStates,
     /// The cause for which a shown word among the states cannot be translated.
     #[serde(skip)]
     pub(super) word_problem: Option<String>,
@@ -57,6 +60,7 @@ impl Rule {
             is_started: false,
             reminders: None,
             incidents: Incidents::default(),
+            named: NamedStates::default(),
             word_problem: None,
         }
     }

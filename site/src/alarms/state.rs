@@ -24,7 +24,9 @@ use super::{
     rule::{Common, Rule},
     shared,
 };
-use crate::{backup::BackupHealth, journal::Entry, readings::follow::Positions};
+use crate::{
+    backup::BackupHealth, journal::Entry, readings::follow::Positions, values::words::NamedStates,
+};
 
 /// Maximum numbers of rules, and of different receivers. A further rule is refused.
 const RULES_MAX: usize = 5_000;
@@ -258,17 +260,26 @@ impl State {
     }
 
     /// Applies the translation of the shown words of `before`, unless the rule has changed since.
-    pub(super) fn translate(&mut self, before: &Definition, after: Result<Definition, String>) {
+    pub(super) fn translate(
+        &mut self,
+        before: &Definition,
+        after: Result<(Definition, NamedStates), String>,
+    ) {
         let Ok((rule, mut common)) = self.rule_mut(&before.name) else { return };
         if rule.definition != *before {
             return;
         }
         rule.word_problem = after.as_ref().err().cloned();
-        if let Ok(after) = after
-            && after != *before
-        {
-            rule.redefine(after, |_| true, &mut common);
+        let Ok((definition, named)) = after else { return };
+        rule.named = named;
+        if definition != *before {
+            rule.redefine(definition, |_| true, &mut common);
         }
+    }
+
+    pub(super) fn name_states(&mut self, name: &str, named: NamedStates) -> Result<(), Error> {
+        self.rule_mut(name)?.0.named = named;
+        Ok(())
     }
 
     pub(super) fn unstarted(&self) -> Vec<Definition> {

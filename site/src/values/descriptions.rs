@@ -100,10 +100,10 @@ impl Descriptions {
         self.partners.extend(author.map(str::to_owned));
     }
 
-    /// Whether any state is shown as `word`.
-    pub(crate) fn has_word(&self, word: &str) -> bool {
+    /// Whether any state is shown as one of these names.
+    pub(crate) fn has_any_word(&self, named: &super::words::NamedStates) -> bool {
         let mut shown = self.entries.iter().flat_map(|entry| entry.description.words.values());
-        shown.any(|shown| super::words::is_same(shown, word))
+        shown.any(|shown| named.names().any(|name| super::words::is_same(shown, name)))
     }
 
     /// The shown name of a device, if it has one.

@@ -1,13 +1,65 @@
-//! Words in rules: turns the shown word of a state into the state that the sensors send.
+//! Words in rules: turns the shown word of a state into the states that the sensors send.
 //!
-//! Invariant: a word is replaced only if it then means the same for each selected series, and if
-//! no sensor can send that word itself.
+//! Invariants: a word stands for each state that is now shown as that word, and only if it means
+//! the same for each selected series. A word that is no longer shown keeps its last meaning.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use serde::{Deserialize, Serialize};
 use weft_client::host::content::NamedValue;
 use weft_sdk::Error;
 use weft_watch::has_state;
+
+/// The states of a rule as its owner has named them. The rule keeps them, so that it follows a
+/// correction of the words.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct NamedStates(Vec<NamedState>);
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct NamedState {
+    name: String,
+    /// The states that the sensors send for this name.
+    sent: Vec<String>,
+}
+
+impl NamedStates {
+    /// The names for a rule with `states`: these ones if they stand for exactly those states.
+    pub(crate) fn of(&self, states: &[String]) -> Self {
+        if self.sent() == states {
+            return self.clone();
+        }
+        let as_sent =
+            |state: &String| NamedState { name: state.clone(), sent: vec![state.clone()] };
+        Self(states.iter().map(as_sent).collect())
+    }
+
+    pub(crate) fn names(&self) -> impl Iterator<Item = &str> {
+        self.0.iter().map(|state| state.name.as_str())
+    }
+
+    /// Whether each name stands only for itself.
+    pub(crate) fn are_literal(&self) -> bool {
+        self.0.iter().all(|state| state.sent == [state.name.as_str()])
+    }
+
+    /// The states that the sensors send, each once.
+    pub(crate) fn sent(&self) -> Vec<String> {
+        let mut seen = BTreeSet::new();
+        let all = self.0.iter().flat_map(|state| &state.sent);
+        all.filter(|state| seen.insert(*state)).cloned().collect()
+    }
+
+    /// Gives each name its present meaning. `option` names the states in an error.
+    pub(crate) fn translate(&mut self, option: &str, selected: &[Selected]) -> Result<(), Error> {
+        for state in &mut self.0 {
+            if let Some(sent) = meaning(option, &state.name, selected)? {
+                state.sent = sent;
+            }
+        }
+        Ok(())
+    }
+}
 
 /// One series that a rule selects.
 pub(crate) struct Selected {
@@ -23,13 +75,12 @@ impl Selected {
         Self { field: shown.field, words: shown.words, sends_text }
     }
 
-    /// The states that are shown as `word`, unless that is the name of a state itself.
+    /// The states that are shown as `word`. None if that is a state with another word.
     fn states_of(&self, word: &str) -> Vec<&str> {
-        let is_word = |text: &String| is_same(text, word);
-        if self.words.keys().any(is_word) {
+        if self.words.iter().any(|(state, shown)| is_same(state, word) && !is_same(shown, word)) {
             return Vec::new();
         }
-        let shown = self.words.iter().filter(|(_, shown)| is_word(shown));
+        let shown = self.words.iter().filter(|(_, shown)| is_same(shown, word));
         shown.map(|(state, _)| state.as_str()).collect()
     }
 }
@@ -38,66 +89,61 @@ pub(super) fn is_same(word: &str, other: &str) -> bool {
     word.trim().to_lowercase() == other.trim().to_lowercase()
 }
 
-/// Whether a state is a number, or a truth value such as `on`.
-fn is_number(state: &str) -> bool {
-    let value = NamedValue { text: Some(state.to_owned()), ..NamedValue::default() };
-    state.trim().parse::<f64>().is_ok() || has_state(&value, "0") || has_state(&value, "1")
+/// The states for which `word` stands. `None` if no selected series shows that word.
+fn meaning(option: &str, word: &str, selected: &[Selected]) -> Result<Option<Vec<String>>, Error> {
+    let meanings = selected.iter().map(|it| (it.field.as_str(), it.states_of(word)));
+    let meanings = BTreeSet::from_iter(meanings.filter(|(_, states)| !states.is_empty()));
+    let Some((field, meant)) = meanings.first() else { return Ok(None) };
+    let mut all = meanings.iter().flat_map(|(_, states)| states);
+    if all.all(|state| is_state(word, state)) {
+        return Ok(Some(vec![word.to_owned()]));
+    }
+    let agrees = |it: &Selected| match it.words.is_empty() {
+        true => it.field == *field && !it.sends_text,
+        false => it.states_of(word) == *meant,
+    };
+    if !selected.iter().all(agrees) {
+        let cause = format!(
+            "{word:?} is the shown word for a state of {field}, but does not mean the same for all \
+             values that the rule selects"
+        );
+        return Err(Error::usage(cause).next(format!(
+            "name the states that the sensors send, as in `--field {field} {option} {}`, with one \
+             rule for each kind of sensor",
+            meant.join(&format!(" {option} "))
+        )));
+    }
+    let mut sent = Vec::from_iter(meant.iter().map(|state| (*state).to_owned()));
+    // With tilted=open, a window can still send "open" itself.
+    if !meant.iter().all(|it| is_number(it)) && !meant.iter().any(|it| is_state(word, it)) {
+        sent.push(word.to_owned());
+    }
+    Ok(Some(sent))
 }
 
-/// `states` as the sensors send them. `option` names them in an error.
-pub(crate) fn sent_states(
-    option: &str,
-    states: &[String],
-    selected: &[Selected],
-) -> Result<Vec<String>, Error> {
-    let mut sent = Vec::new();
-    for word in states {
-        let meanings = selected.iter().map(|it| (it.field.as_str(), it.states_of(word)));
-        let meanings = BTreeSet::from_iter(meanings.filter(|(_, states)| !states.is_empty()));
-        let as_sent = NamedValue { text: Some(word.clone()), ..NamedValue::default() };
-        let mut all = meanings.iter().flat_map(|(_, states)| states);
-        let differing = all.find(|state| !has_state(&as_sent, state));
-        let (Some(state), Some((field, meant))) = (differing, meanings.first()) else {
-            sent.push(word.clone());
-            continue;
-        };
-        let agrees = |it: &Selected| match it.words.is_empty() {
-            true => it.field == *field && !it.sends_text,
-            false => it.states_of(word) == *meant,
-        };
-        if !selected.iter().all(agrees) {
-            let cause = format!(
-                "{word:?} is the shown word for a state of {field}, but does not mean the same for \
-                 all values that the rule selects"
-            );
-            return Err(Error::usage(cause).next(format!(
-                "name the state that the sensors send, as in `--field {field} {option} {state}`, \
-                 with one rule for each kind of sensor"
-            )));
-        }
-        // With tilted=open, a window still sends "open", which the replaced rule would miss.
-        if let Some(text) = meant.iter().find(|state| !is_number(state)) {
-            let cause = format!(
-                "{word:?} is the shown word for the state {text:?} of {field}, and a sensor that \
-                 sends texts can also send {word:?} itself"
-            );
-            return Err(Error::usage(cause).next(format!(
-                "name the state that the sensor sends, as in `{option} {text}`; if it also sends \
-                 {word:?}, add {word}={word} to the words of the value, and name both states"
-            )));
-        }
-        sent.extend(meant.iter().map(|state| (*state).to_owned()));
-    }
-    Ok(sent)
+/// Whether a rule for `state` matches a sensor that sends `text`.
+fn is_state(text: &str, state: &str) -> bool {
+    has_state(&NamedValue { text: Some(text.to_owned()), ..NamedValue::default() }, state)
+}
+
+/// Whether a state is a number, or a truth value such as `on`.
+fn is_number(state: &str) -> bool {
+    state.trim().parse::<f64>().is_ok() || is_state(state, "0") || is_state(state, "1")
 }
 
 #[cfg(test)]
 mod tests {
+    use proptest::prelude::*;
+
     use super::*;
 
     fn series(field: &str, words: &[(&str, &str)], sends_text: bool) -> Selected {
         let words = words.iter().map(|(state, word)| ((*state).to_owned(), (*word).to_owned()));
         Selected { field: field.to_owned(), words: words.collect(), sends_text }
+    }
+
+    fn named(word: &str) -> NamedStates {
+        NamedStates::default().of(&[word.to_owned()])
     }
 
     #[test]
@@ -114,12 +160,52 @@ mod tests {
             ("open", vec![door(), series("contact", &[], true)], None),
             ("open", vec![door(), series("contact", &[("true", "open")], false)], None),
             ("open", window(&[("ON", "open"), ("OFF", "closed")]), Some("ON")),
-            ("open", window(&[("tilted", "open")]), None),
-            ("open", window(&[("tilted", "open"), ("open", "open")]), Some("open")),
+            ("open", window(&[("tilted", "open")]), Some("tilted open")),
+            ("open", window(&[("tilted", "open"), ("open", "open")]), Some("open tilted")),
+            ("open", window(&[("tilted", "open"), ("open", "wide")]), Some("open")),
             ("tilted", window(&[("tilted", "open")]), Some("tilted")),
         ] {
-            let sent = sent_states("--is", &[word.to_owned()], &selected);
-            assert_eq!(sent.ok().map(|it| it.join(" ")).as_deref(), expected, "{word}");
+            let mut states = named(word);
+            let sent = states.translate("--is", &selected).map(|()| states.sent().join(" "));
+            assert_eq!(sent.ok().as_deref(), expected, "{word}");
+        }
+    }
+
+    #[test]
+    fn a_renamed_word_keeps_its_state_and_other_states_replace_the_names() {
+        let mut states = named("open");
+        for word in ["open", "ouvert"] {
+            states.translate("--is", &[series("contact", &[("false", word)], false)]).unwrap();
+            assert_eq!(states.sent(), ["false"]);
+        }
+        assert_eq!(states.of(&["false".to_owned()]), states);
+        assert!(!states.are_literal() && states.of(&["true".to_owned()]).are_literal());
+    }
+
+    proptest! {
+        #[test]
+        fn a_rule_matches_the_states_that_are_now_shown_as_its_word(
+            descriptions in prop::collection::vec(any::<[Option<bool>; 3]>(), 1..6),
+            sends_text: bool,
+        ) {
+            let all = if sends_text { ["open", "tilted", "locked"] } else { ["0", "1", "2"] };
+            let mut states = named("open");
+            for description in descriptions {
+                let word = |state, is_open: Option<bool>| {
+                    // A state whose own name is the word has no other one here.
+                    Some((state, if is_open? || state == "open" { "open" } else { "shut" }))
+                };
+                let words = all.into_iter().zip(description);
+                let words = Vec::from_iter(words.filter_map(|(state, it)| word(state, it)));
+                states = states.of(&states.sent());
+                states.translate("--is", &[series("window", &words, sends_text)]).unwrap();
+                if words.iter().any(|(_, word)| *word == "open") {
+                    for state in all {
+                        let is_shown = state == "open" || words.contains(&(state, "open"));
+                        prop_assert_eq!(states.sent().contains(&state.to_owned()), is_shown);
+                    }
+                }
+            }
         }
     }
 }

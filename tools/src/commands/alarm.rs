@@ -203,7 +203,9 @@ fn note_words(asked: &Rules, stored: &Rules, output: Output) {
     for (asked, stored) in [(&asked.is, &stored.is), (&asked.is_not, &stored.is_not)] {
         if asked != stored {
             let (asked, stored) = (asked.join(", "), stored.join(", "));
-            let note = format!("note: the sensors send {stored} for {asked}, so the rule has that");
+            let note = format!(
+                "note: {asked} stands for {stored}; the rule follows later changes of the words"
+            );
             output.note(&foreign::line(&note));
         }
     }

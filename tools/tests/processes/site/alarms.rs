@@ -123,7 +123,7 @@ fn an_alarm_arrives_by_e_mail_across_a_kill_and_a_restore() {
 #[test]
 #[ignore = "long"]
 fn a_rule_gets_a_word_that_is_described_after_it() {
-    let site = TestSite::start("--name acme");
+    let mut site = TestSite::start("--name acme");
     site.publish(&site.add_sensor("door"), "0");
     site.publish(&site.add_sensor("gate"), "shut");
     for rule in ["door door/temp", "both +/temp"] {
@@ -134,4 +134,13 @@ fn a_rule_gets_a_word_that_is_described_after_it() {
     let rule = |name: &str| list.lines().map(json).find(|it| it["rule"]["name"] == name).unwrap();
     assert_eq!(rule("door")["open_count"], 1, "{list}");
     assert!(rule("both")["problems"][0].as_str().unwrap().contains("shown word"), "{list}");
+
+    // The rule follows a correction of the words, also after an edit and a restart.
+    site.run("alarm edit door --recover-after 1s").ok();
+    site.kill();
+    site.up("");
+    site.run("value set door/temp --words 0=shut,1=ajar").ok();
+    let list = site.run("alarm list --json").ok();
+    let door = list.lines().map(json).find(|it| it["rule"]["name"] == "door").unwrap();
+    assert_eq!(door["rule"]["when"]["is"], json(r#"["1"]"#), "{list}");
 }
