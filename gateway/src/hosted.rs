@@ -262,6 +262,12 @@ impl QueueHandle {
         self.current.problem(&self.backlog)
     }
 
+    /// Returns the address and the cause if the port for readers cannot be opened.
+    #[doc(hidden)]
+    pub fn readers_problem(&self) -> Option<String> {
+        lock(&self.chunks.readers_problem).clone()
+    }
+
     /// Returns why readings of single devices were lately refused, or got another time.
     #[doc(hidden)]
     pub fn device_problems(&self) -> Vec<DeviceProblem> {

@@ -138,6 +138,12 @@ pub(crate) async fn running_warnings(site: &Site) -> Result<Vec<String>, Error> 
     }
     warnings.extend(pruning(folder, settings));
     warnings.extend(crate::tls::warning(folder, settings));
+    if let Some(problem) = site.parts().ok().and_then(|it| it.queue.readers_problem()) {
+        warnings.push(format!(
+            "partners cannot read private devices, because the site cannot open {problem}; stop \
+             the program with that port, or move it with `weft up --set ports.readers=PORT`"
+        ));
+    }
     warnings.extend(only_copy(site, settings).await?);
     warnings.extend(crate::members::of_members(site).await?);
     warnings.extend(site.received.warnings());

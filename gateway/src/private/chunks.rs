@@ -77,6 +77,8 @@ pub(crate) struct ChunkStore {
     pub(crate) unbought: Mutex<BTreeSet<StreamName>>,
     /// Set once the gateway serves readers. Weak, because the service owns this store.
     pub(super) service: OnceLock<Weak<AccessService>>,
+    /// Set while the port for readers cannot be opened.
+    pub(crate) readers_problem: Mutex<Option<String>>,
 }
 
 impl ChunkStore {
@@ -98,6 +100,7 @@ impl ChunkStore {
             due_wanted: Notify::new(),
             unbought: Mutex::default(),
             service: OnceLock::new(),
+            readers_problem: Mutex::default(),
         }
     }
 

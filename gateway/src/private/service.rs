@@ -33,6 +33,7 @@ use crate::{
     device::{EndpointSeed, REGISTRY_POLL_PERIOD},
     hosted::{EndedGrants, Host, access::HostRules},
     ingest::Ingest,
+    lock::lock,
     metrics::Metrics,
     queue::CurrentStore,
     tick::next_tick,
@@ -135,7 +136,7 @@ impl PrivateService {
         loop {
             let endpoint @ (address, seed) = self.endpoint_other_than(None).await;
             let error = tokio::select! {
-                Err(error) = accept_readers(address, seed, service) => error,
+                Err(error) = accept_readers(address, seed, service, &self.chunks) => error,
                 _ = self.endpoint_other_than(Some(endpoint)) => {
                     sleep(CLOSE_PAUSE).await;
                     continue;
@@ -143,6 +144,7 @@ impl PrivateService {
             };
             let next = "see `weft device endpoint`; give each gateway its own registry folder";
             tracing::error!(%error, %address, "cannot serve readers; {next}");
+            *lock(&self.chunks.readers_problem) = Some(format!("UDP {address}: {error}"));
             sleep(RETRY_PAUSE).await;
         }
     }
@@ -165,8 +167,10 @@ async fn accept_readers(
     address: SocketAddr,
     seed: EndpointSeed,
     service: &Arc<AccessService>,
+    chunks: &ChunkStore,
 ) -> Result<(), MarketError> {
     let mut endpoint = SellerEndpoint::open(address, Vec::new(), seed.0).await?;
+    *lock(&chunks.readers_problem) = None;
     tracing::info!(endpoint = %format_args!("{}@{address}", endpoint.endpoint), "serving readers");
     let mut sessions = JoinSet::new();
     while let Some(reader) = endpoint.guests.accept().await {

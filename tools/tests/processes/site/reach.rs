@@ -1,9 +1,10 @@
 //! Reach: the wiring of certificates and tried settings.
 
-use std::fs;
+use std::{fs, net::UdpSocket};
 
 use data_encoding::BASE64;
 use rcgen::generate_simple_self_signed;
+use weft_testing::WAIT;
 
 use super::TestSite;
 use crate::support::{ended, weft};
@@ -50,4 +51,17 @@ fn a_login_trusts_no_authority_of_the_system() {
         let refused = run(args);
         assert!(refused.code != 0 && refused.err.contains("untrusted"), "{}", refused.err);
     }
+}
+
+#[test]
+#[ignore = "long"]
+fn the_doctor_warns_while_another_program_has_the_port_for_readers() {
+    let mut site = TestSite::start("--name acme");
+    site.publish(&site.add_sensor("freezer"), "-18");
+    site.kill();
+    let other = UdpSocket::bind(("0.0.0.0", site.port + 4)).unwrap();
+    site.up("");
+    site.await_output("doctor", "ports.readers");
+    drop(other);
+    WAIT.until(|| !site.run("doctor").out.contains("ports.readers"));
 }
