@@ -115,6 +115,10 @@ def refuse_bad_settings(host: Host) -> None:
             raise StepError(str(ended))
     poll("the service", lambda: host.values() == ["backed up"])
     print("service: two refused settings in a row leave it running", flush=True)
+    host.run("sh", "-c", f"echo garbage >>{SITE}/site.toml").ok()
+    host.refuses("site.toml", "weft", "up", "--service")
+    host.run("sed", "-i", "/^garbage$/d", f"{SITE}/site.toml").ok()
+    print("service: a damaged site.toml leaves it running", flush=True)
 
 
 def log_in(host: Host) -> None:

@@ -179,7 +179,8 @@ pub fn unusable_site() -> Option<Error> {
     let stopped = folders().into_iter().next().filter(|folder| !denied(folder));
     if let Some(folder) = stopped {
         let start = match folder == service {
-            true => "`sudo systemctl start weft-site`".to_owned(),
+            // systemctl would refuse a start after several failed ones.
+            true => "`sudo weft up --service`".to_owned(),
             false => format!("`weft up --dir {}`", folder.display()),
         };
         let cause = format!("the site in {} does not run", folder.display());

@@ -4,7 +4,7 @@
 
 use tokio::{runtime::Builder, task::spawn_blocking};
 use weft_sdk::Error;
-use weft_site::{Folder, Prepared, StartOptions, finder, request_console_links};
+use weft_site::{Folder, Prepared, SiteSettings, StartOptions, finder, request_console_links};
 
 use super::{banner::Banner, check_copies};
 use crate::{failure::Failure, output::Output, service::system};
@@ -12,15 +12,19 @@ use crate::{failure::Failure, output::Output, service::system};
 pub(super) async fn start(options: StartOptions, output: Output) -> Result<(), Failure> {
     let folder = Folder::of_service()?;
     check_copies(&folder, output)?;
+    // A site that runs with its earlier settings would not start again with unreadable ones.
+    folder.as_owner(|| SiteSettings::load(&folder))?;
     // A service that is still starting does not answer yet.
     let was_running = system::is_active();
     system::stop()?;
     let prepared = prepare_as_owner(&folder, options).await;
     // A refused flag must not leave the sensors without their site.
-    if prepared.is_ok() || was_running {
-        system::start()?;
+    let started = if prepared.is_ok() || was_running { system::start() } else { Ok(()) };
+    if let (Err(_), Err(failure)) = (&prepared, &started) {
+        output.note(&format!("warning: the service has stopped: {}", failure.cause()));
     }
     let prepared = prepared?;
+    started?;
     prepared.notes.iter().for_each(|note| output.note(note));
 
     let status = system::await_status(|status| status.usable).await?;
