@@ -2,6 +2,8 @@
 
 use std::sync::{Arc, Mutex};
 
+use rumqttc::{Client, Connection, Event, MqttOptions, Packet, QoS};
+
 use super::{
     alarms::{MailServer, await_mail, listen, serve},
     backup::{back_up, restore},
@@ -18,13 +20,14 @@ const INVOICE: &str = "send acme 300 --once invoice";
 fn a_partner_reports_a_second_history_and_rejoins_with_its_devices_and_readings() {
     let mut lost = TestSite::start(&format!("--name acme {QUICK}"));
     let mut carrier = lost.add_partner("carrier", QUICK);
-    let mail = watch_alarms(&carrier, &carrier.add_sensor("depot"));
+    let (mail, receiver) = watch_alarms(&carrier, &carrier.add_sensor("depot"));
     carrier.run("share depot --with acme").ok();
     carrier.run("market sell depot/temp --price 2 --site").ok();
     lost.kill();
     let backup = back_up(&lost);
     lost.up("");
     let truck = work_on_the_first_history(&lost, &carrier);
+    let (yard, reader) = follow_a_public_sensor(&carrier, &receiver);
     carrier.kill();
     lost.kill();
     let verify =
@@ -45,6 +48,7 @@ fn a_partner_reports_a_second_history_and_rejoins_with_its_devices_and_readings(
     carrier.up("");
     check_stopped(&carrier, &forged);
     carrier.publish(&truck, "2");
+    carrier.publish(&yard, "95.5");
 
     // The kill meets the rejoin before its end.
     carrier.kill();
@@ -56,18 +60,51 @@ fn a_partner_reports_a_second_history_and_rejoins_with_its_devices_and_readings(
     carrier.up("--rejoin");
     carrier.await_output("status", "and rejoined");
     await_mail(&mail, "follows the history of its network again");
+    await_mail(&mail, "95.5");
+    await_message(&mut resume_session(&carrier, &reader).1, "95.5");
     check_money(&carrier, &forged);
     check_devices(&acme, &carrier, &truck);
 }
 
-fn watch_alarms(site: &TestSite, sensor: &Sensor) -> Arc<Mutex<MailServer>> {
+/// Returns the mail server, and the flags that select it as a receiver.
+fn watch_alarms(site: &TestSite, sensor: &Sensor) -> (Arc<Mutex<MailServer>>, String) {
     let server = Arc::new(Mutex::new(MailServer { is_open: true, ..MailServer::default() }));
     let shared = server.clone();
     let smtp = listen(move |stream| serve(stream, &shared));
     site.publish(sensor, "0");
     let receiver = format!("--email owner@example.org --smtp smtp+plain://{smtp}");
     site.run(&format!("alarm add heat depot/temp --above 90 {receiver}")).ok();
-    server
+    (server, receiver)
+}
+
+/// Moves an alarm rule and a stored MQTT session to the end of the first history, whose commits the
+/// second one replaces. Returns the sensor and the reader token.
+fn follow_a_public_sensor(site: &TestSite, receiver: &str) -> (Sensor, String) {
+    let yard = site.add_sensor("yard --public");
+    site.run(&format!("alarm add sun yard/temp --above 90 {receiver}")).ok();
+    let token = site.value("token new dashboard --all")["token"].as_str().unwrap().to_owned();
+    let (client, mut connection) = resume_session(site, &token);
+    client.subscribe("weft/yard/temp", QoS::AtLeastOnce).unwrap();
+    site.publish(&yard, "17.5");
+    await_message(&mut connection, "17.5");
+    (yard, token)
+}
+
+fn resume_session(site: &TestSite, token: &str) -> (Client, Connection) {
+    let mut options = MqttOptions::new("dashboard", "127.0.0.1", site.port + 2);
+    options.set_credentials("dashboard", token).set_clean_session(false);
+    Client::new(options, 8)
+}
+
+fn await_message(connection: &mut Connection, payload: &str) {
+    let deadline = Instant::now() + DEADLINE;
+    loop {
+        let rest = deadline.saturating_duration_since(Instant::now());
+        let event = connection.recv_timeout(rest).unwrap().unwrap();
+        if matches!(event, Event::Incoming(Packet::Publish(it)) if it.payload == payload) {
+            return;
+        }
+    }
 }
 
 /// Returns a device that only this history has.
@@ -80,8 +117,6 @@ fn work_on_the_first_history(acme: &TestSite, carrier: &TestSite) -> Sensor {
     carrier.run("share truck --with acme").ok();
     carrier.run("share depot --end").ok();
     carrier.publish(&truck, "1");
-    carrier.publish(&carrier.add_sensor("yard --public"), "17.5");
-    carrier.await_output("read yard/temp", "17.5");
     carrier.flush();
     carrier.run("market sell truck/temp --price 3 --site").ok();
     carrier.run("proof truck/temp --out first.html").ok();
@@ -123,7 +158,8 @@ fn check_devices(acme: &TestSite, carrier: &TestSite, truck: &Sensor) {
     assert_eq!(carrier.value("proof truck/temp --out all.range")["count"], 3);
     assert_eq!(carrier.value("verify all.range")["witness"]["result"], "same");
     carrier.run("verify first.html").fails(6, &["second history"]);
-    assert!(carrier.run("read yard/temp").ok().contains("17.5"));
+    let public = carrier.run("read yard/temp --since 1h").ok();
+    assert!(public.contains("17.5") && public.contains("95.5"), "{public}");
     let shared = acme.await_output("read carrier/truck/temp --since 1h", " 3");
     assert_eq!(last_words(&shared), ["1", "2", "3"]);
     assert!(!carrier.run("share").ok().contains("depot"), "an ended share is back");
