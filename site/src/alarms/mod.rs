@@ -188,7 +188,17 @@ async fn store(
     // The owner may have accepted a signer a moment ago, and a rule reads the past only once.
     site.signers.forget().await;
     if let Some(new) = &mut change.rule {
-        feed::translate_words(site, &mut definition, &mut named, &devices).await?;
+        let mut translated = named.clone();
+        let mut after = definition.clone();
+        match feed::translate_words(site, &mut after, &mut translated, &devices).await {
+            Ok(()) => {
+                named = translated;
+                definition = after;
+            }
+            Err(error) if named.are_literal() => return Err(error),
+            // The request has no such word. The rule keeps its states, and lists the problem.
+            Err(_) => {}
+        }
         new.clone_from(&definition);
     }
     let mut present = BTreeSet::from_iter(devices.iter().map(|device| device.name.to_string()));

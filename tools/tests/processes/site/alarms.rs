@@ -143,4 +143,14 @@ fn a_rule_gets_a_word_that_is_described_after_it() {
     let list = site.run("alarm list --json").ok();
     let door = list.lines().map(json).find(|it| it["rule"]["name"] == "door").unwrap();
     assert_eq!(door["rule"]["when"]["is"], json(r#"["1"]"#), "{list}");
+
+    // A word that has become ambiguous blocks no edit.
+    let hatch = site.add_sensor("hatch");
+    site.publish(&hatch, "0");
+    site.run("value set hatch/temp --words 0=ajar").ok();
+    site.run("alarm add hatch hatch/+ --is ajar").ok();
+    assert!(site.http("POST", "/up/hatch/lid", &hatch.token, "0").unwrap().0 < 300);
+    site.run("value set hatch/lid --words 1=ajar").ok();
+    let edited = site.value("alarm edit hatch --recover-after 1s");
+    assert_eq!(edited["rule"]["when"]["is"], json(r#"["0"]"#));
 }
