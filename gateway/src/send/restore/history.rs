@@ -17,6 +17,7 @@ use weft_sealed::access::ReceiptRoot;
 use super::{RestoreError, UnknownBodies, waiting::WaitingMessages};
 use crate::{
     device::EventStream,
+    live::journal_stream,
     queue::{Entry, StoreError},
     send::{PAUSE_MIN, Sender},
 };
@@ -200,6 +201,8 @@ impl Sender {
             Some(_) => Vec::new(),
             // A trace store counts a repeated event once, so no event needs to be given up.
             None if EventStream::parse(name.as_str()).is_some() => Vec::new(),
+            // Nobody has a copy of the journal, so an entry that is sealed again appears once.
+            None if journal_stream(name.as_str()).is_some() => Vec::new(),
             None => waiting.take_batch(name, batch),
         })
     }
