@@ -150,8 +150,15 @@ pub(super) async fn end(
 ) -> Answer<Changed<EndedShares>> {
     let Query(EndParams { device, with, link }) = params.map_err(Error::usage)?;
     site.history.require_rejoined()?;
-    let (record, address) = find_device(&site, &device)?;
     let mut shares = given(&site).await?;
+    let address = match find_device(&site, &device) {
+        Ok((_, address)) => address,
+        // After a restore, the ledger can have shares of a device that the site lacks.
+        Err(error) => {
+            let listed = shares.iter().find(|share| share.device == device);
+            listed.ok_or(error)?.address.clone()
+        }
+    };
     if let Some(name) = with {
         // A guest can have the name of a partner, and an ended link cannot be given again.
         let can_be_guest = link || site.members.roster().find(&name).is_err();
@@ -161,7 +168,7 @@ pub(super) async fn end(
     }
     shares.retain(|share| share.address == address && (share.link || !link));
     if shares.is_empty() {
-        let cause = format!("{} has no such share", record.name);
+        let cause = format!("{device} has no such share");
         return Err(Error::new(ErrorKind::NotFound, cause).next("`weft share` lists all").into());
     }
     Ok(Json(end_all(&site, shares).await?))
