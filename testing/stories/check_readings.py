@@ -218,6 +218,8 @@ class Reader(NamedTuple):
     read: Callable[[Machine, str], list[Any]]
     needs_proofs: bool = False
     gives_statistics: bool = False
+    # The site refuses to export a device that a restore has taken away.
+    needs_device: bool = False
 
 
 READERS = (
@@ -225,8 +227,8 @@ READERS = (
     Reader("/query", _query),
     Reader("/v1/readings.csv", _download),
     Reader("/v1/readings.csv for any device", _download_of_any_device),
-    Reader("the export as CSV", _download_sent),
-    Reader("the export as JSON Lines", _download_lines),
+    Reader("the export as CSV", _download_sent, needs_device=True),
+    Reader("the export as JSON Lines", _download_lines, needs_device=True),
     Reader("/v1/series", _chart, gives_statistics=True),
     Reader("weft read --json", _read_proved, needs_proofs=True),
     Reader("weft export", _export, needs_proofs=True),
@@ -275,7 +277,10 @@ def check_stream(story: Story, company: Company, stream: str, *, is_proved: bool
             return expected.compare_statistics(result)
         return expected.compare_rows(result)
 
+    has_device = stream.partition("/")[0] in company.folder.devices
     for reader in READERS:
+        if reader.needs_device and not has_device:
+            continue
         is_affordable = reader.gives_statistics or len(readings) <= ROWS_MAX
         if is_affordable and (is_proved or not reader.needs_proofs):
             story.check(partial(probe, reader))
