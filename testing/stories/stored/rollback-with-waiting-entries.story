@@ -8,5 +8,4 @@ schedule_reports site=acme stream=truck/air by=acme
 add_device site=acme device=freezer kind=private
 share site=acme device=freezer since=now with=cargo
 roll_back site=acme partners=there downtime=0
-confirm site=acme
 end_share site=acme share=freezer:cargo by=acme
