@@ -176,7 +176,9 @@ def kill_during_changes(story: Story) -> None:
     # The last request can have taken effect or not.
     shown = story.get(company, path)["shown_name"] or ""
     made = int(shown.removeprefix(stem)) if shown.startswith(stem) else 0
-    names = [(it.get("new", {}).get("shown_name") or "", it) for it in _entries(story, company)]
+    # A setting, such as the time zone, is a bare text.
+    entries = [it for it in _entries(story, company) if isinstance(it.get("new"), dict)]
+    names = [(it["new"].get("shown_name") or "", it) for it in entries]
     found = Counter((name, it.get("by")) for name, it in names if name.startswith(stem))
     expected = Counter((f"{stem}{number + 1}", "this machine") for number in range(made))
     if made - answered not in (0, 1) or found != expected:
