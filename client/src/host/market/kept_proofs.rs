@@ -74,10 +74,8 @@ impl KeptProofVerifier {
         }
         *last = Some((epoch, trust));
         let body = &proof.linked.proof.body;
-        let (Some(id), Some(data)) = (batch_id(&proof), body.payload.reading()) else {
-            return Ok(None);
-        };
-        Ok(Some((id, body.issuer, data.clone())))
+        let Some(id) = batch_id(&proof) else { return Ok(None) };
+        Ok(body.payload.reading().map(|data| (id, body.issuer, data.clone())))
     }
 
     /// The committee of `epoch`, or else the trusted one that is nearest to it.

@@ -20,7 +20,9 @@ pub(super) async fn start(options: StartOptions, output: Output) -> Result<(), F
     let prepared = prepare_as_owner(&folder, options).await;
     // A refused flag must not leave the sensors without their site.
     let started = if prepared.is_ok() || was_running { system::start() } else { Ok(()) };
-    if let (Err(_), Err(failure)) = (&prepared, &started) {
+    if prepared.is_err()
+        && let Err(failure) = &started
+    {
         output.note(&format!("warning: the service has stopped: {}", failure.cause()));
     }
     let prepared = prepared?;
