@@ -29,7 +29,7 @@ use super::{
 };
 use crate::{
     access::blinding::seal_blinded,
-    store::{StoreError, Table, WriteBatch},
+    store::{Store as _, StoreError, Table, WriteBatch},
 };
 
 pub(super) const STREAM: u8 = b's';

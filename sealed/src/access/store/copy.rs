@@ -20,7 +20,7 @@ use super::{
 };
 use crate::{
     access::{CutChunk, ReleasedChunk},
-    store::{StoreError, Table, WriteBatch},
+    store::{Store as _, StoreError, Table, WriteBatch},
 };
 
 const COPY: u8 = b'b';

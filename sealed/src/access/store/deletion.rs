@@ -34,7 +34,7 @@ use super::{
 };
 use crate::{
     access::{CutChunk, Erasure, ReleasedChunk, blinding::seal_blinded},
-    store::{StoreError, Table, WriteBatch},
+    store::{Store as _, StoreError, Table, WriteBatch},
 };
 
 pub(super) const ERASURES: u8 = b'x';

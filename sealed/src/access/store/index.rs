@@ -24,7 +24,7 @@ use super::{
 };
 use crate::{
     access::erasure::is_outside,
-    store::{StoreError, Table, WriteBatch},
+    store::{Store as _, StoreError, Table, WriteBatch},
 };
 
 pub(super) const NUMBERS: u8 = b'q';

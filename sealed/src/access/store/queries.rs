@@ -17,7 +17,7 @@ use weft_core::{
     time::Time,
 };
 
-use super::{PrivateStore, Records, single, split_array};
+use super::{PackedStore, PrivateStore, Records, single, split_array};
 use crate::{
     access::{Receipt, TokenGroup, permit::Permit, random},
     store::{Store, StoreError, Table, WriteBatch},
@@ -44,7 +44,7 @@ impl PrivateStore {
     /// Ends all query tokens of a store that no gateway uses. Blocks.
     #[doc(hidden)]
     pub fn end_query_tokens(store: Arc<dyn Store>) -> Result<(), StoreError> {
-        let records = Records(store);
+        let records = Records(Arc::new(PackedStore::new(store)));
         let mut writes = WriteBatch::default();
         for (key, _) in records.all(SECRET)? {
             writes.remove(Table::Single, &single(SECRET, &key));

@@ -9,6 +9,7 @@
 
 use std::ops::Range;
 
+use bytes::Bytes;
 use weft_core::{
     digest::BodyId,
     market::batch::{Reading, SealedBatch},
@@ -18,6 +19,7 @@ use weft_formats::signed::Signatures;
 
 use super::{
     PrivateStore, PrivateStream, Records, chunks::ChunkHead, index::imported_key, numbered,
+    packed::SmallChunks,
 };
 use crate::{
     access::{
@@ -26,7 +28,7 @@ use crate::{
         permit::Permit,
     },
     seal::{self, OpenError},
-    store::{StoreError, Table},
+    store::{Store as _, StoreError, Table},
 };
 
 /// Maximum number of parts per page. Each page waits for a sync, so small chunks share one.
@@ -111,6 +113,12 @@ pub struct LocalChunk {
 }
 
 impl Part {
+    /// `None` while the chunk is pending.
+    fn whole(head: ChunkHead, ciphertext: Bytes) -> Option<Self> {
+        let ChunkHead { batch, key, body } = head;
+        (!body.is_zero()).then_some(Self::Whole(ReleasedChunk { body, batch, key, ciphertext }))
+    }
+
     /// The sequence after this part.
     pub(super) const fn end(&self) -> u64 {
         match self {
@@ -408,8 +416,16 @@ impl Records {
         let mut next = sequences.start;
         let mut parts = Vec::new();
         let mut bytes = 0;
+        let mut small = SmallChunks::default();
         while next < sequences.end && parts.len() < PAGE_PARTS_MAX && bytes < PAGE_BYTES {
-            let Some(part) = self.part(&key, next)? else { break };
+            if !small.covers(next) {
+                small = self.0.small_chunks(&key, next..sequences.end)?;
+            }
+            let part = match small.take(next) {
+                Some((head, ciphertext)) => Part::whole(head, ciphertext),
+                None => self.part(&key, next)?,
+            };
+            let Some(part) = part else { break };
             next = part.end();
             bytes += part.bytes();
             parts.push(part);
@@ -418,12 +434,12 @@ impl Records {
     }
 
     fn part(&self, stream: &[u8], sequence: u64) -> Result<Option<Part>, StoreError> {
-        if let Some(ChunkHead { batch, key, body }) = self.head(stream, sequence)? {
-            if body.is_zero() {
+        if let Some(head) = self.head(stream, sequence)? {
+            if head.body.is_zero() {
                 return Ok(None);
             }
             if let Some(ciphertext) = self.0.read(Table::Ciphertext, &numbered(stream, sequence))? {
-                return Ok(Some(Part::Whole(ReleasedChunk { body, batch, key, ciphertext })));
+                return Ok(Part::whole(head, ciphertext));
             }
         }
         let end = self.first(stream)?;

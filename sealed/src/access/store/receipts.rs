@@ -23,7 +23,7 @@ use crate::{
     access::{
         Receipt, ReceiptLog, ReceiptPage, ReceiptRoot, permit::Permit, receipt::ROOT_RECEIPTS_MAX,
     },
-    store::{GroupCommitWriter, StoreError, Table, WriteBatch},
+    store::{GroupCommitWriter, Store as _, StoreError, Table, WriteBatch},
 };
 
 const LOG: u8 = b'l';

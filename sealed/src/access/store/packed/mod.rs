@@ -18,7 +18,7 @@ mod numbers;
 #[cfg(test)]
 mod tests;
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, ops::Range, sync::Arc};
 
 use bytes::Bytes;
 
@@ -48,6 +48,14 @@ pub(super) struct PackedStore {
     disk: Arc<dyn Store>,
 }
 
+/// The content of one block at one moment.
+#[derive(Default)]
+pub(super) struct SmallChunks {
+    block: Block,
+    /// The sequences for which the block was read.
+    sequences: Range<u64>,
+}
+
 /// The stream and the sequence of a chunk.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct ChunkId {
@@ -61,6 +69,19 @@ type ChunkWrites = BTreeMap<Table, Option<Bytes>>;
 impl PackedStore {
     pub(super) const fn new(disk: Arc<dyn Store>) -> Self {
         Self { disk }
+    }
+
+    /// Reads the small chunks among `sequences` that share a block with the first sequence. One
+    /// [`Store::read`] for each record would decompress that block sixteen times.
+    pub(super) fn small_chunks(
+        &self,
+        stream: &[u8],
+        sequences: Range<u64>,
+    ) -> Result<SmallChunks, StoreError> {
+        let number = sequences.start / BLOCK_CHUNKS;
+        let block = self.read_block(&numbered(&single(BLOCK, stream), number))?;
+        let end = (number + 1).saturating_mul(BLOCK_CHUNKS).min(sequences.end);
+        Ok(SmallChunks { block, sequences: sequences.start..end })
     }
 
     /// Adds the writes for the changed `chunks` of the block with this prefix to `writes`.
@@ -248,6 +269,17 @@ impl Store for PackedStore {
 
     fn purge(&self) -> Result<bool, StoreError> {
         self.disk.purge()
+    }
+}
+
+impl SmallChunks {
+    pub(super) fn covers(&self, sequence: u64) -> bool {
+        self.sequences.contains(&sequence)
+    }
+
+    /// Removes a covered chunk, and returns its head and its ciphertext.
+    pub(super) fn take(&mut self, sequence: u64) -> Option<(ChunkHead, Bytes)> {
+        Some(self.block.remove(sequence)?.seal(sequence))
     }
 }
 

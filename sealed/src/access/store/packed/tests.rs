@@ -123,6 +123,12 @@ fn assert_same(packed: &PackedStore, plain: &MemoryStore) {
             for (table, key) in TABLES.into_iter().zip([&message, &chunk, &chunk]) {
                 assert_eq!(packed.read(table, key).unwrap(), plain.read(table, key).unwrap());
             }
+            if let Some((head, ciphertext)) =
+                packed.small_chunks(&stream, number..u64::MAX).unwrap().take(number)
+            {
+                assert_eq!(plain.read(Table::Chunk, &chunk).unwrap().unwrap(), head.to_bytes());
+                assert_eq!(plain.read(Table::Ciphertext, &chunk).unwrap(), Some(ciphertext));
+            }
             for (from, limit) in [(message.clone(), 2), ([&message[..], &[0]].concat(), 99)] {
                 let list = |store: &dyn Store| {
                     store.list_between(Table::Single, &from, &end_of(&prefix), limit).unwrap()
