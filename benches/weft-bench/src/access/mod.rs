@@ -119,6 +119,10 @@ async fn compare(fixture: &Fixture, readers: u8, seconds: u32) -> Result<[f64; 2
             let start = Instant::now();
             sleep(round).await;
             let keys = running.stop().await?.total();
+            if keys == 0 {
+                let cause = format!("no reader got a key in {:.1} s", round.as_secs_f64());
+                return Err(fixture.net.failure(&format!("{cause}; use fewer --readers")));
+            }
             *rate += keys as f64 / start.elapsed().as_secs_f64() / f64::from(pairs);
         }
     }

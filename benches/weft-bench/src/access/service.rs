@@ -84,4 +84,14 @@ impl Store for DiscardingStore {
     ) -> Result<Vec<(Vec<u8>, Bytes)>, StoreError> {
         self.0.list(table, from, limit)
     }
+
+    fn list_between(
+        &self,
+        table: Table,
+        from: &[u8],
+        end: &[u8],
+        limit: usize,
+    ) -> Result<Vec<(Vec<u8>, Bytes)>, StoreError> {
+        self.0.list_between(table, from, end, limit)
+    }
 }
