@@ -77,17 +77,17 @@ async fn a_retried_live_point_needs_no_index() {
         // The queue begins with the message 0, which must not count as one of these.
         for (number, time) in (1_000..).zip([old, proved, ahead]) {
             let reading = text_reading(Time::from_millis(time), &point(time));
-            store.seal(&stream("hall/m"), vec![(number, reading)]).await.unwrap();
+            // Only a large chunk has records of its own.
+            let count = if time == old { 100 } else { 1 };
+            store.seal(&stream("hall/m"), vec![(number, reading); count]).await.unwrap();
             store.finish(&stream("hall/m"), number, BodyId([1; 32])).await.unwrap();
         }
     })
     .await;
     let files = closed_store(&network).await;
-    // The key of the first block has that of the oldest chunk. A plain record hides a packed one.
-    let (block, _) = files.list(Table::Single, b"B", 1).unwrap().remove(0);
-    let oldest = &block[1..block.len() - 2];
+    let (oldest, _) = files.list(Table::Chunk, &[], 1).unwrap().remove(0);
     let mut damage = WriteBatch::default();
-    damage.put(Table::Ciphertext, oldest, vec![0; 64]);
+    damage.put(Table::Ciphertext, &oldest, vec![0; 64]);
     files.write(&damage).unwrap();
     drop(files);
 
