@@ -262,7 +262,7 @@ impl QueueHandle {
         self.current.problem(&self.backlog)
     }
 
-    /// Returns the address and the cause if the port for readers cannot be opened.
+    /// Returns the cause if the port for readers cannot be opened.
     #[doc(hidden)]
     pub fn readers_problem(&self) -> Option<String> {
         lock(&self.chunks.readers_problem).clone()

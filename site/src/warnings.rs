@@ -140,8 +140,8 @@ pub(crate) async fn running_warnings(site: &Site) -> Result<Vec<String>, Error> 
     warnings.extend(crate::tls::warning(folder, settings));
     if let Some(problem) = site.parts().ok().and_then(|it| it.queue.readers_problem()) {
         warnings.push(format!(
-            "partners cannot read private devices, because the site cannot open {problem}; stop \
-             the program with that port, or move it with `weft up --set ports.readers=PORT`"
+            "partners cannot read private devices; free the UDP port for readers, or move it with \
+             `weft up --set ports.readers=PORT`. Cause: {problem}"
         ));
     }
     warnings.extend(only_copy(site, settings).await?);

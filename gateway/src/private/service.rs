@@ -144,7 +144,7 @@ impl PrivateService {
             };
             let next = "see `weft device endpoint`; give each gateway its own registry folder";
             tracing::error!(%error, %address, "cannot serve readers; {next}");
-            *lock(&self.chunks.readers_problem) = Some(format!("UDP {address}: {error}"));
+            *lock(&self.chunks.readers_problem) = Some(error.to_string());
             sleep(RETRY_PAUSE).await;
         }
     }

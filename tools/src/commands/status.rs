@@ -39,8 +39,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let client = args.target.library(None, output)?;
     if client.internal().site().is_some() {
         let site = client.internal().site_status().await?;
-        head =
-            format!("site       {}; {} readings wait for their proof\n", site.name, site.waiting);
+        head = format!("site       {}; {}\n", site.name, waiting_text(site.waiting));
         head.extend(site.warnings.iter().map(|warning| format!("warning    {warning}\n")));
         head.extend(site.rejoined.as_ref().map(weft_site::rejoined::lines));
         if let Some(fields) = value.as_object_mut() {
@@ -148,4 +147,11 @@ fn plain(value: &Value) -> String {
     let fields =
         fields.iter().map(|(name, value)| format!("{} {}", name.replace('_', " "), plain(value)));
     fields.collect::<Vec<_>>().join(", ")
+}
+
+pub(super) fn waiting_text(readings: u64) -> String {
+    match readings {
+        1 => "1 reading waits for its proof".to_owned(),
+        _ => format!("{readings} readings wait for their proof"),
+    }
 }

@@ -5,7 +5,7 @@ use weft_site::{
 };
 
 use super::{Finding, expiry, gateway, running};
-use crate::{failure::Failure, target::Target};
+use crate::{commands::status::waiting_text, failure::Failure, target::Target};
 
 /// Name of a finding that needs the owner, but is no failure.
 pub(super) const WARNING: &str = "warning";
@@ -23,7 +23,7 @@ pub(super) async fn look(target: &Target) -> Result<Option<Vec<Finding>>, Failur
         Ok(status) => status,
         Err(error) => return Ok(Some(vec![Finding::failure("site", &error.into())])),
     };
-    let detail = format!("{}, {} readings wait for their proof", status.name, status.waiting);
+    let detail = format!("{}, {}", status.name, waiting_text(status.waiting));
     let mut findings = vec![Finding::fine("site", detail)];
     findings.extend(status.warnings.iter().map(|text| warning(text)));
     findings.extend(status.rejoined.iter().map(|it| Finding::fine("history", summary(it))));
