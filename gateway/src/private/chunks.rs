@@ -6,6 +6,7 @@
 
 use std::{
     collections::BTreeSet,
+    ops::Range,
     path::PathBuf,
     sync::{Arc, Mutex, OnceLock, Weak},
 };
@@ -20,13 +21,15 @@ use weft_core::{
     codec::Encode as _,
     device::AccountRef,
     digest::BodyId,
-    market::batch::Reading,
+    market::batch::{Reading, SealedBatch},
     time::Time,
     tx::{ContentType, StreamName},
 };
 use weft_market::store::FjallStore;
 use weft_sealed::{
-    access::{AccessService, FLEET_BYTES_MAX, PendingChunk, PrivateStore, PrivateStream},
+    access::{
+        AccessService, FLEET_BYTES_MAX, PendingChunk, PrivateStore, PrivateStream, RescuedChunk,
+    },
     store::StoreError as ChunkError,
 };
 use weft_tls::wait_until_set;
@@ -124,6 +127,37 @@ impl ChunkStore {
         next: u64,
     ) -> Result<(), ChunkError> {
         let gap = self.open().await?.skip_to(stream, next).await?;
+        self.report_gap(stream, gap);
+        Ok(())
+    }
+
+    /// Keeps the dated `entries`, which a lost run has sealed in `batch`, without their proof.
+    /// Returns the messages that have a place in the store now. Blocks.
+    pub(crate) fn rescue(
+        &self,
+        queue: &Store,
+        mut entries: Vec<Entry>,
+        body: BodyId,
+        batch: SealedBatch,
+    ) -> Result<Vec<Entry>, StoreError> {
+        let Some(first) = entries.first() else { return Ok(entries) };
+        let Some(stream) = chunk_stream(first) else { return Ok(Vec::new()) };
+        let ChunkContent { mut readings, signatures } =
+            ChunkContent::select(queue, &stream, &entries)?;
+        if let Content::History { readings: imported, .. } = &first.content {
+            readings = imported.iter().map(|reading| (first.id.0, reading.clone())).collect();
+        }
+        let is_imported = first.content.is_history();
+        let last = readings.last().map(|(message, _)| *message);
+        entries.retain(|entry| Some(entry.id.0) <= last);
+        let chunk = RescuedChunk { body, batch, readings, signatures, is_imported };
+        let rescue = async { self.open().await?.rescue(&stream, chunk).await };
+        let gap = Handle::current().block_on(rescue);
+        self.report_gap(&stream, gap.map_err(|error| StoreError::Disk(self.report(&error)))?);
+        Ok(entries)
+    }
+
+    fn report_gap(&self, stream: &PrivateStream, gap: Range<u64>) {
         if !gap.is_empty() {
             self.metrics.lost_chunks(gap.end - gap.start);
             let stream = stream.name.as_str();
@@ -131,7 +165,6 @@ impl ChunkStore {
             let last = gap.end - 1;
             tracing::warn!(stream, first, last, "gap: a restore has lost chunks; readers are told");
         }
-        Ok(())
     }
 
     /// Returns the next body of a device, as [`next_body`] does for public readings. Blocks.

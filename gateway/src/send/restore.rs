@@ -5,7 +5,8 @@
 //! sequence that the node has pruned or withholds can be a chunk of any stream.
 //!
 //! Invariant: no chunk gets a sequence that the ledger has for its stream. A waiting message is
-//! removed only if the history shows its reading; without the history, the message is posted.
+//! removed only if the history shows its reading; without the history, the message is posted. The
+//! private store keeps such a reading of a private stream, although the key of its chunk is lost.
 
 mod history;
 mod waiting;

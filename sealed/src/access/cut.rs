@@ -28,6 +28,9 @@ pub struct CutChunk {
     /// Their indexes are places in [`Self::readings`]. Only a frame encodes them.
     #[doc(hidden)]
     pub signatures: Signatures,
+    /// Whether a restore has lost the chunk, and has kept these readings. Never set in a frame.
+    #[doc(hidden)]
+    pub is_rescued: bool,
 }
 
 impl CutChunk {
@@ -36,7 +39,8 @@ impl CutChunk {
     pub fn of(chunk: &ReleasedChunk) -> Result<Self, OpenError> {
         let (readings, signatures) = chunk.open_signed()?;
         let readings = (0..).zip(readings).collect();
-        Ok(Self { body: chunk.body, batch: chunk.batch.clone(), readings, signatures })
+        let batch = chunk.batch.clone();
+        Ok(Self { body: chunk.body, batch, readings, signatures, is_rescued: false })
     }
 
     /// Keeps the readings for which `is_kept` is true, and the signatures of whole messages.
@@ -83,6 +87,6 @@ impl Decode for CutChunk {
             let rule = "ascending indexes below the count of the batch";
             return Err(DecodeError::NotCanonical { field: "readings", rule });
         }
-        Ok(Self { body, batch, readings, signatures: Signatures::default() })
+        Ok(Self { body, batch, readings, signatures: Signatures::default(), is_rescued: false })
     }
 }

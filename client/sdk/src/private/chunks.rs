@@ -37,7 +37,7 @@ use crate::{Error, ErrorKind, Notes, signatures::refusal};
 const RECONNECT_PAUSE: Duration = Duration::from_secs(1);
 
 pub(crate) const CUT_NOTE: &str = "note: some readings are not proved: others in their batch are \
-                                   erased, or earlier than the grant allows";
+                                   erased, lost in a restore, or earlier than the grant allows";
 
 /// A session that reads chunks.
 pub struct ChunkReader {

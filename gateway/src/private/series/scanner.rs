@@ -42,7 +42,7 @@ pub(crate) struct Found {
 pub struct FinalBatch {
     /// The body that has the batch.
     pub body: BodyId,
-    /// Whether the reader gets only some of its readings.
+    /// Whether the reader gets only some of its readings, or a restore has lost its key.
     pub is_cut: bool,
 }
 
@@ -100,7 +100,8 @@ impl Scanner {
         let page = self.wait(self.store.read_remaining(stream, *since, chunks.clone()))?;
         for chunk in &page.chunks {
             // The count of a batch includes its blinding.
-            let is_cut = chunk.readings.len() + 1 < usize::from(chunk.batch.count);
+            let is_cut =
+                chunk.is_rescued || chunk.readings.len() + 1 < usize::from(chunk.batch.count);
             let batch = (!chunk.body.is_zero()).then_some(FinalBatch { body: chunk.body, is_cut });
             for (item, reading) in &chunk.readings {
                 for mut found in Found::all_of(&stream.name, reading, chunk.batch.chunk) {

@@ -12,7 +12,7 @@ use weft_core::{
     market::batch::SealedBatch,
     tx::{ContentType, Data, StreamName, Transaction},
 };
-use weft_sealed::access::ReceiptRoot;
+use weft_sealed::access::{PrivateStream, ReceiptRoot};
 
 use super::{RestoreError, UnknownBodies, waiting::WaitingMessages};
 use crate::{
@@ -183,7 +183,7 @@ impl Sender {
         Ok(())
     }
 
-    /// Takes the waiting messages of `batch`, and makes their chunk readable if the store has it.
+    /// Takes the waiting messages of `batch`, and makes their readings readable.
     async fn take_chunk(
         &self,
         waiting: &mut WaitingMessages,
@@ -203,8 +203,25 @@ impl Sender {
             None if EventStream::parse(name.as_str()).is_some() => Vec::new(),
             // Nobody has a copy of the journal, so an entry that is sealed again appears once.
             None if journal_stream(name.as_str()).is_some() => Vec::new(),
-            None => waiting.take_batch(name, batch),
+            // Only sessions read the fleet, and they get a gap in any case.
+            None if stream == PrivateStream::fleet() => waiting.take_batch(name, batch),
+            None => self.rescue(&waiting.take_batch(name, batch), body, batch.clone()).await?,
         })
+    }
+
+    /// Moves the readings of `taken` to the private store, because the queue has their last copy.
+    async fn rescue(
+        &self,
+        taken: &[Entry],
+        body: BodyId,
+        batch: SealedBatch,
+    ) -> Result<Vec<Entry>, StoreError> {
+        let mut entries = self.store.members(taken.iter().map(|it| (it.flow(), it.id)))?;
+        self.date(&mut entries, &[]);
+        let chunks = self.chunks.clone();
+        let queue = self.store.clone();
+        let rescued = spawn_blocking(move || chunks.rescue(&queue, entries, body, batch)).await;
+        rescued.unwrap_or(Err(StoreError::Stopped))
     }
 }
 

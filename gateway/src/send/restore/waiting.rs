@@ -94,8 +94,14 @@ impl WaitingMessages {
         let first = batch.first.as_millis();
         let last = batch.last.as_millis();
         // The last reading of a chunk is its blinding.
-        let count = usize::from(batch.count).saturating_sub(1);
-        self.take_first(name, count, |one| one.is_between(first, last))
+        let readings = usize::from(batch.count).saturating_sub(1);
+        // The message of an import is a chunk of its own.
+        let oldest = self.sealed.get(name).and_then(VecDeque::front);
+        let is_import = oldest.is_some_and(|one| one.entry.content.is_history());
+        let count = if is_import { 1 } else { readings };
+        self.take_first(name, count, |one| {
+            one.entry.content.is_history() == is_import && one.is_between(first, last)
+        })
     }
 
     fn take_first(

@@ -5,6 +5,7 @@ mod index;
 mod local;
 mod points;
 pub(crate) mod readers;
+mod restores;
 mod retained;
 pub(crate) mod union;
 

@@ -1,5 +1,8 @@
 //! A store from an older copy: chunks and receipts continue after those on the ledger.
 
+use weft_formats::signed::Signatures;
+use weft_market::access::RescuedChunk;
+
 use super::*;
 
 /// The sequences of the chunks, and the ends of the gaps, that a reader gets from `next` on.
@@ -34,6 +37,32 @@ async fn a_reader_at_any_position_learns_of_each_later_gap_and_gets_each_later_c
     assert!(gateway.has_no_chunks());
     gateway.deliver(&[10]).await.unwrap();
     assert_eq!(gateway.store.next_kept(&stream(), 2).await.unwrap(), 2, "the gaps are erased too");
+}
+
+#[tokio::test]
+async fn rescued_readings_are_kept_once_and_end_with_their_stream() {
+    let lost = Gateway::with_chunks(3).await;
+    let batch = lost.chunk_of(&[7, 8, 9]).await.unwrap().batch;
+    let gateway = Gateway::with_chunks(1).await;
+    for expected in [1..4, 0..0] {
+        let chunk = RescuedChunk {
+            body: BodyId([1; 32]),
+            batch: batch.clone(),
+            readings: vec![(7, reading(7)), (8, reading(8))],
+            signatures: Signatures::default(),
+            is_imported: false,
+        };
+        assert_eq!(gateway.store.rescue(&stream(), chunk).await.unwrap(), expected);
+    }
+    assert_eq!(read(&gateway, 0).await, "0 ..4");
+    let page = gateway.store.read_remaining(&stream(), Time::ZERO, 1..9).await.unwrap();
+    let readings = Vec::from_iter(page.chunks.into_iter().flat_map(|chunk| chunk.readings));
+    assert_eq!(readings, [(0, reading(7)), (1, reading(8))]);
+    // A crash can leave the messages in the queue too.
+    let layout = gateway.store.layout(&stream(), Some(7)).await.unwrap();
+    assert_eq!(Vec::from_iter(layout.final_messages), [7, 8]);
+    assert!(gateway.store.erase(&stream()).await.unwrap());
+    assert!(gateway.has_no_chunks());
 }
 
 #[tokio::test]

@@ -65,7 +65,7 @@ pub(super) struct ChunkHead {
 /// A run of sequences without chunks.
 pub(super) struct Gap {
     pub(super) sequences: Range<u64>,
-    /// Whether an erasure made the gap, which then has one sequence and can have a remnant.
+    /// Whether an erasure made the gap. A gap of one sequence can have a remnant.
     pub(super) is_erased: bool,
 }
 
@@ -225,7 +225,7 @@ impl PrivateStore {
         Ok(())
     }
 
-    fn notify(&self, stream: &[u8]) {
+    pub(super) fn notify(&self, stream: &[u8]) {
         for followers in [&self.followers, &self.copiers] {
             let followers = followers.lock().unwrap_or_else(PoisonError::into_inner);
             followers.get(stream).into_iter().for_each(|followers| followers.send_replace(()));
@@ -350,12 +350,16 @@ impl PrivateStore {
     ) -> Result<Vec<Range<u64>>, StoreError> {
         let key = stream.key();
         let read = move |records: &Records| {
-            let mut lost = Vec::new();
+            let mut lost = Vec::<Range<u64>>::new();
             let mut next = first;
             while let Some(gap) = records.gap_from(&key, next)? {
                 next = gap.sequences.end;
-                if !gap.is_erased {
-                    lost.push(gap.sequences);
+                if gap.is_erased {
+                    continue;
+                }
+                match lost.last_mut() {
+                    Some(run) if run.end == gap.sequences.start => run.end = next,
+                    _ => lost.push(gap.sequences),
                 }
             }
             Ok(lost)
@@ -527,7 +531,7 @@ mod tests {
     use weft_core::{address::Address, digest::KeyId};
 
     use super::*;
-    use crate::store::{MemoryStore, Store as _, WriteBatch};
+    use crate::store::MemoryStore;
 
     #[tokio::test]
     async fn pages_have_each_stream_once_under_its_device() {

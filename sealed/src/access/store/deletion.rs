@@ -314,7 +314,9 @@ impl Records {
             let sequence = part.end() - 1;
             remove_chunk(&key, sequence, &mut writes);
             self.remove_segments(&key, &(sequence..part.end()), &mut writes)?;
-            Gap { sequences: sequence..part.end(), is_erased: true }.put(&key, &mut writes);
+            // An erasure must not hide the loss of the other readings.
+            Gap { sequences: sequence..part.end(), is_erased: !part.is_rescued() }
+                .put(&key, &mut writes);
             if let Part::Cut(chunk) = left {
                 put_remnant(&key, chunk, &mut writes)?;
             }
@@ -328,13 +330,10 @@ impl Records {
         Ok(Some((writes, changed)))
     }
 
-    /// Opens the remnant of a swept chunk; `None` if no reading remains.
-    pub(super) fn remnant(
-        &self,
-        stream: &[u8],
-        sequence: u64,
-    ) -> Result<Option<CutChunk>, StoreError> {
+    /// Opens the remnant of a gap; `None` if no reading remains.
+    pub(super) fn remnant(&self, stream: &[u8], gap: &Gap) -> Result<Option<CutChunk>, StoreError> {
         let what = "a remnant";
+        let sequence = gap.sequences.start;
         let found = self.0.read(Table::Single, &numbered(&single(REMNANT, stream), sequence))?;
         let Some(head) = found else { return Ok(None) };
         let (body, rest): (BodyId, _) = split(&head, what)?;
@@ -349,7 +348,8 @@ impl Records {
             ReleasedChunk { body, batch: own, key, ciphertext: items.split_off(items_end) };
         let items = items.as_chunks().0.iter().copied().map(u16::from_le_bytes);
         let (readings, signatures) = sealed.open_signed().map_err(damaged)?;
-        Ok(Some(CutChunk { body, batch, readings: items.zip(readings).collect(), signatures }))
+        let readings = items.zip(readings).collect();
+        Ok(Some(CutChunk { body, batch, readings, signatures, is_rescued: !gap.is_erased }))
     }
 
     /// Returns the time after the newest reading that a retention has deleted.
@@ -458,7 +458,7 @@ pub(super) fn put_remnant(
     chunk: CutChunk,
     writes: &mut WriteBatch,
 ) -> Result<(), StoreError> {
-    let CutChunk { body, batch, readings, signatures } = chunk;
+    let CutChunk { body, batch, readings, signatures, .. } = chunk;
     let (items, readings): (Vec<u16>, _) = readings.into_iter().unzip();
     // Fewer readings than in a chunk fit, but a copy gets those that another gateway states.
     let sealed = seal_blinded(batch.chunk, readings, &signatures);

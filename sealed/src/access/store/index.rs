@@ -307,6 +307,7 @@ impl Records {
             if head.is_none()
                 && let Some(gap) = self.gap_around(stream, end)?
                 && !gap.is_erased
+                && self.remnant(stream, &gap)?.is_none()
             {
                 end = gap.sequences.start;
                 continue;

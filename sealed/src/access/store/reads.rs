@@ -129,6 +129,10 @@ impl Part {
         }
     }
 
+    pub(super) const fn is_rescued(&self) -> bool {
+        matches!(self, Self::Cut(chunk) if chunk.is_rescued)
+    }
+
     pub(super) fn bytes(&self) -> usize {
         match self {
             Self::Whole(chunk) => chunk.ciphertext.len(),
@@ -205,6 +209,10 @@ impl Recipient {
         let Self { stream, source, filter, kind } = self;
         let knows_cuts = kind.knows_cuts();
         let end = part.end();
+        // A reader takes a cut chunk for the result of an erasure, and would not learn of the loss.
+        if part.is_rescued() {
+            return Ok(vec![Response::Pruned { first: end }]);
+        }
         let is_fleet = *source == PrivateStream::fleet();
         let excerpts = |chunk, select: &dyn Fn(&Reading) -> bool| {
             let excerpts = Excerpt::of(chunk, select).map_err(damaged)?;
@@ -449,10 +457,11 @@ impl Records {
         }
         let Some(gap) = self.gap_around(stream, sequence)? else { return Ok(None) };
         let end = gap.sequences.end;
-        if !gap.is_erased {
-            return Ok(Some(Part::Lost { end }));
-        }
-        Ok(Some(self.remnant(stream, sequence)?.map_or(Part::Hidden { end }, Part::Cut)))
+        Ok(Some(match self.remnant(stream, &gap)? {
+            Some(chunk) => Part::Cut(chunk),
+            None if gap.is_erased => Part::Hidden { end },
+            None => Part::Lost { end },
+        }))
     }
 
     fn is_imported(&self, stream: &PrivateStream, chunk: u64) -> Result<bool, StoreError> {

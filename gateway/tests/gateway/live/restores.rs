@@ -1,0 +1,67 @@
+//! A restore keeps the private readings that waited in its copy, also if the lost run sealed them.
+
+use weft_client::host::machine_time;
+use weft_gateway::{Gateway, live::LiveQuery};
+use weft_market::access::Response;
+
+use super::{DEVICE, erase, flush, follow, next, send, site};
+use crate::{private::private_device, restore::copy, support::TestNetwork};
+
+/// The text of each reading, and whether it lacks a proof.
+async fn stored(gateway: &Gateway, stream: &str) -> Vec<(String, bool)> {
+    let rows = gateway.live().read(stream, LiveQuery::default()).await.unwrap().rows;
+    rows.into_iter().map(|row| (row.decoded.text.unwrap(), row.batch.unwrap().is_cut)).collect()
+}
+
+/// The chunks and gaps of a session, and the lost sequences that the site reports.
+async fn gaps(gateway: &Gateway, stream: &str) -> String {
+    let live = gateway.live();
+    let frames = live.chunk_frames(stream, DEVICE, 0).await.unwrap();
+    let frames = frames.into_iter().map(|frame| match frame {
+        Response::Chunk(chunk) => chunk.batch.chunk.to_string(),
+        Response::Pruned { first } => format!("..{first}"),
+        other => panic!("{other:?}"),
+    });
+    let outline = live.outline(stream, &LiveQuery::default(), |_| Ok(())).await.unwrap();
+    format!("{} {:?}", Vec::from_iter(frames).join(" "), outline.lost)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_waiting_reading_stays_once_and_its_chunk_is_reported_as_lost() {
+    let network = TestNetwork::new();
+    let token = private_device(&network);
+    let (node, _) = network.node().await;
+    let gateway = site(&network, None).await;
+    let position = follow(&gateway.live(), None, "hall/part").await.position();
+    send(&gateway, "hall/whole", &token, "a").await;
+    send(&gateway, "hall/part", &token, "a").await;
+    copy(&network, gateway, "gateway", "copy").await;
+
+    let gateway = site(&network, Some(&node)).await;
+    for text in ["lost", "lost too"] {
+        send(&gateway, "hall/part", &token, text).await;
+        flush(&gateway).await;
+    }
+    copy(&network, gateway, "copy", "gateway").await;
+
+    let gateway = site(&network, Some(&node)).await;
+    flush(&gateway).await;
+    let restored_at = machine_time().as_millis();
+    for (stream, expected) in [("hall/whole", "..1 1 [0..1]"), ("hall/part", "..2 2 [0..2]")] {
+        send(&gateway, stream, &token, "b").await;
+        flush(&gateway).await;
+        let texts = [("a".to_owned(), true), ("b".to_owned(), false)];
+        assert_eq!(stored(&gateway, stream).await, texts);
+        assert_eq!(gaps(&gateway, stream).await, expected);
+        let mut follower = follow(&gateway.live(), Some(position), stream).await;
+        assert_eq!(next(&mut follower).await.0, "a");
+        assert_eq!(next(&mut follower).await.0, "b");
+    }
+
+    erase(&network, 0, restored_at);
+    gateway.queue().purge_erased().await.unwrap();
+    assert_eq!(stored(&gateway, "hall/part").await, [("b".to_owned(), false)]);
+    assert_eq!(gaps(&gateway, "hall/part").await, "..2 2 [0..2]");
+    gateway.shutdown().await;
+    node.shutdown().await;
+}
