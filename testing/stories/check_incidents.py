@@ -22,9 +22,9 @@ def is_exact(company: Company, watch: Watch) -> bool:
     return all(stream != watch.stream for stream, _, _ in company.folder.erasures)
 
 
-def incidents_of(story: Story, company: Company, watch: Watch) -> list[Any]:
+def incidents_of(story: Story, company: Company, rule: str) -> list[Any]:
     """Returns the incidents of a rule. The oldest is first."""
-    page = story.get(company, f"/site/v1/incidents?rule={watch.name}&limit=500")
+    page = story.get(company, f"/site/v1/incidents?rule={rule}&limit=500")
     return list(reversed(page["incidents"]))
 
 
@@ -33,7 +33,7 @@ def check_incidents(story: Story, company: Company) -> None:
 
     def probe() -> Iterator[Violation]:
         for watch in company.folder.watches.values():
-            incidents = incidents_of(story, company, watch)
+            incidents = incidents_of(story, company, watch.name)
             peaks = [it["peak"] and it["peak"]["value"] for it in incidents]
             kept = {reading.value for reading in company.folder.of_stream(watch.stream)}
             for peak in set(filter(None, peaks)) - kept:
@@ -43,7 +43,8 @@ def check_incidents(story: Story, company: Company) -> None:
                 for peak, it in zip(peaks, incidents, strict=True)
             ]
             expected = [
-                (max(it.values), it.ending is None, it.ending, it.notes) for it in watch.excursions
+                (max(it.values, default=None), it.ending is None, it.ending, it.notes)
+                for it in watch.excursions
             ]
             if is_exact(company, watch) and listed != expected:
                 yield Violation(Rule.INCIDENTS, f"{watch.name} has {listed}, not {expected}")

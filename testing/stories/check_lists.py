@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from model import ROLES, Company, Kind
+from model_incidents import DOOR
 from program import StepError
 from rules import Rule, Violation
 
@@ -71,6 +72,8 @@ def check_offers(story: Story, company: Company) -> None:
         return
     permitted = {reading.stream for reading in folder.sold()}
     permitted |= {it for it in folder.damaged if it.partition("/")[0] in folder.sales}
+    # The model has no readings of states.
+    permitted |= {f"{device}/{DOOR}" for device in folder.sales}
 
     def probe() -> Iterator[Violation]:
         page = story.get(company, f"/v1/market/offers?seller={story.accounts[company.name]}")

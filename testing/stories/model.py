@@ -210,7 +210,7 @@ class Folder:
     held: dict[str, str] = field(default_factory=dict)
     # The time of the last restore on a new machine, which can lose the later declines.
     declines_lost_at: int = 0
-    # The alarm rules, by their device.
+    # The alarm rules, by their stream.
     watches: dict[str, Watch] = field(default_factory=dict)
     # The number of entries by kind, action and subject, and the objects that they have added.
     journal: Counter[tuple[str, str, str]] = field(default_factory=Counter)

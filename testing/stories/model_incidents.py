@@ -6,11 +6,14 @@ from dataclasses import dataclass, field
 
 # A value above it is an excursion.
 LIMIT = 0
+# The topics of the streams that have a limit, and of those that have a state.
+COLD = "cold"
+DOOR = "door"
 
 
 @dataclass
 class Excursion:
-    """The values in a row that were above the limit."""
+    """The values in a row that were above the limit. A bad state has none."""
 
     values: list[float]
     # None while it lasts.
@@ -25,6 +28,13 @@ class Watch:
     name: str
     stream: str
     excursions: list[Excursion] = field(default_factory=list)
+    # For a rule on a state: the word that the sensor sends for each position of its door.
+    words: dict[str, str] = field(default_factory=dict)
+
+    @property
+    def device(self) -> str:
+        """The name of its device."""
+        return self.stream.partition("/")[0]
 
     def lasting(self) -> Excursion | None:
         """Returns the excursion that has not ended."""
@@ -38,6 +48,13 @@ class Watch:
             lasting.values.append(value)
         else:
             self.excursions.append(Excursion([value]))
+
+    def take_state(self, *, is_bad: bool) -> None:
+        """Takes the newest state."""
+        if not is_bad:
+            self.end("recovered")
+        elif not self.lasting():
+            self.excursions.append(Excursion([]))
 
     def end(self, ending: str) -> None:
         """Ends the present excursion."""

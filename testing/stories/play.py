@@ -30,6 +30,7 @@ import steps_signatures  # noqa: F401
 import steps_signed  # noqa: F401
 import steps_stamps  # noqa: F401
 import steps_subscriptions  # noqa: F401
+import steps_widening  # noqa: F401
 from check_access import check_credentials, check_routes, principals
 from check_incidents import check_incidents
 from check_lists import check_balances, check_lists, check_offers

@@ -52,18 +52,32 @@ def visitable(story: Story) -> list[Company]:
 @step("shares", 4)
 def share(story: Story) -> None:
     """The owner shares a device with another member, by its name."""
-    world = story.world
     owner = story.pick_site(confirmed(story))
     right, flags = _pick_right(story, owner)
-    given = [it for it in world.ledger.shares if it.owner == owner.name]
-    readers = [owner.name, *(it.reader for it in given if it.right.device == right.device)]
+    reader = story.pick("with", new_readers(story, owner, right.device))
+    give_share(story, owner, reader, right, flags)
+
+
+def new_readers(story: Story, owner: Company, device: str) -> list[Company]:
+    """Returns the members with which the owner can share a device for the first time."""
+    given = [it for it in story.world.ledger.shares if it.owner == owner.name]
+    readers = [owner.name, *(it.reader for it in given if it.right.device == device)]
     readers += owner.folder.blocked
-    reader = story.pick("with", [it.name for it in world.members() if it.name not in readers])
-    name = story.name_at(owner, reader)
+    return [it for it in story.world.members() if it.name not in readers]
+
+
+def give_share(
+    story: Story, owner: Company, reader: Company, right: Right, flags: list[str]
+) -> None:
+    """Shares a device, which replaces its earlier share with that reader."""
+    name = story.name_at(owner, reader.name)
     story.host(owner).weft("share", right.device, "--with", name, *flags).ok()
-    owner.folder.reserve(reader, name)
-    world.companies[reader].received.add(right.device)
-    world.ledger.shares.append(Share(owner.name, reader, right))
+    owner.folder.reserve(reader.name, name)
+    reader.received.add(right.device)
+    given = Share(owner.name, reader.name, right)
+    ledger = story.world.ledger
+    ledger.shares = [it for it in ledger.shares if (it.owner, it.name) != (owner.name, given.name)]
+    ledger.shares.append(given)
 
 
 @step("shares", 1.5)

@@ -13,7 +13,7 @@ from check_network import settle
 from check_readings import FIELD, Expectation, check_stream, prove
 from clock import HOUR, MINUTE
 from lab import HTTP_PORT, LOOPBACK
-from model_incidents import LIMIT
+from model_incidents import COLD, LIMIT
 from program import StepError
 from steps_access import confirmed
 from steps_devices import DEGREES, URL, new_reading, private_devices, store
@@ -69,7 +69,7 @@ class Board:
         """Sends the journal, which has these readings."""
         sync = self.sync_command()
         self.story.host(self.company).run(*sync).ok()
-        if watch := self.company.folder.watches.get(self.device.name):
+        if watch := self.company.folder.watches.get(readings[0].stream):
             for reading in readings:
                 watch.take(reading.value)
         store(self.story, self.company, sync, readings)
@@ -80,8 +80,8 @@ def disclose(story: Story) -> None:
     """A carrier keeps a message of a board, and attaches it before or after its delivery."""
     company = story.pick_site(confirmed(story))
     device = story.pick("device", private_devices(company))
-    is_watched = device.name in company.folder.watches
-    topic = "cold" if is_watched else "disclosed"
+    is_watched = f"{device.name}/{COLD}" in company.folder.watches
+    topic = COLD if is_watched else "disclosed"
     is_ledger_first = story.pick("first", ["site", "ledger"]) == "ledger"
     # A reader of chunks cannot know the sequence of a message that has lost its signature.
     must_keep = device.name in company.published_sensors

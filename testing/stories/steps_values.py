@@ -56,7 +56,8 @@ def check_descriptions(story: Story, company: Company) -> None:
     folder = company.folder
 
     def probe() -> Iterator[Violation]:
-        listed = {it["stream"]: it["unit"] for it in story.get(company, "/site/v1/descriptions")}
+        described = story.get(company, "/site/v1/descriptions")
+        listed = {it["stream"]: it["unit"] for it in described if not it.get("words")}
         if listed != folder.units:
             yield Violation(Rule.LISTS, f"{company.name} describes {listed}, not {folder.units}")
         if (
