@@ -17,7 +17,7 @@ from check_readings import (
     query_rows,
     series_intervals,
 )
-from model import ROLES, VISITOR, with_disclosed
+from model import ROLES, VISITOR, in_chunks, with_disclosed
 from rules import Rule, Violation
 
 if TYPE_CHECKING:
@@ -33,7 +33,7 @@ def copied(story: Story, owner: Company, reader: Company, stream: str) -> list[R
     """Returns the readings that the site of `reader` has of a stream of `owner`."""
     world = story.world
     stored = owner.folder.of_stream(stream)
-    private = [it for it in stored if not it.is_public]
+    private = [it for it in in_chunks(stored) if not it.is_public]
     readings = []
     is_shared = False
     for share in world.ledger.shares:

@@ -13,7 +13,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple
 from urllib.parse import quote
 
-from model import with_disclosed
+from model import in_chunks, with_disclosed
 from program import Answer, Ended, StepError
 from rules import Rule, Violation
 
@@ -257,6 +257,7 @@ def prove(story: Story, company: Company) -> None:
 
     if flush().status != 200:
         story.check(probe)
+    company.folder.waiting.clear()
 
 
 def check_stream(story: Story, company: Company, stream: str, *, is_proved: bool) -> None:
@@ -300,7 +301,7 @@ def check_partner(story: Story, owner: Company, reader: Company, stream: str) ->
         it.right for it in given if it.right.device == device and not owner.folder.is_suspended
     ]
     for right in rights:
-        readings += right.select([it for it in stored if not it.is_public])
+        readings += right.select([it for it in in_chunks(stored) if not it.is_public])
     readings = with_disclosed(readings, stored)
     if not {owner, reader} <= set(world.live()):
         readings = [it.optional() for it in readings]

@@ -39,6 +39,8 @@ class Reading:
     is_certain: bool = True
     # Whether somebody has attached the signed message of this private reading to the ledger.
     is_disclosed: bool = False
+    # Whether a lost run may have sealed this reading. Its site keeps it, but without a proof.
+    may_be_in_gap: bool = False
 
     def __deepcopy__(self, _memo: object) -> Reading:
         return self
@@ -64,6 +66,11 @@ class Reading:
     def optional(self) -> Reading:
         """Returns this reading as one that may be absent."""
         return replace(self, is_certain=False)
+
+
+def in_chunks(readings: Collection[Reading]) -> list[Reading]:
+    """Returns the readings as sessions and reports get them, which lack those of a gap."""
+    return [it.optional() if it.may_be_in_gap else it for it in readings]
 
 
 def with_disclosed(readings: list[Reading], stored: list[Reading]) -> list[Reading]:
@@ -166,6 +173,8 @@ class Folder:
     devices: dict[str, Device] = field(default_factory=dict)
     readings: list[Reading] = field(default_factory=list)
     taken: int = 0
+    # The values of the private readings that may still wait for the end of their proof interval.
+    waiting: set[float] = field(default_factory=set)
     messages: list[Message] = field(default_factory=list)
     # The last file that was imported into each stream.
     imports: dict[str, ImportedFile] = field(default_factory=dict)
@@ -237,7 +246,7 @@ class Folder:
             if device.generation != right.generation:
                 continue
             lasts = not device.is_removed and not device.is_public
-            private = [it for it in right.select(self.readings) if not it.is_public]
+            private = [it for it in in_chunks(right.select(self.readings)) if not it.is_public]
             sold += private if lasts else [it.optional() for it in private]
         return sold
 
@@ -245,8 +254,17 @@ class Folder:
         """Stores readings. An erasure also covers those that arrive later."""
         self.readings += readings
         self.taken += len(readings)
+        self.waiting |= {it.value for it in readings if not it.is_public}
         for erasure in self.erasures:
             self._drop(*erasure)
+
+    def lose_waiting_chunks(self) -> None:
+        """Notes that the ledger may have chunks of the waiting readings, whose keys are lost."""
+        self.readings = [
+            replace(it, may_be_in_gap=True) if it.value in self.waiting else it
+            for it in self.readings
+        ]
+        self.damaged |= {it.stream for it in self.readings if it.may_be_in_gap}
 
     def erase(self, stream: str, since: int, until: int) -> None:
         """Erases the private readings of a span."""
@@ -629,6 +647,8 @@ class World:
         company.folder.damaged |= {it.stream for it in lost.readings if it.value not in kept}
         company.folder.has_lost_sales = bool(sources and (lost.sales or lost.has_lost_sales))
         company.folder.unsealed |= kept
+        if sources:
+            company.folder.lose_waiting_chunks()
         company.folder.readings += [
             reading if reading.value in self.ledger.published else reading.optional()
             for reading in lost.readings

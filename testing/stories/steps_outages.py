@@ -9,8 +9,9 @@ from check_copies import exports_after_stop
 from check_network import check_witness, settle
 from clock import HOUR
 from lab import FOLDER, SITE
-from model import Company, Copy, Kind, Renewal
+from model import Company, Copy, Device, Kind, Renewal
 from rules import Rule, Violation
+from steps_devices import DEGREES, new_reading, private_devices, send_now
 from story import Story, step
 
 if TYPE_CHECKING:
@@ -131,14 +132,34 @@ def _settled(story: Story, companies: list[Company]) -> list[Company]:
     return [] if story.world.open_payments else companies
 
 
+def _pick_waiting(story: Story, company: Company) -> Device | None:
+    """Chooses the device, if any, of which a copy of the site gets a reading without a proof."""
+    devices = {it.name: it for it in private_devices(company)}
+    return devices.get(story.pick("waiting", ["no", *devices]))
+
+
+def _stop_for_copy(story: Story, company: Company, sender: Device | None, signal: str) -> None:
+    if sender:
+        send_now(story, company, new_reading(story, sender, "air", DEGREES[0]), "http")
+    story.host(company).down(signal)
+
+
 @step("backups", 1.5)
 def back_up(story: Story) -> None:
-    """The owner or a login writes a backup of the running site."""
+    """The owner or a login writes a backup. Only that of a stopped site has waiting readings."""
     company = story.pick_site(_settled(story, story.world.live()))
     user = story.pick("by", story.users(company))
+    host = story.host(company)
+    sender = _pick_waiting(story, company) if user is host else None
+    if sender:
+        _stop_for_copy(story, company, sender, story.pick("signal", SIGNALS))
     if company.backup:
         story.lab.shell("rm", f"{company.name}.backup")
     user.weft("backup", "site", f"../{company.name}.backup").ok()
+    if sender:
+        host.up()
+    else:
+        company.folder.waiting.clear()
     company.backup = story.world.copy(company)
 
 
@@ -163,6 +184,7 @@ def back_up_daily(story: Story) -> None:
     user.weft("backup", "schedule", str(folder)).ok()
     user.weft("backup", "schedule", "--off").ok()
     story.lab.shell("sh", "-c", f'cp "$(ls {folder}/*.backup | tail -1)" {company.name}.backup')
+    company.folder.waiting.clear()
     company.backup = story.world.copy(company)
 
 
@@ -255,7 +277,8 @@ def confirm(story: Story) -> None:
 def copy_folder(story: Story) -> None:
     """A file backup or a disk snapshot copies the folder of the stopped site."""
     company = story.pick_site(_settled(story, story.world.live()))
-    story.host(company).down(story.pick("signal", SIGNALS))
+    signal = story.pick("signal", SIGNALS)
+    _stop_for_copy(story, company, _pick_waiting(story, company), signal)
     story.lab.shell(*RSYNC, f"{company.name}/{SITE}/", f"{company.name}.copy")
     story.host(company).up()
     company.snapshot = story.world.copy(company)

@@ -13,7 +13,7 @@ from check_readings import ROWS_MAX, Expectation, Row, check_partner, check_stre
 from check_reports import LIMIT, compare_findings, compare_report
 from clock import HOUR
 from lab import LOOPBACK, Machine
-from model import NEVER, VISITOR, Company, Kind, Reading, Right, Share, with_disclosed
+from model import NEVER, VISITOR, Company, Kind, Reading, Right, Share, in_chunks, with_disclosed
 from rules import Rule, Violation
 from steps_access import confirmed, visitable
 from steps_devices import active_devices, new_reading, private_devices, send_now
@@ -112,7 +112,7 @@ def follow(story: Story) -> None:
     story.lab.transcript.lines[-1] += " &"
     send_now(story, owner, reading, "http")
     prove(story, owner)
-    stored = owner.folder.of_stream(reading.stream)
+    stored = in_chunks(owner.folder.of_stream(reading.stream))
     readings = share.right.select(stored) + [it.optional() for it in stored if it.is_public]
     expected = Expectation(f"weft tail at {share.reader}", with_disclosed(readings, stored))
     for violation in expected.compare_rows(collect_rows(story, follower, [reading])):
@@ -248,7 +248,7 @@ def report(story: Story) -> None:
     limits = (f"--max={LIMIT}", *([f"--tolerance={tolerance}h"] if tolerance else []))
     ended = user.weft("proof", stream, *period, *limits, "--out", f"{file}.html")
 
-    stored = company.folder.of_stream(stream)
+    stored = in_chunks(company.folder.of_stream(stream))
     is_damaged = stream in company.folder.damaged
     span = (since_s * 1000, until_s * 1000 if is_past else NEVER)
     if ended.code in REFUSALS and (is_damaged or not any(it.is_within(*span) for it in stored)):

@@ -1,7 +1,7 @@
 # A folder goes back to before a decline. The provider's repeat fits the limit, and stays declined.
 invite site=acme company=bolt
 set_hook site=acme
-copy_folder site=acme signal=TERM
+copy_folder site=acme signal=TERM waiting=no
 top_up site=acme id=invoice-1
 top_up site=acme id=pay-2
 top_up site=acme id=pay-3

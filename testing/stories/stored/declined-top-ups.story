@@ -3,7 +3,7 @@
 invite site=acme company=bolt
 set_hook site=acme
 top_up site=acme id=pay-4
-back_up site=acme by=acme
+back_up site=acme by=acme waiting=no
 top_up site=acme id=invoice-1
 top_up site=acme id=pay-2
 top_up site=acme id=pay-3

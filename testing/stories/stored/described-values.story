@@ -19,6 +19,6 @@ read site=acme stream=truck/air
 describe_value site=acme device=freezer stream=air by=acme
 remove_device site=acme device=freezer by=acme
 add_device site=acme device=freezer kind=private inherit=yes
-back_up site=acme by=acme
+back_up site=acme by=acme waiting=no
 describe_value site=acme device=truck stream=wall by=acme
 restore site=acme machine=new partners=awaited

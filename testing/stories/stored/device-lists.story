@@ -2,7 +2,7 @@
 log_in site=acme name=acme-pc1 by=acme used=now
 import_devices site=acme by=acme-pc1 device=truck form=spreadsheet
 send site=acme device=freezer stream=air degrees=-18 form=http
-back_up site=acme by=acme
+back_up site=acme by=acme waiting=no
 end_login site=acme name=acme-pc1
 send site=acme device=truck stream=air degrees=-18 form=mqtt
 remove_device site=acme device=truck by=acme

@@ -12,6 +12,6 @@ buy site=acme stream=truck/wall by=visitor
 erase site=acme stream=truck/wall hours=6 by=acme
 import_again site=acme stream=truck/wall
 import_file site=acme device=truck stream=wall form=jsonl
-back_up site=acme by=acme
+back_up site=acme by=acme waiting=no
 restore site=acme machine=new partners=awaited
 import_again site=acme stream=truck/air

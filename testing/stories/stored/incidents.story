@@ -9,7 +9,7 @@ swing site=acme device=freezer degrees=-18 form=http kill=yes
 change_alarm site=acme device=freezer change=pause kill=no
 swing site=acme device=freezer degrees=5 form=http kill=no
 acknowledge site=acme device=freezer incident=0 by=acme kill=no
-back_up site=acme by=acme
+back_up site=acme by=acme waiting=no
 swing site=acme device=freezer degrees=-18 form=http kill=no
 restore site=acme machine=new partners=awaited
 forget_sensor site=acme device=freezer

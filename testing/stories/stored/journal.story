@@ -11,7 +11,7 @@ kill_during_changes site=acme device=truck after_ms=130
 kill_during_changes site=acme device=truck after_ms=230
 erase site=acme stream=truck/air hours=1 by=acme
 read_journal site=acme by=acme-staff1
-back_up site=acme by=acme
+back_up site=acme by=acme waiting=no
 add_note site=acme device=truck by=acme
 remove_device site=acme device=truck by=acme
 restore site=acme machine=new partners=awaited

@@ -12,7 +12,7 @@ share site=acme device=truck since=ever with=dairy
 link_member site=acme company=cargo
 unlink site=bolt company=acme leaves=no
 unlink site=cargo company=bolt
-back_up site=acme by=acme
+back_up site=acme by=acme waiting=no
 unlink site=acme company=cargo
 invite site=bolt company=eshop
 restore site=acme machine=new partners=awaited

@@ -7,7 +7,7 @@ share site=acme device=truck since=ever with=bolt
 link site=acme name=guest1 device=truck since=ever until=never by=acme
 new_query_token site=acme name=query1 device=truck by=acme
 sell site=acme device=truck by=acme
-back_up site=bolt by=bolt
+back_up site=bolt by=bolt waiting=no
 renew site=acme authority=new
 send site=acme device=truck stream=air degrees=-18 form=mqtt
 buy site=acme stream=truck/air by=bolt

@@ -4,7 +4,7 @@ invite site=acme company=bolt
 add_device site=acme device=truck kind=private
 share site=acme device=truck since=now with=bolt
 send site=acme device=truck stream=air degrees=-18 form=http
-back_up site=acme by=acme
+back_up site=acme by=acme waiting=no
 send site=acme device=truck stream=air degrees=-18 form=http
 link site=acme name=guest1 device=truck since=ever until=never by=acme
 sell site=acme device=truck by=acme

@@ -2,7 +2,7 @@
 # also lacks a device whose share is on the ledger.
 invite site=acme company=cargo
 add_device site=acme device=truck kind=private
-copy_folder site=acme signal=TERM
+copy_folder site=acme signal=TERM waiting=no
 send site=acme device=truck stream=air degrees=-18 form=http
 schedule_reports site=acme stream=truck/air by=acme
 add_device site=acme device=freezer kind=private

@@ -3,10 +3,10 @@
 # and with the keys from before its renewal. The copy also gets a stream whose only batch the
 # undone key has signed.
 invite site=acme company=bolt
-copy_folder site=acme signal=TERM
+copy_folder site=acme signal=TERM waiting=no
 pay site=bolt id=invoice-1 to=acme by=bolt
 roll_back site=acme partners=there downtime=20
-back_up site=acme by=acme
+back_up site=acme by=acme waiting=no
 pay site=bolt id=invoice-2 to=acme by=bolt
 renew site=bolt authority=new
 add_device site=bolt device=truck kind=private

@@ -11,7 +11,7 @@ restart site=acme signal=TERM
 move_door site=acme device=freezer position=closed form=http kill=no
 acknowledge site=acme device=truck topic=door incident=0 by=acme kill=no
 change_alarm site=acme device=truck topic=door change=reminders kill=no
-back_up site=acme by=acme
+back_up site=acme by=acme waiting=no
 restore site=acme machine=new partners=awaited
 move_door site=acme device=truck position=closed form=mqtt kill=yes
 move_door site=acme device=truck position=open form=mqtt kill=no

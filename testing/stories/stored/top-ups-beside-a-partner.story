@@ -2,7 +2,7 @@
 invite site=acme company=bolt
 set_hook site=acme
 top_up site=acme id=pay-4
-back_up site=acme by=acme
+back_up site=acme by=acme waiting=no
 top_up site=acme id=pay-2
 decide_top_up site=acme id=pay-4 action=approve by=acme
 restore site=acme machine=new partners=awaited

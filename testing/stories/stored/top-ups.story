@@ -3,7 +3,7 @@
 set_hook site=acme
 pay site=acme id=invoice-1 to=visitor by=acme
 top_up_at_once site=acme id=invoice-1
-back_up site=acme by=acme
+back_up site=acme by=acme waiting=no
 kill_during_top_up site=acme id=pay-2 after=0.03
 top_up site=acme id=pay-3
 top_up site=acme id=pay-4
