@@ -30,8 +30,8 @@ if TYPE_CHECKING:
 DAYS = 400
 # The stages in random order end before the first agreement does.
 STAGE_DAYS_MAX = 20
-# Quiet accounts: one for each check of the year, and some for later tests.
-SLEEPERS = 22
+# Quiet accounts: one for each check of the year, two for a sale, and some for later tests.
+SLEEPERS = 24
 
 
 def plan(random: Random) -> list[Stage]:

@@ -276,12 +276,12 @@ class Plant:
         if stream in (METER, HEAT):
             for sensor, value in ((OTHER_SENSOR, int(text) + 1000), (AGREED_SENSOR, int(text))):
                 payload = json.dumps({"meter_id": sensor, "total": value})
-                self._upload(stream, f"{sensor}-{text}", payload)
+                self.upload(stream, f"{sensor}-{text}", payload)
         else:
-            self._upload(stream, text, text)
+            self.upload(stream, text, text)
         self.record.sent[stream].append(text)
 
-    def _upload(self, stream: str, name: str, text: str) -> None:
+    def upload(self, stream: str, name: str, text: str) -> None:
         """Repeats a message until the gateway acknowledges it."""
         token = self.record.tokens[stream.split("/")[0]]
         headers = {"Authorization": f"Bearer {token}", "Idempotency-Key": f"{stream}-{name}"}

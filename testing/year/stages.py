@@ -19,6 +19,7 @@ from checks import (
 )
 from clock import DAY, HOUR, MINUTE
 from network import CLOCK_TOLERANCE, PROTOCOL
+from pattern_sale import pattern_sale
 from plant import (
     BANK,
     CUSTOMER,
@@ -56,6 +57,12 @@ def pass_days(plant: Plant, random: Random, days: float) -> None:
 
 
 def prune(plant: Plant, _random: Random) -> None:
+    """Lets each node prune. A buyer then gets the earlier readings of a sale by pattern."""
+    with pattern_sale(plant):
+        _prune_nodes(plant)
+
+
+def _prune_nodes(plant: Plant) -> None:
     """Runs until each node has deleted all that is there now, and has a later snapshot."""
     net = plant.net
     newest = net.finality(0)["committed"]
