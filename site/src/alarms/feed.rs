@@ -100,12 +100,12 @@ pub(super) async fn translate_words(
             }
         }
     }
-    let Definition { stream, tags, fields, when, .. } = definition;
-    // A description can precede the first reading.
+    // A description can precede the first reading, which the rule must not miss.
     if selected.is_empty() {
-        let shown = fields.iter().map(|field| descriptions.value(stream, tags, field));
+        let shown = descriptions.with_words(&filter, &selector).into_iter();
         selected.extend(shown.map(|shown| Selected::new(shown, None)));
     }
+    let when = &mut definition.when;
     if when.is.is_empty() {
         named.translate("--is-not", &selected)?;
         when.is_not = named.sent();

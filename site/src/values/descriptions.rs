@@ -106,6 +106,28 @@ impl Descriptions {
         shown.any(|shown| named.names().any(|name| super::words::is_same(shown, name)))
     }
 
+    /// The values with words that are described for a selection, also before their first reading.
+    pub(crate) fn with_words(&self, filter: &StreamFilter, selector: &Selector) -> Vec<ShownValue> {
+        let mut values = Vec::new();
+        for Entry { author, description, .. } in &self.entries {
+            let described = match author {
+                Some(partner) => format!("{partner}/{}", description.stream),
+                None => description.stream.clone(),
+            };
+            // Either one can be a pattern, which here stands for the streams that it matches.
+            let stream = if filter.matches(&described) { &described } else { filter.as_str() };
+            let mut tags = description.tags.clone();
+            selector.tags.iter().for_each(|(name, value)| tags.insert(name, value));
+            let bare = stream.rsplit('/').next().unwrap_or_default();
+            let field = description.field.as_deref().unwrap_or(bare);
+            if !description.words.is_empty() && selector.matches_field(field) {
+                values.push(self.value(stream, &tags, field));
+            }
+        }
+        values.retain(|value| !value.words.is_empty());
+        values
+    }
+
     /// The shown name of a device, if it has one.
     pub(crate) fn shown_name(&self, device: &str) -> Option<&str> {
         self.devices.get(device).map(String::as_str)

@@ -153,4 +153,20 @@ fn a_rule_gets_a_word_that_is_described_after_it() {
     site.run("value set hatch/lid --words 1=ajar").ok();
     let edited = site.value("alarm edit hatch --recover-after 1s");
     assert_eq!(edited["rule"]["when"]["is"], json(r#"["0"]"#));
+
+    // Words that precede the first reading count at once, however both name their streams.
+    site.add_sensor("new");
+    for (described, rule) in [
+        ("new/a", "new/a"),
+        ("new/b/+ --field contact", "new/b/door --field contact"),
+        ("new/c/door --field contact", "new/c/+"),
+        ("new/d/+ --field contact", "new/d/#"),
+        ("new/e --tag room=1", "new/e"),
+    ] {
+        site.run(&format!("value set {described} --words 7=wide")).ok();
+        let added = site.value(&format!("alarm add early {rule} --is wide --replace"));
+        assert_eq!(added["rule"]["when"]["is"], json(r#"["7"]"#), "{rule}");
+    }
+    let other = site.value("alarm add other new/f --is wide");
+    assert_eq!(other["rule"]["when"]["is"], json(r#"["wide"]"#));
 }
