@@ -204,7 +204,7 @@ fn note_words(asked: &Rules, stored: &Rules, output: Output) {
         if asked != stored {
             let (asked, stored) = (asked.join(", "), stored.join(", "));
             let note = format!(
-                "note: for {asked}, the rule checks {stored}, and follows later changes of the words"
+                "note: for {asked}, the rule checks {stored}; it follows changes of the words"
             );
             output.note(&foreign::line(&note));
         }

@@ -4,7 +4,10 @@ use serde_json::{Value, json};
 use weft_client::host::{Peer, ReadinessCheck, Status, codes};
 
 use crate::{
-    failure::Failure, output::Output, print::retention::RetentionStatus, target::Target,
+    failure::Failure,
+    output::Output,
+    print::{retention::RetentionStatus, waiting_text},
+    target::Target,
     time::now_ms,
 };
 
@@ -147,11 +150,4 @@ fn plain(value: &Value) -> String {
     let fields =
         fields.iter().map(|(name, value)| format!("{} {}", name.replace('_', " "), plain(value)));
     fields.collect::<Vec<_>>().join(", ")
-}
-
-pub(super) fn waiting_text(readings: u64) -> String {
-    match readings {
-        1 => "1 reading waits for its proof".to_owned(),
-        _ => format!("{readings} readings wait for their proof"),
-    }
 }

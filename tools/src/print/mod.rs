@@ -9,3 +9,11 @@ pub(crate) mod retention;
 pub(crate) mod statement;
 pub(crate) mod table;
 pub(crate) mod trace;
+
+/// The number of a site's readings that are not proved yet.
+pub(crate) fn waiting_text(readings: u64) -> String {
+    match readings {
+        1 => "1 reading waits for its proof".to_owned(),
+        _ => format!("{readings} readings wait for their proof"),
+    }
+}

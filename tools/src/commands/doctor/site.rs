@@ -5,7 +5,7 @@ use weft_site::{
 };
 
 use super::{Finding, expiry, gateway, running};
-use crate::{commands::status::waiting_text, failure::Failure, target::Target};
+use crate::{failure::Failure, print::waiting_text, target::Target};
 
 /// Name of a finding that needs the owner, but is no failure.
 pub(super) const WARNING: &str = "warning";
