@@ -89,13 +89,14 @@ pub(super) fn read(
             break;
         }
         let page = scanner.store.read_remaining(&stream, Time::ZERO, sequence..sequence + 1);
-        for (item, reading) in scanner.wait(page)?.chunks.into_iter().flat_map(|it| it.readings) {
+        let Some(chunk) = scanner.wait(page)?.chunks.pop() else { continue };
+        let is_proved = !chunk.is_rescued;
+        for (item, reading) in chunk.readings {
             if let Some(number) = messages.get(usize::from(item))
                 && *number >= numbers.start
             {
                 let name = stream.name.clone();
-                let live =
-                    LiveReading { stream: name, message: number + 1, is_proved: true, reading };
+                let live = LiveReading { stream: name, message: number + 1, is_proved, reading };
                 window.add(stream.device, live);
             }
         }

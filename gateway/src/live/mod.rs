@@ -86,7 +86,7 @@ pub struct LiveReading {
     pub stream: StreamName,
     /// Position in the order of arrival: the number of the message plus 1, so 0 precedes all.
     pub message: u64,
-    /// Whether the batch of the reading is final.
+    /// Whether the batch of the reading is final, and no restore has lost its chunk.
     pub is_proved: bool,
     /// The content, with the time that its chunk has or will have.
     pub reading: Reading,
@@ -97,11 +97,11 @@ pub struct LiveReading {
 pub struct LiveRow {
     /// Time and values.
     pub decoded: Decoded,
-    /// Whether the batch of the reading is final.
+    /// Whether the batch of the reading is final, and no restore has lost its chunk.
     pub is_proved: bool,
     /// Place in the order of arrival within the stream. The rows of one chunk share it.
     pub position: u64,
-    /// The batch of a proved reading.
+    /// The batch, once that is final.
     pub batch: Option<FinalBatch>,
 }
 
@@ -182,7 +182,7 @@ impl LiveReading {
 
 impl From<Found> for LiveRow {
     fn from(Found { position, decoded, batch, .. }: Found) -> Self {
-        Self { decoded, is_proved: batch.is_some(), position, batch }
+        Self { decoded, is_proved: batch.is_some_and(|it| !it.is_rescued), position, batch }
     }
 }
 
@@ -195,7 +195,7 @@ impl LiveQuery {
     fn selects(&self, row: &LiveRow) -> bool {
         self.times().contains(&row.decoded.time)
             && self.selector.matches(&row.decoded)
-            && (row.is_proved || !self.proved_only)
+            && (row.batch.is_some() || !self.proved_only)
     }
 }
 

@@ -116,12 +116,13 @@ impl LiveReader {
         {
             let page = store.read_remaining(stream, Time::ZERO, sequence..sequence + 1);
             let chunks = self.scanner.wait(page)?.chunks;
+            let is_proved = !chunks.iter().any(|chunk| chunk.is_rescued);
             let mut readings = chunks.into_iter().flat_map(|chunk| chunk.readings);
             let remaining = readings.find(|(item, _)| usize::from(*item) == place);
             found = remaining.map(|(_, reading)| LiveReading {
                 stream: stream.name.clone(),
                 message: number + 1,
-                is_proved: true,
+                is_proved,
                 reading,
             });
         }

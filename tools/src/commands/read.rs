@@ -75,10 +75,11 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     };
     if rows.is_live() {
         let is_pattern = options.pattern || wildcard_filter(&args.stream).is_some();
-        let unproved_mark = if rows.is_of_copy() { "(not proved)" } else { "(not proved yet)" };
         let mut count = 0;
         while let Some(reading) = rows.next_live().await? {
             count += 1;
+            let unproved_mark =
+                if rows.can_stay_unproved() { "(not proved)" } else { "(not proved yet)" };
             output.show(&reading, || {
                 let mut cells =
                     vec![time_text::format(Time::from_millis(reading.decoded.time), &zone)];

@@ -159,9 +159,9 @@ impl MergedQuery {
         self.site.is_some()
     }
 
-    /// Whether the site answers from the copy of a shared device.
-    pub fn is_of_copy(&self) -> bool {
-        self.site.as_deref().is_some_and(|(_, rows)| rows.is_of_copy())
+    /// Whether an unproved row of the site so far can stay unproved.
+    pub fn can_stay_unproved(&self) -> bool {
+        self.site.as_deref().is_some_and(|(_, rows)| rows.can_stay_unproved())
     }
 
     /// The query of each other stream, sorted by name.

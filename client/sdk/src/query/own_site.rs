@@ -41,6 +41,8 @@ pub(super) struct SiteRows {
     /// `PARTNER/` if a copy answers. The query knows the streams by their names at the owner.
     prefix: String,
     has_noted_proofs: bool,
+    /// Whether a row so far is from a chunk that a restore has lost.
+    has_rescued: bool,
 }
 
 impl Query {
@@ -135,14 +137,15 @@ impl SiteRows {
             answer,
             streams: names.map(str::to_owned).collect(),
             has_noted_proofs: !proved_only && prefix.is_empty(),
+            has_rescued: false,
             prefix,
             devices: head.devices.into_iter().collect(),
         }))
     }
 
-    /// Whether the copy of a shared device answers. No reading of a copy gets its proof later.
-    pub(super) const fn is_of_copy(&self) -> bool {
-        !self.prefix.is_empty()
+    /// Whether an unproved row can stay so: a row of a copy does, and a rescued one.
+    pub(super) const fn can_stay_unproved(&self) -> bool {
+        !self.prefix.is_empty() || self.has_rescued
     }
 
     /// Whether `stream` is of a private device of the site.
@@ -161,6 +164,7 @@ impl SiteRows {
                 row.stream.drain(..self.prefix.len());
             }
             if self.streams.contains(&row.stream) {
+                self.has_rescued |= row.cut && !row.proved;
                 if (row.cut || !row.proved) && !mem::replace(&mut self.has_noted_proofs, true) {
                     notes.note(if row.cut { CUT_NOTE } else { COPY_NOTE });
                 }

@@ -42,8 +42,10 @@ pub(crate) struct Found {
 pub struct FinalBatch {
     /// The body that has the batch.
     pub body: BodyId,
-    /// Whether the reader gets only some of its readings, or a restore has lost its key.
+    /// Whether the reader gets only some of its readings, or gets them without their key.
     pub is_cut: bool,
+    /// Whether a restore has lost the key, so that the batch proves no reading.
+    pub is_rescued: bool,
 }
 
 impl Scope {
@@ -102,7 +104,8 @@ impl Scanner {
             // The count of a batch includes its blinding.
             let is_cut =
                 chunk.is_rescued || chunk.readings.len() + 1 < usize::from(chunk.batch.count);
-            let batch = (!chunk.body.is_zero()).then_some(FinalBatch { body: chunk.body, is_cut });
+            let batch = FinalBatch { body: chunk.body, is_cut, is_rescued: chunk.is_rescued };
+            let batch = (!chunk.body.is_zero()).then_some(batch);
             for (item, reading) in &chunk.readings {
                 for mut found in Found::all_of(&stream.name, reading, chunk.batch.chunk) {
                     found.decoded.item = *item;

@@ -4,13 +4,12 @@ use weft_client::host::machine_time;
 use weft_gateway::{Gateway, live::LiveQuery};
 use weft_market::access::Response;
 
-use super::{DEVICE, erase, flush, follow, next, send, site};
+use super::{DEVICE, erase, flush, follow, next, read, send, site};
 use crate::{private::private_device, restore::copy, support::TestNetwork};
 
-/// The text of each reading, and whether it lacks a proof.
+/// The text of each reading that does not wait, and whether it is proved.
 async fn stored(gateway: &Gateway, stream: &str) -> Vec<(String, bool)> {
-    let rows = gateway.live().read(stream, LiveQuery::default()).await.unwrap().rows;
-    rows.into_iter().map(|row| (row.decoded.text.unwrap(), row.batch.unwrap().is_cut)).collect()
+    read(&gateway.live(), stream, LiveQuery { proved_only: true, ..LiveQuery::default() }).await
 }
 
 /// The chunks and gaps of a session, and the lost sequences that the site reports.
@@ -50,17 +49,16 @@ async fn a_waiting_reading_stays_once_and_its_chunk_is_reported_as_lost() {
     for (stream, expected) in [("hall/whole", "..1 1 [0..1]"), ("hall/part", "..2 2 [0..2]")] {
         send(&gateway, stream, &token, "b").await;
         flush(&gateway).await;
-        let texts = [("a".to_owned(), true), ("b".to_owned(), false)];
+        let texts = [("a".to_owned(), false), ("b".to_owned(), true)];
         assert_eq!(stored(&gateway, stream).await, texts);
         assert_eq!(gaps(&gateway, stream).await, expected);
         let mut follower = follow(&gateway.live(), Some(position), stream).await;
-        assert_eq!(next(&mut follower).await.0, "a");
-        assert_eq!(next(&mut follower).await.0, "b");
+        assert_eq!([next(&mut follower).await, next(&mut follower).await], texts);
     }
 
     erase(&network, 0, restored_at);
     gateway.queue().purge_erased().await.unwrap();
-    assert_eq!(stored(&gateway, "hall/part").await, [("b".to_owned(), false)]);
+    assert_eq!(stored(&gateway, "hall/part").await, [("b".to_owned(), true)]);
     assert_eq!(gaps(&gateway, "hall/part").await, "..2 2 [0..2]");
     gateway.shutdown().await;
     node.shutdown().await;

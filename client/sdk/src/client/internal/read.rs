@@ -254,9 +254,9 @@ impl Rows {
         self.query.with_unproved && self.merged.has_site_streams()
     }
 
-    /// Whether the rows come from the copy of a shared device, where a missing proof stays missing.
-    pub fn is_of_copy(&self) -> bool {
-        self.merged.is_of_copy()
+    /// Whether an unproved row so far can stay unproved: in a copy, or after a restore.
+    pub fn can_stay_unproved(&self) -> bool {
+        self.merged.can_stay_unproved()
     }
 
     /// As [`Self::next`], with the mark of a reading that is not proved yet.
