@@ -15,12 +15,17 @@ if TYPE_CHECKING:
 LIMIT = -15
 
 
+def likely_time(reading: Reading) -> int:
+    """The middle of the possible times. The earliest one can precede those of older readings."""
+    return (reading.earliest + reading.latest) // 2
+
+
 def time_outside(readings: list[Reading], since: int, until: int) -> int:
     """Returns the ms above the limit. A value holds until the next one, also into the period."""
-    ordered = sorted(readings, key=lambda reading: reading.earliest)
-    ends = [reading.earliest for reading in ordered[1:]] + [NEVER]
+    ordered = sorted(readings, key=likely_time)
+    ends = [likely_time(reading) for reading in ordered[1:]] + [NEVER]
     return sum(
-        max(0, min(end, until) - max(reading.earliest, since))
+        max(0, min(end, until) - max(likely_time(reading), since))
         for reading, end in zip(ordered, ends)
         if reading.value > LIMIT
     )
@@ -84,7 +89,9 @@ def compare_report(
         readings = possible
     elif held and all(it.latest < held["time"] for it in earlier):
         # The count also has the readings of an earlier device with this name.
-        readings = [*possible, replace(possible[0], value=held["value"], earliest=held["time"])]
+        time = held["time"]
+        first = replace(possible[0], value=held["value"], earliest=time, latest=time)
+        readings = [*possible, first]
     outside = time_outside(readings, since, until)
     uncertainty = sum(it.latest - it.earliest for it in possible)
     tolerance = report["settings"]["choices"]["tolerance_ms"] or 0
