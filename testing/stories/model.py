@@ -619,6 +619,10 @@ class World:
     def can_catch_up(self, company: Company, copy: Copy) -> bool:
         """Whether a site with this copy must learn all that the others know."""
         others = [it for it in self.members() if it is not company]
+        # The only validator would wait for an abandoned partner again, and fetch its history.
+        is_sole = self.is_quorum([company])
+        if is_sole and any(it.has_other_history for it in self.partners(company)):
+            return False
         if copy.layout != self.layout or copy.ledger.renewals != self.ledger.renewals:
             # A copy that knows none of today's members has nobody to ask.
             known = copy.members - copy.folder.blocked
@@ -629,7 +633,7 @@ class World:
         # The only validator waits for its own links, so one of those needs the newest ledger.
         newest = max((it.ledger.version for it in others), default=0)
         versions = [copy.ledger.version, *(it.ledger.version for it in self.awaited(company))]
-        return not self.is_quorum([company]) or max(versions) >= newest
+        return not is_sole or max(versions) >= newest
 
     def go_back(self, company: Company, copy: Copy, sources: Collection[Company]) -> None:
         """Replaces the folder of a site. The newest ledger among it and `sources` continues."""
