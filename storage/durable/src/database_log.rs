@@ -82,8 +82,15 @@ mod tests {
         log::set_logger(&Listener).unwrap();
         log::set_max_level(LevelFilter::Warn);
         let dir = tempfile::tempdir().unwrap();
-        let keyspace = ("records", KeyspaceCreateOptions::default());
-        Database::open(&dir.path().join("store"), keyspace, 1 << 20, 1 << 20).unwrap();
+        // The library checks the cache only when it opens a store that has a record.
+        for _ in 0..2 {
+            let keyspace = ("records", KeyspaceCreateOptions::default());
+            let (database, records) =
+                Database::open(&dir.path().join("store"), keyspace, 1 << 19, 1 << 20).unwrap();
+            let mut batch = database.batch();
+            batch.insert(&records, "key", "value");
+            database.write(batch).unwrap();
+        }
         assert!(HAS_ADVICE.load(Ordering::Relaxed));
     }
 }
