@@ -408,10 +408,6 @@ class Company:
     has_other_history: bool = False
     # The public streams with a reading that states a time hours after its commit.
     redated: set[str] = field(default_factory=set)
-    # The devices with a disclosed message that has lost its signature, and those whose sensor was
-    # the published signer. No device is in both.
-    lost_signatures: set[str] = field(default_factory=set)
-    published_sensors: set[str] = field(default_factory=set)
 
     def is_valid(self, credential: Credential, now: int) -> bool:
         """Whether a credential must work."""

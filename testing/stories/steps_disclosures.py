@@ -83,17 +83,8 @@ def disclose(story: Story) -> None:
     is_watched = f"{device.name}/{COLD}" in company.folder.watches
     topic = COLD if is_watched else "disclosed"
     is_ledger_first = story.pick("first", ["site", "ledger"]) == "ledger"
-    # A reader of chunks cannot know the sequence of a message that has lost its signature.
-    must_keep = device.name in company.published_sensors
-    signatures = ["kept"] if must_keep else ["kept", "kept", "lost"]
-    is_ahead = story.pick("signature", signatures) == "lost"
-    must_hide = is_ahead or device.name in company.lost_signatures
-    signers = ["unnamed"] if must_hide else ["unnamed", "published"]
-    is_published = story.pick("signer", signers) == "published"
-    if is_ahead:
-        company.lost_signatures.add(device.name)
-    if is_published:
-        company.published_sensors.add(device.name)
+    is_ahead = story.pick("signature", ["kept", "lost"]) == "lost"
+    is_published = story.pick("signer", ["unnamed", "published"]) == "published"
     build_firmware()
     host = story.host(company)
     board = Board(story, company, device, topic)

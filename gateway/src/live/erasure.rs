@@ -108,7 +108,9 @@ fn queued_messages(reader: &LiveReader, queued: &[Place]) -> Result<Vec<Place>, 
     let mut message = 0..0;
     for &Place { item, time, .. } in queued {
         let id = item - QUEUE_POSITION - 1;
-        if let Some(last) = store.message_end(MessageId(id)) {
+        if let Some(last) = store.message_end(MessageId(id))
+            && store.message_at(MessageId(id))?.is_some_and(|it| it.signed.is_some())
+        {
             message = id..last.0 + 1;
         }
         if message.contains(&id) {

@@ -66,7 +66,7 @@ pub(crate) use restored::NextChunk;
 pub(crate) use retain_flags::reader_payload;
 pub(crate) use retained::{RetainedRow, RetainedStream};
 pub(crate) use sessions::MqttSession;
-pub(crate) use signers::Signer;
+pub(crate) use signers::{QueuedMessage, Signer};
 pub(crate) use store::{Store, StoreError};
 pub(crate) use write_batch::WriteBatch;
 pub(crate) use writer::{Incoming, Writer, check_quota};

@@ -4,7 +4,7 @@
 //! P | device 36             -> pin              the account that may sign under the present token
 //! Q | issuer 32 | device 36 -> used sequences
 //! R | issuer 32 | device 36 -> count 8          of those that were last seen on the ledger too
-//! S | first id 8 BE         -> last id 8 | message
+//! S | first id 8 BE         -> last id 8 | issuer 32 | sequence 8 | message, unless it is changed
 //! T | issuer 32 | device 36 | end 8 BE -> start 8   a gap that the used sequences have given up
 //! ```
 //!
@@ -18,11 +18,11 @@ use std::{
 
 use weft_core::{
     address::Address,
-    codec::{Decode, Encode as _},
+    codec::{Decode, DecodeError, Encode, Reader},
     device::AccountRef,
 };
 use weft_durable::Database;
-use weft_formats::signed::{Message, MessageCopy};
+use weft_formats::signed::{Message, MessageCopy, Route};
 use weft_series::KeptSequences;
 
 use super::{
@@ -52,6 +52,13 @@ pub(crate) struct Signer {
     pub(crate) device: AccountRef,
 }
 
+/// A message of a sensor whose readings are in the queue.
+pub(crate) struct QueuedMessage {
+    pub(crate) copy: MessageCopy,
+    /// `None` if the gateway has changed the readings, so that the signature fits them no longer.
+    pub(crate) signed: Option<Message>,
+}
+
 /// The number of the last reading of each stored message, by that of its first. In memory, so that
 /// other private readings cost no read.
 pub(super) type MessageEnds = HashMap<MessageId, MessageId>;
@@ -72,6 +79,25 @@ impl RecentMessages {
         let at = self.0.partition_point(|(numbers, _)| *numbers.end() < id);
         let (numbers, copy) = self.0.get(at)?;
         numbers.contains(&id).then_some(*copy)
+    }
+}
+
+impl Encode for QueuedMessage {
+    fn encode(&self, out: &mut Vec<u8>) {
+        self.copy.issuer.encode(out);
+        self.copy.sequence.to_le_bytes().encode(out);
+        if let Some(message) = &self.signed {
+            message.encode(out);
+        }
+    }
+}
+
+impl Decode for QueuedMessage {
+    fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        let issuer = Address::decode(reader)?;
+        let sequence = u64::from_le_bytes(reader.array()?);
+        let signed = if reader.remaining() > 0 { Some(Message::decode(reader)?) } else { None };
+        Ok(Self { copy: MessageCopy { route: Route::Private, issuer, sequence }, signed })
     }
 }
 
@@ -159,8 +185,8 @@ impl Store {
         lock(&self.recent_messages).find(reading)
     }
 
-    /// Returns the signed message that begins with the reading `first`.
-    pub(crate) fn signed_message(&self, first: MessageId) -> Result<Option<Message>, StoreError> {
+    /// Returns the message of a sensor that begins with the reading `first`.
+    pub(crate) fn message_at(&self, first: MessageId) -> Result<Option<QueuedMessage>, StoreError> {
         let value = self.records.get(message_key(first))?;
         value.map(|value| decode(value.get(8..).unwrap_or_default())).transpose()
     }
@@ -177,7 +203,7 @@ impl Store {
         &self,
         first: MessageId,
         last: MessageId,
-        message: &Message,
+        message: &QueuedMessage,
         writes: &mut WriteBatch<'_>,
     ) {
         let value = [last.0.to_le_bytes().to_vec(), message.to_bytes()].concat();

@@ -148,6 +148,8 @@ impl Site {
             let opened = seal::open(&chunk.batch, &chunk.key, &chunk.ciphertext).unwrap();
             let (blinding, readings) = opened.readings().split_last().unwrap();
             let marks = signed::check("hall/temp", readings, Some(blinding), &HostVerifier);
+            let sequences = signed::Signatures::of(blinding).copies();
+            assert_eq!(sequences.len(), readings.len(), "each reading names its message");
             let texts = readings.iter().map(|one| String::from_utf8(one.bytes.clone()).unwrap());
             stored.extend(texts.zip(marks.unwrap()));
         }

@@ -61,7 +61,7 @@ impl CutChunk {
     /// Approximate size of the readings and their signatures, in bytes.
     pub(super) fn bytes(&self) -> usize {
         let readings: usize = self.readings.iter().map(|(_, one)| one.bytes.len() + 16).sum();
-        readings + self.signatures.as_bytes().len()
+        readings + self.signatures.encoded_bytes()
     }
 }
 

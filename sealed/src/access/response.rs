@@ -194,7 +194,7 @@ impl Encode for Response {
             }),
             Self::Cut(chunk) => encode_sized(tag::CUT, out, |out| {
                 chunk.encode(out);
-                out.extend_from_slice(chunk.signatures.as_bytes());
+                out.extend(chunk.signatures.to_bytes());
             }),
             Self::Token(token) => encode_sized(tag::TOKEN, out, |out| token.encode(out)),
             Self::Skipped { next } => {

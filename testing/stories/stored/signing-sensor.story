@@ -14,7 +14,7 @@ add_device site=acme device=freezer kind=public
 toggle_public site=acme device=freezer
 share site=acme device=freezer since=ever with=bolt
 add_alarm site=acme device=freezer by=acme
-disclose site=acme device=freezer first=site signature=kept signer=published
+disclose site=acme device=freezer first=site signature=lost signer=published
 back_up site=acme by=acme waiting=no
 disclose site=acme device=freezer first=ledger signature=kept signer=published
 send_signed site=acme device=truck readings=1 flash=kept intruder=no

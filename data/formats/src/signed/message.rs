@@ -12,6 +12,8 @@ use weft_core::{
     units::Sequence,
 };
 
+use super::{MessageCopy, Route};
+
 /// 2001-01-01. An earlier time comes from a clock that was never set.
 pub const CLOCK_SET_SINCE: Time = Time::from_millis(978_307_200_000);
 
@@ -116,6 +118,11 @@ impl Message {
 impl Envelope {
     pub(super) fn count(&self) -> usize {
         self.count.into()
+    }
+
+    pub(super) const fn copy(&self) -> MessageCopy {
+        let Head { issuer, sequence, .. } = self.head;
+        MessageCopy { route: Route::Private, issuer, sequence: sequence.0 }
     }
 
     /// A site puts the name of the device before a stream that lacks it.

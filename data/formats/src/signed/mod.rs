@@ -1,7 +1,9 @@
 //! Sensor signatures: a sealed chunk carries the signatures of the messages that it contains.
 //!
 //! ```text
-//! record    random 32 | "sig1" | key | entries            the blinding, last in its chunk
+//! record    random 32 | unsigned | signed                 the blinding; either part can be absent
+//! unsigned  "seq1" | count 2 | for each: first item 2 | count 2 | issuer 32 | sequence 8
+//! signed    "sig1" | key | entries
 //! entry     first item 2 | envelope
 //! envelope  head of the body | stream | batch 1 | count 2 | undated 2 + 10 n | signature
 //! ```
@@ -19,8 +21,9 @@ mod message;
 mod seen;
 #[cfg(test)]
 mod tests;
+mod unsigned;
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, ops::Range};
 
 use weft_core::{
     address::Address,
@@ -33,12 +36,12 @@ use weft_core::{
 };
 
 pub(crate) use self::demand::parse_address;
-use self::message::Envelope;
 pub use self::{
     demand::{Demand, SignatureFault},
     message::{CLOCK_SET_SINCE, Message},
     seen::{MessageCopy, Route, SeenReadings},
 };
+use self::{message::Envelope, unsigned::UnsignedMessage};
 
 /// Maximum length of the content of a record, in bytes.
 pub const RECORD_BYTES_MAX: usize = READING_BYTES_MAX;
@@ -50,8 +53,9 @@ const MARKER: &[u8] = b"sig1";
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Signatures {
     key: Option<PublicKey>,
-    /// The record after its random bytes.
+    /// The signed part of the record.
     bytes: Vec<u8>,
+    unsigned: Vec<UnsignedMessage>,
 }
 
 /// The result of the check for one reading.
@@ -153,47 +157,75 @@ fn after_marker(blinding: &Reading) -> Option<Reader<'_>> {
     if blinding.content_type != ContentType::BLINDING {
         return None;
     }
-    blinding.bytes.get(RANDOM_BYTES..)?.strip_prefix(MARKER).map(Reader::new)
+    let (_, signed) = unsigned::split(blinding.bytes.get(RANDOM_BYTES..)?).ok()?;
+    signed.strip_prefix(MARKER).map(Reader::new)
 }
 
 impl Signatures {
     /// The signatures in the `blinding` of a chunk, without its random bytes. Verifies none.
     pub fn of(blinding: &Reading) -> Self {
-        let key = after_marker(blinding).and_then(|mut reader| PublicKey::decode(&mut reader).ok());
-        match (key, blinding.bytes.get(RANDOM_BYTES..)) {
-            (Some(key), Some(bytes)) => Self { key: Some(key), bytes: bytes.to_vec() },
-            _ => Self::default(),
+        if blinding.content_type != ContentType::BLINDING {
+            return Self::default();
         }
+        let record = blinding.bytes.get(RANDOM_BYTES..).unwrap_or_default();
+        let (unsigned, signed) = unsigned::split(record).unwrap_or_default();
+        let mut reader = Reader::new(signed.strip_prefix(MARKER).unwrap_or_default());
+        let key = PublicKey::decode(&mut reader).ok();
+        let bytes = if key.is_some() { signed.to_vec() } else { Vec::new() };
+        Self { key, bytes, unsigned }
     }
 
-    /// Reads the result of [`Self::as_bytes`].
+    /// Reads the result of [`Self::to_bytes`].
     pub fn parse(bytes: &[u8]) -> Result<Self, DecodeError> {
-        if bytes.is_empty() {
-            return Ok(Self::default());
+        let invalid = DecodeError::NotCanonical { field: "signatures", rule: "a record" };
+        if RANDOM_BYTES + bytes.len() > RECORD_BYTES_MAX {
+            return Err(invalid);
         }
-        let fits = RANDOM_BYTES + bytes.len() <= RECORD_BYTES_MAX;
-        let Some(record) = bytes.strip_prefix(MARKER).filter(|_| fits) else {
-            return Err(DecodeError::NotCanonical { field: "signatures", rule: "a record" });
-        };
+        let (unsigned, signed) = unsigned::split(bytes)?;
+        if signed.is_empty() {
+            return Ok(Self { unsigned, ..Self::default() });
+        }
+        let record = signed.strip_prefix(MARKER).ok_or(invalid)?;
         let Record { key, .. } = Record::decode(&mut Reader::new(record))?;
-        Ok(Self { key: Some(key), bytes: bytes.to_vec() })
+        Ok(Self { key: Some(key), bytes: signed.to_vec(), unsigned })
     }
 
     /// The record after its random bytes; empty without a message.
-    pub fn as_bytes(&self) -> &[u8] {
-        &self.bytes
+    pub fn to_bytes(&self) -> Vec<u8> {
+        [unsigned::encode(&self.unsigned).as_slice(), &self.bytes].concat()
+    }
+
+    /// The length of [`Self::to_bytes`].
+    pub const fn encoded_bytes(&self) -> usize {
+        unsigned::encoded_bytes(self.unsigned.len()) + self.bytes.len()
     }
 
     /// Whether the chunk has no message yet.
     pub const fn is_empty(&self) -> bool {
-        self.key.is_none()
+        self.key.is_none() && self.unsigned.is_empty()
     }
 
     /// Whether `message` may join this chunk. The first one always may.
     pub fn has_room(&self, message: &Message) -> bool {
-        let entry_bytes = 2 + message.envelope.to_bytes().len();
-        let fits = RANDOM_BYTES + self.bytes.len() + entry_bytes <= RECORD_BYTES_MAX;
-        self.key.as_ref().is_none_or(|key| *key == message.key && fits)
+        let start_bytes = match &self.key {
+            Some(key) if *key != message.key => return false,
+            Some(_) => 0,
+            None => MARKER.len() + message.key.to_bytes().len(),
+        };
+        let entry_bytes = start_bytes + 2 + message.envelope.to_bytes().len();
+        self.is_empty() || RANDOM_BYTES + self.encoded_bytes() + entry_bytes <= RECORD_BYTES_MAX
+    }
+
+    /// Whether a message without its signature may join this chunk.
+    pub const fn has_room_for_unsigned(&self) -> bool {
+        let list_bytes = unsigned::encoded_bytes(self.unsigned.len() + 1);
+        RANDOM_BYTES + list_bytes + self.bytes.len() <= RECORD_BYTES_MAX
+    }
+
+    /// Adds a message without its signature, for which there is room. Its readings are the `items`
+    /// of the chunk, after those of all earlier messages.
+    pub fn add_unsigned(&mut self, items: Range<usize>, copy: MessageCopy) {
+        self.unsigned.push(UnsignedMessage { items, copy });
     }
 
     /// Adds a message for which there is room. Its readings begin at `first_item` of the chunk,
@@ -206,15 +238,24 @@ impl Signatures {
     /// message that loses a reading loses its signature, which would confirm a guess of that one.
     #[must_use]
     pub fn of_kept(&self, is_kept: &[bool]) -> Self {
+        let place = |index| is_kept.iter().take(index).filter(|is_kept| **is_kept).count();
+        let places = |items: &Range<usize>| place(items.start)..place(items.end);
         let mut kept = Self::default();
-        let Some(Record { key, entries }) = self.decode() else { return kept };
-        for (first, envelope) in &entries {
-            let own = is_kept.get(*first..first + envelope.count());
-            if own.is_some_and(|own| !own.contains(&false)) {
-                let earlier = is_kept.iter().take(*first).filter(|is_kept| **is_kept);
-                kept.add_entry(earlier.count(), &key, envelope);
+        for UnsignedMessage { items, copy } in &self.unsigned {
+            kept.add_unsigned(places(items), *copy);
+        }
+        if let Some(Record { key, entries }) = self.decode() {
+            for (first, envelope) in &entries {
+                let items = places(&(*first..first + envelope.count()));
+                if items.len() == envelope.count() {
+                    kept.add_entry(items.start, &key, envelope);
+                } else {
+                    kept.add_unsigned(items, envelope.copy());
+                }
             }
         }
+        kept.unsigned.retain(|message| !message.items.is_empty());
+        kept.unsigned.sort_by_key(|message| message.items.start);
         kept
     }
 
@@ -239,22 +280,22 @@ impl Signatures {
         messages.collect()
     }
 
-    /// The message of each signed reading, by the index of that reading. They are not verified.
+    /// The message of each reading that a sensor has sent in one, by the index of that reading.
+    /// They are not verified.
     pub fn copies(&self) -> BTreeMap<usize, MessageCopy> {
         let mut copies = BTreeMap::new();
-        let Some(Record { entries, .. }) = self.decode() else { return copies };
-        for (first, envelope) in entries {
-            let issuer = envelope.head.issuer;
-            let sequence = envelope.head.sequence.0;
-            let copy = MessageCopy { route: Route::Private, issuer, sequence };
-            copies.extend((first..first + envelope.count()).map(|index| (index, copy)));
+        for UnsignedMessage { items, copy } in &self.unsigned {
+            copies.extend(items.clone().map(|index| (index, *copy)));
+        }
+        for (first, envelope) in self.decode().into_iter().flat_map(|record| record.entries) {
+            copies.extend((first..first + envelope.count()).map(|index| (index, envelope.copy())));
         }
         copies
     }
 
     /// The blinding of the chunk. `time` is that of its last reading.
     pub fn record(&self, random: [u8; RANDOM_BYTES], time: Time) -> Reading {
-        let bytes = [random.as_slice(), &self.bytes].concat();
+        let bytes = [random.as_slice(), &self.to_bytes()].concat();
         Reading { time, content_type: ContentType::BLINDING, bytes }
     }
 

@@ -27,6 +27,8 @@ enum Upload {
     Batch(Vec<Reading>),
     Single(Reading),
     Unsigned(Reading),
+    /// A message whose readings the gateway has changed.
+    Changed(Vec<Reading>),
 }
 
 fn key(seed: u8) -> DeviceKey {
@@ -75,6 +77,14 @@ fn seal(key: &DeviceKey, uploads: &[Upload]) -> Sealed {
                 marks.push(Mark::Unsigned);
                 continue;
             }
+            Upload::Changed(members) => {
+                let sequence = 100 + readings.len() as u64;
+                let copy = MessageCopy { route: Route::Private, issuer: address(key), sequence };
+                signatures.add_unsigned(readings.len()..readings.len() + members.len(), copy);
+                readings.extend_from_slice(members);
+                marks.resize(readings.len(), Mark::Unsigned);
+                continue;
+            }
         };
         let mut message = sign(key, content).unwrap();
         let mut times = Vec::new();
@@ -116,6 +126,7 @@ fn uploads() -> impl Strategy<Value = Vec<Upload>> {
         3 => prop::collection::vec(reading(), 1..5).prop_map(Upload::Batch),
         1 => reading().prop_map(Upload::Single),
         1 => reading().prop_map(Upload::Unsigned),
+        1 => prop::collection::vec(reading(), 1..5).prop_map(Upload::Changed),
     ];
     prop::collection::vec(upload, 1..4)
 }
@@ -131,7 +142,8 @@ proptest! {
         for (first, message) in Signatures::of(&sealed.record).messages(&sealed.readings) {
             again.add(first, &message);
         }
-        prop_assert_eq!(again.record([9; 32], ARRIVAL), sealed.record);
+        let without_changed = Signatures { unsigned: Vec::new(), ..Signatures::of(&sealed.record) };
+        prop_assert_eq!(again, without_changed);
     }
 
     /// A site edits the readings and the record. The sensor's mark stays only on its own readings.
@@ -169,7 +181,7 @@ proptest! {
     }
 
     #[test]
-    fn a_cut_keeps_exactly_the_signatures_of_whole_messages(
+    fn a_cut_keeps_each_sequence_and_exactly_the_signatures_of_whole_messages(
         uploads in uploads(),
         mut is_kept in prop::collection::vec(prop::bool::weighted(0.7), 12),
     ) {
@@ -177,19 +189,32 @@ proptest! {
         is_kept.truncate(sealed.readings.len());
         let mut readings = Vec::new();
         let mut expected = Vec::new();
+        let mut sequences = Vec::new();
         let mut end = 0;
         for upload in &uploads {
             let start = end;
-            end += if let Upload::Batch(members) = upload { members.len() } else { 1 };
+            end += match upload {
+                Upload::Batch(members) | Upload::Changed(members) => members.len(),
+                Upload::Single(_) | Upload::Unsigned(_) => 1,
+            };
+            let sequence = match upload {
+                Upload::Batch(_) | Upload::Single(_) => Some(7),
+                Upload::Changed(_) => Some(100 + start as u64),
+                Upload::Unsigned(_) => None,
+            };
             let is_whole = !is_kept[start..end].contains(&false);
             for item in (start..end).filter(|item| is_kept[*item]) {
                 let is_signed = is_whole && sealed.marks[item] != Mark::Unsigned;
+                sequences.extend(sequence.map(|sequence| (readings.len(), sequence)));
                 readings.push(sealed.readings[item].clone());
                 expected.push(if is_signed { sealed.marks[item] } else { Mark::Cut });
             }
         }
         let kept = Signatures::of(&sealed.record).of_kept(&is_kept);
-        prop_assert_eq!(Signatures::parse(kept.as_bytes()), Ok(kept.clone()));
+        prop_assert_eq!(Signatures::parse(&kept.to_bytes()), Ok(kept.clone()));
+        prop_assert_eq!(kept.encoded_bytes(), kept.to_bytes().len());
+        let copies = kept.copies().into_iter().map(|(index, copy)| (index, copy.sequence));
+        prop_assert_eq!(Vec::from_iter(copies), sequences);
         prop_assert_eq!(kept.check_cut(STREAM, &readings, &DeviceVerifier), Ok(expected));
     }
 
@@ -201,6 +226,29 @@ proptest! {
         let is_signed = sealed.marks[at] != Mark::Unsigned;
         prop_assert_eq!(sealed.check().err(), is_signed.then_some(SignatureFault::Changed));
     }
+}
+
+#[test]
+fn unsigned_messages_fill_a_record_up_to_its_limit_and_cannot_overlap() {
+    let copy = MessageCopy { route: Route::Private, issuer: address(&key(1)), sequence: 7 };
+    let message = sign(&key(1), text(1, "4")).unwrap();
+    let mut signatures = Signatures::default();
+    let mut count = 0;
+    while signatures.has_room_for_unsigned() {
+        if signatures.has_room(&message) && count > 1_380 {
+            signatures.add(count, &message);
+        } else {
+            signatures.add_unsigned(count..count + 1, copy);
+        }
+        count += 1;
+    }
+    assert_eq!(Signatures::parse(&signatures.to_bytes()).unwrap().copies().len(), count);
+    assert!(signatures.record([0; 32], ARRIVAL).bytes.len() > RECORD_BYTES_MAX - 44);
+
+    let mut overlapping = Signatures::default();
+    overlapping.add_unsigned(0..2, copy);
+    overlapping.add_unsigned(1..3, copy);
+    assert!(Signatures::parse(&overlapping.to_bytes()).is_err());
 }
 
 #[test]

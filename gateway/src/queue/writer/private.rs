@@ -11,7 +11,7 @@ use super::{Group, Writer};
 use crate::{
     device::{DeviceName, TokenHash},
     lock::lock,
-    queue::{Signer, StoreError, WriteBatch},
+    queue::{QueuedMessage, Signer, StoreError, WriteBatch},
     receipt::{Receipt, Stage},
     signed::{Finding, Pin, PrivateBody, Remarks, UsedSequences},
     upload::{MessageId, Refusal},
@@ -90,10 +90,9 @@ impl Writer {
         }
         let pin = finding.pin(token);
         writes.set_signer(signer, pin, &used);
-        if let Some(message) = message {
-            self.store.add_signed(MessageId(number.0 + 1), *numbers.end(), message, writes);
-        }
-        lock(&self.store.recent_messages).push(numbers.clone(), finding.private_copy());
+        let message = QueuedMessage { copy: finding.private_copy(), signed: message.clone() };
+        self.store.add_signed(MessageId(number.0 + 1), *numbers.end(), &message, writes);
+        lock(&self.store.recent_messages).push(numbers.clone(), message.copy);
         let receipt = receipt(name, number, finding);
         writes.keep_receipt(&receipt);
         group.private.signers.push((signer, pin, used));
