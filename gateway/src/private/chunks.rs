@@ -139,19 +139,24 @@ impl ChunkStore {
         mut entries: Vec<Entry>,
         body: BodyId,
         batch: SealedBatch,
+        now: Time,
     ) -> Result<Vec<Entry>, StoreError> {
         let Some(first) = entries.first() else { return Ok(entries) };
         let Some(stream) = chunk_stream(first) else { return Ok(Vec::new()) };
         let ChunkContent { mut readings, signatures } =
             ChunkContent::select(queue, &stream, &entries)?;
-        if let Content::History { readings: imported, .. } = &first.content {
-            readings = imported.iter().map(|reading| (first.id.0, reading.clone())).collect();
+        match &first.content {
+            Content::History { readings: imported, .. } => {
+                readings = imported.iter().map(|reading| (first.id.0, reading.clone())).collect();
+            }
+            Content::Fleet(_) => readings = fleet_readings(&entries),
+            _ => {}
         }
         let is_imported = first.content.is_history();
         let last = readings.last().map(|(message, _)| *message);
         entries.retain(|entry| Some(entry.id.0) <= last);
         let chunk = RescuedChunk { body, batch, readings, signatures, is_imported };
-        let rescue = async { self.open().await?.rescue(&stream, chunk).await };
+        let rescue = async { self.open().await?.rescue(&stream, chunk, now).await };
         let gap = Handle::current().block_on(rescue);
         self.report_gap(&stream, gap.map_err(|error| StoreError::Disk(self.report(&error)))?);
         Ok(entries)
@@ -334,7 +339,8 @@ fn fleet_readings(entries: &[Entry]) -> Vec<(u64, Reading)> {
     });
     let mut bytes = 0;
     let fitting = salted.take_while(|(_, reading)| {
-        bytes += reading.to_bytes().len();
+        // A rescued chunk leaves in one frame, which also has the index of each reading.
+        bytes += reading.to_bytes().len() + size_of::<u16>();
         bytes <= FLEET_BYTES_MAX
     });
     fitting.collect()

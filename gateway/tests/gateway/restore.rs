@@ -1,6 +1,6 @@
 //! A queue from an older copy: counters continue above the ledger, and no reading is posted twice.
 
-use std::{collections::BTreeSet, fs};
+use std::{collections::BTreeSet, fs, sync::Arc};
 
 use weft_client::host::{Cursor, NodeClient};
 use weft_core::{
@@ -8,6 +8,7 @@ use weft_core::{
 };
 use weft_gateway::{Gateway, config::SealMode};
 use weft_node::{Clock, config::Readers};
+use weft_sealed::access::{FleetReading, PrivateStore, PrivateStream, Response};
 use weft_testing::copy_folder;
 
 use crate::{
@@ -98,6 +99,41 @@ async fn a_copy_that_starts_without_a_node_repeats_no_number_and_no_reading() {
         gateway.shutdown().await;
         node.shutdown().await;
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_copy_keeps_the_fleet_readings_of_a_lost_chunk_and_a_gap_stands_for_the_others() {
+    let network = TestNetwork::new();
+    let token = network.device("yard");
+    let (node, api) = network.node().await;
+    let start = async |url: &str| {
+        let mut config = network.config(url);
+        config.queue.seal = SealMode::Fleet;
+        network.gateway_with(config).await
+    };
+    let gateway = start(&unreachable_node()).await;
+    let waiting = queue(&gateway, "yard/t", &token, "1").await;
+    copy(&network, gateway, "gateway", "copy").await;
+    let gateway = start(&unreachable_node()).await;
+    let lost = queue(&gateway, "yard/t", &token, "2").await;
+    copy(&network, gateway, "gateway", "unused").await;
+    let gateway = start(api.url()).await;
+    final_receipt(&gateway, &lost, &token).await;
+    copy(&network, gateway, "copy", "gateway").await;
+
+    let gateway = start(api.url()).await;
+    final_receipt(&gateway, &waiting, &token).await;
+    post_final(&gateway, "yard/t", &token, b"3").await;
+    assert_eq!(chunks(&api, "fleet").await, [0, 2]);
+    gateway.shutdown().await;
+    node.shutdown().await;
+    let store = PrivateStore::open(Arc::new(closed_store(&network).await));
+    let frames = store.owner_frames(&PrivateStream::fleet(), 0).await.unwrap();
+    let [Response::Cut(kept), Response::Pruned { first: 2 }, Response::Chunk(_)] = &*frames else {
+        panic!("{frames:?}")
+    };
+    let [(_, reading)] = &*kept.readings else { panic!("{kept:?}") };
+    assert_eq!(FleetReading::parse(reading).unwrap().reading.bytes, b"1");
 }
 
 /// A node that withholds the history shows as little as one that has pruned it.

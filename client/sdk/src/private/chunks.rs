@@ -277,7 +277,7 @@ impl ChunkReader {
         let from = self.query.next;
         self.notes.note(&format!(
             "note: gap in {stream}: the gateway has deleted the chunks {from} to {}, or lost them \
-             in a restore; their readings are missing",
+             in a restore, so this result lacks their readings",
             end - 1
         ));
     }

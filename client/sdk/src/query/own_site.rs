@@ -219,7 +219,7 @@ fn report_state(head: &RowsHead, proved_only: bool, notes: Notes) {
         for (first, end) in lost {
             notes.note(&format!(
                 "note: gap in {name}: the site has lost the chunks {first} to {} in a restore; \
-                 their readings are missing",
+                 of their readings, it has only those that waited in the restored copy",
                 end.saturating_sub(1)
             ));
         }

@@ -168,7 +168,14 @@ impl Sender {
             bodies.roots.extend(ReceiptRoot::from_bytes(&data.bytes).ok());
         }
         let mut finals = match (batch, data.batch()) {
-            (Some(batch), _) => self.take_chunk(waiting, name, &batch, id).await?,
+            (Some(batch), _) => {
+                let taken = self.take_chunk(waiting, name, &batch, id).await?;
+                if self.hides_loss(name, &batch, &taken).await? {
+                    let (next, _) = bodies.chunks.entry(name.clone()).or_default();
+                    *next = batch.chunk.saturating_add(2).max(*next);
+                }
+                taken
+            }
             (None, Some(chunk)) => (chunk.readings().iter())
                 .filter_map(|one| waiting.take_reading(name, one.time.as_millis(), &one.bytes))
                 .collect(),
@@ -181,6 +188,24 @@ impl Sender {
             bodies.finals.push((id, finals));
         }
         Ok(())
+    }
+
+    /// Whether only a gap after `batch` can report its missing readings: a session gets the `taken`
+    /// ones of a fleet as a cut chunk, which reports no loss.
+    async fn hides_loss(
+        &self,
+        name: &StreamName,
+        batch: &SealedBatch,
+        taken: &[Entry],
+    ) -> Result<bool, RestoreError> {
+        let fleet = PrivateStream::fleet();
+        // The last reading of a batch is its blinding.
+        if *name != fleet.name || taken.is_empty() || taken.len() + 1 >= batch.count.into() {
+            return Ok(false);
+        }
+        // The private store can be newer than the queue, and have the whole chunk.
+        let lost = self.chunks.open().await?.lost(&fleet, batch.chunk).await?;
+        Ok(lost.first().is_some_and(|run| run.contains(&batch.chunk)))
     }
 
     /// Takes the waiting messages of `batch`, and makes their readings readable.
@@ -203,8 +228,6 @@ impl Sender {
             None if EventStream::parse(name.as_str()).is_some() => Vec::new(),
             // Nobody has a copy of the journal, so an entry that is sealed again appears once.
             None if journal_stream(name.as_str()).is_some() => Vec::new(),
-            // Only sessions read the fleet, and they get a gap in any case.
-            None if stream == PrivateStream::fleet() => waiting.take_batch(name, batch),
             None => self.rescue(&waiting.take_batch(name, batch), body, batch.clone()).await?,
         })
     }
@@ -220,8 +243,9 @@ impl Sender {
         self.date(&mut entries, &[]);
         let chunks = self.chunks.clone();
         let queue = self.store.clone();
-        let rescued = spawn_blocking(move || chunks.rescue(&queue, entries, body, batch)).await;
-        rescued.unwrap_or(Err(StoreError::Stopped))
+        let now = self.clock.date(self.clock.now());
+        let rescued = spawn_blocking(move || chunks.rescue(&queue, entries, body, batch, now));
+        rescued.await.unwrap_or(Err(StoreError::Stopped))
     }
 }
 

@@ -2,7 +2,7 @@
 
 use weft_core::time::Span;
 use weft_market::access::{
-    Denial, Excerpt, FLEET_BYTES_MAX, FLEET_DEVICE, FleetReading, ReadScope,
+    Denial, Excerpt, FLEET_BYTES_MAX, FLEET_DEVICE, FleetReading, ReadScope, RescuedChunk,
 };
 
 use super::*;
@@ -95,6 +95,45 @@ async fn an_excerpt_has_one_stream_of_one_owner_and_confirms_no_guess() {
     let receipts = gateway.receipts();
     assert_eq!(Vec::from_iter(receipts.iter().map(|(_, it)| (it.first, it.last))), [(0, 1)]);
     assert_eq!(gateway.store.oldest_unread().await.unwrap(), Some(NOW), "no export is complete");
+}
+
+#[tokio::test]
+async fn rescued_readings_reach_only_their_readers_and_are_deleted_by_age() {
+    let fleet = PrivateStream::fleet();
+    let own = fleet_reading("hall/temp", 1, 9);
+    let waiting = vec![
+        (0, fleet_reading("yard/temp", 1, 7)),
+        (1, fleet_reading("hall/temp", 0, 8)),
+        (2, own.clone()),
+    ];
+    let lost = Gateway::of_owner();
+    lost.store.skip_to(&fleet, 2).await.unwrap();
+    let batch = lost.store.seal_fleet(waiting.clone(), NOW).await.unwrap().batch;
+    let gateway = Gateway::of_owner();
+    let chunk = RescuedChunk {
+        body: BodyId([1; 32]),
+        batch,
+        readings: waiting,
+        signatures: Default::default(),
+        is_imported: false,
+    };
+    assert_eq!(gateway.store.rescue(&fleet, chunk, NOW).await.unwrap(), 0..3);
+    let cut_readings = async || {
+        let responses = gateway.responses(&signed(READER, Query::Readings(whole_stream()))).await;
+        let readings = responses.into_iter().flat_map(|response| match response {
+            Response::Cut(chunk) => chunk.readings,
+            _ => Vec::new(),
+        });
+        Vec::from_iter(readings)
+    };
+    assert_eq!(cut_readings().await, [(2, own)]);
+    // An exporter stores only proved chunks.
+    assert!(gateway.read_fleet(OWNER, None, 0).await.contains(&Response::Pruned { first: 3 }));
+
+    assert_eq!(gateway.store.prune_fleet(NOW).await.unwrap(), 0);
+    assert_eq!(gateway.store.prune_fleet(NOW + Span::from_millis(1)).await.unwrap(), 1);
+    assert_eq!(cut_readings().await, []);
+    assert!(gateway.has_no_chunks());
 }
 
 #[tokio::test]

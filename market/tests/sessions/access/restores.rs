@@ -52,7 +52,7 @@ async fn rescued_readings_are_kept_once_and_end_with_their_stream() {
             signatures: Signatures::default(),
             is_imported: false,
         };
-        assert_eq!(gateway.store.rescue(&stream(), chunk).await.unwrap(), expected);
+        assert_eq!(gateway.store.rescue(&stream(), chunk, NOW).await.unwrap(), expected);
     }
     assert_eq!(read(&gateway, 0).await, "0 ..4");
     let page = gateway.store.read_remaining(&stream(), Time::ZERO, 1..9).await.unwrap();

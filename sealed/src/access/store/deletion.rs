@@ -209,8 +209,7 @@ impl PrivateStore {
         readings: Vec<(u64, Reading)>,
         now: Time,
     ) -> Result<PendingChunk, StoreError> {
-        let sealed_at = |sequence| put_number(&numbered(&[SEALED_AT], sequence), now.as_millis());
-        self.seal_with(&PrivateStream::fleet(), readings, sealed_at).await
+        self.seal_with(&PrivateStream::fleet(), readings, |sequence| sealed_at(sequence, now)).await
     }
 
     /// Deletes the fleet chunks that were sealed before `limit`. Returns their number.
@@ -219,21 +218,20 @@ impl PrivateStore {
         let mut count = 0;
         loop {
             let key = stream.key();
-            let first = self.next_kept(&stream, 0).await?;
-            let end =
-                self.records.query(move |records| records.expired(&key, first, limit)).await?;
-            if end == first {
+            let expired = self.records.query(move |records| records.expired(&key, limit)).await?;
+            if expired.is_empty() {
                 return Ok(count);
             }
             let key = stream.key();
-            let mut writes = put_number(&single(FIRST, &key), end);
-            for sequence in first..end {
-                writes.remove(Table::Chunk, &numbered(&key, sequence));
-                writes.remove(Table::Ciphertext, &numbered(&key, sequence));
+            let mut writes = put_number(&single(FIRST, &key), expired.end);
+            for sequence in expired.clone() {
+                remove_chunk(&key, sequence, &mut writes);
                 writes.remove(Table::Single, &numbered(&[SEALED_AT], sequence));
             }
+            // A reader takes half of a remnant for damage.
+            let _rewriting = self.rewriting.write().await;
             self.writer.write(writes).await?;
-            count += end - first;
+            count += expired.end - expired.start;
         }
     }
 
@@ -431,16 +429,27 @@ impl Records {
         Ok((ms > 0).then_some(Time::from_millis(ms)))
     }
 
-    /// Returns the sequence after at most [`PAGE`] final chunks that were sealed before `limit`.
-    fn expired(&self, stream: &[u8], first: u64, limit: Time) -> Result<u64, StoreError> {
+    fn has_remnant(&self, stream: &[u8], sequence: u64) -> Result<bool, StoreError> {
+        Ok(self.0.read(Table::Single, &numbered(&single(REMNANT, stream), sequence))?.is_some())
+    }
+
+    /// Returns the oldest final chunks and remnants, at most [`PAGE`], that were sealed before
+    /// `limit`.
+    fn expired(&self, stream: &[u8], limit: Time) -> Result<Range<u64>, StoreError> {
+        let mut first = self.first(stream)?;
+        while let Some(gap) = self.gap_around(stream, first)?
+            && !self.has_remnant(stream, first)?
+        {
+            first = gap.sequences.end;
+        }
         let mut end = first;
         while end - first < PAGE as u64
             && self.sealed_at(end)?.is_some_and(|sealed| sealed < limit)
-            && self.is_final(stream, end)?
+            && (self.is_final(stream, end)? || self.has_remnant(stream, end)?)
         {
             end += 1;
         }
-        Ok(end)
+        Ok(first..end)
     }
 }
 
@@ -468,6 +477,11 @@ pub(super) fn put_remnant(
     let value = items.into_iter().flat_map(u16::to_le_bytes).chain(sealed.ciphertext);
     writes.put(Table::Ciphertext, &numbered(stream, batch.chunk), Vec::from_iter(value));
     Ok(())
+}
+
+/// Returns the write that lets the age of a fleet chunk count from `now`.
+pub(super) fn sealed_at(sequence: u64, now: Time) -> WriteBatch {
+    put_number(&numbered(&[SEALED_AT], sequence), now.as_millis())
 }
 
 fn put_number(key: &[u8], number: u64) -> WriteBatch {

@@ -209,11 +209,12 @@ impl Recipient {
         let Self { stream, source, filter, kind } = self;
         let knows_cuts = kind.knows_cuts();
         let end = part.end();
+        let is_fleet = *source == PrivateStream::fleet();
         // A reader takes a cut chunk for the result of an erasure, and would not learn of the loss.
-        if part.is_rescued() {
+        // In a fleet, a gap follows each rescued chunk that lacks readings.
+        if part.is_rescued() && !is_fleet {
             return Ok(vec![Response::Pruned { first: end }]);
         }
-        let is_fleet = *source == PrivateStream::fleet();
         let excerpts = |chunk, select: &dyn Fn(&Reading) -> bool| {
             let excerpts = Excerpt::of(chunk, select).map_err(damaged)?;
             Ok(excerpts.into_iter().map(|one| Response::Excerpt(Box::new(one))).collect())
@@ -223,6 +224,15 @@ impl Recipient {
                 return excerpts(chunk, &|one| filter.select(stream, one).is_some());
             }
             Part::Whole(_) if stream != source => Some(Part::Hidden { end }),
+            Part::Cut(chunk) if stream != source => {
+                let mut chunk = chunk.clone();
+                chunk.readings.retain(|(_, one)| filter.select(stream, one).is_some());
+                Some(if chunk.readings.is_empty() {
+                    Part::Hidden { end }
+                } else {
+                    Part::Cut(chunk)
+                })
+            }
             part => filter.cut(part)?,
         };
         // Fleet readings have salts, so their paths confirm no guess.

@@ -4,20 +4,22 @@
 //! reader who has the lost chunk would count them twice. So they become the remnant of that chunk.
 //!
 //! Invariant: the sequence stays a lost one, because the chunk can have had further readings.
-//! Sessions report it as a gap, and only [`PrivateStore::read_remaining`] returns the readings.
+//! Sessions report it as a gap, and only [`PrivateStore::read_remaining`] returns the readings. A
+//! fleet has readers only in sessions, so those that know cut chunks get its readings as one.
 
 use std::ops::Range;
 
 use weft_core::{
     digest::BodyId,
     market::batch::{Reading, SealedBatch},
+    time::Time,
 };
 use weft_formats::signed::Signatures;
 
 use super::{
     PrivateStore, PrivateStream,
     chunks::{Gap, encode_pending},
-    deletion::put_remnant,
+    deletion::{put_remnant, sealed_at},
     index::{NUMBERS, imported_key},
     numbered, single,
 };
@@ -44,12 +46,13 @@ pub struct RescuedChunk {
 impl PrivateStore {
     /// Keeps `chunk`, and makes the stream continue after it. Returns the sequences that are lost
     /// now; none if the stream was beyond the chunk, so that a crash can repeat the call. The call
-    /// must not overlap with [`Self::seal`] for the same stream.
+    /// must not overlap with [`Self::seal`] for the same stream. A fleet chunk ages from `now` on.
     #[doc(hidden)]
     pub async fn rescue(
         &self,
         stream: &PrivateStream,
         chunk: RescuedChunk,
+        now: Time,
     ) -> Result<Range<u64>, StoreError> {
         let RescuedChunk { body, batch, readings, signatures, is_imported } = chunk;
         let _erasing = self.erasing.read().await;
@@ -68,8 +71,12 @@ impl PrivateStore {
             messages.clear();
             writes.put(Table::Single, &imported_key(&key, sequence), Vec::new());
         }
-        let numbers_key = numbered(&single(NUMBERS, &key), last);
-        writes.put(Table::Single, &numbers_key, encode_pending(sequence, &messages));
+        if *stream == PrivateStream::fleet() {
+            writes.extend(sealed_at(sequence, now));
+        } else {
+            let numbers_key = numbered(&single(NUMBERS, &key), last);
+            writes.put(Table::Single, &numbers_key, encode_pending(sequence, &messages));
+        }
         // A gap with a remnant has one sequence.
         for sequences in [lost.start..sequence, sequence..lost.end] {
             if !sequences.is_empty() {
