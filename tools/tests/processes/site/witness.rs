@@ -176,6 +176,9 @@ fn a_rejoin_that_undoes_a_renewal_returns_to_the_earlier_keys() {
     let mut carrier = lost.add_partner("carrier", QUICK);
     let truck = carrier.add_sensor("truck");
     let van = carrier.add_sensor("van");
+    carrier.run("share van --with acme").ok();
+    lost.await_output("share", "carrier/van");
+    lost.run("alarm add warm carrier/van/temp --above 1").ok();
     lost.kill();
     let backup = back_up(&lost);
     lost.up("");
@@ -184,6 +187,7 @@ fn a_rejoin_that_undoes_a_renewal_returns_to_the_earlier_keys() {
     let first_key = std::fs::read(&owner_key).unwrap();
     carrier.run("renew first.backup --yes").ok();
     carrier.publish(&van, "2");
+    carrier.publish(&van, "0");
     carrier.flush();
     carrier.kill();
     lost.kill();
@@ -202,6 +206,9 @@ fn a_rejoin_that_undoes_a_renewal_returns_to_the_earlier_keys() {
     assert!(rejoined.contains("run `weft renew BACKUP`"), "{rejoined}");
     // The undone key has signed the only batch of this stream.
     assert_eq!(carrier.run("read van/temp --sealed --json").ok().lines().count(), 1);
+    // The partner finds that batch under its new id. Only as news can the first reading alarm.
+    acme.await_output("incident list", "warm");
+    assert_eq!(acme.value("read carrier/van/temp")["proved"], true);
 
     carrier.run("renew second.backup --yes").ok();
     assert!(std::fs::read(&owner_key).unwrap() != first_key, "the second renewal has no effect");
