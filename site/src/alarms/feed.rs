@@ -101,10 +101,8 @@ pub(super) async fn translate_words(
         }
     }
     // A description can precede the first reading, which the rule must not miss.
-    if selected.is_empty() {
-        let shown = descriptions.with_words(&filter, &selector).into_iter();
-        selected.extend(shown.map(|shown| Selected::new(shown, None)));
-    }
+    let described = descriptions.with_words(&filter, &selector).into_iter();
+    named.add_described(&mut selected, described.map(|shown| Selected::new(shown, None)));
     let when = &mut definition.when;
     if when.is.is_empty() {
         named.translate("--is-not", &selected)?;

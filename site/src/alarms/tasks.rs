@@ -99,7 +99,7 @@ async fn start_rules(site: &Site) -> ! {
     }
 }
 
-/// The first reading of a sensor, or the description of a partner, can give a word its meaning.
+/// A new description is translated at once. A new series can still change the meaning of a word.
 async fn translate_rules(site: &Site) -> ! {
     loop {
         super::translate_rules(site).await;

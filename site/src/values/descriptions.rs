@@ -115,13 +115,17 @@ impl Descriptions {
                 None => description.stream.clone(),
             };
             // Either one can be a pattern, which here stands for the streams that it matches.
-            let stream = if filter.matches(&described) { &described } else { filter.as_str() };
+            let stream = if filter.matches(&described) {
+                described
+            } else {
+                common_pattern(&described, filter.as_str()).unwrap_or_else(|| filter.to_string())
+            };
             let mut tags = description.tags.clone();
             selector.tags.iter().for_each(|(name, value)| tags.insert(name, value));
             let bare = stream.rsplit('/').next().unwrap_or_default();
             let field = description.field.as_deref().unwrap_or(bare);
             if !description.words.is_empty() && selector.matches_field(field) {
-                values.push(self.value(stream, &tags, field));
+                values.push(self.value(&stream, &tags, field));
             }
         }
         values.retain(|value| !value.words.is_empty());
@@ -222,6 +226,25 @@ impl Descriptions {
             (Some(_), _) => false,
         })
     }
+}
+
+/// The narrower one of each level of two patterns; `None` if a level has no narrower one.
+fn common_pattern(one: &str, other: &str) -> Option<String> {
+    let covers = |wide: &str, level| wide.parse().is_ok_and(|it: StreamFilter| it.matches(level));
+    let mut ones = one.split('/');
+    let mut others = other.split('/');
+    let mut levels = Vec::new();
+    loop {
+        match (ones.next(), others.next()) {
+            (None, None) => break,
+            (Some("#"), level) => break levels.extend(level.into_iter().chain(others)),
+            (level, Some("#")) => break levels.extend(level.into_iter().chain(ones)),
+            (Some(wide), Some(level)) if covers(wide, level) => levels.push(level),
+            (Some(level), Some(wide)) if covers(wide, level) => levels.push(level),
+            _ => return None,
+        }
+    }
+    Some(levels.join("/"))
 }
 
 impl Entry {

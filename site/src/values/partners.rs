@@ -21,7 +21,7 @@ use weft_sealed::access::ReadScope;
 
 use super::{Descriptions, api::Description, stored::DESCRIPTIONS_MAX};
 use crate::{
-    api,
+    alarms, api,
     members::{self, Member},
     site::{Site, next_look},
     state_file::State,
@@ -126,8 +126,12 @@ pub(crate) async fn run(site: &Site) -> ! {
     loop {
         let streams = shared_streams(site);
         if streams != asked || Instant::now() >= due {
+            let before = site.values.partners.get();
             if let Err(error) = refresh(site, &streams).await {
                 tracing::warn!(%error, "cannot store the descriptions of shared devices");
+            }
+            if site.values.partners.get() != before {
+                alarms::translate_rules(site).await;
             }
             asked = streams;
             due = Instant::now() + REQUEST_PAUSE;

@@ -50,6 +50,18 @@ impl NamedStates {
         all.filter(|state| seen.insert(*state)).cloned().collect()
     }
 
+    /// Adds those `described` values to the series with readings that show a name which none of
+    /// these can have. The others can be of removed sensors, and must not make a word ambiguous.
+    pub(crate) fn add_described(
+        &self,
+        selected: &mut Vec<Selected>,
+        described: impl Iterator<Item = Selected>,
+    ) {
+        let is_present = |name| selected.iter().any(|it| it.shows(name) || it.can_send(name));
+        let lacking = Vec::from_iter(self.names().filter(|name| !is_present(*name)));
+        selected.extend(described.filter(|it| lacking.iter().any(|name| it.shows(name))));
+    }
+
     /// Gives each name its present meaning. `option` names the states in an error.
     pub(crate) fn translate(&mut self, option: &str, selected: &[Selected]) -> Result<(), Error> {
         for state in &mut self.0 {
@@ -73,6 +85,14 @@ impl Selected {
     pub(crate) fn new(shown: super::ShownValue, newest: Option<&NamedValue>) -> Self {
         let sends_text = newest.is_some_and(|it| it.value.is_none() && it.text.is_some());
         Self { field: shown.field, words: shown.words, sends_text }
+    }
+
+    fn shows(&self, word: &str) -> bool {
+        !self.states_of(word).is_empty()
+    }
+
+    fn can_send(&self, word: &str) -> bool {
+        self.sends_text || self.words.keys().any(|state| is_same(state, word))
     }
 
     /// The states that are shown as `word`. None if that is a state with another word.
@@ -168,6 +188,22 @@ mod tests {
             let mut states = named(word);
             let sent = states.translate("--is", &selected).map(|()| states.sent().join(" "));
             assert_eq!(sent.ok().as_deref(), expected, "{word}");
+        }
+    }
+
+    #[test]
+    fn a_description_without_a_reading_counts_only_for_a_word_that_no_series_has() {
+        let door = |words, sends_text| series("door", words, sends_text);
+        for (live, expected) in [
+            (door(&[], false), "false"),
+            (door(&[("1", "open")], false), "1"),
+            (door(&[], true), "open"),
+        ] {
+            let mut states = named("open");
+            let mut selected = vec![live];
+            states.add_described(&mut selected, [door(&[("false", "open")], false)].into_iter());
+            states.translate("--is", &selected).unwrap();
+            assert_eq!(states.sent(), [expected]);
         }
     }
 

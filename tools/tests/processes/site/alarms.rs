@@ -155,13 +155,17 @@ fn a_rule_gets_a_word_that_is_described_after_it() {
     assert_eq!(edited["rule"]["when"]["is"], json(r#"["0"]"#));
 
     // Words that precede the first reading count at once, however both name their streams.
-    site.add_sensor("new");
+    let new = site.add_sensor("new");
+    assert!(site.http("POST", "/up/new/g/1", &new.token, r#"{"contact":0}"#).unwrap().0 < 300);
     for (described, rule) in [
         ("new/a", "new/a"),
         ("new/b/+ --field contact", "new/b/door --field contact"),
         ("new/c/door --field contact", "new/c/+"),
         ("new/d/+ --field contact", "new/d/#"),
         ("new/e --tag room=1", "new/e"),
+        ("new/g/2 --field contact", "new/g/+ --field contact"),
+        ("new/+/lid --field contact", "new/h/#"),
+        ("new/i*/+ --field contact", "new/+/flap"),
     ] {
         site.run(&format!("value set {described} --words 7=wide")).ok();
         let added = site.value(&format!("alarm add early {rule} --is wide --replace"));
