@@ -229,7 +229,7 @@ impl Descriptions {
 }
 
 /// The narrower one of each level of two patterns; `None` if a level has no narrower one.
-fn common_pattern(one: &str, other: &str) -> Option<String> {
+pub(super) fn common_pattern(one: &str, other: &str) -> Option<String> {
     let covers = |wide: &str, level| wide.parse().is_ok_and(|it: StreamFilter| it.matches(level));
     let mut ones = one.split('/');
     let mut others = other.split('/');

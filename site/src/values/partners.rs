@@ -19,7 +19,9 @@ use weft_registry::{DeviceRecord, parse_address};
 use weft_sdk::{Error, grants::is_share, site::sales::device_of};
 use weft_sealed::access::ReadScope;
 
-use super::{Descriptions, api::Description, stored::DESCRIPTIONS_MAX};
+use super::{
+    Descriptions, api::Description, descriptions::common_pattern, stored::DESCRIPTIONS_MAX,
+};
 use crate::{
     alarms, api,
     members::{self, Member},
@@ -93,10 +95,17 @@ pub(crate) async fn answer(
             && !access.is_suspended(&grant.id.to_string())
     });
     let files = api::devices::load_files(site).await.ok()?;
-    let all = Descriptions::new(super::own_descriptions(site));
+    let own = super::own_descriptions(site);
+    let records = files.names().into_iter().filter_map(|name| files.record(&name));
+    let shared = records.filter_map(|record| {
+        let pattern = format!("{}/#", record.name);
+        grants.iter().any(|grant| opens(site, grant, &record, &pattern)).then_some(pattern)
+    });
+    let with_words = streams_with_words(&own, &Vec::from_iter(shared));
+    let all = Descriptions::new(own);
     let mut devices = BTreeMap::new();
     let mut descriptions = BTreeMap::new();
-    for stream in streams.iter().take(STREAMS_MAX) {
+    for stream in streams.iter().take(STREAMS_MAX).chain(&with_words) {
         let name = device_of(stream).parse().ok();
         let Some(record) = name.and_then(|name| files.record(&name)) else { continue };
         if grants.iter().any(|grant| opens(site, grant, &record, stream)) {
@@ -109,6 +118,22 @@ pub(crate) async fn answer(
         devices,
         descriptions: descriptions.into_values().cloned().collect(),
     })
+}
+
+/// One stream or pattern for each description with words. `shared` has a pattern for each shared
+/// device. A partner can only ask for streams with a reading, but its alarm rules need the words
+/// before the first one.
+fn streams_with_words(own: &[Description], shared: &[String]) -> Vec<String> {
+    let with_words = own.iter().filter(|description| !description.words.is_empty());
+    let stream_of = |description: &Description| {
+        let device = device_of(&description.stream);
+        if device.contains(['+', '#', '*']) {
+            shared.iter().find_map(|pattern| common_pattern(&description.stream, pattern))
+        } else {
+            Some(description.stream.clone())
+        }
+    };
+    with_words.filter_map(stream_of).collect()
 }
 
 fn opens(site: &Site, grant: &Grant, record: &DeviceRecord, stream: &str) -> bool {
