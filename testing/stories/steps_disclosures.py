@@ -94,13 +94,14 @@ def disclose(story: Story) -> None:
     board.deliver([board.record(DEGREES[0])])
     prove(story, company)
 
-    # A second copy of the warm reading would be a further incident.
-    message = [board.record(DEGREES[0], is_ahead=is_ahead)]
-    message += [board.record(LIMIT + 5)] if is_watched else []
+    # A second copy of the warm reading would be a further incident. It comes first, because the
+    # ledger dates a reading that is ahead at its commit.
+    message = [board.record(LIMIT + 5)] if is_watched else []
+    message += [board.record(DEGREES[0], is_ahead=is_ahead)]
     message = [replace(it, is_disclosed=True) for it in message]
     words = ["PORT" if it == str(HTTP_PORT) else it for it in board.sync_command()]
     host.run("python3", str(KEEPER), f"{board.files}.body", *words).ok()
-    with _followed(story, company, stream, message[0]):
+    with _followed(story, company, stream, message[-1]):
         if is_ledger_first:
             with _signer(board, is_published=is_published):
                 _attach(board)

@@ -97,7 +97,8 @@ impl Decode for QueuedMessage {
         let issuer = Address::decode(reader)?;
         let sequence = u64::from_le_bytes(reader.array()?);
         let signed = if reader.remaining() > 0 { Some(Message::decode(reader)?) } else { None };
-        Ok(Self { copy: MessageCopy { route: Route::Private, issuer, sequence }, signed })
+        let route = if signed.is_some() { Route::Private } else { Route::Changed };
+        Ok(Self { copy: MessageCopy { route, issuer, sequence }, signed })
     }
 }
 

@@ -117,8 +117,10 @@ impl Finding {
     }
 
     /// This body, as the followers of its private readings know it.
-    pub(crate) const fn private_copy(&self) -> MessageCopy {
-        MessageCopy { route: Route::Private, issuer: self.issuer, sequence: self.sequence.0 }
+    pub(crate) fn private_copy(&self) -> MessageCopy {
+        let is_changed = self.private.as_ref().is_some_and(|body| body.message.is_none());
+        let route = if is_changed { Route::Changed } else { Route::Private };
+        MessageCopy { route, issuer: self.issuer, sequence: self.sequence.0 }
     }
 
     /// Returns the pin after this body.

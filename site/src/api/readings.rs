@@ -13,7 +13,10 @@ use axum::{
 use futures_util::{Stream, StreamExt as _, TryFutureExt as _, future::try_join, stream};
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
-use weft_client::host::{SeriesParams, StreamFilter, StreamOrigin, machine_time, series::Selector};
+use weft_client::host::{
+    SeriesParams, StreamFilter, StreamOrigin, content::signed::Route, machine_time,
+    series::Selector,
+};
 use weft_gateway::{
     device::DeviceName,
     live::{LiveError, LiveQuery},
@@ -158,6 +161,7 @@ pub(super) async fn feed(
             signed = follower.copy_of(&next).map(|copy| SignedMessage {
                 issuer: copy.issuer.text(kind),
                 sequence: copy.sequence,
+                changed: copy.route == Route::Changed,
             });
         }
         Some((FeedLine { signed, ..line(&follower, readings) }, follower))

@@ -252,6 +252,9 @@ pub struct FeedLine {
 pub struct SignedMessage {
     pub issuer: String,
     pub sequence: u64,
+    /// Whether the readings differ from those of the body, as after the removal of a secret.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub changed: bool,
 }
 
 /// Request of `POST /login-codes` and of `POST /tickets`.

@@ -310,9 +310,10 @@ impl SiteFeed {
                 let line = serde_json::from_slice::<FeedLine>(&line);
                 let line = line.map_err(|error| self.site.not_a_site(error))?;
                 self.position = Some(line.position);
-                let copy = line
-                    .signed
-                    .and_then(|it| MessageCopy::parse(Route::Private, &it.issuer, it.sequence));
+                let copy = line.signed.and_then(|it| {
+                    let route = if it.changed { Route::Changed } else { Route::Private };
+                    MessageCopy::parse(route, &it.issuer, it.sequence)
+                });
                 let mut readings = line.readings;
                 readings.retain(|one| self.seen.admit(copy, &one.stream, &one.decoded));
                 return Ok(readings);

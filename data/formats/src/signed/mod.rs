@@ -225,6 +225,7 @@ impl Signatures {
     /// Adds a message without its signature, for which there is room. Its readings are the `items`
     /// of the chunk, after those of all earlier messages.
     pub fn add_unsigned(&mut self, items: Range<usize>, copy: MessageCopy) {
+        let copy = MessageCopy { route: Route::Changed, ..copy };
         self.unsigned.push(UnsignedMessage { items, copy });
     }
 

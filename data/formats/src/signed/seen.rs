@@ -5,7 +5,8 @@
 //!
 //! Invariant: a reading is skipped only in place of one that the follower has passed from the other
 //! route, with the same stream, issuer, sequence and values. So no reading is lost. Times are not
-//! compared, because the ledger and a site give different times to an undated reading.
+//! compared, because the ledger and a site give different times to an undated reading. Nor are the
+//! values of a changed message, which no longer equal those on the ledger.
 
 use std::{
     collections::{HashMap, VecDeque},
@@ -29,6 +30,8 @@ pub enum Route {
     Ledger,
     /// From a gateway, or from the copy of a partner.
     Private,
+    /// As [`Self::Private`], for a message from which a secret or a reading was removed.
+    Changed,
 }
 
 /// One copy of a signed message.
@@ -52,6 +55,9 @@ struct Routes {
     hasher: RandomState,
     ledger: Unpaired,
     private: Unpaired,
+    /// One hash for each passed reading of these two routes, without its values. No pair ends it.
+    ledger_messages: Unpaired,
+    changed_messages: Unpaired,
 }
 
 /// The hashes of the readings that have passed on one route, and have not come on the other.
@@ -74,18 +80,25 @@ impl SeenReadings {
     /// Whether `row` is new. If so, the caller must pass it on. A row without a `copy` always is.
     pub fn admit(&self, copy: Option<MessageCopy>, stream: &str, row: &Decoded) -> bool {
         let Some(MessageCopy { route, issuer, sequence }) = copy else { return true };
-        let values = Vec::from_iter(row.values.iter().map(comparable));
+        // The text of a whole point has its time, which a gateway removes if it is impossible.
+        let values = Vec::from_iter(row.leaves().map(comparable));
         let mut routes = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let Routes { hasher, ledger, private } = &mut *routes;
-        let hash = hasher.hash_one((stream, issuer, sequence, values, &row.data));
-        let (own, other) = match route {
-            Route::Ledger => (ledger, private),
-            Route::Private => (private, ledger),
-        };
-        if other.remove(hash) {
-            return false;
+        let Routes { hasher, ledger, private, ledger_messages, changed_messages } = &mut *routes;
+        let message = hasher.hash_one((stream, issuer, sequence));
+        let reading = hasher.hash_one((message, values, &row.data));
+        match route {
+            Route::Ledger if private.remove(reading) || changed_messages.contains(message) => {
+                return false;
+            }
+            Route::Private if ledger.remove(reading) => return false,
+            Route::Changed if ledger_messages.contains(message) => return false,
+            Route::Ledger => {
+                ledger.insert(reading);
+                ledger_messages.insert(message);
+            }
+            Route::Private => private.insert(reading),
+            Route::Changed => changed_messages.insert(message),
         }
-        own.insert(hash);
         true
     }
 
@@ -111,6 +124,10 @@ impl Unpaired {
         {
             self.remove(oldest);
         }
+    }
+
+    fn contains(&self, hash: u64) -> bool {
+        self.counts.contains_key(&hash)
     }
 
     /// Returns whether `hash` was present.
@@ -159,6 +176,23 @@ mod tests {
         assert!(seen.admit(private, STREAM, &row(8, 0)));
         assert!(!seen.admit_rows(private, STREAM, &mut vec![row(7, 99)]));
         assert!(seen.admit_rows(private, STREAM, &mut Vec::new()));
+    }
+
+    #[test]
+    fn a_reading_that_the_gateway_has_changed_passes_once_in_either_order() {
+        for (sent, route, stored) in [
+            ("temp v=4.5 4102444800", Route::Private, "temp v=4.5"),
+            ("v=4.5&password=hunter22", Route::Changed, "v=4.5"),
+        ] {
+            let admit = |seen: &SeenReadings, route, sequence, text: &str| {
+                let row = crate::decode(STREAM, ContentType::TEXT, text.as_bytes(), 0).remove(0);
+                seen.admit(Some(copy(route, 1, sequence)), STREAM, &row)
+            };
+            let seen = SeenReadings::default();
+            assert!(admit(&seen, Route::Ledger, 5, sent) && !admit(&seen, route, 5, stored));
+            assert!(admit(&seen, route, 6, stored) && !admit(&seen, Route::Ledger, 6, sent));
+            assert!(admit(&seen, route, 7, stored) && admit(&seen, route, 7, stored));
+        }
     }
 
     #[test]

@@ -72,6 +72,6 @@ impl Decode for UnsignedMessage {
         let items = first..first + usize::from(reader.u16()?);
         let issuer = Address::decode(reader)?;
         let sequence = u64::from_le_bytes(reader.array()?);
-        Ok(Self { items, copy: MessageCopy { route: Route::Private, issuer, sequence } })
+        Ok(Self { items, copy: MessageCopy { route: Route::Changed, issuer, sequence } })
     }
 }
