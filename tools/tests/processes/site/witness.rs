@@ -177,8 +177,8 @@ fn a_rejoin_that_undoes_a_renewal_returns_to_the_earlier_keys() {
     let truck = carrier.add_sensor("truck");
     let van = carrier.add_sensor("van");
     carrier.run("share van --with acme").ok();
-    lost.await_output("share", "carrier/van");
-    lost.run("alarm add warm carrier/van/temp --above 1").ok();
+    // The site refuses the rule until it has begun the copy.
+    lost.await_output("alarm add warm carrier/van/temp --above 1 --json", "warm");
     lost.kill();
     let backup = back_up(&lost);
     lost.up("");
