@@ -208,7 +208,9 @@ fn a_rejoin_that_undoes_a_renewal_returns_to_the_earlier_keys() {
     assert_eq!(carrier.run("read van/temp --sealed --json").ok().lines().count(), 1);
     // The partner finds that batch under its new id. Only as news can the first reading alarm.
     acme.await_output("incident list", "warm");
-    assert_eq!(acme.value("read carrier/van/temp")["proved"], true);
+    let selection = r#"{"selection":{"stream":"carrier/van/temp"}}"#;
+    let (_, rows) = acme.http("POST", "/site/v1/readings/rows", &acme.login(), selection).unwrap();
+    assert_eq!(rows.matches(r#""proved":true"#).count(), 2, "{rows}");
 
     carrier.run("renew second.backup --yes").ok();
     assert!(std::fs::read(&owner_key).unwrap() != first_key, "the second renewal has no effect");
