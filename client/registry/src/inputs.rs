@@ -68,7 +68,8 @@ pub struct InputSettings {
     /// this setting, so that no stream changes its name. Written only if set.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub keep_levels: Option<bool>,
-    /// Paths of members that are tags in later readings. An empty list removes the setting.
+    /// Paths of members that are tags in later readings. With an empty list, the gateway does not
+    /// declare the id of numbered probes either.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tag_fields: Option<Vec<String>>,
     /// Members that name the records of a list in later readings. An empty list removes the
@@ -151,7 +152,7 @@ impl InputSettings {
             deduplicate: self.deduplicate.or(old.deduplicate).filter(|is_set| *is_set),
             retain: self.retain.or(old.retain),
             keep_levels: self.keep_levels.or(old.keep_levels).filter(|is_set| *is_set),
-            tag_fields: self.tag_fields.or(old.tag_fields).filter(|paths| !paths.is_empty()),
+            tag_fields: self.tag_fields.or(old.tag_fields),
             name_fields: self.name_fields.or(old.name_fields).filter(|paths| !paths.is_empty()),
         }
     }

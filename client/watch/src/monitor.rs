@@ -1,16 +1,16 @@
 //! Monitor: applies one set of rules to its sensors, and reports the readings that it cannot watch.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
-use weft_formats::series::Selector;
+use weft_formats::series::{Selector, Tags};
 
 use crate::{
     clock::Clock,
     report::{Event, Finding, OpenAlarm, Peak, Report, Sensor},
     rules::Rules,
     sample::Sample,
-    sensors::{NAME_BYTES_MAX, Sensors, Source},
+    sensors::{NAME_BYTES_MAX, SERIES_MAX, Sensors, Source, from_pairs, to_pairs},
 };
 
 /// Maximum number of skipped series that a monitor names.
@@ -26,6 +26,10 @@ pub struct Monitor {
     /// The sensor and the time of the last reading of those series. Releases did not store them.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     skipped_readings: BTreeMap<String, (Sensor, u64)>,
+    /// The sensors that can be several probes, each with the tags of the probe that has sent last.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[serde(serialize_with = "to_pairs", deserialize_with = "from_pairs")]
+    mixed: BTreeMap<Sensor, (Tags, u64)>,
 }
 
 /// The readings that their owner has erased.
@@ -44,7 +48,14 @@ impl Monitor {
 
     /// Takes the newest reading of each series, at the start or after a change of the rules.
     pub fn take_stored(&mut self, newest: &[Sample], clock: &Clock, rules: &Rules) -> Vec<Report> {
-        self.handle(newest, Source::Stored, clock, rules)
+        // The last reading from before the id of a probe became a tag is no sensor of its own.
+        let sensors = BTreeSet::from_iter(newest.iter().map(|it| &it.sensor));
+        let mut current = newest.to_vec();
+        current.retain(|sample| {
+            let Some(tags) = sample.probe.clone() else { return true };
+            !sensors.contains(&Sensor { stream: sample.sensor.stream.clone(), tags })
+        });
+        self.handle(&current, Source::Stored, clock, rules)
     }
 
     /// Whether a deadline can have passed. This is one comparison.
@@ -70,6 +81,7 @@ impl Monitor {
             Some((sensor, time)) => !erased.contains(&sensor.stream, *time),
             None => !erased.can_contain(name),
         });
+        self.mixed.retain(|sensor, (_, time)| !erased.contains(&sensor.stream, *time));
         let before = self.checks();
         self.sensors.erase(erased);
         self.checks() < before
@@ -78,7 +90,18 @@ impl Monitor {
     /// Stops watching sensors until their next reading. Their alarms end without a recovery.
     pub fn forget(&mut self, is_forgotten: impl Fn(&Sensor) -> bool) {
         self.keep_skipped(|_, reading| reading.is_some_and(|(sensor, _)| !is_forgotten(sensor)));
+        self.mixed.retain(|sensor, _| !is_forgotten(sensor));
         self.sensors.forget(is_forgotten);
+    }
+
+    /// The sensor that `sample` continues, now that the id of its probe is a tag. The caller
+    /// forgets it, or it would stay silent and keep its alarms for ever.
+    pub fn predecessor(&self, sample: &Sample) -> Option<Sensor> {
+        let Sensor { stream, tags } = &sample.sensor;
+        let first = Sensor { stream: stream.clone(), tags: Tags::default() };
+        let mut own = self.mixed.range(first..).take_while(|(sensor, _)| sensor.stream == *stream);
+        let (sensor, _) = own.find(|(_, (probe, _))| probe == tags)?;
+        Some(sensor.clone())
     }
 
     /// Continues under other rules and another selection. The alarms that those also check stay
@@ -177,6 +200,7 @@ impl Monitor {
         let had_overflow = self.sensors.has_overflow;
         for sample in samples {
             reports.extend(self.sensors.handle(sample, source, clock, rules));
+            self.note_probe(sample);
             if sample.named.is_empty() {
                 reports.extend(self.note_use(sample, None, sample.is_usable).map(notice));
             }
@@ -189,6 +213,15 @@ impl Monitor {
             reports.push(notice(Finding::Overflow));
         }
         reports
+    }
+
+    fn note_probe(&mut self, sample: &Sample) {
+        let Some(probe) = &sample.probe else { return };
+        let sensor = &sample.sensor;
+        let has_room = self.mixed.len() < SERIES_MAX && sensor.tag_bytes() <= NAME_BYTES_MAX;
+        if has_room || self.mixed.contains_key(sensor) {
+            self.mixed.insert(sensor.clone(), (probe.clone(), sample.time));
+        }
     }
 
     /// Returns a finding for the first skipped reading of a series.

@@ -19,6 +19,8 @@ pub struct Sample {
     pub(crate) is_usable: bool,
     /// The time of this machine, for a reading that did not come through the ledger.
     pub arrived: Option<u64>,
+    /// The tags that the reading would have if its `id` were known to name a probe.
+    pub(crate) probe: Option<Tags>,
 }
 
 #[derive(Clone, Debug)]
@@ -58,7 +60,15 @@ impl Sample {
         let needs_value = has_names || rules.checks() > 0;
         let is_usable = !needs_value || !values.is_empty();
         let sensor = Sensor { stream: stream.to_owned(), tags: series.tags.clone() };
-        Some(Self { sensor, time, values, named, is_usable, arrived: None })
+        Some(Self {
+            sensor,
+            time,
+            values,
+            named,
+            is_usable,
+            arrived: None,
+            probe: series.probe_tags(),
+        })
     }
 
     /// Whether the reading has the field that the user has named `name`.

@@ -35,8 +35,8 @@ const STORE_PAUSE: Span = Span::from_secs(600);
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeviceProblem {
     pub device: String,
-    /// `privacy`, `signer`, `quota`, `format`, `time` or `signature`. A device has at most one
-    /// problem of each subject.
+    /// `privacy`, `signer`, `quota`, `format`, `time`, `signature` or `series`. A device has at
+    /// most one problem of each subject.
     pub subject: &'static str,
     /// The cause, a semicolon and the next step.
     pub text: String,
@@ -61,6 +61,8 @@ pub(crate) enum Mishap {
     Unsigned,
     /// Stored in private, and then attached to the ledger by somebody else. Has its issuer.
     Disclosed(Address, NetworkKind),
+    /// Stored with its `id` as a tag, which earlier readings lack.
+    Probes,
 }
 
 /// Why a stated time is unusable.
@@ -102,6 +104,7 @@ enum Subject {
     Format,
     Time,
     Signature,
+    Series,
 }
 
 /// The last mishap of one subject, with the settings under which it happened.
@@ -218,7 +221,7 @@ impl DeviceProblems {
         match subject {
             Subject::Quota => day(now) == day(record.at) && settings.quota == record.quota,
             Subject::Privacy | Subject::Signer | Subject::Signature => now < record.at + DAY,
-            Subject::Format | Subject::Time => {
+            Subject::Format | Subject::Time | Subject::Series => {
                 now < record.at + DAY && self.devices.input(device) == record.input
             }
         }
@@ -273,6 +276,7 @@ impl DeviceProblems {
                      has been public, queries can count them twice"
                 );
             }
+            Mishap::Probes => return describe_probes(device, &last),
             Mishap::TimeRefused(fault) => ("was refused", fault),
             Mishap::TimeReplaced(fault) => ("got the time of its arrival", fault),
         };
@@ -288,6 +292,14 @@ impl DeviceProblems {
     }
 }
 
+fn describe_probes(device: &DeviceName, since: &str) -> String {
+    format!(
+        "several probes share a topic of {device}, so each id has had its own series since \
+         {since}; that needs no action, but if the id only counts messages, run `weft device set \
+         {device} --tag-field ''`"
+    )
+}
+
 impl Mishap {
     const fn subject(self) -> Subject {
         match self {
@@ -296,6 +308,7 @@ impl Mishap {
             Self::OtherSigner => Subject::Signer,
             Self::Unsigned => Subject::Signature,
             Self::Disclosed(..) => Subject::Privacy,
+            Self::Probes => Subject::Series,
             Self::TimeRefused(_) | Self::TimeReplaced(_) | Self::TimeGuessed => Subject::Time,
         }
     }
@@ -310,6 +323,7 @@ impl Subject {
             Self::Privacy => "privacy",
             Self::Signer => "signer",
             Self::Signature => "signature",
+            Self::Series => "series",
         }
     }
 }

@@ -9,6 +9,7 @@
 mod bridge_topics;
 pub(crate) mod history;
 mod privacy;
+mod probes;
 mod records;
 pub(crate) mod secrets;
 mod signed;
@@ -30,6 +31,7 @@ use weft_core::tx::NetworkId;
 use weft_formats::series::DeclarationError;
 
 use self::privacy::PrivacyFilter;
+use self::probes::Probes;
 pub(crate) use self::signed::shows_readings;
 use crate::agreements::ReportedStreams;
 use crate::clock::Clock;
@@ -84,6 +86,7 @@ pub(crate) struct Ingest {
     /// Set after the first contact with a node.
     network: OnceLock<NetworkId>,
     pub(crate) problems: Arc<DeviceProblems>,
+    pub(crate) probes: Probes,
     pub(crate) known_times: Arc<Mutex<KnownTimes>>,
     /// Devices whose dropped management topic was logged.
     bridges: Mutex<BTreeSet<DeviceName>>,
@@ -202,6 +205,7 @@ impl Ingest {
             waiters: Waiters::default(),
             pacer: Arc::default(),
             network: OnceLock::new(),
+            probes: Probes::default(),
             known_times: Arc::default(),
             bridges: Mutex::default(),
             masked_streams: Mutex::default(),

@@ -337,8 +337,7 @@ impl Ingest {
         };
         let delivery = identify(upload, &stream, &bytes, time, now, input);
         // After the key of repeats, which a changed declaration must not change.
-        let declaration = input.map(InputSettings::declaration).unwrap_or_default();
-        if let Err(error) = declaration.mark(&stream, content_type, &mut bytes, PAYLOAD_BYTES_MAX) {
+        if let Err(error) = self.mark(upload, input, &stream, content_type, &mut bytes) {
             self.note_unmarked(&upload.device, &stream, error);
         }
         // A reading without a time is dated by the sender, with its current clock offset.

@@ -2,7 +2,7 @@
 
 use std::{cmp::Reverse, collections::BTreeMap, ops::Range};
 
-use weft_formats::Decoded;
+use weft_formats::{Decoded, series::drop_outdated_probes};
 use weft_sealed::access::{PrivateStream, StreamLayout};
 use weft_series::{RowId, Tags};
 
@@ -81,7 +81,11 @@ impl<'a> Selection<'a> {
         }
         let erased = clip(&layout.erased, &self.times).collect();
         let rows = BTreeMap::from_iter(self.groups.into_values().flatten());
-        Ok(LivePage { rows: rows.into_values().collect(), erased })
+        let mut rows = Vec::from_iter(rows.into_values());
+        if self.query.per_series && self.query.last == Some(1) {
+            drop_outdated_probes(&mut rows, |row| &row.decoded);
+        }
+        Ok(LivePage { rows, erased })
     }
 
     /// Reads a segment from its end, as long as its earlier chunks can add a row.

@@ -29,6 +29,7 @@ mod migrate;
 mod network;
 mod pacing;
 mod policies;
+mod probes;
 mod problems;
 mod quotas;
 mod reader_sessions;

@@ -18,6 +18,7 @@
 //! d | stream               -> origin 8 | last 8   progress of a derived stream (`derived`)
 //! y | device               -> policy     that keeps its earlier streams (`policies`)
 //! z | device / subject     -> JSON       of a problem with its readings (`problems`)
+//! N | sender 32            -> nothing    its `id` names probes (`probes`)
 //! a, j                     -> retained MQTT messages (`retained`)
 //! g, i                     -> RETAIN flags of recent messages (`retain_flags`)
 //! P, Q, R, S, T            -> signers and signed messages of private devices (`signers`)

@@ -275,5 +275,7 @@ fn bind(what: &'static str, address: SocketAddr) -> Result<(SocketAddr, TcpListe
 fn open_queue(config: &Config, ingest: &Ingest) -> Result<Arc<CurrentStore>, StoreError> {
     let current = CurrentStore::open(config.gateway.data_dir.clone())?;
     ingest.problems.restore(current.store()?.problems()?);
-    Ok(Arc::new(current))
+    let current = Arc::new(current);
+    ingest.probes.restore(&current)?;
+    Ok(current)
 }

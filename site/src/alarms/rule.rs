@@ -71,6 +71,9 @@ impl Rule {
 
     pub(super) fn take(&mut self, sample: Sample, common: &mut Common<'_>) {
         self.unseen.retain(|field| !sample.has_field(field));
+        if let Some(earlier) = self.monitor.predecessor(&sample) {
+            self.change(Ending::Forgotten, common, |monitor| monitor.forget(|it| *it == earlier));
+        }
         let Definition { name, when, .. } = &self.definition;
         let clock = common.clock;
         let mut context = common.context(Some(name));

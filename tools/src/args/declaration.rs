@@ -8,7 +8,8 @@ use crate::failure::Failure;
 #[derive(Debug, clap::Args)]
 pub(crate) struct DeclarationArgs {
     /// Member that tells the sensors of a stream apart, such as Message.ID. It becomes a tag for
-    /// queries, alarms and agreements. Can be repeated; '' declares none
+    /// queries, alarms and agreements. Can be repeated; '' declares none [default for a device: a
+    /// whole-number `id`, once it turns out to name probes]
     #[arg(long, value_name = "PATH")]
     tag_field: Option<Vec<String>>,
     /// Member that names each record of a list, such as measurand. Repeat it for a name of several

@@ -9,7 +9,9 @@ use std::sync::Arc;
 use futures_util::future::BoxFuture;
 use weft_client::host::{
     ClientError, FinalReading, NameScope, NodeClient, Resolution, SeriesFilter, TimePage,
-    TimeQuery, codes, content::Decoded, series::Tags,
+    TimeQuery, codes,
+    content::{Decoded, series::drop_outdated_probes},
+    series::Tags,
 };
 use weft_core::time::Time;
 
@@ -97,6 +99,7 @@ impl PublicPart {
         rows_max: usize,
     ) -> Result<Vec<R>, Error> {
         let last = self.query.last;
+        let is_newest_of_series = self.filter.per_series && last == Some(1);
         let mut pages = self.clone().pages();
         let mut rows = pages.join(last, private, decoded, rows_max).await?;
         // The node counts sealed batches as rows without tags, also those of erased readings.
@@ -108,7 +111,11 @@ impl PublicPart {
             let further = self.pages().join(last, private, decoded, rows_max).await?;
             rows.replace_group(&untagged, further);
         }
-        Ok(rows.into_rows().collect())
+        let mut rows = Vec::from_iter(rows.into_rows());
+        if is_newest_of_series {
+            drop_outdated_probes(&mut rows, decoded);
+        }
+        Ok(rows)
     }
 }
 

@@ -38,7 +38,7 @@ fn sample(room: &str, second: i64, value: f64) -> Sample {
     let sensor = Sensor { stream: "air".into(), tags: [("room", room)].into_iter().collect() };
     let values = vec![("t".into(), NamedValue { value: Some(value), ..NamedValue::default() })];
     let time = at(second).time;
-    Sample { sensor, time, values, named: Vec::new(), is_usable: true, arrived: None }
+    Sample { sensor, time, values, named: Vec::new(), is_usable: true, arrived: None, probe: None }
 }
 
 /// Watches `fields` in payloads that arrive 400 s apart. Returns each event with the first part of
@@ -128,6 +128,20 @@ fn a_minimum_duration_passes_by_the_clock_or_inside_a_backlog() {
     let backlog = [(10, 0.0), (130, -20.0), (430, -20.0)].map(|(it, value)| late(500, it, value));
     let reports = told(&rules, &[&[start()], &backlog[..]].concat());
     assert_eq!(reports, ["10 Alarm Above a", "130 Recovery Above a"]);
+}
+
+#[test]
+fn probes_whose_id_becomes_a_tag_leave_no_silent_sensor_behind() {
+    let rules = Rules { silence_ms: Some(900_000), raise_after_ms: 500_000, ..RULES };
+    let early = [r#"{"id":1,"t":-2}"#, r#"{"id":2,"t":-19}"#];
+    let late = [r#"{"id":1,"t":-2,"_weft":"tag:id"}"#, r#"{"id":2,"t":-19,"_weft":"tag:id"}"#];
+    let reports = watch(&rules, &["t"], &[early, late, late, late].concat());
+    let [alarm] = reports.as_slice() else { panic!("{reports:?}") };
+    assert!(alarm.starts_with("Alarm") && alarm.contains("id=1"), "{alarm}");
+
+    // A sensor without an id is no probe.
+    let reports = watch(&rules, &["t"], &[r#"{"t":-19}"#, late[1], late[1], late[1]]);
+    assert_eq!(reports.len(), 1, "{reports:?}");
 }
 
 #[test]

@@ -18,6 +18,7 @@
 mod declaration;
 pub(crate) mod mark;
 mod names;
+mod probes;
 mod records;
 mod selector;
 mod sender;
@@ -26,7 +27,10 @@ mod tags;
 use weft_core::tx::ContentType;
 
 #[doc(hidden)]
-pub use self::declaration::{Declaration, DeclarationError};
+pub use self::{
+    declaration::{Declaration, DeclarationError},
+    probes::{ProbeReading, ProbeSearch, drop_outdated_probes},
+};
 use self::{mark::Mark, records::RecordNames, sender::Sender};
 pub use self::{
     names::find_field,

@@ -10,7 +10,7 @@ use weft_gateway::{Gateway, live::LiveQuery};
 use weft_market::store::{Store as _, Table, WriteBatch};
 use weft_testing::WAIT;
 
-use super::{closed_store, flush, read, site, stream, text_reading, with_store};
+use super::{closed_store, flush, read, send, site, stream, text_reading, with_store};
 use crate::{
     private::private_device,
     support::{TestNetwork, post},
@@ -62,6 +62,35 @@ async fn a_private_point_is_compared_with_the_queue_and_with_the_chunks() {
     assert_eq!(read(&gateway.live(), "hall/rp.hourly/m", LiveQuery::default()).await.len(), 2);
     gateway.shutdown().await;
     node.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn numbered_probes_get_their_own_series_for_good_and_a_counter_does_not() {
+    let network = TestNetwork::new();
+    let token = private_device(&network);
+    let newest = async |gateway: &Gateway, stream| {
+        let query = LiveQuery { last: Some(1), per_series: true, ..LiveQuery::default() };
+        let rows = gateway.live().read(stream, query).await.unwrap().rows;
+        Vec::from_iter(rows.iter().map(|row| row.decoded.series().tags.to_string()))
+    };
+    let mut gateway = site(&network, None).await;
+    for (count, (id, temp)) in [(1, -2), (2, -19)].repeat(4).into_iter().enumerate() {
+        for (stream, id) in [("hall/probes", id), ("hall/counter", count)] {
+            send(&gateway, stream, &token, &json!({"id": id, "temp": temp}).to_string()).await;
+        }
+    }
+    assert_eq!(newest(&gateway, "hall/probes").await, ["id=1", "id=2"]);
+    assert_eq!(newest(&gateway, "hall/counter").await, [""]);
+    assert!(problems(&gateway).contains("several probes"));
+
+    for (settings, id, tags) in [("", 3, "id=3"), ("devices.hall.tag_fields = []", 4, "")] {
+        gateway.shutdown().await;
+        fs::write(network.path("inputs.toml"), settings).unwrap();
+        gateway = site(&network, None).await;
+        send(&gateway, "hall/probes", &token, &json!({"id": id, "temp": 0}).to_string()).await;
+        assert_eq!(newest(&gateway, "hall/probes").await.last().unwrap(), tags);
+    }
+    gateway.shutdown().await;
 }
 
 /// A damaged old chunk stands for an index that takes too long: both leave a read without a result.
