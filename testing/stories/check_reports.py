@@ -13,6 +13,8 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
 LIMIT = -15
+# The exit code of `weft verify` for a valid report that does not keep the required limits.
+NOT_KEPT = 7
 
 
 def likely_time(reading: Reading) -> int:

@@ -10,7 +10,7 @@ from check_access import check_holders, check_routes, mqtt_login, principals, va
 from check_copies import check_copy, check_nobody_else, copied
 from check_network import check_doctor, settle
 from check_readings import ROWS_MAX, Expectation, Row, check_partner, check_stream, prove
-from check_reports import LIMIT, compare_findings, compare_report
+from check_reports import LIMIT, NOT_KEPT, compare_findings, compare_report
 from clock import HOUR
 from lab import LOOPBACK, Machine
 from model import NEVER, VISITOR, Company, Kind, Reading, Right, Share, in_chunks, with_disclosed
@@ -260,7 +260,13 @@ def report(story: Story) -> None:
     verified = auditor.weft("verify", f"{file}.html", *committee, *limits, "--json")
     if verified.code in REFUSALS and is_damaged:
         return
-    [shown] = verified.ok().lines()
+    [shown] = (verified if verified.code == NOT_KEPT else verified.ok()).lines()
+    gap = shown["figures"]["longest_gap"]
+    has_long_gap = gap["to"] - gap["from"] > 25 * HOUR * 1000
+    is_kept = shown["tone"] != "bad" and bool(shown["figures"]["series"]) and not has_long_gap
+    if is_kept != (verified.code == 0):
+        text = f"a check with limits ends with {verified.code} for {shown['verdict']!r}"
+        story.report(Violation(Rule.FIGURES, text))
     if shown["complete"]:
         sent = story.world.sent
         readings = [sent[it.value] if it.is_certain else it for it in stored]

@@ -24,13 +24,17 @@ Exit codes:
   3  cannot reach the node
   4  refused by the node or the ledger, or not final in time
   5  not found
-  6  invalid proof";
+  6  invalid proof
+  7  valid report, but the required limits were not kept";
 
 /// Code of the failure to write to a standard output that its reader has closed.
 const CLOSED: &str = "closed_output";
 
 /// Code of the failure of a node or a gateway to open one of its ports.
 pub(crate) const CANNOT_LISTEN: &str = "cannot_listen";
+
+/// Code of a valid report that does not show that the required limits were kept.
+pub(crate) const NOT_KEPT: &str = "limits_not_kept";
 
 /// An error that ends a command: one of the library, of a node or of a gateway.
 #[derive(Clone, Debug)]
@@ -92,6 +96,7 @@ impl Failure {
         let exit = match self.exit() {
             // A node can send any code, and its refusals are of other kinds.
             Exit::Failed if self.code() == Some(CLOSED) => return ExitCode::SUCCESS,
+            Exit::Failed if self.code() == Some(NOT_KEPT) => weft_job::Exit::NotKept,
             Exit::Usage => weft_job::Exit::Usage,
             Exit::Unreachable => weft_job::Exit::Unreachable,
             Exit::Refused => weft_job::Exit::Refused,

@@ -9,6 +9,7 @@ use crate::{
     element::{Element, element},
     figures::{Excursion, Point, Series},
     order::ascending,
+    settings::Method,
     text::{counted, duration, grouped, number},
 };
 
@@ -267,7 +268,10 @@ fn method(report: &Report) -> Element {
         duration(report.figures.continuity.max_gap_ms),
         match choices.max_gap_ms {
             Some(_) => "as the author has chosen",
-            None => "which is 2.5 times the median interval, and at least 1 min",
+            None if report.method == Method::Early => {
+                "which is 2.5 times the median interval, and at least 1 min"
+            }
+            None => "which is 2.5 times the median interval, but between 1 min and 25 h",
         }
     );
     if choices.has_limits() {

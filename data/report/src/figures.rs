@@ -13,11 +13,16 @@ use crate::{
     Choices, Period,
     log::{LATE_MS, Log, Row, is_batch_near, unopened},
     order::{ascending, key_of, sort_by},
-    text::MINUTE_MS,
+    settings::Method,
+    text::{HOUR_MS, MINUTE_MS},
 };
 
 /// Maximum number of series with figures. [`Figures::has_more_series`] tells of further ones.
 pub(crate) const SERIES_MAX: usize = 12;
+
+/// The longest time without a reading that is no gap by default. It suits a daily reading, also on
+/// the day when the clocks change.
+pub(crate) const GAP_LIMIT_MS: u64 = 25 * HOUR_MS;
 
 /// The figures of the selected readings of a period. Times are in ms since the Unix epoch.
 #[derive(Clone, Debug, Default, Serialize)]
@@ -111,6 +116,7 @@ pub struct Excursion {
 /// Gathers the readings of a log, from which the figures follow.
 struct Collector<'a> {
     choices: &'a Choices,
+    method: Method,
     selector: Selector,
     figures: Figures,
     times: Vec<u64>,
@@ -121,8 +127,13 @@ struct Collector<'a> {
 
 impl Figures {
     pub fn new(log: &Log, period: Period, choices: &Choices) -> Self {
+        Self::by(Method::Latest, log, period, choices)
+    }
+
+    pub(crate) fn by(method: Method, log: &Log, period: Period, choices: &Choices) -> Self {
         let mut collector = Collector {
             choices,
+            method,
             selector: choices.selector(),
             figures: Self { period, ..Self::default() },
             times: Vec::new(),
@@ -215,14 +226,15 @@ impl Collector<'_> {
 
     fn finish(mut self) -> Figures {
         let period = self.figures.period;
+        let Self { choices, method, .. } = self;
         for series in &mut self.figures.series {
             series.summarise(period, self.choices);
             let times = series.points.iter().map(|point| point.time).collect();
-            series.continuity = Continuity::new(times, &self.unknown, period, self.choices);
+            series.continuity = Continuity::new(times, &self.unknown, period, choices, method);
         }
         let continuity = match self.figures.least_continuous() {
             Some(series) => series.continuity.clone(),
-            None => Continuity::new(self.times, &self.unknown, period, self.choices),
+            None => Continuity::new(self.times, &self.unknown, period, choices, method),
         };
         Figures {
             continuity,
@@ -241,7 +253,13 @@ impl Subset {
 }
 
 impl Continuity {
-    fn new(mut times: Vec<u64>, unknown: &[Period], period: Period, choices: &Choices) -> Self {
+    fn new(
+        mut times: Vec<u64>,
+        unknown: &[Period],
+        period: Period,
+        choices: &Choices,
+        method: Method,
+    ) -> Self {
         let firsts = ascending(unknown.iter().map(|batch| batch.from).collect());
         let lasts = ascending(unknown.iter().map(|batch| batch.to - 1).collect());
         // Each batch that has begun before such a step has ended too.
@@ -254,7 +272,11 @@ impl Continuity {
         times.dedup();
         let interval_ms = median(times.array_windows().map(|[from, to]| to - from).collect());
         // One lost reading is no gap, and neither is a short pause after a burst.
-        let usual_ms = (interval_ms.unwrap_or(0).saturating_mul(5) / 2).max(MINUTE_MS);
+        let mut usual_ms = (interval_ms.unwrap_or(0).saturating_mul(5) / 2).max(MINUTE_MS);
+        if method != Method::Early {
+            // With few readings, the median is itself a gap.
+            usual_ms = usual_ms.min(GAP_LIMIT_MS);
+        }
         let max_gap_ms = choices.max_gap_ms.unwrap_or(usual_ms);
         let bounded = [&[period.from], times.as_slice(), &[period.to]].concat();
         let steps =

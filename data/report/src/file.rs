@@ -9,7 +9,7 @@ use weft_core::{digest::Hasher, epoch::Trust, keys::Verify};
 
 use crate::{
     Evidence, Journal, Owner, Report, ReportError, STYLE, Settings, Signatures, Stamps,
-    element::element, log::Log, report::Annexes,
+    element::element, log::Log, report::Annexes, settings::Method,
 };
 
 /// Maximum size of an attached proof, in bytes. A browser verifies a file of up to 64 MiB.
@@ -118,7 +118,7 @@ pub fn is_html(file: &[u8]) -> bool {
 
 /// Verifies the proof of a file under `trust`, and that all else in the file follows from it.
 ///
-/// The result has the findings of format 2, also for a file of format 1.
+/// The result has the latest findings, also for a file of an earlier release.
 ///
 /// Mail and version control can change line ends and add a byte order mark, which no browser shows.
 pub fn verify(file: &[u8], trust: &Trust, verify: &dyn Verify) -> Result<Report, ReportError> {
@@ -142,17 +142,19 @@ pub fn verify(file: &[u8], trust: &Trust, verify: &dyn Verify) -> Result<Report,
             let signatures = Signatures::read(&[], &report, trust, verify)?;
             review_format_1(report, signatures)
         }
-        Format::V2 => Ok(report),
+        Format::V2 => report.updated(),
     }
 }
 
 /// Applies the later rules, because a forger can still write format 1.
 pub(crate) fn review_format_1(
-    shown: Report,
+    mut shown: Report,
     signatures: Signatures,
 ) -> Result<Report, ReportError> {
     let exceeded = shown.exceeds_limits();
-    let report = shown.reviewed(Annexes { signatures, ..Annexes::default() });
+    let settings = shown.settings.clone();
+    shown.signatures = signatures;
+    let report = shown.reassessed(settings, Method::Updated)?;
     if report.exceeds_limits() == exceeded && !report.is_questionable() {
         return Ok(report);
     }

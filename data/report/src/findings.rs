@@ -11,6 +11,7 @@ use crate::{
     incidents::{Incident, Note},
     journal::FileDigest,
     log::LATE_MS,
+    settings::Method,
     stamps,
     text::{counted, duration, grouped},
 };
@@ -61,6 +62,7 @@ impl Report {
             ("Future", self.future()),
             ("Redated", self.redated()),
             ("Excursions", self.excursions()),
+            ("Probes", self.mixed_probes()),
             ("Inserted", self.insertions()),
             ("Start", self.start()),
             ("Gaps", self.gaps()),
@@ -185,6 +187,16 @@ impl Report {
             text += &format!(" {outside} outside the limits.");
         }
         Some(text)
+    }
+
+    fn mixed_probes(&self) -> Option<String> {
+        let is_reviewed = self.method == Method::Updated && self.review.is_some();
+        if !is_reviewed || !self.log.has_undeclared_probes(&self.settings.choices.tags) {
+            return None;
+        }
+        let text = "The readings come from several probes, which differ in their id. This report \
+                    does not tell them all apart, so one can hide the faults of another.";
+        Some(text.to_owned())
     }
 
     fn insertions(&self) -> Option<String> {

@@ -12,6 +12,7 @@
 //! incidents  the incidents and notes of the period, from the `journal` of a site
 //! stamps     the time stamps of an outside authority
 //! report     joins these, and states the verdict
+//! required   whether the limits of an auditor were kept
 //! findings   the sentences that a reader must not miss
 //! document   the page, as a tree of `element`s with a `chart`
 //! file       writes the page with its attachments, and verifies such a file
@@ -39,6 +40,7 @@ pub mod log;
 mod order;
 mod owner;
 mod report;
+mod required;
 mod review;
 mod sensors;
 mod settings;
@@ -59,6 +61,7 @@ pub use self::{
     incidents::Journal,
     owner::Owner,
     report::Report,
+    required::{RequiredLimits, Shortfall},
     review::Review,
     sensors::{SENSORS_MAX, Signatures},
     settings::{Choices, Period, ReportOptions, Settings},

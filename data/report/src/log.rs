@@ -6,11 +6,14 @@ use weft_core::{
     time::Time,
     tx::{Data, StreamName},
 };
-use weft_formats::{CommitClock, Decoded, Rules};
+use weft_formats::{
+    CommitClock, Decoded, Rules,
+    series::{ProbeReading, ProbeSearch, Tags},
+};
 
 use crate::{
     Period, ReportError,
-    order::ascending,
+    order::{ascending, sort_by},
     text::{HOUR_MS, MINUTE_MS},
 };
 
@@ -20,6 +23,9 @@ pub const LATE_MS: u64 = HOUR_MS;
 /// Time before a halt from which commits can have been made after the halt, as in
 /// [`weft_core::halt::Halts::restart_after`].
 pub const HALT_LEAD_MS: u64 = MINUTE_MS;
+
+/// Maximum number of sets of tags that are searched for probes. Further ones give no evidence.
+const SEARCHES_MAX: usize = 100;
 
 /// All entries that an issuer committed to a stream in a span. An entry is a reading or a batch.
 #[derive(Clone, Debug)]
@@ -31,6 +37,8 @@ pub struct Log {
     /// Ascending, as [`check_halts`] requires.
     pub halts: Vec<Halt>,
     pub rules: Rules,
+    /// Whether the id of each reading is a tag: see [`Self::has_undeclared_probes`].
+    pub declares_probes: bool,
 }
 
 /// A decoded reading.
@@ -48,7 +56,41 @@ impl Log {
             entries: range.readings.iter().copied().cloned().collect(),
             halts: range.halts.clone(),
             rules: Rules::LATEST,
+            declares_probes: false,
         }
+    }
+
+    /// Whether readings have an id that names their probe, but is no tag. That is so in imports, in
+    /// signed readings, and before a gateway has noticed the probes.
+    ///
+    /// The id names probes if other readings declare it, if `selected` has it, or if the values
+    /// follow it.
+    pub fn has_undeclared_probes(&self, selected: &Tags) -> bool {
+        let mut is_known = false;
+        let mut undeclared = Vec::new();
+        for Row { decoded, .. } in self.rows() {
+            match ProbeReading::of(&decoded) {
+                Some(reading) => {
+                    is_known |= selected.get(&reading.member).is_some_and(|id| !id.is_empty());
+                    undeclared.push((decoded.time, reading));
+                }
+                None => is_known |= decoded.has_declared_probe(),
+            }
+        }
+        if is_known {
+            return !undeclared.is_empty();
+        }
+        sort_by(&mut undeclared, |(time, _)| (*time, 0));
+        let mut searches = Vec::<(&Tags, ProbeSearch)>::new();
+        for (_, reading) in &undeclared {
+            if searches.len() < SEARCHES_MAX && !searches.iter().any(|it| *it.0 == reading.tags) {
+                searches.push((&reading.tags, ProbeSearch::default()));
+            }
+            if let Some((_, search)) = searches.iter_mut().find(|it| *it.0 == reading.tags) {
+                search.add(reading);
+            }
+        }
+        searches.iter().any(|(_, search)| search.is_found())
     }
 
     /// The readings, in ledger order.
@@ -103,8 +145,8 @@ impl Log {
         if !rows.iter().any(|row| row.time == committed) {
             return Vec::new();
         }
-        let endless_halt = Some(Time::from_millis(u64::MAX / 2));
-        let mut stated = decode(self.rules, entry, &self.stream, endless_halt).unwrap_or_default();
+        let endless_halt = Time::from_millis(u64::MAX / 2);
+        let mut stated = self.rows_of(entry, endless_halt);
         let mut rows = rows.iter();
         stated.retain(|stated| rows.next().is_none_or(|row| row.time != stated.time));
         stated
@@ -115,7 +157,15 @@ impl Log {
             return Vec::new();
         }
         let confirmed = self.confirmed(entry.committed);
-        decode(self.rules, entry, &self.stream, Some(confirmed)).unwrap_or_default()
+        self.rows_of(entry, confirmed)
+    }
+
+    fn rows_of(&self, entry: &CountedReading, confirmed: Time) -> Vec<Decoded> {
+        let mut rows = decode(self.rules, entry, &self.stream, Some(confirmed)).unwrap_or_default();
+        if self.declares_probes {
+            rows.iter_mut().for_each(Decoded::declare_probe);
+        }
+        rows
     }
 }
 

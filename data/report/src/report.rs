@@ -10,6 +10,7 @@ use crate::{
     Signatures, Stamps, Tone,
     figures::{Series, others_of, unit_symbol},
     log::{Log, Row},
+    settings::Method,
     stamp_list::StampList,
     text::{Clock, counted, duration, number},
 };
@@ -38,6 +39,8 @@ pub struct Report {
     pub review: Option<Review>,
     #[serde(skip)]
     pub(crate) log: Log,
+    #[serde(skip)]
+    pub(crate) method: Method,
 }
 
 /// The verified attachments of format 2 besides the proof.
@@ -50,18 +53,31 @@ pub(crate) struct Annexes {
 }
 
 impl Report {
-    /// The report under the rules of format 1.
+    /// The report before its [review](Self::reviewed), as a page of format 1 shows it.
     pub(crate) fn new(
+        evidence: Evidence,
+        log: Log,
+        settings: Settings,
+    ) -> Result<Self, ReportError> {
+        Self::by(settings.method(), evidence, log, settings)
+    }
+
+    fn by(
+        method: Method,
         evidence: Evidence,
         mut log: Log,
         settings: Settings,
     ) -> Result<Self, ReportError> {
         log.rules = settings.check()?;
+        log.declares_probes = false;
+        if method == Method::Latest {
+            log.declares_probes = log.has_undeclared_probes(&settings.choices.tags);
+        }
         let period = settings.period;
-        let figures = Figures::new(&log, period, &settings.choices);
+        let figures = Figures::by(method, &log, period, &settings.choices);
         check_series(&figures.series, &settings.choices)?;
         let is_covered = !evidence.omits_start(period) && !evidence.omits_end(period);
-        let mut report = Self::of_figures(evidence, log, settings, figures);
+        let mut report = Self { method, ..Self::of_figures(evidence, log, settings, figures) };
         report.complete &= is_covered;
         Ok(report.assessed())
     }
@@ -83,6 +99,31 @@ impl Report {
         let review = Review::new(&mut self.figures, &self.log, &self.evidence, choices);
         let stamps = Stamps::new(stamps, &self, review.assessed_until);
         Self { review: Some(review), owner, journal, stamps, signatures, ..self }.assessed()
+    }
+
+    /// Applies the latest findings to an earlier page, which a forger can still write.
+    pub(crate) fn updated(self) -> Result<Self, ReportError> {
+        if self.method != Method::Early {
+            return Ok(self);
+        }
+        let settings = self.settings.clone();
+        self.reassessed(settings, Method::Updated)
+    }
+
+    /// The reviewed report of the same attachments.
+    pub(crate) fn reassessed(
+        self,
+        settings: Settings,
+        method: Method,
+    ) -> Result<Self, ReportError> {
+        let Self { id, format, evidence, owner, journal, stamps, signatures, log, .. } = self;
+        let report = Self { id, format, ..Self::by(method, evidence, log, settings)? };
+        Ok(report.reviewed(Annexes { owner, journal, stamps: stamps.list, signatures }))
+    }
+
+    /// Whether the page of the file follows earlier rules than these findings.
+    pub fn has_earlier_page(&self) -> bool {
+        self.method == Method::Updated
     }
 
     /// All entries of the proof.
@@ -249,6 +290,7 @@ impl Report {
             figures,
             review: None,
             log,
+            method: Method::Latest,
         }
     }
 
@@ -276,7 +318,7 @@ impl Report {
     fn result(&self) -> String {
         let Self { figures, settings: Settings { choices, .. }, .. } = self;
         let Figures { series, continuity, .. } = figures;
-        // With few readings, the permitted gap is long. So the verdict never says "no gaps" alone.
+        // The permitted gap can be long. So the verdict never says "no gaps" alone.
         let gaps = if continuity.gaps.is_empty() {
             format!("no gap over {}", duration(continuity.max_gap_ms))
         } else {

@@ -21,7 +21,7 @@ const SELECTION_CHARS_MAX: usize = 300;
 const UNIT_CHARS_MAX: usize = 16;
 
 /// Maximum tolerance. A longer one would only hide the limits.
-const TOLERANCE_MAX_MS: u64 = DAY_MS;
+pub(crate) const TOLERANCE_MAX_MS: u64 = DAY_MS;
 
 /// The time from `from` up to, but without, `to`, in ms since the Unix epoch.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -99,7 +99,18 @@ struct Versions {
 }
 
 impl Versions {
-    const LATEST: Self = Self { series: 1, units: 1, findings: 2, journal: 1, stamps: 1 };
+    const LATEST: Self = Self { series: 2, findings: 3, ..Self::OF_RELEASE_0_4 };
+    const OF_RELEASE_0_4: Self = Self { series: 1, units: 1, findings: 2, journal: 1, stamps: 1 };
+}
+
+/// The rules that differ between the versions.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Method {
+    /// Pages of 0.3.0 and 0.4.0: the default gap has no limit, and probes share a series.
+    Early,
+    /// The latest findings on the series of such a page. No file has this method.
+    Updated,
+    Latest,
 }
 
 impl Period {
@@ -207,6 +218,16 @@ impl Settings {
         Ok(settings)
     }
 
+    /// The same settings, with other choices.
+    pub(crate) fn with_choices(&self, choices: Choices) -> Self {
+        Self { choices, ..self.clone() }
+    }
+
+    /// The method of the page.
+    pub(crate) fn method(&self) -> Method {
+        if self.versions == Some(Versions::LATEST) { Method::Latest } else { Method::Early }
+    }
+
     /// The period with its length and its offsets from UTC.
     pub fn period_text(&self) -> String {
         let Self { period, clock, .. } = self;
@@ -220,7 +241,7 @@ impl Settings {
         if self.period.to < self.period.from {
             return Err(ReportError::Setting("the period ends before its start".to_owned()));
         }
-        if self.versions.is_some_and(|versions| versions != Versions::LATEST) {
+        if !matches!(self.versions, None | Some(Versions::OF_RELEASE_0_4 | Versions::LATEST)) {
             return Err(ReportError::Format);
         }
         // Earlier rules overlook units and numbers, and no report was written with them.

@@ -1,6 +1,7 @@
 //! Tests of the figures with made-up logs, and of files with the proof of a real network.
 
 mod incidents;
+mod required;
 mod review;
 mod sensors;
 
@@ -231,7 +232,7 @@ fn settings_that_would_mislead_are_refused() {
         ("/choices/fields", serde_json::json!(["temp", "absent"])),
         ("/choices/min", serde_json::json!(6)),
         ("/choices/tolerance_ms", serde_json::json!(DAY_MS + 1)),
-        ("/versions/findings", serde_json::json!(3)),
+        ("/versions/findings", serde_json::json!(4)),
     ] {
         let mut json = serde_json::to_value(&settings).unwrap();
         *json.pointer_mut(place).unwrap() = value;

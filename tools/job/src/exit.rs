@@ -20,6 +20,8 @@ pub enum Exit {
     NotFound = 5,
     /// Invalid proof.
     NotProven = 6,
+    /// A valid report does not show that the required limits were kept.
+    NotKept = 7,
 }
 
 impl Exit {

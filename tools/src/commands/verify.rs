@@ -4,7 +4,8 @@
 //!
 //! Exit codes: 0 for a valid proof, 6 for an invalid one, 2 for a file that is unreadable or not a
 //! proof. A transaction without effect has a valid proof too: see `applied`. The code is 4 if
-//! the ledger has not authorised the signing key for the issuer that the body names.
+//! the ledger has not authorised the signing key for the issuer that the body names. It is 7 for a
+//! valid report that does not show that the required limits were kept.
 //!
 //! A batch is proven as a whole, and a reading by its index in the batch. The body's id is the hash
 //! of all its bytes, so there is no shorter proof of a single reading.

@@ -375,6 +375,7 @@ impl PendingReport {
         let shown = Period { from: period.from, to: to.max(span.to) };
         let settings = Settings::new(period, Clock::of(&bounds.zone, shown), options.choices);
 
+        draft.log.declares_probes = draft.log.has_undeclared_probes(&settings.choices.tags);
         let mut subject =
             ReportSubject { stream: draft.evidence.stream.clone(), ..ReportSubject::default() };
         let mut states_unit = false;

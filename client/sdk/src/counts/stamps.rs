@@ -108,7 +108,7 @@ impl OfferedStamps {
 
 impl StampCheck {
     /// Checks each stamp of a verified report, and then the requirements.
-    pub(super) fn check(&self, report: &Report) -> Result<(), Error> {
+    pub fn check(&self, report: &Report) -> Result<(), Error> {
         let trusted = self.trusted()?;
         let list = &report.stamps.list;
         if list.stamps.is_empty() && trusted.is_none() && self.within_ms.is_none() {

@@ -7,10 +7,12 @@ use weft_client::host::{
     time_text::{TimeZone, parse_past},
 };
 use weft_core::epoch::Trust;
-use weft_report::{Format, Report};
+use weft_report::{Report, Shortfall, text::duration};
 use weft_text::format::date;
 
-use super::{Args, LABEL_WIDTH, range_file::print_readings, witness::Witness};
+use super::{
+    Args, LABEL_WIDTH, range_file::print_readings, requirements::not_kept, witness::Witness,
+};
 use crate::{
     failure::{Exit, Failure},
     output::Output,
@@ -19,6 +21,7 @@ use crate::{
 
 #[derive(Serialize)]
 struct Verdict<'a> {
+    /// Whether the required limits, if any, were kept.
     ok: bool,
     /// Whether a certificate of `--stamp-authority` vouches for each stamp.
     stamps_trusted: bool,
@@ -54,20 +57,28 @@ pub(super) fn verify(
         return Err(Failure::new(Exit::NotProven, cause)
             .next("ask for a report that `weft proof` has written with this --cut-off"));
     }
+    let required = args.required.apply(report)?;
+    if let Some(required) = &required {
+        // Other limits can rest on readings up to a later time.
+        check.stamps.check(required)?;
+    }
+    let shortfall = required.as_ref().and_then(Report::shortfall);
+    let result = shortfall.as_ref().map_or(Ok(()), |shortfall| Err(not_kept(shortfall)));
     let readings = args.list.then(|| report.rows().map(|row| row.decoded));
     if output.is_json() {
         let verdict = Verdict {
-            ok: true,
+            ok: result.is_ok(),
             stamps_trusted: args.stamps.is_used(),
             report,
             readings: readings.map(Vec::from_iter),
         };
-        return witness.show_value(output, &verdict);
+        return result.and(witness.show_value(output, &verdict));
     }
-    print_readings(readings.into_iter().flatten(), output)?;
+    let listed = print_readings(readings.into_iter().flatten(), output);
     let lines = [
         line("verified", "all that the file shows follows from its proof and its stated settings"),
-        old_format(report).unwrap_or_default(),
+        earlier_rules(report).unwrap_or_default(),
+        required.map(|it| required_line(&it, shortfall.as_ref())).unwrap_or_default(),
         summary(report),
         args.stamps.line(report).unwrap_or_default(),
         line("covers", &report.coverage()),
@@ -75,10 +86,26 @@ pub(super) fn verify(
         line("genesis", &report.evidence.genesis),
         line("report id", report.id.as_deref().unwrap_or_default()),
     ];
-    witness.show_text(output, &lines.concat(), LABEL_WIDTH)
+    // A closed output counts as a success, and must not replace the shortfall.
+    result.and(listed.and_then(|()| witness.show_text(output, &lines.concat(), LABEL_WIDTH)))
 }
 
-fn old_format(report: &Report) -> Option<String> {
-    let text = "1; the findings below follow later rules, so the file can lack some of them";
-    (report.format == Some(Format::V1)).then(|| line("format", text))
+fn required_line(required: &Report, shortfall: Option<&Shortfall>) -> String {
+    if let Some(shortfall) = shortfall {
+        return line("required", &format!("NOT KEPT: {shortfall}"));
+    }
+    let mut kept = format!("no gap over {}", duration(required.figures.continuity.max_gap_ms));
+    if required.settings.choices.has_limits() {
+        kept = format!("{}; {kept}", required.limits());
+    }
+    line("required", &format!("kept: {kept}"))
+}
+
+fn earlier_rules(report: &Report) -> Option<String> {
+    if !report.has_earlier_page() {
+        return None;
+    }
+    let format = report.format? as u8;
+    let text = "the findings below follow later rules, so the file can lack some of them";
+    Some(line("format", &format!("{format}; {text}")))
 }

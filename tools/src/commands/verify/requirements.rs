@@ -1,10 +1,11 @@
-//! Requirements of an auditor: the choices of a report's author that the auditor does not accept.
+//! Requirements of an auditor: the choices that a report must have, and the limits that must hold.
 
-use weft_report::{Choices, Report, text::duration};
+use weft_client::host::content::foreign;
+use weft_report::{Choices, Report, ReportError, RequiredLimits, Shortfall};
 
 use crate::{
     args::{rules::parse_span, series::SeriesArgs},
-    failure::{Exit, Failure},
+    failure::{Exit, Failure, NOT_KEPT},
 };
 
 /// Arguments that only a report can meet.
@@ -13,16 +14,16 @@ pub(super) struct Requirements {
     /// Require this address or label as the proved owner of the device
     #[arg(long, value_name = "ADDRESS")]
     pub(super) owner: Option<String>,
-    /// Require this lower limit, or a stricter one
+    /// Require that no value is lower, and that the report has this limit or a stricter one
     #[arg(long, value_name = "NUMBER", allow_hyphen_values = true)]
     min: Option<f64>,
-    /// Require this upper limit, or a stricter one
+    /// Require that no value is higher, and that the report has this limit or a stricter one
     #[arg(long, value_name = "NUMBER", allow_hyphen_values = true)]
     max: Option<f64>,
-    /// Accept a tolerance up to this span, such as 15m [default with --min or --max: none]
+    /// Excuse excursions up to this span, such as 15m [default with --min or --max: none]
     #[arg(long, value_name = "SPAN", value_parser = parse_span)]
     tolerance: Option<u64>,
-    /// Require that each longer time without a reading is shown as a gap
+    /// Require that no time without a reading is longer [default with --min or --max: 25h]
     #[arg(long, value_name = "SPAN", value_parser = parse_span)]
     max_gap: Option<u64>,
     /// Require that the report is of this field
@@ -44,17 +45,28 @@ impl Requirements {
         if self.min.iter().chain(&self.max).any(|limit| !limit.is_finite()) {
             return Err(Failure::usage("a limit is no finite number"));
         }
-        let max_gap_ms = report.figures.continuity.max_gap_ms;
         let cause = if let Some(name) = self.other_series(report)? {
             format!("the report is of another series: {name}")
         } else if let Some(laxer) = self.laxer(&report.settings.choices) {
             format!("the report has {laxer} than required: {}", report.limits())
-        } else if self.max_gap.is_some_and(|required| max_gap_ms > required) {
-            format!("the report shows only gaps over {}", duration(max_gap_ms))
         } else {
             return self.require_all_series(report);
         };
         Err(Failure::new(Exit::NotProven, cause).next("ask for the required report"))
+    }
+
+    /// The report under the required limits; `None` if there are none.
+    pub(super) fn apply(&self, report: &Report) -> Result<Option<Report>, Failure> {
+        if !self.has_limits() && self.max_gap.or(self.tolerance).is_none() {
+            return Ok(None);
+        }
+        let Self { min, max, tolerance: tolerance_ms, max_gap: max_gap_ms, .. } = *self;
+        match report.under(RequiredLimits { min, max, tolerance_ms, max_gap_ms }) {
+            Ok(report) => Ok(Some(report)),
+            Err(ReportError::Setting(cause)) => Err(Failure::usage(cause)),
+            Err(error) => Err(Failure::new(Exit::NotProven, foreign::line(&error.to_string()))
+                .next("ask for a report of each series, from a newer release")),
+        }
     }
 
     /// The author's selection must not be narrower than the auditor's, or it can hide an excursion.
@@ -98,6 +110,16 @@ impl Requirements {
             all.find(|it| !(selector.matches_field(&it.field) && selector.matches_tags(&it.tags)));
         Ok(other.map(weft_report::Series::name))
     }
+}
+
+pub(super) fn not_kept(shortfall: &Shortfall) -> Failure {
+    let next = match shortfall {
+        Shortfall::Exceeded(_) => "the report is genuine; see its excursions and their notes",
+        Shortfall::Evidence => "see the findings, and ask for a complete report",
+        Shortfall::NoNumber => "ask for the report of a working sensor",
+        Shortfall::Gap(_) => "if the sensor may pause that long, permit it with --max-gap",
+    };
+    Failure::failed(foreign::line(&shortfall.to_string())).with_code(NOT_KEPT).next(next)
 }
 
 #[cfg(test)]

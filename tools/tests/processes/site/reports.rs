@@ -69,12 +69,14 @@ fn a_report_has_its_starting_value_its_owner_and_its_notes() {
 
     let owner = site.value("address")["address"].as_str().unwrap().to_owned();
     let gateway = strict["issuer"].as_str().unwrap();
-    site.run(&format!("verify strict.html --owner {owner} --max -15 --field v")).ok();
+    site.run(&format!("verify strict.html --owner {owner} --field v")).ok();
+    site.run("verify strict.html --max -15 --field v").fails(7, &["exceed the limits"]);
     site.run(&format!("verify strict.html --owner {gateway}")).fails(6, &["another owner"]);
     site.run("verify strict.html --max -16").fails(6, &["wider limits"]);
     site.run("verify strict.html --field w").fails(6, &["another series"]);
     site.run("verify tolerant.html --max -15").fails(6, &["tolerance of 5 h"]);
-    site.run("verify tolerant.html --max -15 --tolerance 5h").ok();
+    site.run("verify tolerant.html --max -15 --tolerance 5h").fails(7, &["a gap", "--max-gap"]);
+    site.run("verify tolerant.html --max -15 --tolerance 5h --max-gap 36500d").ok();
 }
 
 #[test]
