@@ -447,6 +447,7 @@ pub(crate) const TABLE: &[Row] = &[
             "POST /site/v1/report-schedules",
             "GET /site/v1/report-schedules",
             "DELETE /site/v1/report-schedules/{name}",
+            "POST /site/v1/report-schedules/{name}/values",
         ],
     },
     Row {

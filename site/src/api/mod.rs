@@ -220,6 +220,7 @@ fn routes_of_readings() -> Vec<Route> {
         Route::new(Method::POST, "/report-schedules", report_schedules::add),
         Route::new(Method::GET, "/report-schedules", report_schedules::list),
         Route::new(Method::DELETE, "/report-schedules/{name}", report_schedules::remove),
+        Route::new(Method::POST, "/report-schedules/{name}/values", report_schedules::choose),
         Route::new(Method::POST, "/imports", imports::begin),
         Route::new(Method::GET, "/imports/{id}", imports::show),
         Route::new(Method::DELETE, "/imports/{id}", imports::end),

@@ -83,7 +83,11 @@ const EFFECTS: &[(Effect, &[&str])] = &[
     ),
     (
         Effect::Changes(&[Schedules]),
-        &["POST /site/v1/report-schedules", "DELETE /site/v1/report-schedules/{name}"],
+        &[
+            "POST /site/v1/report-schedules",
+            "DELETE /site/v1/report-schedules/{name}",
+            "POST /site/v1/report-schedules/{name}/values",
+        ],
     ),
     (Effect::Changes(&[Values]), &["POST /site/v1/descriptions"]),
     (Effect::Changes(&[TimeZone]), &["POST /site/v1/time-zone"]),

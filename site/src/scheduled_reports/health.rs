@@ -3,15 +3,19 @@
 //! Invariant: no text has the cause of a failure, which can quote a mail server. Viewers and the
 //! receivers of alarms get these texts.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
+use weft_client::host::content::foreign;
 use weft_report::text::counted;
 
-use super::state::{Delivery, Destination, Schedules};
+use super::state::{BoundValue, Delivery, Destination, Schedules};
 use crate::{backup::BackupHealth, schedule::Attempts};
 
 /// The start of each subject.
 pub(super) const PREFIX: &str = "schedule ";
+
+/// Maximum number of left-out streams that a warning names.
+const NAMED_MAX: usize = 5;
 
 /// Leaves out the subjects that are fine. `due` has the deliveries whose attempt is about to tell.
 pub(super) fn by_subject(
@@ -21,6 +25,10 @@ pub(super) fn by_subject(
 ) -> BTreeMap<String, BackupHealth> {
     let mut subjects = BTreeMap::new();
     for (name, schedule) in &state.schedules {
+        if !schedule.left_out.is_empty() {
+            let warning = left_out_warning(name, &schedule.left_out);
+            subjects.insert(format!("{PREFIX}{name} (left out)"), BackupHealth::Problem(warning));
+        }
         let incomplete = format!("{PREFIX}{name} (missing reports)");
         for Delivery { to, progress } in &schedule.deliveries {
             let place = match to {
@@ -51,6 +59,20 @@ pub(super) fn by_subject(
         }
     }
     subjects
+}
+
+/// Names no tag, because that is a part of a reading.
+fn left_out_warning(name: &str, left_out: &[BoundValue]) -> String {
+    let streams = BTreeSet::from_iter(left_out.iter().map(|it| foreign::name(&it.value.stream)));
+    let mut named = Vec::from_iter(streams.iter().take(NAMED_MAX).map(String::as_str)).join(", ");
+    if streams.len() > NAMED_MAX {
+        named += " and more";
+    }
+    format!(
+        "the schedule {name} leaves out {} ({named}); get the reports with `weft schedule include \
+         {name}`, or decline with `weft schedule exclude {name}`",
+        counted(left_out.len(), "new sensor", "new sensors")
+    )
 }
 
 #[cfg(test)]
