@@ -33,6 +33,7 @@ pub use self::{
     alarms::{Alarms, Input},
     clock::{Clock, LedgerTime},
     monitor::{Erasures, Monitor},
+    presence::{Overdue, Quiet},
     report::{Event, Finding, OpenAlarm, Peak, Report, Sensor, Side, subject},
     rules::{Rules, has_state},
     sample::{Sample, selectors_per_field},

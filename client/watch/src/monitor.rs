@@ -7,6 +7,7 @@ use weft_formats::series::{Selector, Tags};
 
 use crate::{
     clock::Clock,
+    presence::{Overdue, Quiet},
     report::{Event, Finding, OpenAlarm, Peak, Report, Sensor},
     rules::Rules,
     sample::Sample,
@@ -72,6 +73,26 @@ impl Monitor {
     /// whose readings need the ledger.
     pub fn excuse_standstill(&mut self, ms: u64) {
         self.sensors.excuse_standstill(ms);
+    }
+
+    /// Follows the sensors also under rules without a silence, for [`Self::set_patience`].
+    pub const fn watch_presence(&mut self) {
+        self.sensors.has_patience = true;
+    }
+
+    /// The time since the newest reading of each sensor.
+    pub fn quiet<'a>(&'a self, clock: &'a Clock) -> impl Iterator<Item = Quiet<'a>> {
+        self.sensors.quiet(clock)
+    }
+
+    /// Under rules without a silence: gives each sensor the silence that is an alarm, if any is.
+    pub fn set_patience(
+        &mut self,
+        clock: &Clock,
+        overdue: Overdue,
+        patience_of: &impl Fn(Quiet<'_>) -> Option<u64>,
+    ) {
+        self.sensors.set_patience(clock, overdue, patience_of);
     }
 
     /// Forgets the values and tags of erased readings, and their alarms without a recovery.

@@ -1,5 +1,8 @@
 //! Presence: the silence of one sensor, and of each of its named fields.
 //!
+//! A rule either states one silence for all its sensors, or its caller gives each sensor a patience
+//! of its own. The functions here take the rule's silence, if it has one.
+//!
 //! Invariant: fields that stop together with their sensor give one report, that of the sensor.
 
 use std::{collections::BTreeMap, mem, ops::Not};
@@ -21,6 +24,32 @@ pub(crate) struct Presence {
     /// Whether the last reading came without the ledger.
     #[serde(default, skip_serializing_if = "Not::not")]
     is_live: bool,
+    /// Observed time at which the last reading arrived, whatever time it states.
+    #[serde(skip)]
+    arrived: u64,
+}
+
+/// The time that has passed since the newest reading of a sensor, or of one of its named fields.
+#[derive(Clone, Copy, Debug)]
+pub struct Quiet<'a> {
+    pub sensor: &'a Sensor,
+    /// A field that has stopped while others of the sensor went on.
+    pub field: Option<&'a String>,
+    pub last_reading: u64,
+    pub length_ms: u64,
+    /// Time since anything has arrived. It is short while a sensor uploads a backlog.
+    pub idle_ms: u64,
+    /// Whether the sensor is known to be overdue, by an alarm or an excuse.
+    pub is_overdue: bool,
+    /// Whether it is overdue without an alarm, until its next reading.
+    pub is_excused: bool,
+}
+
+/// The treatment of a sensor that has already exceeded the patience that it gets.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Overdue {
+    Report,
+    Excuse,
 }
 
 /// The newest usable reading of a sensor or a field, or else its first reading.
@@ -31,16 +60,28 @@ struct Activity {
     /// Rank of the reading.
     newest: u64,
     is_silent: bool,
+    /// The silence that is an alarm, under a rule that states none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    patience_ms: Option<u64>,
+    #[serde(default, skip_serializing_if = "Not::not")]
+    is_excused: bool,
 }
 
 impl Presence {
     pub(crate) fn new(sample: &Sample, clock: &Clock) -> Self {
-        Self { whole: Activity::of(sample, clock), fields: BTreeMap::new(), is_live: false }
+        let whole = Activity::of(sample, clock);
+        Self { whole, fields: BTreeMap::new(), is_live: false, arrived: clock.observed }
     }
 
     /// Returns the recoveries. A reading that is older than the silence gives none.
-    pub(crate) fn hear(&mut self, sample: &Sample, clock: &Clock, silence_ms: u64) -> Vec<Report> {
+    pub(crate) fn hear(
+        &mut self,
+        sample: &Sample,
+        clock: &Clock,
+        silence_ms: Option<u64>,
+    ) -> Vec<Report> {
         self.is_live = sample.arrived.is_some();
+        self.arrived = clock.observed;
         let reading = Activity::of(sample, clock);
         for named in &sample.named {
             self.fields.entry(named.name.clone()).or_insert(reading);
@@ -48,21 +89,20 @@ impl Presence {
         if !sample.is_usable {
             return Vec::new();
         }
-        let oldest = clock.observed.saturating_sub(silence_ms);
         let time = clock.ledger.time;
         let mut reports = Vec::new();
-        if self.whole.is_silent {
+        if self.whole.is_silent || self.whole.is_excused {
             // The fields can return in separate messages.
             for field in self.fields.values_mut().filter(|field| !field.is_silent) {
                 field.heard = field.heard.max(reading.heard);
             }
         }
-        if self.whole.renew(reading, oldest) {
+        if self.whole.renew(reading, clock, silence_ms) {
             reports.push(self.whole.report(&sample.sensor, self.only_field(), time));
         }
         for named in sample.named.iter().filter(|named| named.is_usable) {
             if let Some(field) = self.fields.get_mut(&named.name)
-                && field.renew(reading, oldest)
+                && field.renew(reading, clock, silence_ms)
             {
                 reports.push(field.report(&sample.sensor, Some(&named.name), time));
             }
@@ -76,7 +116,7 @@ impl Presence {
     }
 
     /// The observed time after which the next alarm is due.
-    pub(crate) fn deadline(&self, silence_ms: u64) -> Option<u64> {
+    pub(crate) fn deadline(&self, silence_ms: Option<u64>) -> Option<u64> {
         let behind = self.fields.values().filter(|field| field.heard < self.whole.heard);
         behind.chain([&self.whole]).filter_map(|activity| activity.deadline(silence_ms)).min()
     }
@@ -86,7 +126,7 @@ impl Presence {
         &mut self,
         sensor: &Sensor,
         clock: &Clock,
-        silence_ms: u64,
+        silence_ms: Option<u64>,
     ) -> Vec<(u64, Report)> {
         let mut due = Vec::new();
         for (name, field) in &mut self.fields {
@@ -101,6 +141,40 @@ impl Presence {
             due.push((deadline, self.whole.report(sensor, self.only_field(), time)));
         }
         due
+    }
+
+    /// The quiet of the sensor, and that of each field that is behind it.
+    pub(crate) fn quiet<'a>(
+        &'a self,
+        sensor: &'a Sensor,
+        clock: &'a Clock,
+    ) -> impl Iterator<Item = Quiet<'a>> {
+        let behind = self.fields.iter().filter(|(_, field)| field.heard < self.whole.heard);
+        let all = behind.map(|(name, field)| (Some(name), field)).chain([(None, &self.whole)]);
+        all.map(move |(field, activity)| activity.quiet(sensor, field, self.arrived, clock))
+    }
+
+    /// An alarm that the new patience does not justify ends without a recovery.
+    pub(crate) fn set_patience(
+        &mut self,
+        sensor: &Sensor,
+        clock: &Clock,
+        overdue: Overdue,
+        patience_of: &impl Fn(Quiet<'_>) -> Option<u64>,
+    ) {
+        let heard = self.whole.heard;
+        let behind = self.fields.iter_mut().filter(|(_, field)| field.heard < heard);
+        let all = behind.map(|(name, field)| (Some(name), field)).chain([(None, &mut self.whole)]);
+        for (field, activity) in all {
+            let quiet = activity.quiet(sensor, field, self.arrived, clock);
+            activity.patience_ms = patience_of(quiet);
+            if activity.patience_ms.is_none_or(|ms| quiet.length_ms <= ms) {
+                activity.is_silent = false;
+                activity.is_excused = false;
+            } else if overdue == Overdue::Excuse && !activity.is_silent {
+                activity.is_excused = true;
+            }
+        }
     }
 
     /// Leaves `ms` out of the silence, if the readings of the sensor need the ledger.
@@ -144,22 +218,54 @@ impl Presence {
 
 impl Activity {
     fn of(sample: &Sample, clock: &Clock) -> Self {
-        Self { heard: clock.to_observed(sample.time), newest: clock.rank(sample), is_silent: false }
+        Self {
+            heard: clock.to_observed(sample.time),
+            newest: clock.rank(sample),
+            is_silent: false,
+            patience_ms: None,
+            is_excused: false,
+        }
     }
 
-    /// Returns whether a silence has ended, which needs a reading from the time `oldest` on.
-    fn renew(&mut self, reading: Self, oldest: u64) -> bool {
+    /// Returns whether a silence has ended, which needs a reading that is not overdue itself.
+    fn renew(&mut self, reading: Self, clock: &Clock, silence_ms: Option<u64>) -> bool {
         self.heard = self.heard.max(reading.heard);
         self.newest = self.newest.max(reading.newest);
-        self.heard >= oldest && mem::take(&mut self.is_silent)
+        let age_ms = clock.observed.saturating_sub(self.heard);
+        if silence_ms.or(self.patience_ms).is_some_and(|ms| age_ms > ms) {
+            return false;
+        }
+        self.is_excused = false;
+        mem::take(&mut self.is_silent)
     }
 
-    fn deadline(&self, silence_ms: u64) -> Option<u64> {
-        (!self.is_silent).then(|| self.heard.saturating_add(silence_ms))
+    fn deadline(&self, silence_ms: Option<u64>) -> Option<u64> {
+        if self.is_silent || (self.is_excused && silence_ms.is_none()) {
+            return None;
+        }
+        Some(self.heard.saturating_add(silence_ms.or(self.patience_ms)?))
+    }
+
+    const fn quiet<'a>(
+        &self,
+        sensor: &'a Sensor,
+        field: Option<&'a String>,
+        arrived: u64,
+        clock: &Clock,
+    ) -> Quiet<'a> {
+        Quiet {
+            sensor,
+            field,
+            last_reading: self.newest,
+            length_ms: clock.observed.saturating_sub(self.heard),
+            idle_ms: clock.observed.saturating_sub(arrived),
+            is_overdue: self.is_silent || self.is_excused,
+            is_excused: self.is_excused,
+        }
     }
 
     /// Begins the silence if its deadline has passed, and returns that deadline.
-    fn expire(&mut self, clock: &Clock, silence_ms: u64) -> Option<u64> {
+    fn expire(&mut self, clock: &Clock, silence_ms: Option<u64>) -> Option<u64> {
         let deadline = self.deadline(silence_ms).filter(|deadline| *deadline < clock.observed)?;
         self.is_silent = true;
         Some(deadline)

@@ -9,7 +9,7 @@ use crate::{
     backlog::{Backlog, OLD_MS},
     clock::Clock,
     monitor::Erasures,
-    presence::Presence,
+    presence::{Overdue, Presence, Quiet},
     report::{CLOCK, Event, Finding, OpenAlarm, Report, SILENCE, STATE, Sensor, Side},
     rules::{Rules, STATE_BYTES_MAX},
     sample::Sample,
@@ -39,6 +39,9 @@ pub(crate) struct Sensors {
     /// Whether the caller allows no further series.
     #[serde(skip)]
     pub(crate) is_full: bool,
+    /// Whether the caller sets the patience of each sensor, unless the rules have a silence.
+    #[serde(skip)]
+    pub(crate) has_patience: bool,
     /// No deadline lies before this observed time.
     #[serde(skip)]
     next_deadline: u64,
@@ -129,11 +132,9 @@ impl Sensors {
         }
         let mut due = Vec::new();
         let mut next = u64::MAX;
-        if let Some(silence_ms) = rules.silence_ms {
-            for (sensor, presence) in &mut self.presence {
-                due.extend(presence.expire(sensor, clock, silence_ms));
-                next = next.min(presence.deadline(silence_ms).unwrap_or(u64::MAX));
-            }
+        for (sensor, presence) in &mut self.presence {
+            due.extend(presence.expire(sensor, clock, rules.silence_ms));
+            next = next.min(presence.deadline(rules.silence_ms).unwrap_or(u64::MAX));
         }
         for (check, trigger) in &mut self.triggers {
             if let Some(deadline) = trigger.deadline().filter(|it| *it < clock.observed) {
@@ -176,7 +177,7 @@ impl Sensors {
 
     /// Keeps the checks that the rules `after` also have for the fields of `selector`.
     pub(crate) fn adapt(&mut self, before: &Rules, after: &Rules, selector: &Selector) {
-        if after.silence_ms.is_none() {
+        if before.silence_ms.is_some() && after.silence_ms.is_none() {
             self.presence.clear();
         }
         self.presence.values_mut().for_each(|presence| presence.keep_fields(&selector.fields));
@@ -234,6 +235,22 @@ impl Sensors {
         }
     }
 
+    pub(crate) fn quiet<'a>(&'a self, clock: &'a Clock) -> impl Iterator<Item = Quiet<'a>> {
+        self.presence.iter().flat_map(move |(sensor, presence)| presence.quiet(sensor, clock))
+    }
+
+    pub(crate) fn set_patience(
+        &mut self,
+        clock: &Clock,
+        overdue: Overdue,
+        patience_of: &impl Fn(Quiet<'_>) -> Option<u64>,
+    ) {
+        for (sensor, presence) in &mut self.presence {
+            presence.set_patience(sensor, clock, overdue, patience_of);
+        }
+        self.next_deadline = 0;
+    }
+
     pub(crate) fn excuse_standstill(&mut self, ms: u64) {
         self.presence.values_mut().for_each(|presence| presence.excuse_standstill(ms));
     }
@@ -266,7 +283,10 @@ impl Sensors {
 
     /// Returns the recoveries from silence.
     fn hear(&mut self, sample: &Sample, clock: &Clock, rules: &Rules) -> Vec<Report> {
-        let Some(silence_ms) = rules.silence_ms else { return Vec::new() };
+        let silence_ms = rules.silence_ms;
+        if silence_ms.is_none() && !self.has_patience {
+            return Vec::new();
+        }
         // A named field that has never had a value is a dead probe. A stream of texts is none.
         if !sample.is_usable && sample.named.is_empty() {
             return Vec::new();
