@@ -28,8 +28,6 @@ pub struct NewestQuery {
     /// Streams that are left out, unless the reader has no others.
     pub is_minor: fn(&str) -> bool,
     pub series_max: usize,
-    /// The number of readings whose times are returned for each series.
-    pub times: usize,
 }
 
 /// The newest reading with one set of tags.
@@ -37,8 +35,7 @@ pub struct NewestRow {
     pub stream: String,
     pub tags: Tags,
     pub values: Vec<NamedValue>,
-    /// The times of the last readings, the oldest first.
-    pub times: Vec<u64>,
+    pub time: u64,
 }
 
 /// One series in a period.
@@ -93,14 +90,13 @@ fn newest(
             if found.len() >= query.series_max {
                 return Ok(found);
             }
-            let rows = source.rows(&group.key, &always, true).take(query.times);
-            let rows: Vec<Row> = rows.collect::<Result<_, _>>()?;
-            let Some(newest) = rows.first() else { continue };
+            let newest = source.rows(&group.key, &always, true).next().transpose()?;
+            let Some(newest) = newest else { continue };
             found.push(NewestRow {
                 stream: stream.clone(),
                 tags: group.tags,
-                values: values_of(newest).collect(),
-                times: rows.iter().rev().map(|row| row.id.time).collect(),
+                values: values_of(&newest).collect(),
+                time: newest.id.time,
             });
         }
     }

@@ -37,8 +37,8 @@ use crate::{
     readings::failure,
     site::{Site, stalled_since},
     values::{
-        Descriptions, is_housekeeping,
-        sensors::{self, NewestReading, RHYTHM_READINGS},
+        Descriptions, is_housekeeping, rhythm,
+        sensors::{self, NewestReading},
         switches::{self, SwitchState},
         timeline::{Timeline, TimelineBuilder},
     },
@@ -98,16 +98,12 @@ pub(super) async fn values(
         prefix: format!("{device}/"),
         is_minor: is_housekeeping,
         series_max: SENSOR_STREAMS_MAX,
-        times: RHYTHM_READINGS as usize,
     };
     let rows = site.parts()?.guest_rows.newest(reader_of(&grant)?, query).await.map_err(failure)?;
-    let convert = |NewestRow { stream, tags, values, times }| {
-        let time = times.last().copied().unwrap_or_default();
-        let mut reading = NewestReading::new(stream, tags, time, values);
-        reading.rhythm = times;
-        reading
-    };
+    let convert =
+        |NewestRow { stream, tags, values, time }| NewestReading::new(stream, tags, time, values);
     let mut streams = Vec::from_iter(rows.into_iter().map(convert));
+    rhythm::add_limits(&site, &mut streams).await;
     sensors::describe(&Descriptions::of(&site), &mut streams, machine_time().as_millis());
     let commands = allowed_commands(&site, &grant, &find_record(&site, &device).await?).await?;
     Ok(Json(GuestValues { states: switches::states(&commands, &streams), streams }))

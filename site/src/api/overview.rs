@@ -30,7 +30,7 @@ use crate::{
     readings::{Scope, StreamSearch},
     site::Site,
     values::{
-        Descriptions, is_housekeeping, newest,
+        Descriptions, is_housekeeping, newest, rhythm,
         sensors::{self, NewestReading},
         switches::{self, SwitchState},
     },
@@ -307,6 +307,7 @@ impl<'a> Summarizer<'a> {
             || listed == LISTED_STREAMS_MAX
             || (self.finds_chatter && streams.len() < listed);
         readings.truncate(self.streams_max);
+        rhythm::add_limits(self.site, &mut readings).await;
         sensors::describe(&self.descriptions, &mut readings, machine_time().as_millis());
         Ok((readings, has_more))
     }

@@ -174,6 +174,11 @@ impl Descriptions {
         self.entries_of(stream).map(|entry| &entry.description)
     }
 
+    /// The silence from which its owner calls a sensor overdue; 0 for never.
+    pub(crate) fn overdue_after_ms(&self, stream: &str, tags: &Tags) -> Option<u64> {
+        self.of_sensor(stream, tags, |it| it.overdue_after_ms)
+    }
+
     /// A property of the sensor with these tags.
     pub(super) fn of_sensor<T>(
         &self,

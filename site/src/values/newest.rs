@@ -1,10 +1,10 @@
 //! Newest readings: one for each series of some streams, from the reading service.
 
-use weft_client::host::{content::NamedValue, machine_time, series::Selector};
+use weft_client::host::content::NamedValue;
 use weft_gateway::live::LiveQuery;
 use weft_sdk::{Error, site::rows::SiteRow};
 
-use super::sensors::{NewestReading, RHYTHM_READINGS};
+use super::sensors::NewestReading;
 use crate::{
     readings::{SiteStream, newest},
     site::Site,
@@ -22,7 +22,6 @@ pub(crate) async fn load(
 ) -> Result<Vec<NewestReading>, Error> {
     let of_stream = LiveQuery { last: Some(1), ..LiveQuery::default() };
     let of_series = LiveQuery { per_series: true, rows_max: SERIES_MAX, ..of_stream.clone() };
-    let now = machine_time().as_millis();
     let mut found = Vec::new();
     for stream in streams {
         if found.len() >= count {
@@ -36,23 +35,10 @@ pub(crate) async fn load(
         {
             rows = all;
         }
-        for mut reading in rows.into_iter().map(convert) {
-            if reading.needs_rhythm(now) {
-                reading.rhythm = rhythm_of(site, stream, &reading).await;
-            }
-            found.push(reading);
-        }
+        found.extend(rows.into_iter().map(convert));
     }
     found.sort_by(|a, b| a.stream.cmp(&b.stream).then(a.tags.cmp(&b.tags)));
     Ok(found)
-}
-
-/// Empty after a failure. The reading is then overdue after a day.
-async fn rhythm_of(site: &Site, stream: &SiteStream, reading: &NewestReading) -> Vec<u64> {
-    let selector = Selector::new(reading.tags.clone(), Vec::new());
-    let query = LiveQuery { last: Some(RHYTHM_READINGS), selector, ..LiveQuery::default() };
-    let rows = newest(site, stream, &query.into()).await.unwrap_or_default();
-    rows.iter().map(|row| row.decoded.time).collect()
 }
 
 fn convert(SiteRow { decoded, stream, issuer, private, .. }: SiteRow) -> NewestReading {

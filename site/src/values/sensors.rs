@@ -23,18 +23,6 @@ const TEXT_CHARS_MAX: usize = 200;
 const PROMINENT_SHOWN: usize = 4;
 const OTHERS_SHOWN: usize = 2;
 
-/// The number of readings whose pauses show the rhythm of a sensor, and the fewest that do.
-pub(crate) const RHYTHM_READINGS: u32 = 16;
-const RHYTHM_READINGS_MIN: usize = 4;
-
-/// Usual pauses after which a sensor is overdue.
-const OVERDUE_PAUSES: u64 = 4;
-
-/// A sensor that reports changes can pause for an hour after a burst. One on a battery that reports
-/// events is heard once a day.
-const OVERDUE_MIN_MS: u64 = 2 * 3_600_000;
-const OVERDUE_DAILY_MS: u64 = 25 * 3_600_000;
-
 /// The newest reading of a series.
 #[derive(Serialize)]
 pub(crate) struct NewestReading {
@@ -57,9 +45,9 @@ pub(crate) struct NewestReading {
     default_sensor: Option<String>,
     overdue: bool,
     pub(crate) has_alarm: bool,
-    /// The times of the last readings, the oldest first, if [`Self::needs_rhythm`].
+    /// The age from which it is overdue without a description. A recent reading needs none.
     #[serde(skip)]
-    pub(crate) rhythm: Vec<u64>,
+    pub(super) usual_limit_ms: Option<u64>,
 }
 
 #[derive(Serialize)]
@@ -101,13 +89,8 @@ impl NewestReading {
             default_sensor: None,
             overdue: false,
             has_alarm: false,
-            rhythm: Vec::new(),
+            usual_limit_ms: None,
         }
-    }
-
-    /// Whether earlier readings decide if this one is overdue. A recent one needs no further read.
-    pub(crate) const fn needs_rhythm(&self, now: u64) -> bool {
-        now.saturating_sub(self.time) > OVERDUE_MIN_MS
     }
 
     pub(crate) fn listed(&self) -> impl Iterator<Item = ListedValue> {
@@ -131,25 +114,6 @@ impl NewestReading {
         let values = self.values.iter().filter(|value| Rank::of(value) != Rank::Diagnostic);
         values.map(|value| value.name.as_str())
     }
-
-    /// The age from which the reading is overdue without a description.
-    fn usual_limit_ms(&self) -> Option<u64> {
-        let leading = self.shown.iter().min_by_key(|shown| shown.order)?;
-        if leading.kind == ValueKind::State {
-            // A relay is silent until somebody switches it.
-            let has_battery = self.values.iter().any(|value| value.name == "battery");
-            return has_battery.then_some(OVERDUE_DAILY_MS);
-        }
-        if self.rhythm.len() < RHYTHM_READINGS_MIN {
-            return Some(OVERDUE_DAILY_MS);
-        }
-        let later = self.rhythm.iter().skip(1);
-        let mut pauses = Vec::from_iter(later.zip(&self.rhythm).map(|(a, b)| a.abs_diff(*b)));
-        pauses.sort_unstable();
-        // The longest pause can be an earlier outage.
-        let usual = pauses.iter().nth_back(1)?;
-        Some(usual.saturating_mul(OVERDUE_PAUSES).max(OVERDUE_MIN_MS))
-    }
 }
 
 /// Describes the newest readings of one device. `now` is in ms.
@@ -158,13 +122,13 @@ pub(crate) fn describe(descriptions: &Descriptions, readings: &mut [NewestReadin
     for (reading, default) in readings.iter_mut().zip(defaults) {
         let NewestReading { stream, tags, values, .. } = &*reading;
         let named = descriptions.of_sensor(stream, tags, |it| it.sensor.clone());
-        let limit = descriptions.of_sensor(stream, tags, |it| it.overdue_after_ms);
+        let limit = descriptions.overdue_after_ms(stream, tags);
         let present = |value| Presentation::new(descriptions, reading, value);
         reading.shown = values.iter().map(present).collect();
         reading.sensor = named.or_else(|| default.clone());
         reading.default_sensor = default;
         reading.age_ms = now.saturating_sub(reading.time);
-        let limit = limit.or_else(|| reading.usual_limit_ms());
+        let limit = limit.or(reading.usual_limit_ms);
         reading.overdue = limit.is_some_and(|limit| limit > 0 && reading.age_ms > limit);
     }
     let sensors = BTreeSet::from_iter(readings.iter().map(|reading| reading.sensor.clone()));

@@ -181,30 +181,21 @@ fn a_sensor_is_overdue_by_its_own_rhythm_unless_the_owner_sets_a_limit() {
         {"stream": "d/strict", "overdue_after_ms": HOUR_MS},
         {"stream": "d/never", "overdue_after_ms": 0},
     ]));
-    let number = r#"{"temp":1}"#;
-    for (stream, payload, pauses_h, limit_h) in [
-        ("d/a", number, &[0, 0, 0][..], Some(2)),
-        ("d/a", number, &[1, 48, 1, 1], Some(4)),
-        ("d/a", number, &[24, 24, 24], Some(96)),
-        ("d/a", number, &[1], Some(25)),
-        ("d/a", r#"{"contact":true,"battery":90}"#, &[0, 0, 0], Some(25)),
-        ("d/a", "ON", &[0, 0, 0], None),
-        ("d/strict", "ON", &[], Some(1)),
-        ("d/never", number, &[], None),
+    for (stream, usual_h, limit_h) in [
+        ("d/a", Some(2), Some(2)),
+        ("d/a", None, None),
+        ("d/strict", None, Some(1)),
+        ("d/never", Some(2), None),
     ] {
         let is_overdue = |age_ms: u64| {
-            let mut readings = [reading(stream, payload, NOW)];
-            let times = pauses_h.iter().scan(0, |time, pause| {
-                *time += pause * HOUR_MS;
-                Some(*time)
-            });
-            readings[0].rhythm = [0].into_iter().chain(times).collect();
+            let mut readings = [reading(stream, "21", NOW)];
+            readings[0].usual_limit_ms = usual_h.map(|hours| hours * HOUR_MS);
             sensors::describe(&limits, &mut readings, NOW + age_ms);
             readings[0].listed().all(|value| value.overdue)
         };
         let last_good = limit_h.unwrap_or(10_000) * HOUR_MS;
-        assert!(!is_overdue(last_good), "{stream} {pauses_h:?}");
-        assert_eq!(is_overdue(last_good + 1), limit_h.is_some(), "{stream} {pauses_h:?}");
+        assert!(!is_overdue(last_good), "{stream} {usual_h:?}");
+        assert_eq!(is_overdue(last_good + 1), limit_h.is_some(), "{stream} {usual_h:?}");
     }
 }
 
