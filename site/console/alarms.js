@@ -27,6 +27,7 @@ import { counted, deviceOf, plainName, sentence, topicOf, when } from "./wording
  * @property {number} open_count
  * @property {string[]} problems
  * @property {{name: string, named: boolean, problem: string | null}[]} receivers
+ * @property {boolean} to_all
  * @property {{every_ms: number, to: string[]} | null} reminders
  * @property {number | null} paused_until
  */
@@ -237,7 +238,7 @@ function timeFields(present) {
     numberField("For (minutes)", "delay",
       { min: 0, placeholder: "0", value: minutes(present?.raise_after_ms) }),
     numberField("Or silent (minutes)", "silence",
-      { min: 0, value: minutes(present?.silence_ms) }));
+      { min: 0, placeholder: "When overdue", value: minutes(present?.silence_ms) }));
 }
 
 /** @param {Values} values */
@@ -250,9 +251,17 @@ const readConditions = (values) => ({
 
 /** The part of a form that selects the receivers and the reminders. @param {Rule} [present] */
 async function deliveryChoice(present) {
-  const names = present?.receivers.filter(({ named }) => named).map(({ name }) => name);
-  const [first, second] = await Promise.all([receiverChoice("Tell", "to", names),
-    receiverChoice("Send reminders also to", "remind", present?.reminders?.to, "")]);
+  const own = present?.to_all === false ? present.receivers : undefined;
+  const names = own?.filter(({ named }) => named).map(({ name }) => name);
+  /** @param {string[]} general */
+  const ifNone = (general) => !own?.some(({ named }) => !named) && [
+    note(general.length ? `With none selected, all get it: ${general.join(", ")}, and later ones.`
+      : "Each receiver that you add will get it. Until then, it shows only in this console."),
+    el("label", { class: "check" },
+      el("input", { type: "checkbox", name: "quiet", checked: own?.length === 0 }),
+      "Send no messages")];
+  const [first, second] = await Promise.all([receiverChoice("Tell", "to", names, ifNone),
+    receiverChoice("Send reminders also to", "remind", present?.reminders?.to)]);
   const intervals = new Set([present?.reminders?.every_ms ?? 0, 0, ...REMINDERS_MS]);
   const options = [...intervals].map((ms) => [String(ms), ms ? `Every ${exactSpan(ms)}` : "Never"]);
   return {
@@ -261,6 +270,7 @@ async function deliveryChoice(present) {
     /** @param {Values} values */
     read: (values) => ({
       receivers: first.read(values),
+      quiet: "quiet" in values,
       reminders: {
         every_ms: Number(values.every_ms),
         to: second.read(values).map(({ name }) => name),

@@ -40,6 +40,13 @@ const KINDS = {
 /** These stay after the end of their login, because they would otherwise fail unnoticed. */
 const LASTING_KINDS = ["device", "share", "alarm", "receiver", "schedule"];
 
+/** These are no mere access, so their end deletes something. @type {Record<string, string>} */
+const REMOVALS = {
+  alarm: "The rule is deleted. Its open incidents end, and it raises no further alarm.",
+  receiver: "The site forgets its address and password, and sends nothing more to it.",
+  schedule: "The schedule is deleted, and the site writes no further report for it.",
+};
+
 /** @param {Credential} credential */
 const kindOf = ({ kind }) => KINDS[kind] ?? capitalized(kind);
 
@@ -111,14 +118,17 @@ function actionOf(credential, status) {
   // A dialog does not load its list again, so the entry itself shows the outcome.
   /** @param {string} outcome */
   const finish = (outcome) => place.closest("dialog") && replace(place, pill("good", outcome));
-  const end = () => confirm(`End ${name}?`, `${kindOf(credential)} for ${opens}. Its holder loses`
-    + " that access.", "End access", async () => {
+  const [verb, effect, action, done] = kind in REMOVALS
+    ? ["Remove", REMOVALS[kind], `Remove ${kindOf(credential).toLowerCase()}`, "Removed"]
+    : ["End", "Its holder loses that access.", "End access", "Ended"];
+  const text = `${kindOf(credential)} for ${opens}. ${effect}`;
+  const end = () => confirm(`${verb} ${name}?`, text, action, async () => {
     await remove(`credentials/${kind}/${encodeURIComponent(name)}`);
-    finish("Ended");
+    finish(done);
   });
   const renew = () => askToReplaceToken(status, name, () => finish("Replaced"));
   place.append(kind === "device" ? button("New token", renew, "small")
-    : button("End", end, "small"));
+    : button(verb, end, "small"));
   return place;
 }
 
@@ -196,13 +206,17 @@ async function askToEndLogin(name, status) {
 
 /**
  * @param {string} name
- * @param {{role: Role | null, ended: Credential[], kept: Credential[]}} answer
+ * @param {{role: Role | null, ended: Credential[], kept: Credential[], resumed?: string[],
+ *   alarm_changes?: string[]}} answer
  * @param {Status} status
  */
-function outcome(name, { role, ended, kept }, status) {
+function outcome(name, { role, ended, kept, resumed, alarm_changes: changes }, status) {
   const isLoggedIn = !ended.some(isOwnLogin);
   return [
     el("p", {}, `${name} is logged out.`),
+    resumed && note(`These alarm rules, which it had paused, apply again: ${resumed.join(", ")}.`),
+    changes && el("p", { class: "notice warn" }, untrusted(`Check the alarms: it has ${
+      changes.join(", ")}.`)),
     group("Ended with it", ended),
     group("Still valid", kept, (it) => isLoggedIn && actionOf(it, status)),
     kept.some(({ kind }) => kind === "device") && note(sentence("the login's holder may know"
@@ -215,14 +229,19 @@ function outcome(name, { role, ended, kept }, status) {
 /** @param {Status} status */
 const askForLogin = (status) => ask("Log in another browser", {
   fields: [
-    nameField({ placeholder: "phone" }, "An earlier login of this name ends, with what it has"
-      + " created."),
+    nameField({ placeholder: "phone" }),
     menu("Role", "role", Object.keys(ROLES).map((role) => [role, capitalized(role)])),
     el("div", {}, Object.entries(ROLES).map(([role, rights]) =>
       el("small", { class: "hint" }, el("b", {}, capitalized(role)), `: ${rights}.`))),
   ],
   action: "Create link",
   submit: async ({ name, role }) => {
+    /** @type {{name: string}[]} */
+    const logins = await get("logins");
+    // A new login would end that one, with all that it has created.
+    if (logins.some((login) => login.name === plainName(name))) {
+      throw new Error("A login has this name. Choose another name, or end that login first");
+    }
     const { links, until } = await post("login-codes", { name: plainName(name), role });
     return [
       el("p", {}, "This link logs one browser in as ", el("b", {}, role),

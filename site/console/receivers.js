@@ -18,6 +18,7 @@ import { counted, plainName, sentence } from "./wording.js";
  * @property {string} kind
  * @property {string} description
  * @property {string[]} rules
+ * @property {boolean} gets_alarms
  * @property {number} waiting
  * @property {string | null} problem
  */
@@ -43,25 +44,24 @@ export const receiverSection = (page) => section("Receivers",
  * @param {string} label
  * @param {string} key tells its fields from the others of the form
  * @param {string[]} selected the names of the present ones
- * @param {string} textIfNone
+ * @param {(general: string[]) => unknown} [ifNone] is shown while none is selected
  */
-export async function receiverChoice(label, key, selected = [],
-  textIfNone = "Without a receiver, you see the alarm only in this console.") {
+export async function receiverChoice(label, key, selected = [], ifNone = undefined) {
   /** @type {Receiver[]} */
   const all = await get("receivers");
   /** @type {(receiver: Receiver, checked: boolean) => HTMLElement} */
-  const option = ({ name, description }, checked) => el("label", { class: "check" },
+  const option = ({ name, description, problem }, checked) => el("label", { class: "check" },
     el("input", { type: "checkbox", name: `${key}:${name}`, checked }),
-    el("span", {}, name, el("small", { class: "hint" }, untrusted(description))));
+    el("span", {}, name, problem && [" ", pill("bad", "Fails")],
+      el("small", { class: "hint" }, untrusted(description))));
   const options = el("div", { class: "view" },
     all.map((receiver) => option(receiver, selected.includes(receiver.name))));
   const reach = el("div", { class: "view" });
-  const showReach = () => replace(reach, !options.querySelector(":checked")
-    && textIfNone && note(textIfNone));
+  const general = ifNone?.(all.filter((it) => it.gets_alarms).map(({ name }) => name));
+  const showReach = () => replace(reach, !options.querySelector(":checked") && general);
   options.addEventListener("change", showReach);
   showReach();
   const add = () => askForReceiver(undefined, (saved) => {
-    options.querySelector(`[name="${key}:${saved.name}"]`)?.closest("label").remove();
     options.append(option(saved, true));
     showReach();
   });
@@ -76,8 +76,9 @@ export async function receiverChoice(label, key, selected = [],
 
 /** @param {Receiver} receiver */
 function receiverItem(receiver) {
-  const { name, description, rules, waiting, problem } = receiver;
-  const use = [rules.length ? counted(rules.length, "alarm rule") : "No alarm rule sends to it",
+  const { name, description, rules, gets_alarms: getsAlarms, waiting, problem } = receiver;
+  const use = [getsAlarms ? "Gets alarms" : "Gets only scheduled reports",
+    rules.length > 0 && `named by ${counted(rules.length, "alarm rule")}`,
     waiting > 0 && `${counted(waiting, "report")} waiting`];
   const askToRemove = () => confirm(`Remove ${name}?`, "The site forgets its address and password.",
     "Remove receiver", async () => void await remove(pathOf(name)));
@@ -94,19 +95,16 @@ function receiverItem(receiver) {
 async function test(name) {
   /** @type {Receiver} */
   const { problem } = await post(`${pathOf(name)}/tests`);
-  if (problem) {
-    throw new Error(`${name} is stored, but its test message failed: ${inFormTerms(problem)}`);
-  }
+  if (problem) throw new Error(`The test message failed: ${inFormTerms(problem)}`);
   toast(`${name} has accepted the test message.`);
 }
 
 /**
- * The dialog stays open until a test message arrives, so that the owner can correct a mistake.
+ * The site stores the receiver only once a test message arrives, so Cancel changes nothing.
  * @param {Receiver} [present] the one to replace
  * @param {(saved: Receiver) => void} [handleSaved]
  */
 function askForReceiver(present, handleSaved) {
-  const stored = new Set(present ? [present.name] : []);
   const kinds = [...KINDS.filter(([kind]) => kind === present?.kind),
     ...KINDS.filter(([kind]) => kind !== present?.kind)];
   ask(present ? `Change ${present.name}` : "Add a receiver", {
@@ -115,14 +113,16 @@ function askForReceiver(present, handleSaved) {
         : nameField({ placeholder: "Night shift" }),
       menu("Send by", "kind", kinds, fieldsOf),
     ],
-    action: "Save and test",
+    action: "Test and save",
     submit: async (values) => {
       const name = present?.name ?? plainName(values.name);
-      const saved =
-        await post("receivers", { name, receiver: setupOf(values), replace: stored.has(name) });
-      stored.add(name);
+      const body = { name, receiver: setupOf(values), replace: Boolean(present), test: true };
+      const saved = await post("receivers", body).catch((error) => {
+        error.message = inFormTerms(error.message);
+        throw error;
+      });
       handleSaved?.(saved);
-      await test(name);
+      toast(`${name} has accepted the test message.`);
     },
   });
 }
@@ -134,7 +134,9 @@ function fieldsOf(kind) {
       "The address of your topic, as the ntfy app shows it. Choose one that nobody can guess.");
   }
   if (kind !== "email") {
-    return field("URL", { name: "url", type: "url", required: true }, "The webhook's address.");
+    return [field("URL", { name: "url", type: "url", required: true }, "The webhook's address."),
+      kind === "webhook" && field("Signing secret (optional)", { name: "secret", type: "password" },
+        "It begins with whsec_. If you enter none, the present one stays.")];
   }
   return [
     field("To", { name: "to", type: "email", required: true }),
@@ -148,7 +150,8 @@ function fieldsOf(kind) {
 }
 
 /** @param {Record<string, string>} values */
-function setupOf({ kind, url, to, server, user, password, certificate }) {
+function setupOf({ kind, url, secret, to, server, user, password, certificate }) {
+  if (kind === "webhook") return { kind, url, secret: secret || null };
   if (kind !== "email") return { kind, url };
   const scheme = server.endsWith(":465") ? "smtps" : "smtp";
   return {

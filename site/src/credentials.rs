@@ -132,6 +132,8 @@ pub(crate) async fn end_login(site: &Site, name: &str) -> Result<EndedCredential
         Ok((answer, logins))
     })?;
     tracing::info!(login = name, "a login has ended");
+    answer.resumed = site.alarms.end_pauses(&logins);
+    answer.alarm_changes = alarms::changes_by(site, &logins).await.unwrap_or_default();
     remove_ended_tokens(site).await.map_err(|error| {
         error.during("the login has ended, but not all of its tokens; the site keeps trying")
     })?;
@@ -256,13 +258,14 @@ async fn of_own_stores(site: &Site) -> Result<Vec<Credential>, Error> {
     }
     for listed in alarms::list(site) {
         let receivers = Vec::from_iter(listed.receivers.iter().map(|it| it.name.as_str()));
-        if !receivers.is_empty() {
+        if !receivers.is_empty() && !listed.to_all {
             let opens = format!("values of {}, to {}", listed.rule.stream, receivers.join(", "));
             all.push(Credential::new(CredentialKind::Alarm, &listed.rule.name, opens));
         }
     }
     for receiver in alarms::receivers::list(site) {
-        let opens = format!("the messages of its rules, as {}", receiver.description);
+        let content = if receiver.gets_alarms { "alarms" } else { "scheduled reports" };
+        let opens = format!("{content}, as {}", receiver.description);
         all.push(Credential::new(CredentialKind::Receiver, &receiver.name, opens));
     }
     for listed in scheduled_reports::list(site) {

@@ -264,6 +264,7 @@ impl Site {
             copies.is_public_reading(stream, issuer, content_type)
         });
         let site = Arc::new(site);
+        alarms::receivers::announce(&site);
         if let Role::Lasting(_) = site.plan.role {
             let signer: Arc<dyn OwnerSigner> = site.clone();
             site.shop.get_or_init(|| front::buyer_routes(Arc::downgrade(&site)));

@@ -65,10 +65,11 @@ pub(crate) fn queue_warning(site: &Site) -> Option<String> {
 /// The devices whose readings were lately refused, or got another time.
 pub(crate) fn device_problems(site: &Site) -> Vec<DeviceProblem> {
     let mut problems = site.parts().map(|it| it.queue.device_problems()).unwrap_or_default();
+    problems.extend(site.alarms.refused_devices());
     if let further @ 1.. = problems.len().saturating_sub(DEVICE_PROBLEMS_MAX) {
         problems.truncate(DEVICE_PROBLEMS_MAX);
         let text = format!(
-            "further devices have {further} problems with quotas, formats or times; the log of the \
+            "further devices have {further} problems with tokens, quotas, formats or times; the log of the \
              site names them"
         );
         problems.push(DeviceProblem {
@@ -131,21 +132,14 @@ pub(crate) async fn running_warnings(site: &Site) -> Result<Vec<String>, Error> 
     let mut warnings = Vec::from_iter(disk(folder));
     if let BackupHealth::Problem(warning) = site.backups.health() {
         warnings.push(warning);
-    } else if let Some(warning) = old_backup(folder)
-        && site.parts()?.live.streams("").await.is_ok_and(|streams| !streams.is_empty())
-    {
-        warnings.push(warning);
+    } else {
+        warnings.extend(missing_backup(site).await?);
     }
     warnings.extend(pruning(folder, settings));
     warnings.extend(crate::tls::warning(folder, settings));
-    if let Some(problem) = site.parts().ok().and_then(|it| it.queue.readers_problem()) {
-        warnings.push(format!(
-            "partners cannot read private devices; free the UDP port for readers, or move it with \
-             `weft up --set ports.readers=PORT`. Cause: {problem}"
-        ));
-    }
+    warnings.extend(readers_port(site));
     warnings.extend(only_copy(site, settings).await?);
-    warnings.extend(crate::members::of_members(site).await?);
+    warnings.extend(crate::members::of_members(site).await?.into_iter().map(|(_, text)| text));
     warnings.extend(site.received.warnings());
     warnings.extend(site.scheduled_reports.warnings());
     let validators = site.node_client().network().await?.config.decoded().committee.len();
@@ -159,8 +153,26 @@ pub(crate) async fn running_warnings(site: &Site) -> Result<Vec<String>, Error> 
     Ok(warnings)
 }
 
+/// The warning about private readings without a recent backup.
+pub(crate) async fn missing_backup(site: &Site) -> Result<Option<String>, Error> {
+    let Some(warning) = old_backup(&site.plan.folder) else { return Ok(None) };
+    let streams = site.parts()?.live.streams("").await;
+    Ok(streams.is_ok_and(|streams| !streams.is_empty()).then_some(warning))
+}
+
+pub(crate) fn readers_port(site: &Site) -> Option<String> {
+    let problem = site.parts().ok()?.queue.readers_problem()?;
+    Some(format!(
+        "partners cannot read private devices; free the UDP port for readers, or move it with \
+         `weft up --set ports.readers=PORT`. Cause: {problem}"
+    ))
+}
+
 /// The warning about money of others on a ledger that no other node has.
-async fn only_copy(site: &Site, settings: &SiteSettings) -> Result<Option<String>, Error> {
+pub(crate) async fn only_copy(
+    site: &Site,
+    settings: &SiteSettings,
+) -> Result<Option<String>, Error> {
     if site.members.roster().others().next().is_some()
         || !settings.node(&site.plan.folder)?.p2p.peers.is_empty()
     {

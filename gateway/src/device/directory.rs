@@ -17,13 +17,14 @@ use tokio::sync::watch;
 use weft_core::{
     address::Address,
     device::{AccountRef, Device as LedgerDevice},
+    time::Time,
 };
 use weft_registry::{Commands, DeviceCommands, Profiles};
 
 use super::{
     Claim, Claims, Device, DeviceName, EndpointSeed, FileWatch, InputSettings, Inputs, Login,
     Logins, PrivateDevices, Registry, RegistryError, TOKEN_PREFIX, TokenHash, TraceSettings,
-    parse_address,
+    parse_address, refusals::RefusedLogins,
 };
 use crate::{clock::Clock, hosted::DeviceRights, lock::lock, tick::next_tick};
 
@@ -56,6 +57,7 @@ pub(crate) struct DeviceDirectory {
     /// Devices that count as disabled because of their state on the ledger.
     blocked: RwLock<BTreeSet<DeviceName>>,
     logins: RwLock<Logins>,
+    refused: RefusedLogins,
     /// Incremented when the registry, `blocked` or `logins` changes.
     changes: watch::Sender<u64>,
     clock: Clock,
@@ -106,6 +108,7 @@ impl DeviceDirectory {
             endpoint: Mutex::default(),
             blocked: RwLock::default(),
             logins: RwLock::default(),
+            refused: RefusedLogins::default(),
             changes: watch::Sender::new(0),
             clock,
             rights,
@@ -310,6 +313,25 @@ impl DeviceDirectory {
         let is_right =
             entry.equals(token) | self.login_token(name).is_some_and(|login| login.equals(token));
         is_right && self.is_enabled(name)
+    }
+
+    /// As [`Self::accepts`], for a login: notes the refusal of a known device.
+    pub(crate) fn admits(&self, name: &DeviceName, token: &TokenHash) -> bool {
+        let is_accepted = self.accepts(name, token);
+        if is_accepted {
+            self.refused.end(name);
+        } else if self.device(name).is_some() || self.claim_entry(name).is_some() {
+            self.refused.note(name.clone(), self.clock.now());
+        }
+        is_accepted
+    }
+
+    /// The number of refused logins of each device that has sent nothing since the first one.
+    pub(crate) fn refused_logins(
+        &self,
+        last_message: impl Fn(&DeviceName) -> Option<Time>,
+    ) -> BTreeMap<DeviceName, u32> {
+        self.refused.lasting(self.clock.now(), last_message)
     }
 
     /// Returns the registry entry of a device, or the defaults after a login; disabled if the

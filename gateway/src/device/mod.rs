@@ -4,6 +4,7 @@ mod directory;
 mod file_watch;
 mod logins;
 mod problems;
+mod refusals;
 
 pub(crate) use directory::{CommandSets, DeviceDirectory, REGISTRY_POLL_PERIOD};
 pub(crate) use file_watch::FileWatch;

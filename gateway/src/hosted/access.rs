@@ -1,6 +1,6 @@
 //! Access at a site: the decisions that a gateway leaves to the site, and the facts for them.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 use axum::{extract::Request, http::header::AUTHORIZATION};
 use weft_core::{address::Address, time::Time};
@@ -118,6 +118,11 @@ impl AccessHandle {
     pub fn last_message(&self, device: &DeviceName) -> Option<Time> {
         let last = self.current.store().ok()?.usage(device).last;
         (last != Time::ZERO).then_some(last)
+    }
+
+    /// The number of refused logins of each device that has sent nothing since the first. Blocks.
+    pub fn refused_logins(&self) -> BTreeMap<DeviceName, u32> {
+        self.devices.refused_logins(|device| self.last_message(device))
     }
 
     /// Whether an agreement gets readings of the device.

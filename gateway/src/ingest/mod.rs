@@ -232,7 +232,7 @@ impl Ingest {
     /// Returns the device `name` if `token` is valid and the device is enabled.
     pub(crate) fn authenticate(&self, name: &str, token: &[u8]) -> Result<DeviceName, Refusal> {
         let token = self.devices.token_hash(name, token);
-        name.parse().ok().filter(|name| self.devices.accepts(name, &token)).ok_or_else(|| {
+        name.parse().ok().filter(|name| self.devices.admits(name, &token)).ok_or_else(|| {
             self.metrics.refused(&Refusal::Login);
             Refusal::Login
         })

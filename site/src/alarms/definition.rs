@@ -27,9 +27,13 @@ const PAUSE_MAX_DAYS: u64 = 90;
 #[serde(deny_unknown_fields)]
 pub struct NewRule {
     pub rule: Definition,
-    #[serde(default)]
-    pub receivers: Vec<Receiver>,
-    /// Whether the rule may take the place of one with the same name.
+    /// As in [`RuleChange`]. A new rule without them sends to all general receivers.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub receivers: Option<Vec<Receiver>>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub quiet: bool,
+    /// Whether the rule may take the place of one with the same name, whose receivers and reminders
+    /// stay unless the request has others.
     #[serde(default)]
     pub replace: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -41,7 +45,11 @@ pub struct NewRule {
 #[serde(default, deny_unknown_fields)]
 pub struct RuleChange {
     pub rule: Option<Definition>,
+    /// An empty list stands for all general receivers, also later ones.
     pub receivers: Option<Vec<Receiver>>,
+    /// Whether the rule sends its alarms to nobody from now on.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub quiet: bool,
     /// Whether the receivers without a name stay beside `receivers`. No answer has their secrets.
     pub keep_unnamed: bool,
     /// With `every_ms` of 0, the reminders end.
@@ -97,7 +105,11 @@ pub struct ListedRule {
     pub open_count: usize,
     /// The causes for which the rule can miss an alarm.
     pub problems: Vec<String>,
+    /// Those that get its alarms today.
     pub receivers: Vec<ListedReceiver>,
+    /// Whether the rule names no receiver, and so sends to all general ones.
+    #[serde(default)]
+    pub to_all: bool,
     #[serde(default)]
     pub reminders: Option<ListedReminders>,
     #[serde(default)]
@@ -127,13 +139,8 @@ pub struct ListedReceiver {
 }
 
 impl From<NewRule> for RuleChange {
-    fn from(NewRule { rule, receivers, reminders, .. }: NewRule) -> Self {
-        Self {
-            rule: Some(rule),
-            receivers: Some(receivers),
-            keep_unnamed: false,
-            reminders: Some(reminders.unwrap_or_default()),
-        }
+    fn from(NewRule { rule, receivers, quiet, reminders, .. }: NewRule) -> Self {
+        Self { rule: Some(rule), receivers, quiet, keep_unnamed: false, reminders }
     }
 }
 

@@ -157,6 +157,12 @@ impl Health {
         self.problems.keys().filter(|subject| subject.starts_with(prefix)).cloned().collect()
     }
 
+    /// The causes of those problems.
+    pub(super) fn causes<'a>(&'a self, prefix: &'a str) -> impl Iterator<Item = String> + 'a {
+        let problems = self.problems.iter().filter(move |(subject, _)| subject.starts_with(prefix));
+        problems.map(|(_, cause)| cause.clone())
+    }
+
     /// The owner has chosen this loss, so it gets one notice and is no incident.
     pub(super) fn check_pruning(&mut self, now: u64, warning: Option<String>) -> Option<Report> {
         if self.pruning == warning {

@@ -5,6 +5,7 @@
 //! node: public readings -------^   tick -^    health ---^      '-----> file -> journal
 //! ```
 
+mod absences;
 mod definition;
 mod delivery;
 mod erasures;
@@ -17,6 +18,7 @@ mod mail;
 mod mail_tls;
 mod message;
 mod outbox;
+mod problems;
 mod quota;
 mod receiver;
 pub(crate) mod receivers;
@@ -35,14 +37,14 @@ use futures_util::future::join_all;
 use serde_json::{Value, json};
 use weft_client::host::machine_time;
 use weft_registry::DeviceRecord;
-use weft_sdk::{Error, ErrorKind};
+use weft_sdk::{Error, ErrorKind, site::credentials::LoginRole};
 use weft_text::format::exact_span;
 use weft_watch::{Event, Finding, Report, Sensor};
 
 use self::outbox::Notification;
 use self::state::State;
 use crate::api::readings::parse_filter;
-use crate::journal::{self, Entry, Fact, Facts, digest, of_stream};
+use crate::journal::{self, Entry, Fact, Facts, JournalQuery, ListedEntry, digest, of_stream};
 use crate::readings::follow::Positions;
 use crate::site::Site;
 use crate::values::{Descriptions, words::NamedStates};
@@ -96,10 +98,11 @@ pub(crate) async fn pause(
     site: &Site,
     name: String,
     pause: Option<Pause>,
+    by: Option<String>,
 ) -> Result<ListedRule, Error> {
     let until = pause.map(|pause| pause.end(now())).transpose()?;
     let change = site.alarms.change(move |state| {
-        state.pause(&name, until)?;
+        state.pause(&name, until, by)?;
         Ok(state.listed(state.rule(&name)?))
     });
     change.await
@@ -139,7 +142,10 @@ pub(crate) fn list(site: &Site) -> Vec<ListedRule> {
 /// Sends one notice to each receiver, ahead of its outbox and without a retry.
 pub(crate) async fn test(site: &Site, name: &str) -> Result<ListedRule, Error> {
     let subject = show(site, name)?.rule.subject();
-    let receivers = site.alarms.state().rule(name)?.receivers.clone();
+    let receivers = {
+        let state = site.alarms.state();
+        state.rule(name)?.addressees(&state.outboxes)
+    };
     let report = Report { event: Event::Notice, time: now(), finding: Finding::Test };
     let notice = Notification { rule: Some(name.to_owned()), subject, report, incident: None };
     let entry = site.alarms.state().outboxes.new_entry(notice);
@@ -243,6 +249,38 @@ pub(crate) async fn translate_rules(site: &Site) {
     }
 }
 
+/// The changes of rules and receivers that these logins have made, the newest first. Whoever has
+/// found a laptop can silence an alarm with it.
+pub(crate) async fn changes_by(
+    site: &Site,
+    logins: &BTreeSet<String>,
+) -> Result<Vec<String>, Error> {
+    journal::catch_up(site).await;
+    let kinds = vec!["rule".to_owned(), "receiver".to_owned()];
+    let query = JournalQuery { kinds, limit: usize::MAX, ..JournalQuery::default() };
+    let mut changes = Vec::new();
+    for ListedEntry { entry, .. } in journal::read(site, &query, LoginRole::Owner).await?.entries {
+        let Entry { by, kind, action, subject, .. } = entry;
+        let change = match action.as_str() {
+            "added" => continue,
+            "changed" | "removed" => format!("{action} the {kind} {subject}"),
+            _ => format!("forgotten the sensor {subject}"),
+        };
+        let is_theirs = by.is_some_and(|by| by.split(" or ").any(|login| logins.contains(login)));
+        if is_theirs && !changes.contains(&change) {
+            changes.push(change);
+        }
+    }
+    Ok(changes)
+}
+
+/// The names of the rules that send nothing for now.
+pub(crate) fn paused(site: &Site) -> Vec<String> {
+    let state = site.alarms.state();
+    let paused = state.rules().iter().filter(|rule| rule.incidents.paused_until.is_some());
+    paused.map(|rule| rule.definition.name.clone()).collect()
+}
+
 pub(crate) fn facts(site: &Site) -> Facts {
     let state = site.alarms.state();
     state.rules().iter().map(|rule| (rule.definition.name.clone(), fact(rule))).collect()
@@ -285,6 +323,9 @@ fn fact(rule: &Rule) -> Fact {
         && let Value::Object(when) = json!(definition.when)
     {
         members.extend(when);
+        if rule.is_quiet {
+            members.insert("quiet".to_owned(), true.into());
+        }
     }
     of_stream(Fact::new(&definition.name, value), &definition.stream)
 }

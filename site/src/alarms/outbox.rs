@@ -4,7 +4,7 @@
 
 use std::{
     cmp,
-    collections::{BTreeSet, VecDeque},
+    collections::{BTreeMap, BTreeSet, VecDeque},
 };
 
 use serde::{Deserialize, Serialize};
@@ -60,10 +60,25 @@ pub(super) struct Outboxes {
     pub(super) released: u64,
 }
 
+/// The reports that a receiver gets besides those of the rules that name it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Audience {
+    /// The problems of the site. The receiver has no name, and belongs to its rules.
+    #[default]
+    Site,
+    /// Those problems, and the reports of each rule that names no receiver.
+    All,
+    /// None, because only schedules use the receiver. It can be an outsider, such as an auditor.
+    Nothing,
+}
+
 #[derive(Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Outbox {
     receiver: Receiver,
+    #[serde(default, skip_serializing_if = "Audience::is_default")]
+    audience: Audience,
     entries: VecDeque<Entry>,
     /// The cause, if the last attempt failed.
     problem: Option<String>,
@@ -89,6 +104,12 @@ pub(super) struct Entry {
     number: u64,
 }
 
+impl Audience {
+    fn is_default(&self) -> bool {
+        *self == Self::default()
+    }
+}
+
 impl Notification {
     /// A report that belongs to no rule.
     pub(super) fn of_site(report: Report) -> Self {
@@ -97,16 +118,25 @@ impl Notification {
 }
 
 impl Outboxes {
-    /// Gives exactly these receivers an outbox.
-    pub(super) fn keep(&mut self, mut receivers: BTreeSet<&Receiver>) {
-        self.all.retain(|outbox| receivers.remove(&outbox.receiver));
-        self.all.extend(receivers.into_iter().map(|receiver| Outbox {
+    /// Gives exactly these receivers an outbox. Returns those that had none.
+    pub(super) fn keep(&mut self, mut receivers: BTreeMap<Receiver, Audience>) -> Vec<Receiver> {
+        self.all.retain_mut(|outbox| {
+            let Some(audience) = receivers.remove(&outbox.receiver) else { return false };
+            outbox.audience = audience;
+            if audience == Audience::Nothing {
+                outbox.entries.clear();
+            }
+            true
+        });
+        self.all.extend(receivers.iter().map(|(receiver, audience)| Outbox {
             receiver: receiver.clone(),
+            audience: *audience,
             entries: VecDeque::new(),
             problem: None,
             usage: Usage::default(),
             retries: Retries::default(),
         }));
+        receivers.into_keys().collect()
     }
 
     /// Drops the reports of `rule`, except for the receivers that it still has. Returns the longest
@@ -143,9 +173,12 @@ impl Outboxes {
         self.push(&entry, |receiver| to.contains(receiver));
     }
 
+    /// Posts a problem of the site.
     pub(super) fn post_to_all(&mut self, notification: Notification) {
         let entry = self.new_entry(notification);
-        self.push(&entry, |_| true);
+        for outbox in self.all.iter_mut().filter(|it| it.audience != Audience::Nothing) {
+            outbox.push(entry.clone());
+        }
     }
 
     pub(super) fn new_entry(&mut self, notification: Notification) -> Entry {
@@ -159,6 +192,22 @@ impl Outboxes {
         for outbox in self.all.iter_mut().filter(|outbox| is_addressed(&outbox.receiver)) {
             outbox.push(entry.clone());
         }
+    }
+
+    /// The receivers of a rule that names none.
+    pub(super) fn general(&self) -> impl Iterator<Item = &Receiver> {
+        self.all.iter().filter(|it| it.audience == Audience::All).map(|it| &it.receiver)
+    }
+
+    /// Whether any receiver gets the problems of the site.
+    pub(super) fn has_listener(&self) -> bool {
+        self.all.iter().any(|outbox| outbox.audience != Audience::Nothing)
+    }
+
+    /// The names of the receivers that do not accept the reports that wait for them.
+    pub(super) fn failing(&self) -> Vec<String> {
+        let failing = self.all.iter().filter(|it| it.problem.is_some() && !it.entries.is_empty());
+        failing.map(|outbox| outbox.receiver.name()).collect()
     }
 
     /// The receivers for which reports wait.

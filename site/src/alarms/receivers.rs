@@ -2,6 +2,9 @@
 //!
 //! Invariant: only [`NewReceiver`] and the file have secrets. A rule has only the name, so a
 //! corrected receiver keeps its outbox.
+//!
+//! Invariant: a receiver that a schedule has used gets alarms only while a rule names it. It can be
+//! an auditor, who must not get private values because a schedule has ended.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -34,14 +37,18 @@ use crate::{
 const TEST_TIME: Duration = Duration::from_secs(90);
 
 /// Request of `POST /receivers`.
-#[derive(Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct NewReceiver {
     pub name: String,
     pub receiver: Receiver,
-    /// Whether the receiver may take the place of one with the same name.
+    /// Whether the receiver may take the place of one with the same name. A webhook without a
+    /// secret then keeps the present one.
     #[serde(default)]
     pub replace: bool,
+    /// Whether the receiver is stored only if it accepts a test message.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub test: bool,
 }
 
 /// A named receiver with its present state, and without secrets.
@@ -51,12 +58,22 @@ pub struct NamedReceiver {
     pub kind: String,
     /// The kind, with the e-mail address or the server.
     pub description: String,
-    /// The alarm rules that send to it.
+    /// The alarm rules that name it.
     pub rules: Vec<String>,
+    /// Whether it gets the problems of the site, and the alarms of each rule without receivers.
+    #[serde(default)]
+    pub gets_alarms: bool,
     /// Number of the reports that it has not accepted yet.
     pub waiting: usize,
     /// The cause, if the last attempt failed.
     pub problem: Option<String>,
+}
+
+/// The use of a named receiver, apart from the rules that name it.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Purpose {
+    Alarms,
+    Reports,
 }
 
 pub(crate) struct Receivers(StateFile<Stored>);
@@ -73,6 +90,9 @@ struct Stored {
 struct Setup {
     /// Grows with each change, so that the journal sees a new secret without getting it.
     revision: u32,
+    /// Whether a schedule has ever used the receiver.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_for_reports: bool,
     receiver: Receiver,
 }
 
@@ -140,8 +160,15 @@ impl Receivers {
 
 impl Stored {
     fn insert(&mut self, new: NewReceiver) -> Result<(), Error> {
-        let NewReceiver { name, receiver, replace } = new;
-        let revision = match self.receivers.get(&name) {
+        let NewReceiver { name, mut receiver, replace, .. } = new;
+        let present = self.receivers.get(&name);
+        if let Receiver::Webhook { secret: secret @ None, .. } = &mut receiver
+            && let Some(Receiver::Webhook { secret: kept, .. }) = present.map(|it| &it.receiver)
+        {
+            secret.clone_from(kept);
+        }
+        let is_for_reports = present.is_some_and(|setup| setup.is_for_reports);
+        let revision = match present {
             Some(_) if !replace => {
                 return Err(Error::new(ErrorKind::Refused, format!("the receiver {name} exists"))
                     .next("select another name, or change the receiver with --replace"));
@@ -154,20 +181,71 @@ impl Stored {
             }
             None => 1,
         };
-        self.receivers.insert(name, Setup { revision, receiver });
+        self.receivers.insert(name, Setup { revision, is_for_reports, receiver });
         Ok(())
     }
 }
 
-pub(crate) fn add(site: &Site, login: &LoggedIn, new: NewReceiver) -> Result<NamedReceiver, Error> {
+pub(crate) async fn add(
+    site: &Site,
+    login: &LoggedIn,
+    new: NewReceiver,
+) -> Result<NamedReceiver, Error> {
     let invalid = |cause: String| Error::usage(cause).next("see `weft receiver add --help`");
     let name = parse_name(&new.name).map_err(|it| invalid(format!("invalid name: {it}")))?;
     require_right(login, &site.scheduled_reports.using(&name))?;
     new.receiver.open().map_err(invalid)?;
+    if new.test {
+        let mut draft = Stored::clone(&site.receivers.0.get());
+        draft.insert(new.clone())?;
+        let receiver = draft.receivers.remove(&new.name).map(|setup| setup.receiver);
+        let entry = test_entry(site);
+        let sent = send_in_time(site, receiver.as_ref().unwrap_or(&new.receiver), vec![entry]);
+        sent.await.map_err(|failed| {
+            Error::new(ErrorKind::Refused, format!("the test message failed: {}", failed.cause))
+                .next("nothing was changed; correct the receiver")
+        })?;
+    }
     site.receivers.0.update(|stored| stored.insert(new))?;
+    announce(site);
     site.alarms.state().outboxes.resume(&Receiver::Named { name: name.clone() });
     site.scheduled_reports.retry();
     show(site, &name)
+}
+
+/// Tells the alarms which named receivers the site has, and which of them schedules use.
+pub(crate) fn announce(site: &Site) {
+    let mut named = BTreeMap::new();
+    for (name, setup) in &site.receivers.0.get().receivers {
+        let is_new = !setup.is_for_reports && !site.scheduled_reports.using(name).is_empty();
+        if is_new {
+            // After a failure, the next call tries again.
+            let _ = site.receivers.0.update(|stored| {
+                if let Some(setup) = stored.receivers.get_mut(name) {
+                    setup.is_for_reports = true;
+                }
+                Ok(())
+            });
+        }
+        let is_for_reports = setup.is_for_reports || is_new;
+        named.insert(name.clone(), if is_for_reports { Purpose::Reports } else { Purpose::Alarms });
+    }
+    site.alarms.state().set_named(named);
+}
+
+/// Ends the alarms for the receivers of a new schedule, and returns a note for each one.
+pub(crate) fn reserve_for(site: &Site, schedule: &str) -> Vec<String> {
+    announce(site);
+    let mut notes = Vec::new();
+    for NamedReceiver { name, gets_alarms, .. } in list(site) {
+        if !gets_alarms && site.scheduled_reports.using(&name).iter().any(|it| it == schedule) {
+            notes.push(format!(
+                "note: {name} gets these reports, and no alarms; if it is your own address, name it \
+                 in one rule with `weft alarm edit RULE --to {name}`"
+            ));
+        }
+    }
+    notes
 }
 
 pub(crate) fn list(site: &Site) -> Vec<NamedReceiver> {
@@ -178,8 +256,7 @@ pub(crate) fn list(site: &Site) -> Vec<NamedReceiver> {
 /// Sends one notice, ahead of the outbox and without a retry.
 pub(crate) async fn test(site: &Site, name: &str) -> Result<NamedReceiver, Error> {
     site.receivers.find(name)?;
-    let report = Report { event: Event::Notice, time: now(), finding: Finding::Test };
-    let entry = site.alarms.state().outboxes.new_entry(Notification::of_site(report));
+    let entry = test_entry(site);
     let result = send_test(site, &Receiver::Named { name: name.to_owned() }, &entry).await;
     Ok(NamedReceiver { problem: result.err().map(|failed| failed.cause), ..show(site, name)? })
 }
@@ -195,6 +272,7 @@ pub(crate) fn remove(site: &Site, name: &str) -> Result<NamedReceiver, Error> {
         ));
     }
     site.receivers.0.update(|stored| Ok(stored.receivers.remove(name)))?;
+    announce(site);
     Ok(listed)
 }
 
@@ -210,12 +288,23 @@ pub(super) async fn send_test(
     receiver: &Receiver,
     entry: &Entry,
 ) -> Result<(), FailedAttempt> {
-    let send = |entries| async move {
-        let late = || FailedAttempt::new(format!("no answer within {} s", TEST_TIME.as_secs()));
-        timeout(TEST_TIME, send(site, receiver, entries)).await.unwrap_or_else(|_| Err(late()))
-    };
+    let send = |entries| send_in_time(site, receiver, entries);
     let service = receiver.service();
     Delivery { store: &site.alarms, receiver, service, now: &now, send }.test(entry).await
+}
+
+fn test_entry(site: &Site) -> Entry {
+    let report = Report { event: Event::Notice, time: now(), finding: Finding::Test };
+    site.alarms.state().outboxes.new_entry(Notification::of_site(report))
+}
+
+async fn send_in_time(
+    site: &Site,
+    receiver: &Receiver,
+    entries: Vec<Entry>,
+) -> Result<(), FailedAttempt> {
+    let late = || FailedAttempt::new(format!("no answer within {} s", TEST_TIME.as_secs()));
+    timeout(TEST_TIME, send(site, receiver, entries)).await.unwrap_or_else(|_| Err(late()))
 }
 
 async fn send(site: &Site, receiver: &Receiver, entries: Vec<Entry>) -> Result<(), FailedAttempt> {
@@ -253,6 +342,7 @@ fn describe(site: &Site, name: &str, receiver: &Receiver) -> NamedReceiver {
         kind: receiver.kind().to_owned(),
         description: receiver.name(),
         rules: rules.map(|rule| rule.definition.name.clone()).collect(),
+        gets_alarms: state.outboxes.general().any(|it| *it == named),
         waiting: outbox.as_ref().map_or(0, |outbox| outbox.waiting),
         problem: outbox.and_then(|outbox| outbox.problem),
     }
@@ -274,6 +364,22 @@ mod tests {
     }
 
     #[test]
+    fn a_new_url_keeps_the_secret_and_the_purpose() {
+        let mut stored = Stored::default();
+        let webhook = |url: &str, secret: Option<&str>| Receiver::Webhook {
+            url: url.to_owned(),
+            secret: secret.map(str::to_owned),
+        };
+        let new =
+            |receiver| NewReceiver { name: "n".to_owned(), receiver, replace: true, test: false };
+        stored.insert(new(webhook("old", Some("secret")))).unwrap();
+        stored.receivers.get_mut("n").unwrap().is_for_reports = true;
+        stored.insert(new(webhook("new", None))).unwrap();
+        let setup = &stored.receivers["n"];
+        assert!(setup.receiver == webhook("new", Some("secret")) && setup.is_for_reports);
+    }
+
+    #[test]
     fn the_sample_opens_whole_and_only_a_real_change_gets_a_revision() {
         let text = include_str!("../../../testing/compat/files/receivers.toml");
         let mut stored: Stored = toml::from_str(text).unwrap();
@@ -282,7 +388,8 @@ mod tests {
             [("other", false, 2), ("topic", true, 2), ("new", true, 3)]
         {
             let receiver = Receiver::Ntfy { url: format!("http://127.0.0.1:21745/{topic}") };
-            let result = stored.insert(NewReceiver { name: "night".to_owned(), receiver, replace });
+            let name = "night".to_owned();
+            let result = stored.insert(NewReceiver { name, receiver, replace, test: false });
             assert_eq!(result.is_ok(), replace);
             assert_eq!(stored.receivers["night"].revision, revision);
         }

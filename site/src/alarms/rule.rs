@@ -17,7 +17,13 @@ use crate::values::words::NamedStates;
 #[serde(deny_unknown_fields)]
 pub(super) struct Rule {
     pub(super) definition: Definition,
+    /// Without any, the rule sends to all general receivers, unless it is quiet.
     pub(super) receivers: Vec<Receiver>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) is_quiet: bool,
+    /// The login that has paused the rule.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) paused_by: Option<String>,
     pub(super) monitor: Monitor,
     /// Whether the monitor has had the newest readings from before the rule.
     pub(super) is_started: bool,
@@ -52,11 +58,15 @@ pub(super) struct Common<'a> {
 
 impl Rule {
     pub(super) fn new(definition: Definition) -> Self {
+        let mut monitor = Monitor::default();
+        monitor.watch_presence();
         Self {
             unseen: definition.fields.clone(),
             definition,
             receivers: Vec::new(),
-            monitor: Monitor::default(),
+            is_quiet: false,
+            paused_by: None,
+            monitor,
             is_started: false,
             reminders: None,
             incidents: Incidents::default(),
@@ -65,6 +75,20 @@ impl Rule {
         }
     }
 
+    pub(super) const fn sends_to_all(&self) -> bool {
+        self.receivers.is_empty() && !self.is_quiet
+    }
+
+    /// The receivers of its alarms.
+    pub(super) fn addressees(&self, outboxes: &Outboxes) -> Vec<Receiver> {
+        if self.sends_to_all() {
+            outboxes.general().cloned().collect()
+        } else {
+            self.receivers.clone()
+        }
+    }
+
+    /// The receivers that the rule names, for its alarms or its reminders.
     pub(super) fn all_receivers(&self) -> impl Iterator<Item = &Receiver> + Clone {
         self.receivers.iter().chain(self.reminders.iter().flat_map(|it| &it.receivers))
     }
@@ -142,8 +166,9 @@ impl Rule {
         result
     }
 
-    /// Gives the open alarms of a release their incidents.
+    /// Prepares a rule from the file. The open alarms of a release get their incidents.
     pub(super) fn adopt(&mut self, common: &mut Common<'_>) {
+        self.monitor.watch_presence();
         let watch =
             Watch { monitor: &self.monitor, clock: common.clock, rules: &self.definition.when };
         self.incidents.adopt(watch, &mut common.context(Some(&self.definition.name)));
@@ -205,8 +230,10 @@ impl Rule {
         {
             outboxes.withdraw_reminders(&incident.id);
         }
-        let count = if is_escalated { usize::MAX } else { self.receivers.len() };
-        let receivers = Vec::from_iter(self.all_receivers().take(count).cloned());
+        let mut receivers = self.addressees(outboxes);
+        if is_escalated {
+            receivers.extend(self.all_receivers().cloned());
+        }
         let rule = Some(self.definition.name.clone());
         let subject = self.definition.subject();
         outboxes.post(Notification { rule, subject, report, incident }, &receivers);

@@ -10,17 +10,21 @@ use weft_client::host::{StreamFilter, StreamOrigin};
 use weft_gateway::device::DeviceProblem;
 use weft_sdk::{Decoded, Error, ErrorKind, SeriesSelector, Tags};
 use weft_watch::{
-    Clock, Erasures, LedgerTime, Monitor, OpenAlarm, Report, Sample, Sensor,
+    Clock, Erasures, Event, Finding, LedgerTime, Monitor, OpenAlarm, Overdue, Quiet, Report,
+    Sample, Sensor,
     incidents::{Acknowledgement, Context, Ending, Evidence, Facts, Incident, Incidents, Log},
 };
 
 use super::{
+    absences::{ARRIVAL_PREFIX, UPGRADE_SUBJECT},
     definition::{Definition, ListedRule, RuleChange, distinct},
     forgotten::Forgotten,
     health::Health,
     index::RuleIndex,
-    outbox::{IncidentRef, Notification, Outboxes},
+    outbox::{Audience, IncidentRef, Notification, Outboxes},
+    problems::GUARDIANS_PREFIX,
     receiver::Receiver,
+    receivers::Purpose,
     rule::{Common, Rule},
     shared,
 };
@@ -57,6 +61,24 @@ pub(super) struct State {
     /// The entries that wait for the journal. One write stores each with its change.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) unsent: Vec<Entry>,
+    /// The first start at which the site watched its sensors and its own problems by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) began: Option<u64>,
+    /// Whether the receivers of a site from before that still lack their one summary.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) is_upgrading: bool,
+    /// The devices that a rule covers and that have never sent, with the time since which it does.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) awaited: BTreeMap<String, u64>,
+    /// Whether the file lacks a change that has no report and no incident.
+    #[serde(skip)]
+    pub(super) is_unsaved: bool,
+    /// The named receivers of the site.
+    #[serde(skip)]
+    named: Option<BTreeMap<String, Purpose>>,
+    /// The devices whose logins are refused.
+    #[serde(skip)]
+    pub(super) refused: Vec<DeviceProblem>,
     /// The time of this machine at the last tick or change. Unlike the clock, it can go back.
     #[serde(skip)]
     pub(super) now: u64,
@@ -89,6 +111,12 @@ impl State {
             log: Log::default(),
             forgotten: Forgotten::default(),
             unsent: Vec::new(),
+            began: Some(now),
+            is_upgrading: false,
+            awaited: BTreeMap::new(),
+            is_unsaved: true,
+            named: None,
+            refused: Vec::new(),
             now,
             index: None,
         }
@@ -99,6 +127,52 @@ impl State {
         self.now = now;
         let (rules, mut common) = self.split();
         rules.iter_mut().for_each(|rule| rule.adopt(&mut common));
+    }
+
+    /// Migrates a file of 0.4.0 or earlier, whose rules knew their sensors only with a silence.
+    pub(super) fn upgrade(&mut self) {
+        if self.began.is_some() {
+            return;
+        }
+        self.began = Some(self.now);
+        self.is_upgrading = !self.rules.is_empty();
+        self.is_unsaved = true;
+        for rule in self.rules.iter_mut().filter(|it| it.definition.when.silence_ms.is_none()) {
+            rule.is_started = false;
+        }
+    }
+
+    /// Takes the named receivers of the site. A new one hears of the alarms that it has missed.
+    pub(super) fn set_named(&mut self, named: BTreeMap<String, Purpose>) {
+        if self.named.as_ref() == Some(&named) {
+            return;
+        }
+        self.named = Some(named);
+        self.is_unsaved = true;
+        let mut added = self.outboxes.keep(self.audiences());
+        added.retain(|receiver| self.outboxes.general().any(|it| it == receiver));
+        if let Some(cause) = self.open_for_all()
+            && !added.is_empty()
+            && !self.is_upgrading
+        {
+            let finding = Finding::Site { subject: "open alarms".to_owned(), cause };
+            let report = Report { event: Event::Notice, time: self.now, finding };
+            self.outboxes.post(Notification::of_site(report), &added);
+        }
+    }
+
+    /// Counts the open incidents that concern each general receiver. Has no part of a reading,
+    /// because a new mailbox can be on its way into a schedule.
+    pub(super) fn open_for_all(&self) -> Option<String> {
+        let general = self.rules.iter().filter(|rule| rule.sends_to_all());
+        let all = general.map(|rule| &rule.incidents).chain([&self.incidents]);
+        let open = all.flat_map(Incidents::open).filter(|(_, it)| it.acknowledgement.is_none());
+        let alarms = match open.count() {
+            0 => return None,
+            1 => "1 alarm is".to_owned(),
+            count => format!("{count} alarms are"),
+        };
+        Some(format!("{alarms} open and not acknowledged; see `weft incident list --open`"))
     }
 
     /// Whether the state can have a part of a reading.
@@ -133,8 +207,6 @@ impl State {
         };
         if self.rules.is_empty() {
             self.positions = ends;
-            self.health = Health::new(self.now);
-            self.clock = Clock::new(LedgerTime { commit: 0, time: self.now });
         }
         self.rules.insert(position, Rule::new(definition.clone()));
         self.index = None;
@@ -149,10 +221,19 @@ impl State {
         change: RuleChange,
         exists: impl Fn(&Sensor) -> bool,
     ) -> Result<(), Error> {
-        let RuleChange { rule: definition, receivers, keep_unnamed, reminders } = change;
-        let earlier = Vec::from_iter(self.rule(name)?.all_receivers().cloned());
+        let RuleChange { rule: definition, receivers, quiet, keep_unnamed, reminders } = change;
+        let mut earlier = self.rule(name)?.addressees(&self.outboxes);
         let (rule, mut common) = self.rule_mut(name)?;
-        if let Some(receivers) = receivers {
+        earlier.extend(rule.all_receivers().cloned());
+        if quiet {
+            if receivers.is_some_and(|receivers| !receivers.is_empty()) {
+                return Err(Error::usage("a rule that sends to nobody has no receiver")
+                    .next("pass either --to none or receivers"));
+            }
+            rule.receivers.clear();
+            rule.is_quiet = true;
+        } else if let Some(receivers) = receivers {
+            rule.is_quiet = false;
             let is_kept = |it: &Receiver| keep_unnamed && !matches!(it, Receiver::Named { .. });
             rule.receivers = distinct(rule.receivers.drain(..).filter(is_kept).chain(receivers))?;
         }
@@ -161,16 +242,23 @@ impl State {
         }
         // Also without a new definition, because a reminder needs the newest value.
         rule.redefine(definition.unwrap_or_else(|| rule.definition.clone()), exists, &mut common);
-        let own = rule.receivers.clone();
-        let all = Vec::from_iter(rule.all_receivers().cloned());
+        let mut own = rule.receivers.clone();
+        let mut all = Vec::from_iter(rule.all_receivers().cloned());
+        let sends_to_all = rule.sends_to_all();
         let receivers = BTreeSet::from_iter(self.rules.iter().flat_map(Rule::all_receivers));
         if self.rules.len() > RULES_MAX || receivers.len() > RECEIVERS_MAX {
             let cause =
                 format!("a site has at most {RULES_MAX} rules and {RECEIVERS_MAX} receivers");
             return Err(Error::usage(cause).next("remove a rule; one pattern covers many sensors"));
         }
+        let audiences = self.audiences();
+        if sends_to_all {
+            let general = audiences.iter().filter(|(_, audience)| **audience == Audience::All);
+            own.extend(general.map(|(receiver, _)| receiver.clone()));
+            all.extend_from_slice(&own);
+        }
         let backlog = self.outboxes.withdraw(name, &all);
-        self.outboxes.keep(receivers);
+        self.outboxes.keep(audiences);
         // A corrected password or URL makes a new receiver, which gets the reports that wait.
         for entry in &backlog {
             self.outboxes.push(entry, |it| own.contains(it) && !earlier.contains(it));
@@ -185,19 +273,58 @@ impl State {
         rule.incidents.abandon(&mut common.context(Some(name)));
         self.rules.retain(|rule| rule.definition.name != name);
         self.outboxes.withdraw(name, &[]);
-        self.outboxes.keep(self.rules.iter().flat_map(Rule::all_receivers).collect());
-        if self.rules.is_empty() {
-            // Without a rule, no task notices the end of a problem.
-            self.incidents.abandon(&mut Context { rule: None, now: self.now, log: &mut self.log });
-        }
+        self.outboxes.keep(self.audiences());
         self.index = None;
         Ok(())
     }
 
     /// Holds back the messages of a rule until a time, or with `None` no longer.
-    pub(super) fn pause(&mut self, name: &str, until: Option<u64>) -> Result<(), Error> {
-        self.rule_mut(name)?.0.incidents.paused_until = until;
+    pub(super) fn pause(
+        &mut self,
+        name: &str,
+        until: Option<u64>,
+        by: Option<String>,
+    ) -> Result<(), Error> {
+        let (rule, _) = self.rule_mut(name)?;
+        rule.incidents.paused_until = until;
+        rule.paused_by = by;
         Ok(())
+    }
+
+    /// Ends the pauses that these logins have set, and returns the names of those rules.
+    pub(super) fn end_pauses(&mut self, logins: &BTreeSet<String>) -> Vec<String> {
+        let mut resumed = Vec::new();
+        for rule in &mut self.rules {
+            if rule.paused_by.take_if(|login| logins.contains(login)).is_some()
+                && rule.incidents.paused_until.take().is_some()
+            {
+                resumed.push(rule.definition.name.clone());
+                self.is_unsaved = true;
+            }
+        }
+        resumed
+    }
+
+    /// The time since the newest reading of each sensor, in the rules that state no silence.
+    pub(super) fn quiet(&self) -> impl Iterator<Item = (&Definition, Quiet<'_>)> {
+        let rules = self.rules.iter().filter(|rule| rule.definition.when.silence_ms.is_none());
+        rules.flat_map(|rule| rule.monitor.quiet(&self.clock).map(|it| (&rule.definition, it)))
+    }
+
+    /// Gives each of those sensors the silence from which it is overdue.
+    pub(super) fn set_patience(
+        &mut self,
+        patience_of: impl Fn(&Definition, Quiet<'_>) -> Option<u64>,
+    ) {
+        let overdue = if self.is_upgrading { Overdue::Excuse } else { Overdue::Report };
+        let (rules, mut common) = self.split();
+        let clock = common.clock;
+        for rule in rules.iter_mut().filter(|rule| rule.definition.when.silence_ms.is_none()) {
+            let definition = rule.definition.clone();
+            rule.change(Ending::RuleChanged, &mut common, |monitor| {
+                monitor.set_patience(clock, overdue, &|quiet| patience_of(&definition, quiet));
+            });
+        }
     }
 
     /// Stops watching the sensors of `filter` that have exactly `tags`, or else at least those.
@@ -463,12 +590,14 @@ impl State {
                 "{stream} has a shortened name, and is not watched; write + for each level with ~"
             ));
         }
+        let receivers = rule.addressees(&self.outboxes);
         ListedRule {
             rule: rule.definition.clone(),
             open: rule.open_alarms().take(LISTED_ALARMS_MAX).collect(),
             open_count: rule.incidents.open().count(),
             problems,
-            receivers: rule.receivers.iter().filter_map(|it| self.outboxes.listed(it)).collect(),
+            receivers: receivers.iter().filter_map(|it| self.outboxes.listed(it)).collect(),
+            to_all: rule.sends_to_all(),
             reminders: rule.reminders.as_ref().map(Into::into),
             paused_until: rule.incidents.paused_until,
         }
@@ -477,6 +606,19 @@ impl State {
     pub(super) fn warnings(&self) -> Vec<String> {
         let mut warnings =
             Vec::from_iter(self.outboxes.warnings().chain(self.health.feed_problem()));
+        for prefix in [GUARDIANS_PREFIX, ARRIVAL_PREFIX, UPGRADE_SUBJECT] {
+            warnings.extend(self.health.causes(prefix));
+        }
+        if self.named.as_ref().is_some_and(|named| !named.is_empty())
+            && self.outboxes.general().next().is_none()
+            && let Some(rule) = self.rules.iter().find(|rule| rule.sends_to_all())
+        {
+            let name = &rule.definition.name;
+            warnings.push(format!(
+                "alarms reach nobody, because each receiver is one of scheduled reports; add \
+                 another one, or name yours with `weft alarm edit {name} --to RECEIVER`"
+            ));
+        }
         let mut unmatched = self.rules.iter().filter(|rule| rule.monitor.has_no_match());
         if let Some(first) = unmatched.next() {
             let name = &first.definition.name;
@@ -487,6 +629,18 @@ impl State {
             warnings.push(format!("no reading matches the alarm {rules}; see `weft alarm list`"));
         }
         warnings
+    }
+
+    /// Each receiver of the site or of a rule.
+    fn audiences(&self) -> BTreeMap<Receiver, Audience> {
+        let of_rules = self.rules.iter().flat_map(Rule::all_receivers);
+        let mut all = BTreeMap::from_iter(of_rules.map(|it| (it.clone(), Audience::Site)));
+        for (name, purpose) in self.named.iter().flatten() {
+            let receiver = Receiver::Named { name: name.clone() };
+            let is_general = *purpose == Purpose::Alarms || all.contains_key(&receiver);
+            all.insert(receiver, if is_general { Audience::All } else { Audience::Nothing });
+        }
+        all
     }
 
     fn position(&self, name: &str) -> Result<usize, usize> {

@@ -4,7 +4,7 @@
 //! after an attempt to store it, so a kill loses none, and a full disk still raises its alarm.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     path::PathBuf,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
@@ -13,6 +13,7 @@ use tokio::{
     sync::{Mutex as AsyncMutex, OwnedMutexGuard, watch},
     task::spawn_blocking,
 };
+use weft_gateway::device::DeviceProblem;
 use weft_sdk::Error;
 
 use super::{erasures::Applied, now, state::State};
@@ -27,7 +28,7 @@ pub(crate) struct AlarmStore {
     state: Mutex<State>,
     /// Held from the copy of the state until the file has that copy. Locked before `state`.
     writing: Mutex<()>,
-    /// Without a rule, no task of the alarms runs.
+    /// Without a rule, no reading is examined.
     pub(super) has_rules: watch::Sender<bool>,
     /// The number of the newest step of an incident that the file has.
     pub(super) stored_records: watch::Sender<u64>,
@@ -53,6 +54,7 @@ impl AlarmStore {
         };
         let stored_records = watch::Sender::new(state.log.recorded());
         state.resume(now());
+        state.upgrade();
         state.outboxes.run = format!("{:.16}", String::from(new_secret()?.hash()));
         let has_rules = watch::Sender::new(!state.rules().is_empty());
         Ok(Arc::new(Self {
@@ -73,13 +75,10 @@ impl AlarmStore {
 
     /// The cause and the next step, if no receiver would get an alarm about `failure`.
     pub(crate) fn unheard(&self, failure: &str) -> Option<String> {
-        let is_heard = self.state().rules().iter().any(|it| it.all_receivers().next().is_some());
-        (!is_heard).then(|| {
-            format!(
-                "only the receivers of alarm rules hear of {failure}, and the site has none; name \
-                 one with `weft alarm add --to RECEIVER`"
-            )
-        })
+        if self.state().outboxes.has_listener() {
+            return None;
+        }
+        Some(format!("no receiver would hear of {failure}; set one up with `weft receiver add`"))
     }
 
     /// Keeps the steps of incidents in their place. A snapshot copies the file and the journal at
@@ -92,25 +91,29 @@ impl AlarmStore {
         self.state().warnings()
     }
 
+    /// The devices whose logins are refused.
+    pub(crate) fn refused_devices(&self) -> Vec<DeviceProblem> {
+        self.state().refused.clone()
+    }
+
+    /// Lets the rules that these logins have paused apply again, and returns their names.
+    pub(crate) fn end_pauses(&self, logins: &BTreeSet<String>) -> Vec<String> {
+        self.state().end_pauses(logins)
+    }
+
     pub(crate) fn report_backups(&self, backups: BackupHealth) {
-        if self.has_rules() {
-            self.state().handle_backups(now(), backups);
-        }
+        self.state().handle_backups(now(), backups);
     }
 
     /// Tells all receivers of a problem of the site, and of its end. `subject` follows the words
     /// "the warning about the", and enters the journal. A repeated call reports nothing.
     pub(crate) fn report_problem(&self, subject: &str, health: BackupHealth) {
-        if self.has_rules() {
-            self.state().handle_problem(now(), subject, health);
-        }
+        self.state().handle_problem(now(), subject, health);
     }
 
     /// The same for all subjects that begin with `prefix`. The problem of a missing one has ended.
     pub(crate) fn report_problems(&self, prefix: &str, subjects: BTreeMap<String, BackupHealth>) {
-        if self.has_rules() {
-            self.state().handle_problems(now(), prefix, subjects);
-        }
+        self.state().handle_problems(now(), prefix, subjects);
     }
 
     pub(super) fn state(&self) -> MutexGuard<'_, State> {
@@ -139,7 +142,8 @@ impl AlarmStore {
     /// Stores the state, and releases its reports.
     pub(super) async fn save(self: &Arc<Self>) -> Result<(), Error> {
         self.write_with(|store| {
-            let state = store.state();
+            let mut state = store.state();
+            state.is_unsaved = false;
             let reported = state.outboxes.reported;
             let recorded = state.log.recorded();
             let text = to_json(&state);

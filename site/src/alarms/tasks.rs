@@ -10,8 +10,12 @@ use std::{
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 
-use super::{erasures, feed, incidents, now, receiver::Receiver, receivers};
-use crate::{backup::BackupHealth, site::Site, warnings};
+use super::{absences, erasures, feed, incidents, now, problems, receiver::Receiver, receivers};
+use crate::{
+    backup::BackupHealth,
+    site::{Site, stalled_since},
+    warnings,
+};
 
 /// Interval at which deadlines pass, and new reports are stored and released.
 const TICK: Duration = Duration::from_secs(1);
@@ -36,9 +40,14 @@ const NOT_STORED: &str = "alarms are not stored, so a restart can repeat reports
 
 /// Runs until the future is dropped.
 pub(crate) async fn run(site: &Site) -> ! {
-    // Incidents and forgotten sensors outlast the last rule.
+    // The clock passes the time of a stop before the first reading arrives.
+    site.alarms.state().handle_tick(now(), None);
     tokio::select! {
+        never = keep_time(site) => never,
         never = apply_rules(site) => never,
+        never = Box::pin(absences::watch(site)) => never,
+        never = Box::pin(problems::watch(site)) => never,
+        never = watch_storage(site) => never,
         never = incidents::write(site) => never,
         never = erasures::follow(site) => never,
     }
@@ -49,24 +58,18 @@ async fn apply_rules(site: &Site) -> ! {
     loop {
         // The site keeps the sender, so neither wait fails.
         let _ = has_rules.wait_for(|has_rules| *has_rules).await;
-        // The clock passes the time of a stop before the first reading arrives.
-        site.alarms.state().handle_tick(now(), None);
         tokio::select! {
             _ = has_rules.wait_for(|has_rules| !has_rules) => {}
             never = feed::follow(site) => match never {},
             never = start_rules(site) => match never {},
             never = translate_rules(site) => match never {},
-            never = watch_storage(site) => match never {},
-            never = keep_time(site) => match never {},
         }
     }
 }
 
 /// Stores the time that has counted towards each deadline. Call it after the drop of [`run`].
 pub(crate) async fn stop(site: &Site) {
-    if site.alarms.has_rules()
-        && let Err(error) = site.alarms.save().await
-    {
+    if let Err(error) = site.alarms.save().await {
         tracing::warn!(%error, "{NOT_STORED}");
     }
 }
@@ -149,6 +152,11 @@ async fn keep_time(site: &Site) -> ! {
                 continue;
             }
         }
+        receivers::announce(site);
+        // Without a rule, no feed brings the commits.
+        if !site.alarms.has_rules() && stalled_since(&site.node).is_none() {
+            site.alarms.state().health.handle_commit(now());
+        }
         let queue_problem = warnings::queue_warning(site);
         site.alarms.state().handle_tick(now(), queue_problem);
         let device_problems = warnings::device_problems(site);
@@ -178,7 +186,8 @@ fn is_save_due(site: &Site, saved_at: Instant) -> bool {
     let rules = u32::try_from(state.rules().len()).unwrap_or(u32::MAX);
     state.outboxes.released < state.outboxes.reported
         || *site.alarms.stored_records.borrow() < state.log.recorded()
-        || saved_at.elapsed() >= SAVE_INTERVAL + SAVE_INTERVAL_PER_RULE * rules
+        || state.is_unsaved
+        || (rules > 0 && saved_at.elapsed() >= SAVE_INTERVAL + SAVE_INTERVAL_PER_RULE * rules)
 }
 
 /// Returns the receiver once no message is due, and whether there was an attempt.

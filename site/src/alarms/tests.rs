@@ -1,5 +1,7 @@
 //! Tests of the rules of a site in virtual time, and of their file.
 
+mod defaults;
+
 use serde_json::{Value, json};
 use weft_client::host::content::decode;
 use weft_sdk::ContentType;
@@ -7,6 +9,7 @@ use weft_watch::{Sample, incidents::Acknowledgement};
 
 use super::{
     outbox::ENTRIES_MAX,
+    receivers::Purpose,
     state::{CHECKS_MAX, State},
     *,
 };
@@ -68,14 +71,18 @@ impl VirtualSite {
 
     /// Delivers all reports for a receiver. Returns the values of `members` for each one.
     fn receive(&mut self, receiver: &str, members: &[&str]) -> Vec<String> {
+        let receiver = match receiver.strip_prefix('@') {
+            Some(name) => Receiver::Named { name: name.to_owned() },
+            None => hook(receiver),
+        };
         let outboxes = &mut self.state.outboxes;
         outboxes.released = outboxes.reported;
         let mut texts = Vec::new();
-        while let entries @ [entry] = outboxes.oldest(&hook(receiver), 1).as_slice() {
+        while let entries @ [entry] = outboxes.oldest(&receiver, 1).as_slice() {
             let data = entry.content().data;
             let values = members.iter().filter_map(|member| data.get(member)).map(Value::to_string);
             texts.push(Vec::from_iter(values).join(" ").replace('"', ""));
-            outboxes.handle_attempt(&hook(receiver), entries, None);
+            outboxes.handle_attempt(&receiver, entries, None);
         }
         texts
     }
@@ -216,7 +223,7 @@ fn refused_reports_keep_their_warning_and_move_to_a_corrected_receiver() {
     site.state.outboxes.handle_attempt(&hook("a"), &[], None);
     assert_eq!(site.state.outboxes.warnings().count(), 1);
 
-    let receivers = vec![hook("b"), hook("corrected")];
+    let receivers = Some(vec![hook("b"), hook("corrected")]);
     site.add(NewRule { receivers, replace: true, ..new_rule("m", "#", &when) });
     for receiver in ["b", "corrected"] {
         assert_eq!(site.receive(receiver, &["stream"]), ["hall/t"]);

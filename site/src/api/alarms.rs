@@ -64,16 +64,17 @@ pub(super) async fn edit(
 pub(super) async fn pause(
     State(site): State<Arc<Site>>,
     Path(name): Path<String>,
+    Extension(login): Extension<LoggedIn>,
     JsonBody(pause): JsonBody<Pause>,
 ) -> Answer<ListedRule> {
-    Ok(Json(alarms::pause(&site, name, Some(pause)).await?))
+    Ok(Json(alarms::pause(&site, name, Some(pause), login.name).await?))
 }
 
 pub(super) async fn resume(
     State(site): State<Arc<Site>>,
     Path(name): Path<String>,
 ) -> Answer<ListedRule> {
-    Ok(Json(alarms::pause(&site, name, None).await?))
+    Ok(Json(alarms::pause(&site, name, None, None).await?))
 }
 
 pub(super) async fn forget(

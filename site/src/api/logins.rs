@@ -75,11 +75,13 @@ pub(super) async fn log_in(
 ) -> Answer<NewLogin> {
     let token = format!("{LOGIN_PREFIX}{}", new_secret()?.as_str());
     let created = machine_time().as_millis();
-    let (name, role) = site.access.update(|access| {
+    let (name, role, replaced) = site.access.update(|access| {
         let (name, OpenCode { role, .. }) = take_code(&mut access.login_codes, &request.secret)?;
+        let replaced = access.logins.contains_key(&name).then(|| access.descendants(&name));
         access.add_login(&name, Login { token: TokenHash::of(token.as_bytes()), created, role });
-        Ok((name, role))
+        Ok((name, role, replaced))
     })?;
+    site.alarms.end_pauses(&replaced.unwrap_or_default());
     tracing::info!(login = name, %role, "a login has begun");
     site.last_uses.forget(CredentialKind::Login, &name);
     // The code is used up, so the token must reach its holder. The upkeep tries again.

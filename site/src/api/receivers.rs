@@ -21,7 +21,7 @@ pub(super) async fn add(
     Extension(login): Extension<LoggedIn>,
     JsonBody(new): JsonBody<NewReceiver>,
 ) -> Answer<NamedReceiver> {
-    let added = receivers::add(&site, &login, new)?;
+    let added = receivers::add(&site, &login, new).await?;
     credentials::record(&site, &login, CredentialKind::Receiver, &added.name)?;
     Ok(Json(added))
 }

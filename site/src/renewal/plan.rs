@@ -187,6 +187,13 @@ impl Plan {
              credentials` and `weft device list`"
                 .to_owned(),
         );
+        let paused = crate::alarms::paused(site).join(", ");
+        if !paused.is_empty() {
+            self.remains.push(format!(
+                "these alarm rules are paused: {paused}; end a pause that is not yours with `weft \
+                 alarm resume NAME`"
+            ));
+        }
         if site.alarms.has_rules() || !site.receivers.is_empty() {
             self.warnings.push(
                 "an earlier backup has the URLs and passwords of the alarm receivers; change them \

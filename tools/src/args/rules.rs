@@ -25,7 +25,8 @@ pub(crate) struct RuleArgs {
     /// Report each state except this one; repeat it for several good states
     #[arg(long, value_name = "STATE", allow_negative_numbers = true, conflicts_with = "is")]
     is_not: Vec<String>,
-    /// Report a sensor, or a named field, without a reading for this long, such as 90s, 30m or 2d
+    /// Report a sensor, or a named field, without a reading for this long, such as 90s, 30m or 2d.
+    /// Without it, a rule of a site reports a sensor that is overdue by its own rhythm
     #[arg(long, value_name = "SPAN", value_parser = parse_silence)]
     silence: Option<u64>,
     /// Report a value only after it has stayed beyond its limit for this long

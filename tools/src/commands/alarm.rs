@@ -5,8 +5,8 @@ use weft_sdk::{Error, ErrorKind, Settings};
 use weft_site::{
     SiteClient,
     alarms::{
-        Definition, ListedAlarm, ListedReminders, ListedRule, NewRule, Pause, Receiver, RuleChange,
-        SensorSelection,
+        Definition, ListedAlarm, ListedReminders, ListedRule, NamedReceiver, NewRule, Pause,
+        Receiver, RuleChange, SensorSelection,
     },
 };
 use weft_text::{
@@ -82,7 +82,8 @@ struct AddArgs {
     rules: RuleArgs,
     #[command(flatten)]
     series: SeriesArgs,
-    /// Replace the rule with this name, which keeps the open incidents that it still checks
+    /// Replace the rule with this name; it keeps its receivers, and the open incidents that it
+    /// still checks
     #[arg(long)]
     replace: bool,
     #[command(flatten)]
@@ -114,7 +115,8 @@ struct DeliveryArgs {
     #[arg(long, value_name = "RECEIVER", value_parser = parse_name, value_delimiter = ',')]
     #[arg(requires = "remind_every")]
     remind_to: Vec<String>,
-    /// Send to this receiver of `weft receiver add`; repeat it for several receivers
+    /// Send only to this receiver of `weft receiver add`; repeat it for several receivers. `none`
+    /// sends to nobody, and `all`, as in a new rule, to each one that is not just for reports
     #[arg(long, value_name = "RECEIVER", value_parser = parse_name, value_delimiter = ',')]
     to: Vec<String>,
     #[command(flatten)]
@@ -155,16 +157,17 @@ async fn add(site: &SiteClient, args: AddArgs, output: Output) -> Result<(), Fai
     let series = series.selector()?;
     let when = rules.rules()?;
     let rule = Definition { name, stream, tags: series.tags, fields: series.fields, when };
-    let (receivers, reminders) = delivery.into_parts(output)?;
-    let new = NewRule { rule, receivers, replace, reminders };
+    let RuleChange { receivers, quiet, reminders, .. } = delivery.into_change(site, output).await?;
+    let new = NewRule { rule, receivers, quiet, replace, reminders };
     let added: ListedRule = site.post(&["alarms"], &new).await?;
     output.show(&added, || describe(&added))?;
     note_words(&new.rule.when, &added.rule.when, output);
-    if added.receivers.is_empty() {
-        output
-            .note("warning: the rule has no receiver, so only `weft alarm list` shows its alarms");
-    } else {
+    if !added.receivers.is_empty() {
         output.note(&format!("note: check the delivery with `weft alarm test {}`", new.rule.name));
+    } else if added.to_all {
+        output.note(
+            "note: to get its alarms as messages, set up a receiver with `weft receiver add`",
+        );
     }
     Ok(())
 }
@@ -186,13 +189,13 @@ async fn edit(site: &SiteClient, args: EditArgs, output: Output) -> Result<(), F
     if !series.fields.is_empty() {
         rule.fields = series.fields;
     }
-    let (receivers, mut reminders) = delivery.into_parts(output)?;
-    if let Some(new) = reminders.as_mut().filter(|new| new.every_ms > 0 && new.to.is_empty()) {
+    let mut change = delivery.into_change(site, output).await?;
+    if let Some(new) = change.reminders.as_mut().filter(|new| new.every_ms > 0 && new.to.is_empty())
+    {
         new.to = present.reminders.unwrap_or_default().to;
     }
-    let receivers = (!receivers.is_empty()).then_some(receivers);
     let asked = rule.when.clone();
-    let change = RuleChange { rule: Some(rule), receivers, keep_unnamed: false, reminders };
+    change.rule = Some(rule);
     let edited: ListedRule = site.patch(&["alarms", &name], &change).await?;
     note_words(&asked, &edited.rule.when, output);
     output.show(&edited, || describe(&edited))
@@ -231,24 +234,41 @@ async fn test(site: &SiteClient, name: &str, output: Output) -> Result<(), Failu
             return Ok(());
         }
     };
-    Err(Failure::failed(cause)
-        .next("check the receiver, or set it with `weft alarm add --replace`"))
+    Err(Failure::failed(cause).next(
+        "check or add it with `weft receiver`, or select another with `weft alarm edit --to`",
+    ))
 }
 
 impl DeliveryArgs {
-    fn into_parts(
-        self,
-        output: Output,
-    ) -> Result<(Vec<Receiver>, Option<ListedReminders>), Failure> {
-        let mut receivers = self.receivers.into_receivers(output)?;
-        receivers.extend(self.to.into_iter().map(|name| Receiver::Named { name }));
+    async fn into_change(self, site: &SiteClient, output: Output) -> Result<RuleChange, Failure> {
         let to = self.remind_to;
-        Ok((receivers, self.remind_every.map(|every_ms| ListedReminders { every_ms, to })))
+        let reminders = self.remind_every.map(|every_ms| ListedReminders { every_ms, to });
+        let mut change = RuleChange { reminders, ..RuleChange::default() };
+        let mut receivers = self.receivers.into_receivers(output)?;
+        if let [word] = self.to.as_slice()
+            && ["all", "none"].contains(&word.as_str())
+            && receivers.is_empty()
+        {
+            // A receiver of that name comes first.
+            let named: Vec<NamedReceiver> = site.get(&["receivers"]).await?;
+            if named.iter().all(|receiver| receiver.name != *word) {
+                return Ok(RuleChange {
+                    receivers: Some(receivers),
+                    quiet: word == "none",
+                    ..change
+                });
+            }
+        }
+        receivers.extend(self.to.into_iter().map(|name| Receiver::Named { name }));
+        if !receivers.is_empty() {
+            change.receivers = Some(receivers);
+        }
+        Ok(change)
     }
 }
 
 fn describe(listed: &ListedRule) -> String {
-    let ListedRule { rule, open, open_count, problems, receivers, reminders, paused_until } =
+    let ListedRule { rule, open, open_count, problems, receivers, reminders, paused_until, .. } =
         listed;
     let mut lines = vec![format!("{}: {}, {}", rule.name, rule.subject(), conditions(&rule.when))];
     lines.extend(paused_until.map(|until| format!("  PAUSED   until {}", date(until))));
@@ -273,6 +293,9 @@ fn describe(listed: &ListedRule) -> String {
             }
         });
     }
+    if receivers.is_empty() {
+        lines.push("  sends    to nobody".to_owned());
+    }
     if let Some(ListedReminders { every_ms, to }) = reminders {
         let also = if to.is_empty() { String::new() } else { format!(", also {}", to.join(", ")) };
         lines.push(format!("  reminds  every {}{also}", exact_span(*every_ms)));
@@ -293,6 +316,9 @@ fn conditions(rules: &Rules) -> String {
     {
         *last += &format!(" for {}", exact_span(rules.raise_after_ms));
     }
-    parts.extend(rules.silence_ms.map(|ms| format!("silent for {}", exact_span(ms))));
+    parts.push(match rules.silence_ms {
+        Some(ms) => format!("silent for {}", exact_span(ms)),
+        None => "overdue".to_owned(),
+    });
     parts.join(" or ")
 }

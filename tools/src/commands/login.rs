@@ -56,6 +56,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let client = open_client(Settings::default(), output)?;
     let role = args.role.as_deref();
     if let Some(name) = args.browser {
+        warn_of_replacement(&client, &name, output).await?;
         let issued = client.internal().new_login_code(name, args.host, role).await?;
         output.show(&issued, || issued.links.join("\n"))?;
         output.note(&format!(
@@ -68,6 +69,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         return Ok(());
     }
     if let Some(name) = args.new {
+        warn_of_replacement(&client, &name, output).await?;
         let issued = client.internal().new_login_code(name, args.host, role).await?;
         output.show(&issued, || issued.code.clone())?;
         if let Some(note) = issued.port_note() {
@@ -102,4 +104,15 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         list.add(login, || [login.name.clone(), date(login.created), login.role.to_string()])?;
     }
     list.finish()
+}
+
+/// Says so before the code exists, because nothing changes until somebody uses it.
+async fn warn_of_replacement(client: &Client, name: &str, output: Output) -> Result<(), Failure> {
+    if !name.is_empty() && client.internal().logins().await?.iter().any(|it| it.name == name) {
+        output.note(&format!(
+            "warning: once this code is used, the present login {name} ends with the logins, links \
+             and tokens that it has created; to keep it, make a code with another name"
+        ));
+    }
+    Ok(())
 }

@@ -21,13 +21,13 @@ pub(crate) struct Args {
 
 #[derive(Debug, clap::Subcommand)]
 enum Action {
-    /// Store an e-mail address, a chat or a webhook under a name, for `weft alarm add --to NAME`
+    /// Store an e-mail address, a chat or a webhook that gets alarms and the site's own problems
     Add(Box<AddArgs>),
     /// List the receivers, with their rules and their problems
     List,
     /// Send a test message to a receiver
     Test(ReceiverName),
-    /// Remove a receiver that nothing uses
+    /// Remove a receiver that no rule or schedule names
     Remove(ReceiverName),
 }
 
@@ -69,7 +69,7 @@ async fn add(site: &SiteClient, args: AddArgs, output: Output) -> Result<(), Fai
         return Err(Failure::usage("a receiver has exactly one address or URL")
             .next("pass one of --email, --ntfy, --slack, --discord and --post, once"));
     };
-    let new = NewReceiver { name, receiver, replace };
+    let new = NewReceiver { name, receiver, replace, test: false };
     let added: NamedReceiver = site.post(&["receivers"], &new).await?;
     output.show(&added, || describe(&added))?;
     output.note(&format!("note: check the delivery with `weft receiver test {}`", new.name));
@@ -95,17 +95,20 @@ async fn test(site: &SiteClient, name: &str, output: Output) -> Result<(), Failu
 }
 
 fn describe(receiver: &NamedReceiver) -> String {
-    let NamedReceiver { name, description, rules, waiting, problem, .. } = receiver;
+    let NamedReceiver { name, description, rules, gets_alarms, waiting, problem, .. } = receiver;
     let mut lines = vec![format!("{name}: {description}")];
     let (shown, further) = rules.split_at(rules.len().min(RULES_SHOWN));
-    lines.push(match (shown.len(), further.len()) {
-        (0, _) => format!(
-            "  rules    none, so it gets no alarm, not even of the site; add one with \
-             `weft alarm add --to {name}`"
-        ),
-        (_, 0) => format!("  rules    {}", shown.join(", ")),
-        (_, more) => format!("  rules    {}, and {more} more", shown.join(", ")),
+    lines.push(match gets_alarms {
+        true => {
+            "  gets     the site's problems, and the alarms of each rule without --to".to_owned()
+        }
+        false => format!("  gets     only scheduled reports, until a rule has --to {name}"),
     });
+    match (shown.len(), further.len()) {
+        (0, _) => {}
+        (_, 0) => lines.push(format!("  rules    {}", shown.join(", "))),
+        (_, more) => lines.push(format!("  rules    {}, and {more} more", shown.join(", "))),
+    }
     if *waiting > 0 {
         lines.push(format!("  waiting  {waiting}"));
     }

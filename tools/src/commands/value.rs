@@ -91,7 +91,7 @@ struct Properties {
     /// Name of the sensor, such as 'Fish counter'; streams with the same one share a tile
     #[arg(long, value_name = "NAME")]
     sensor: Option<String>,
-    /// Age from which Home marks the sensor as overdue, such as 30m, or never
+    /// Age from which Home and alarm rules call the sensor overdue, such as 30m, or never
     #[arg(long, value_name = "DURATION", value_parser = parse_overdue)]
     overdue_after: Option<u64>,
 }

@@ -84,6 +84,12 @@ pub struct EndedCredential {
     pub ended: Vec<ListedCredential>,
     /// The credentials of this login that stay valid.
     pub kept: Vec<ListedCredential>,
+    /// The alarm rules that this login had paused, and that apply again.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub resumed: Vec<String>,
+    /// Its changes of alarm rules and receivers, such as `removed the rule thaw`. They stay.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub alarm_changes: Vec<String>,
     /// The new tokens of those devices. A client adds them, if it replaces the tokens.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub replaced: Vec<DeviceToken>,
@@ -169,6 +175,7 @@ impl EndedCredential {
     pub fn summary(&self, subject: &str) -> String {
         let mut lines = vec![format!("ended {subject}")];
         lines.extend(self.ended.iter().map(|it| format!("ended {}", it.describe())));
+        lines.extend(self.resumed.iter().map(|rule| format!("resumed the alarm rule {rule}")));
         lines.extend(self.replaced.iter().map(|it| format!("new token {}: {}", it.name, it.token)));
         lines.join("\n")
     }
@@ -192,6 +199,12 @@ impl EndedCredential {
                 _ => format!("end it with `weft credentials --end {}`", kept.id()),
             };
             notes.push(format!("warning: {} stays valid; {remedy}", kept.describe()));
+        }
+        if !self.alarm_changes.is_empty() {
+            let changes = foreign::line(&self.alarm_changes.join(", ")).into_owned();
+            notes.push(format!(
+                "warning: the login has {changes}; check that in `weft alarm list` and `weft journal`"
+            ));
         }
         if self.role == Some(LoginRole::Owner) {
             let note = "note: an owner can download backups and sign with the site's keys; if this \

@@ -23,7 +23,7 @@ use crate::{
     Folder,
     alarms::{
         message::Writer,
-        outbox::{IncidentRef, Notification},
+        outbox::{Audience, IncidentRef, Notification},
     },
     values::Descriptions,
 };
@@ -45,7 +45,10 @@ impl VirtualSite {
     fn new(receivers: Vec<Receiver>) -> Self {
         let dir = tempfile::tempdir().unwrap();
         let store = AlarmStore::open(&Folder::at(dir.path()).unwrap()).unwrap();
-        store.state().outboxes.keep(receivers.iter().collect());
+        store
+            .state()
+            .outboxes
+            .keep(receivers.iter().map(|it| (it.clone(), Audience::Site)).collect());
         Self { store, receivers, now: START.into() }
     }
 

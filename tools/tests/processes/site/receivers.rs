@@ -53,3 +53,32 @@ fn a_corrected_receiver_gets_the_waiting_alarms_of_all_its_rules() {
     }
     site.run("receiver test night").fails(5, &["no receiver"]);
 }
+
+#[test]
+#[ignore = "long"]
+fn a_rule_without_options_reports_the_sensors_that_it_cannot_see() {
+    let server = Arc::new(Mutex::new(MailServer { is_open: true, ..MailServer::default() }));
+    let shared = server.clone();
+    let smtp = listen(move |stream| serve(stream, &shared));
+    let site = TestSite::start("--name acme");
+    let dead = site.add_sensor("dead --time-field ts");
+    let relay = site.add_sensor("relay");
+    site.add_sensor("typo");
+    site.add_sensor("absent");
+    assert_eq!(site.http("POST", "/up/typo/temp", "wrong", "1").unwrap().0, 401);
+    assert!(site.http("POST", "/up/relay/state", &relay.token, "ON").unwrap().0 < 300);
+    let now = std::time::UNIX_EPOCH.elapsed().unwrap().as_secs();
+    for minute in 0..5 {
+        let reading = format!(r#"{{"ts":{},"t":-18}}"#, now - 19 * 3_600 + minute * 60);
+        assert!(site.http("POST", "/up/dead/temp", &dead.token, &reading).unwrap().0 < 300);
+    }
+    site.run("alarm add thaw +/temp --field t --above -15").ok();
+    site.run("alarm add quiet +/temp --silence 1s --to none").ok();
+    site.run(&format!("receiver add me --email anna@example.org --smtp smtp+plain://{smtp}")).ok();
+    for part in ["has been silent since", "absent has not sent its first", "typo is refused"] {
+        await_mail(&server, part);
+    }
+    let mails = server.lock().unwrap().accepted.clone();
+    assert!(!mails.contains("relay") && !mails.contains("rule quiet"), "{mails}");
+    assert!(site.run("doctor").out.contains("typo is refused"));
+}

@@ -1,0 +1,84 @@
+//! Refused logins: the known devices whose token the gateway does not accept.
+//!
+//! A sensor with a mistyped or replaced token looks healthy from outside, and all its readings are
+//! lost. Anybody can present a wrong token, though, so a refusal counts only while nothing of that
+//! device gets through.
+
+use std::{collections::BTreeMap, sync::Mutex};
+
+use weft_core::time::{Span, Time};
+
+use super::DeviceName;
+use crate::lock::lock;
+
+/// Time after the first refusal in which a device can still show that it works.
+const PATIENCE: Span = Span::from_secs(30);
+
+/// Time after which a refusal is forgotten. A sensor on a battery tries once a day.
+const MEMORY: Span = Span::from_secs(25 * 3_600);
+
+/// Has only the names of known devices, so it is no larger than the registry.
+#[derive(Default)]
+pub(crate) struct RefusedLogins(Mutex<BTreeMap<DeviceName, Run>>);
+
+/// Refusals without a success between them.
+struct Run {
+    first: Time,
+    last: Time,
+    count: u32,
+}
+
+impl RefusedLogins {
+    pub(crate) fn note(&self, device: DeviceName, now: Time) {
+        let mut runs = lock(&self.0);
+        let run = runs.entry(device).or_insert(Run { first: now, last: now, count: 0 });
+        run.last = now;
+        run.count = run.count.saturating_add(1);
+    }
+
+    pub(crate) fn end(&self, device: &DeviceName) {
+        lock(&self.0).remove(device);
+    }
+
+    /// The number of refusals of each device that has sent nothing since the first one.
+    pub(crate) fn lasting(
+        &self,
+        now: Time,
+        last_message: impl Fn(&DeviceName) -> Option<Time>,
+    ) -> BTreeMap<DeviceName, u32> {
+        // Without the lock, because the store can be slow and each login takes it.
+        let firsts = Vec::from_iter(lock(&self.0).iter().map(|(it, run)| (it.clone(), run.first)));
+        for (device, first) in firsts {
+            if last_message(&device) >= Some(first) {
+                self.end(&device);
+            }
+        }
+        let mut runs = lock(&self.0);
+        runs.retain(|_, run| now < run.last + MEMORY);
+        let lasting = runs.iter().filter(|(_, run)| now >= run.first + PATIENCE);
+        lasting.map(|(device, run)| (device.clone(), run.count)).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_refusal_counts_only_while_nothing_of_the_device_gets_through() {
+        let at = |seconds: u64| Time::from_millis(seconds * 1_000);
+        let name = |name: &str| name.parse::<DeviceName>().unwrap();
+        let refused = RefusedLogins::default();
+        for device in ["typo", "typo", "corrected", "connected"] {
+            refused.note(name(device), at(100));
+        }
+        refused.end(&name("corrected"));
+        let last_message = |device: &DeviceName| match device.as_str() {
+            "connected" => Some(at(110)),
+            _ => Some(at(50)),
+        };
+        assert!(refused.lasting(at(120), last_message).is_empty());
+        assert_eq!(refused.lasting(at(130), last_message), [(name("typo"), 2)].into());
+        assert!(refused.lasting(at(100) + MEMORY, last_message).is_empty());
+    }
+}

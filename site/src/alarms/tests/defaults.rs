@@ -1,0 +1,194 @@
+//! Tests of rules without optional arguments: whom they reach, and which absences they report.
+
+use std::collections::BTreeMap;
+
+use proptest::prelude::*;
+
+use super::*;
+use crate::backup::BackupHealth;
+
+const MINUTE: u64 = 60_000;
+
+fn bare_rule(name: &str, stream: &str) -> NewRule {
+    let rule = json!({ "name": name, "stream": stream, "when": { "above": 0 } });
+    serde_json::from_value(json!({ "rule": rule })).unwrap()
+}
+
+fn named(name: &str) -> Receiver {
+    Receiver::Named { name: name.to_owned() }
+}
+
+impl VirtualSite {
+    /// Has the receiver `phone`, the receiver `auditor` of a schedule, and no rule.
+    fn with_receivers() -> Self {
+        let mut site =
+            Self { state: State::new(START), now: START, has_commits: true, queue_problem: None };
+        site.set_receivers(&["phone"]);
+        site
+    }
+
+    fn set_receivers(&mut self, names: &[&str]) {
+        let general = names.iter().map(|name| ((*name).to_owned(), Purpose::Alarms));
+        self.state.set_named(general.chain([("auditor".to_owned(), Purpose::Reports)]).collect());
+    }
+
+    fn restart(&mut self) {
+        self.state = serde_json::from_value(json!(self.state)).unwrap();
+        self.state.resume(self.now);
+        self.state.upgrade();
+    }
+
+    /// Looks for overdue sensors, each of which has this patience.
+    fn judge(&mut self, patience_ms: Option<u64>) {
+        self.state.set_patience(|_, _| patience_ms);
+        self.state.summarise_upgrade();
+        self.pass(1);
+    }
+}
+
+proptest! {
+    /// Each step changes the receivers or the rule, and is followed by a thaw and a problem.
+    #[test]
+    fn each_report_reaches_exactly_its_audience(steps in prop::collection::vec(0..7_u8, 1..12)) {
+        let mut site = VirtualSite::with_receivers();
+        site.add(bare_rule("thaw", "#"));
+        let mut general = vec!["phone"];
+        let mut chosen: Option<Vec<&str>> = None;
+        for (number, step) in steps.into_iter().enumerate() {
+            let mut new = NewRule { replace: true, ..bare_rule("thaw", "#") };
+            match step {
+                0 => general = vec!["phone", "later"],
+                1 => (new.receivers, chosen) = (Some(vec![named("phone")]), Some(vec!["phone"])),
+                2 => (new.receivers, chosen) = (Some(vec![named("auditor")]), Some(vec!["auditor"])),
+                3 => (new.receivers, chosen) = (Some(Vec::new()), None),
+                4 => (new.quiet, chosen) = (true, Some(Vec::new())),
+                5 => site.restart(),
+                _ => {}
+            }
+            site.set_receivers(&general);
+            site.add(new);
+            site.send(&format!("freezer/{number}"), "1");
+            let problem = BackupHealth::Problem("full".to_owned());
+            site.state.handle_problem(site.now, &format!("disk {number}"), problem);
+            for name in ["phone", "later", "auditor"] {
+                let got = site.receive(&format!("@{name}"), &["event", "kind"]);
+                let is_chosen = chosen.as_ref().unwrap_or(&general).contains(&name);
+                let count = |kind: &str| got.iter().filter(|it| *it == kind).count();
+                prop_assert_eq!(count("alarm limit"), usize::from(is_chosen), "{}", name);
+                let hears_site = is_chosen || general.contains(&name);
+                prop_assert_eq!(count("alarm site"), usize::from(hears_site), "{}", name);
+            }
+        }
+    }
+}
+
+#[test]
+fn a_problem_of_the_site_needs_no_rule_and_outlasts_the_last_one() {
+    let mut site = VirtualSite::with_receivers();
+    site.state.handle_problem(site.now, "disk", BackupHealth::Problem("full".to_owned()));
+    site.add(bare_rule("thaw", "#"));
+    site.state.remove("thaw").unwrap();
+    assert_eq!(site.steps(), ["opened site"]);
+    site.state.handle_problem(site.now, "disk", BackupHealth::Fine);
+    assert_eq!(site.receive("@phone", &["event", "subject"]), ["alarm disk", "recovery disk"]);
+}
+
+#[test]
+fn a_later_receiver_hears_once_of_the_open_alarms() {
+    let mut site = VirtualSite::with_receivers();
+    site.add(bare_rule("thaw", "#"));
+    site.send("freezer/t", "1");
+    for _ in 0..2 {
+        site.set_receivers(&["phone", "later"]);
+        site.restart();
+    }
+    assert_eq!(site.receive("@later", &["event", "subject"]), ["notice open alarms"]);
+    assert_eq!(site.receive("@phone", &["kind"]), ["limit"]);
+}
+
+#[test]
+fn an_overdue_sensor_is_one_alarm_until_it_sends_or_gets_more_time() {
+    let mut site = VirtualSite::with_receivers();
+    site.add(bare_rule("thaw", "#"));
+    site.send("freezer/t", "-1");
+    site.pass(120);
+    site.judge(None);
+    assert_eq!(site.receive("@phone", &["kind"]), [""; 0]);
+    for _ in 0..2 {
+        site.judge(Some(MINUTE));
+        site.restart();
+        site.add(NewRule { replace: true, ..bare_rule("thaw", "#") });
+    }
+    site.send("freezer/t", "-1");
+    assert_eq!(site.receive("@phone", &["event", "kind"]), ["alarm silence", "recovery silence"]);
+    site.pass(120);
+    site.judge(None);
+    assert_eq!(site.steps(), ["opened silence", "closed silence"].repeat(2));
+}
+
+#[test]
+fn an_upgrade_is_one_message_however_many_sensors_are_dead() {
+    let mut site = VirtualSite::with_receivers();
+    (0..100).for_each(|number| site.add(bare_rule(&format!("r{number}"), "#")));
+    site.send("dead/a", "-1");
+    site.send("dead/b", "-1");
+    site.pass(120);
+    site.send("alive/t", "-1");
+    site.state.began = None;
+    for _ in 0..2 {
+        site.restart();
+        site.set_receivers(&["phone", "unused"]);
+        site.judge(Some(MINUTE));
+    }
+    for receiver in ["@phone", "@unused"] {
+        let [summary] = &site.receive(receiver, &["subject", "cause"])[..] else { panic!() };
+        assert!(summary.starts_with("upgrade") && summary.contains("dead/a, dead/b;"), "{summary}");
+    }
+    assert_eq!(site.state.open_incidents().count(), 1);
+    assert!(site.state.warnings().concat().contains("dead/a, dead/b;"));
+
+    site.send("dead/a", "-1");
+    site.state.forget(
+        &parse_filter("dead/b").unwrap(),
+        &weft_sdk::Tags::default(),
+        Entry::default(),
+    );
+    site.judge(Some(MINUTE));
+    assert_eq!(site.receive("@phone", &["event", "subject"]), ["recovery upgrade"]);
+    site.pass(61);
+    assert_eq!(
+        site.receive("@phone", &["stream"]).iter().filter(|it| *it == "dead/a").count(),
+        100
+    );
+}
+
+#[test]
+fn a_device_that_never_sends_is_one_alarm_across_restarts() {
+    let mut site = VirtualSite::with_receivers();
+    let awaited = BTreeMap::from([("fridge".to_owned(), 100_000)]);
+    let mut counts = Vec::new();
+    for _ in 0..4 {
+        site.state.await_devices(&awaited);
+        counts.push(site.receive("@phone", &["subject"]).len());
+        site.restart();
+        site.pass(60);
+    }
+    assert_eq!(counts, [0, 0, 1, 0]);
+    assert!(site.state.warnings().concat().contains("fridge has not sent"));
+    site.state.await_devices(&BTreeMap::new());
+    assert_eq!(site.receive("@phone", &["event"]), ["recovery"]);
+}
+
+#[test]
+fn the_end_of_a_login_ends_only_its_own_pauses() {
+    let mut site = VirtualSite::with_receivers();
+    for (rule, login) in [("a", Some("laptop")), ("b", Some("night")), ("c", None)] {
+        site.add(bare_rule(rule, "#"));
+        site.state.pause(rule, Some(START + HOUR), login.map(str::to_owned)).unwrap();
+    }
+    site.send("freezer/t", "1");
+    site.restart();
+    assert_eq!(site.state.end_pauses(&["laptop".to_owned()].into()), ["a"]);
+    site.pass(1);
+    assert_eq!(site.receive("@phone", &["rule"]), ["a"]);
+}
