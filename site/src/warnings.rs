@@ -69,8 +69,8 @@ pub(crate) fn device_problems(site: &Site) -> Vec<DeviceProblem> {
     if let further @ 1.. = problems.len().saturating_sub(DEVICE_PROBLEMS_MAX) {
         problems.truncate(DEVICE_PROBLEMS_MAX);
         let text = format!(
-            "further devices have {further} problems with tokens, quotas, formats or times; the log of the \
-             site names them"
+            "further devices have {further} problems with tokens, quotas, formats or times; the \
+             log of the site names them"
         );
         problems.push(DeviceProblem {
             device: "further devices".to_owned(),

@@ -295,8 +295,8 @@ impl State {
             return self.handle_problem(now, UPGRADE_SUBJECT, health);
         }
         self.is_unsaved = true;
-        let change = "since Weft 0.5.0, alarm rules also report overdue sensors, and a rule without \
-                      receivers sends to all; see `weft alarm list`";
+        let change = "since Weft 0.5.0, alarm rules also report overdue sensors, and a rule \
+                      without receivers sends to all; see `weft alarm list`";
         let has_overdue = overdue.is_some();
         let parts = overdue.into_iter().chain([change.to_owned()]).chain(self.open_for_all());
         let cause = Vec::from_iter(parts).join(". Also, ");

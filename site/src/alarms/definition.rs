@@ -105,7 +105,7 @@ pub struct ListedRule {
     pub open_count: usize,
     /// The causes for which the rule can miss an alarm.
     pub problems: Vec<String>,
-    /// Those that get its alarms today.
+    /// The receivers that get its alarms today.
     pub receivers: Vec<ListedReceiver>,
     /// Whether the rule names no receiver, and so sends to all general ones.
     #[serde(default)]

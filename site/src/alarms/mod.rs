@@ -249,8 +249,8 @@ pub(crate) async fn translate_rules(site: &Site) {
     }
 }
 
-/// The changes of rules and receivers that these logins have made, the newest first. Whoever has
-/// found a laptop can silence an alarm with it.
+/// The changes of rules and receivers that these logins have made, the newest first. A stolen
+/// laptop can silence an alarm.
 pub(crate) async fn changes_by(
     site: &Site,
     logins: &BTreeSet<String>,

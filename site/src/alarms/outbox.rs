@@ -67,7 +67,7 @@ pub(super) enum Audience {
     /// The problems of the site. The receiver has no name, and belongs to its rules.
     #[default]
     Site,
-    /// Those problems, and the reports of each rule that names no receiver.
+    /// The problems of the site, and the reports of each rule that names no receiver.
     All,
     /// None, because only schedules use the receiver. It can be an outsider, such as an auditor.
     Nothing,

@@ -240,8 +240,8 @@ pub(crate) fn reserve_for(site: &Site, schedule: &str) -> Vec<String> {
     for NamedReceiver { name, gets_alarms, .. } in list(site) {
         if !gets_alarms && site.scheduled_reports.using(&name).iter().any(|it| it == schedule) {
             notes.push(format!(
-                "note: {name} gets these reports, and no alarms; if it is your own address, name it \
-                 in one rule with `weft alarm edit RULE --to {name}`"
+                "note: {name} gets these reports, and no alarms; if it is your own address, \
+                 name it in one rule with `weft alarm edit RULE --to {name}`"
             ));
         }
     }

@@ -203,7 +203,7 @@ impl EndedCredential {
         if !self.alarm_changes.is_empty() {
             let changes = foreign::line(&self.alarm_changes.join(", ")).into_owned();
             notes.push(format!(
-                "warning: the login has {changes}; check that in `weft alarm list` and `weft journal`"
+                "warning: the login has {changes}; check `weft alarm list` and `weft journal`"
             ));
         }
         if self.role == Some(LoginRole::Owner) {

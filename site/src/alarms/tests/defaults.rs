@@ -39,7 +39,7 @@ impl VirtualSite {
     }
 
     /// Looks for overdue sensors, each of which has this patience.
-    fn judge(&mut self, patience_ms: Option<u64>) {
+    fn look(&mut self, patience_ms: Option<u64>) {
         self.state.set_patience(|_, _| patience_ms);
         self.state.summarise_upgrade();
         self.pass(1);
@@ -59,7 +59,10 @@ proptest! {
             match step {
                 0 => general = vec!["phone", "later"],
                 1 => (new.receivers, chosen) = (Some(vec![named("phone")]), Some(vec!["phone"])),
-                2 => (new.receivers, chosen) = (Some(vec![named("auditor")]), Some(vec!["auditor"])),
+                2 => {
+                    new.receivers = Some(vec![named("auditor")]);
+                    chosen = Some(vec!["auditor"]);
+                }
                 3 => (new.receivers, chosen) = (Some(Vec::new()), None),
                 4 => (new.quiet, chosen) = (true, Some(Vec::new())),
                 5 => site.restart(),
@@ -112,17 +115,17 @@ fn an_overdue_sensor_is_one_alarm_until_it_sends_or_gets_more_time() {
     site.add(bare_rule("thaw", "#"));
     site.send("freezer/t", "-1");
     site.pass(120);
-    site.judge(None);
+    site.look(None);
     assert_eq!(site.receive("@phone", &["kind"]), [""; 0]);
     for _ in 0..2 {
-        site.judge(Some(MINUTE));
+        site.look(Some(MINUTE));
         site.restart();
         site.add(NewRule { replace: true, ..bare_rule("thaw", "#") });
     }
     site.send("freezer/t", "-1");
     assert_eq!(site.receive("@phone", &["event", "kind"]), ["alarm silence", "recovery silence"]);
     site.pass(120);
-    site.judge(None);
+    site.look(None);
     assert_eq!(site.steps(), ["opened silence", "closed silence"].repeat(2));
 }
 
@@ -138,7 +141,7 @@ fn an_upgrade_is_one_message_however_many_sensors_are_dead() {
     for _ in 0..2 {
         site.restart();
         site.set_receivers(&["phone", "unused"]);
-        site.judge(Some(MINUTE));
+        site.look(Some(MINUTE));
     }
     for receiver in ["@phone", "@unused"] {
         let [summary] = &site.receive(receiver, &["subject", "cause"])[..] else { panic!() };
@@ -153,7 +156,7 @@ fn an_upgrade_is_one_message_however_many_sensors_are_dead() {
         &weft_sdk::Tags::default(),
         Entry::default(),
     );
-    site.judge(Some(MINUTE));
+    site.look(Some(MINUTE));
     assert_eq!(site.receive("@phone", &["event", "subject"]), ["recovery upgrade"]);
     site.pass(61);
     assert_eq!(
