@@ -34,6 +34,7 @@ use crate::{
         services::visitors,
     },
     lock::lock,
+    ops::retention::posters,
 };
 
 /// Devices that one read of the store lists.
@@ -71,6 +72,39 @@ impl NodeHandle {
         let api = self.api.get()?.upgrade()?;
         let time = api.status.borrow().committed.1;
         Some((time, api.clock.now().since(api.activity.committed_at())))
+    }
+
+    /// Lets the bodies of the site's `gateway` pass while the disk has no room for public posts.
+    /// Only the first call has an effect.
+    pub fn set_site_gateway(&self, gateway: Address) {
+        if let Some(api) = self.api.get().and_then(Weak::upgrade) {
+            api.disk.site_gateway.get_or_init(|| gateway);
+        }
+    }
+
+    /// Whether the node lacks the space for public posts.
+    pub fn refuses_public_posts(&self) -> bool {
+        self.api.get().and_then(Weak::upgrade).is_some_and(|api| api.refuses_readings())
+    }
+
+    /// The estimated bytes of each account in the newest part of the ledger. `None` if the store
+    /// cannot be read.
+    pub async fn recent_bytes_by_account(&self) -> Option<BTreeMap<Address, u64>> {
+        self.api.get()?.upgrade()?.read(posters::recent_bytes).await.ok()
+    }
+
+    /// Completes with the cause once an index has failed. Only a restart continues it.
+    pub async fn index_failed(&self) -> String {
+        let index = self
+            .api
+            .get()
+            .and_then(Weak::upgrade)
+            .map(|api| (api.index.times.clone(), api.index.series.clone()));
+        let Some((times, series)) = index else { return std::future::pending().await };
+        tokio::select! {
+            cause = times.failed() => cause,
+            cause = series.failed() => cause,
+        }
     }
 
     /// Keeps the network at its usual rate for some seconds.

@@ -52,6 +52,7 @@ pub use ops::{
 pub use ops::{
     config::added::{NodeSettings, SitePeers},
     copy, history,
+    retention::DiskLevel,
 };
 pub use pipeline::submit::{Pending, Placed, SubmitError, Submitter};
 pub use weft_keys::{self as keys, Seed, genesis_file, key_file};

@@ -2,10 +2,14 @@
 
 mod disk_limit;
 mod disk_share;
+mod site_disk;
 
 use std::{
     assert_matches,
-    sync::atomic::{AtomicBool, Ordering},
+    sync::{
+        Mutex,
+        atomic::{AtomicBool, Ordering},
+    },
 };
 
 use bytes::Bytes;
@@ -41,8 +45,8 @@ struct Failing {
     damaged: AtomicBool,
     /// Signals a read of damaged data.
     met: Notify,
-    /// Less than a tenth of the disk is free.
-    short: AtomicBool,
+    /// The free bytes of a disk of 100 GiB; `None` for 30 GiB.
+    free_bytes: Mutex<Option<u64>>,
 }
 
 impl Reads for Failing {
@@ -103,7 +107,7 @@ impl Store for Failing {
         self.store.stats()
     }
     fn space(&self) -> Option<Space> {
-        let free_bytes = if self.short.load(Ordering::Relaxed) { 9 << 30 } else { 30 << 30 };
+        let free_bytes = self.free_bytes.lock().unwrap().unwrap_or(30 << 30);
         Some(Space { used_bytes: 50 << 30, free_bytes, total_bytes: 100 << 30, ..Space::default() })
     }
     fn serve(&self, request: &mut dyn FnMut(&dyn Store)) -> Result<(), StoreError> {

@@ -20,7 +20,8 @@ pub enum LogError {
 /// Writes log events, also those of the database, to standard error. One call per process.
 pub fn install(config: &LogConfig) -> Result<(), LogError> {
     let filter = EnvFilter::builder().parse(&config.filter)?;
-    let lines = fmt().with_env_filter(filter).with_writer(io::stderr);
+    // The report of a failed write would panic, so a log on a full disk would end the program.
+    let lines = fmt().with_env_filter(filter).with_writer(io::stderr).log_internal_errors(false);
     let installed = match config.format {
         LogFormat::Text => lines.with_ansi(io::stderr().is_terminal()).finish().try_init(),
         LogFormat::Json => lines.json().flatten_event(true).finish().try_init(),

@@ -5,7 +5,10 @@ use std::time::Duration;
 use axum::http::StatusCode;
 use serde::Serialize;
 use weft_client::host::codes;
-use weft_core::{time::Span, tx::Payload};
+use weft_core::{
+    time::Span,
+    tx::{Body, ContentType},
+};
 use weft_storage::read_for_client;
 
 use super::Api;
@@ -57,7 +60,7 @@ impl Api {
             max_age_ms: usage.policy.max_age.map(Span::as_millis),
             disk_max_bytes: usage.policy.disk_max_bytes,
             used_bytes: usage.space.used_bytes,
-            limit_bytes: usage.limit_bytes(),
+            limit_bytes: usage.capacity_bytes(),
             free_bytes: usage.space.free_bytes,
             total_bytes: usage.space.total_bytes,
             bytes_per_reading: usage.bytes_per_reading,
@@ -73,20 +76,41 @@ impl Api {
 
     /// Rejects a new reading while the node lacks space. Other payloads pass: a key rotation or the
     /// claim of a channel cannot wait.
-    pub(crate) fn check_space(&self, payload: &Payload) -> ApiResult<()> {
-        if !payload.has_readings() || !self.refuses_readings() {
+    pub(crate) fn check_space(&self, body: &Body) -> ApiResult<()> {
+        let usage = self.disk.usage();
+        if !body.payload.has_readings() || usage.state != RetentionState::Refusing {
             return Ok(());
         }
-        let usage = self.disk.usage();
-        let [used, limit] =
-            [usage.space.used_bytes, usage.limit_bytes()].map(|bytes| ByteSize(bytes).rounded());
-        let detail = format!(
-            "disk limit reached: the store of this node has {used}, the limit is {limit}; use \
-             another node, or retry after the operator has freed disk space or raised node.disk_max"
-        );
+        if self.is_own_batch(body) && !usage.policy.refuses_own_batches(&usage.space) {
+            return Ok(());
+        }
+        let limit_bytes = usage.capacity_bytes();
+        let [used, limit, free] = [usage.space.used_bytes, limit_bytes, usage.space.free_bytes]
+            .map(|bytes| ByteSize(bytes).rounded());
+        let detail = if usage.policy.is_site && usage.policy.disk_max_bytes != Some(limit_bytes) {
+            format!(
+                "disk nearly full: this site has {free} free, and refuses public posts; retry \
+                 after its owner has freed disk space"
+            )
+        } else {
+            format!(
+                "disk limit reached: the store of this node has {used}, the limit is {limit}; use \
+                 another node, or retry after the operator has freed disk space or raised \
+                 node.disk_max"
+            )
+        };
         let problem = Problem::new(StatusCode::SERVICE_UNAVAILABLE, "disk_full", detail);
         self.metrics.refusal("local", problem.code());
         Err(problem.retry_after(RETRY_AFTER))
+    }
+
+    /// Whether the body has readings that this site has acknowledged or sells. Its gateway refuses
+    /// public readings as they arrive, and so passes on only those that it had taken before.
+    fn is_own_batch(&self, body: &Body) -> bool {
+        let is_sealed =
+            || body.readings().all(|it| it.data.content_type == ContentType::SEALED_BATCH);
+        self.disk.site_gateway.get() == Some(&body.issuer)
+            || (self.site_owner.get() == Some(&body.issuer) && is_sealed())
     }
 
     /// The error for data that this node may have pruned.

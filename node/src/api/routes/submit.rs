@@ -250,7 +250,7 @@ impl Api {
             return Ok(Attachable::Attached(candidate.into()));
         }
         self.refuse_pruned_sequence(sealed).await?;
-        self.check_space(&sealed.body.payload)?;
+        self.check_space(&sealed.body)?;
         Ok(Attachable::Due(bits))
     }
 

@@ -16,7 +16,7 @@ async fn a_full_archive_signs_and_refuses_readings_until_it_has_space() {
     let mut config = config(&dir);
     config.node.archive = true;
     let mut parts = Components::open(config.into(), genesis.clone(), key(1)).await.unwrap();
-    let store = Arc::new(Failing { short: true.into(), ..Failing::default() });
+    let store = Arc::new(Failing { free_bytes: Some(9 << 30).into(), ..Failing::default() });
     parts.store = store.clone();
     parts.wake_bytes_min = 0;
     let url = format!("http://{}", parts.api.plain);
@@ -61,7 +61,7 @@ async fn a_full_archive_signs_and_refuses_readings_until_it_has_space() {
     };
     commit_transfer(0).await;
 
-    store.short.store(false, Ordering::Relaxed);
+    *store.free_bytes.lock().unwrap() = None;
     for sequence in 1.. {
         if post("/v1/bodies", reading.to_bytes()).await["id"].is_string() {
             break;

@@ -79,7 +79,8 @@ pub struct NodeConfig {
     /// idle. Default `unlimited`: only the disk and `disk_max` limit the history.
     pub retention: Retention,
     /// Size limit of the store, such as `20GB` or `1.5 TiB`, at least 500 MB. The node deletes the
-    /// oldest readings above it, and also when less than 10 % of the disk is free. Default empty.
+    /// oldest readings above it. Outside a site, it also does so when less than 10 % of the disk is
+    /// free. Default empty.
     #[serde(with = "none_is_empty")]
     pub disk_max: Option<ByteSize>,
     /// Whether to keep the complete history, whatever `retention` says, and to sync commit by

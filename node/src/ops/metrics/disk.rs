@@ -9,7 +9,7 @@ type Definition = (&'static str, &'static str, fn(&DiskUsage) -> Option<u64>);
 
 const DEFINITIONS: [Definition; 8] = [
     ("disk_used_bytes", "Size of the store with its indexes", |u| Some(u.space.used_bytes)),
-    ("disk_limit_bytes", "Size that the store may reach", |u| Some(u.limit_bytes())),
+    ("disk_limit_bytes", "Size that the store may reach", |u| Some(u.capacity_bytes())),
     ("disk_max_bytes", "The setting node.disk_max; -1 if not set", |u| u.policy.disk_max_bytes),
     ("disk_free_bytes", "Free space of the disk with the store", |u| Some(u.space.free_bytes)),
     ("disk_until_full_seconds", "Estimated time until the limit; -1 if none is expected", |u| {

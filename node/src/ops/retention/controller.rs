@@ -231,6 +231,22 @@ mod tests {
     }
 
     #[test]
+    fn a_site_deletes_only_above_the_limit_of_its_owner() {
+        let site = Policy { is_site: true, ..Policy::default() };
+        let week = Some(Span::from_secs(7 * 86_400));
+        let above_disk = Policy { disk_max_bytes: Some(80_000 * MB), ..site };
+        for policy in [site, Policy { max_age: week, ..site }, above_disk] {
+            let mut node = Model::full(policy);
+            assert_eq!(node.run(7_000, Compaction::Frees), RetentionState::Keeping);
+            assert_eq!(node.run(3_000, Compaction::Frees), RetentionState::Refusing);
+            assert_eq!((node.history.lowest, node.compactions), (CommitIndex::ZERO, 0));
+        }
+        let mut ring = Model::full(Policy { disk_max_bytes: Some(20_000 * MB), ..site });
+        assert_eq!(ring.run(600, Compaction::Frees), RetentionState::Pruning);
+        assert!(ring.kept_mb() >= 19_000 && ring.used_mb <= 20_000, "{}", ring.kept_mb());
+    }
+
+    #[test]
     fn a_lower_limit_is_reached_without_deleting_more() {
         let mut node =
             Model::full(Policy { disk_max_bytes: Some(20_000 * MB), ..Policy::default() });

@@ -43,7 +43,7 @@ impl Forecast {
         history: &StoredHistory,
     ) -> Option<u64> {
         let used = space.used_bytes;
-        let limit = policy.limit_bytes(space);
+        let limit = policy.capacity_bytes(space);
         if used > limit {
             return Some(0);
         }

@@ -2,7 +2,8 @@
 //!
 //! `policy` computes the limit, `controller` decides when to prune and to compact, `target` how
 //! much to prune, and `forecast` when the limit is reached. The machine does the pruning.
-//! `share` limits unfunded issuers near the limit.
+//! `share` limits unfunded issuers near the limit. A site follows its `level` of free space, and
+//! `posters` tells it who fills the ledger.
 //! Below the limit, and in an archive, the [`CompactionSchedule`] frees the space of deleted data.
 //!
 //! Invariant: lack of space never pauses consensus. Only submissions of readings are refused.
@@ -11,12 +12,14 @@
 
 mod controller;
 mod forecast;
+mod level;
 mod policy;
+pub(crate) mod posters;
 pub(crate) mod share;
 mod target;
 
 use std::{
-    sync::Mutex,
+    sync::{Mutex, OnceLock},
     time::{Duration, Instant},
 };
 
@@ -25,9 +28,10 @@ use tokio::{
     task::spawn_blocking,
     time::{sleep, timeout},
 };
-use weft_core::{machine::Status, units::CommitIndex};
+use weft_core::{address::Address, machine::Status, units::CommitIndex};
 use weft_storage::{CompactionSchedule, Space, Store, read_for_client};
 
+pub use self::level::DiskLevel;
 use self::{
     controller::Controller,
     forecast::Forecast,
@@ -75,31 +79,45 @@ pub(crate) struct DiskUsage {
 }
 
 impl DiskUsage {
-    /// Size that the store may reach, in bytes.
+    /// Size that the store can reach before the node prunes or refuses readings, in bytes.
+    pub(crate) fn capacity_bytes(&self) -> u64 {
+        self.policy.capacity_bytes(&self.space)
+    }
+
+    /// Size above which new readings displace old ones, or an archive refuses them, in bytes.
     pub(crate) fn limit_bytes(&self) -> u64 {
         self.policy.limit_bytes(&self.space)
     }
 }
 
 /// Disk usage of a node, published for the API and the machine thread.
-pub(crate) struct DiskMonitor(Mutex<DiskUsage>, UnfundedShare);
+pub(crate) struct DiskMonitor {
+    usage: Mutex<DiskUsage>,
+    share: UnfundedShare,
+    /// The account of the gateway, if this node is part of a site.
+    pub(crate) site_gateway: OnceLock<Address>,
+}
 
 impl DiskMonitor {
     /// Measures once, so that a full node refuses readings from its first request on.
     pub(crate) fn new(config: &NodeSettings, store: &dyn Store) -> Self {
-        let policy = Policy::of(&config.node);
+        let policy = Policy::of(config);
         let space = store.space().unwrap_or_default();
         let state = Controller::new(policy).state(&space);
         let usage = DiskUsage { policy, space, state, ..DiskUsage::default() };
-        Self(Mutex::new(usage), UnfundedShare::new(config))
+        Self {
+            usage: usage.into(),
+            share: UnfundedShare::new(config),
+            site_gateway: OnceLock::new(),
+        }
     }
 
     pub(crate) const fn share(&self) -> &UnfundedShare {
-        &self.1
+        &self.share
     }
 
     pub(crate) fn usage(&self) -> DiskUsage {
-        *lock(&self.0)
+        *lock(&self.usage)
     }
 }
 
@@ -197,18 +215,20 @@ impl RetentionTask {
     }
 
     fn publish(&self, usage: DiskUsage) {
-        let before = std::mem::replace(&mut *lock(&self.api.disk.0), usage);
+        let before = std::mem::replace(&mut *lock(&self.api.disk.usage), usage);
         if before.state == usage.state {
             return;
         }
         let used_bytes = usage.space.used_bytes;
-        let limit_bytes = usage.limit_bytes();
+        let limit_bytes = usage.capacity_bytes();
         let action = match usage.state {
             RetentionState::Keeping => return tracing::info!(limit_bytes, "disk space available"),
             RetentionState::Pruning => "deleting the oldest readings",
+            RetentionState::Refusing if usage.policy.is_site => "refusing public posts",
             RetentionState::Refusing => "refusing new readings",
         };
-        let hint = "free disk space, or raise node.disk_max";
+        let is_chosen = usage.policy.disk_max_bytes == Some(limit_bytes);
+        let hint = if is_chosen { "raise node.disk_max to keep more" } else { "free disk space" };
         tracing::warn!(used_bytes, limit_bytes, hint, "disk limit reached: {action}");
     }
 }

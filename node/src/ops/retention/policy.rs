@@ -1,9 +1,13 @@
 //! Retention policy: the size that a store may reach on its disk.
+//!
+//! Invariant: a site has no limit but that of its owner, because it can have the only copy of its
+//! ledger. On a disk that fills, it refuses posts by its [`DiskLevel`].
 
 use weft_core::time::Span;
 use weft_storage::Space;
 
-use crate::ops::config::{NodeConfig, Retention};
+use super::DiskLevel;
+use crate::ops::config::{Retention, added::NodeSettings};
 
 /// One part in this many of the disk stays free.
 const RESERVE_PART: u64 = 10;
@@ -27,22 +31,34 @@ pub(crate) struct Policy {
     pub(crate) archive: bool,
     pub(crate) max_age: Option<Span>,
     pub(crate) disk_max_bytes: Option<u64>,
+    pub(crate) is_site: bool,
 }
 
 impl Policy {
-    pub(super) fn of(config: &NodeConfig) -> Self {
+    pub(super) fn of(settings: &NodeSettings) -> Self {
+        let config = &settings.node;
         let expires = !config.archive && config.retention != Retention::UNLIMITED;
         Self {
             archive: config.archive,
             max_age: expires.then(|| config.retention.span()),
             disk_max_bytes: config.disk_max.map(|size| size.0),
+            is_site: settings.added.p2p.site.is_some(),
         }
     }
 
     /// Size above which the node prunes, or an archive refuses readings, in bytes.
     pub(super) fn limit_bytes(&self, space: &Space) -> u64 {
+        if self.is_site {
+            return self.disk_max_bytes.unwrap_or(u64::MAX);
+        }
+        self.capacity_bytes(space)
+    }
+
+    /// Size that the store can reach before the node prunes or refuses readings, in bytes.
+    pub(super) fn capacity_bytes(&self, space: &Space) -> u64 {
         let available = space.used_bytes.saturating_add(space.free_bytes);
-        (available - self.reserve_bytes(space)).min(self.disk_max_bytes.unwrap_or(u64::MAX))
+        let of_disk = available.saturating_sub(self.reserve_bytes(space));
+        of_disk.min(self.disk_max_bytes.unwrap_or(u64::MAX))
     }
 
     /// Bytes by which the store exceeds the size at which a pruning cycle ends.
@@ -56,21 +72,36 @@ impl Policy {
         space.used_bytes > self.limit_bytes(space)
     }
 
-    /// Whether to refuse new readings. A pruning node does so only if pruning falls behind, and
-    /// early enough that a compaction still fits.
+    /// Whether to refuse new readings, apart from the batches of a site. A pruning node does so only
+    /// if pruning falls behind, and early enough that a compaction still fits.
     pub(super) fn refuses(&self, space: &Space) -> bool {
+        if self.is_site {
+            return level(space) >= DiskLevel::NoPublicPosts || self.refuses_own_batches(space);
+        }
         let free_min = self.reserve_bytes(space).midpoint(space.compaction_bytes);
         self.is_exceeded(space) && (self.archive || space.free_bytes < free_min)
     }
 
+    /// Whether a site refuses even the batches that prove its own readings.
+    pub(crate) fn refuses_own_batches(&self, space: &Space) -> bool {
+        level(space) == DiskLevel::Reserve || (self.archive && self.is_exceeded(space))
+    }
+
     /// Space that stays free, in bytes. Pruning frees nothing without room for a compaction.
     fn reserve_bytes(&self, space: &Space) -> u64 {
+        if self.is_site {
+            return DiskLevel::NoPublicPosts.threshold(space.total_bytes);
+        }
         let available = space.used_bytes.saturating_add(space.free_bytes);
         let compaction =
             if self.archive { 0 } else { space.compaction_bytes / 4 * 5 + BURST_BYTES };
         let reserve = (space.total_bytes / RESERVE_PART).max(compaction);
         reserve.min(available - ALLOWANCE_BYTES.min(available / 2))
     }
+}
+
+fn level(space: &Space) -> DiskLevel {
+    DiskLevel::of(space.free_bytes, space.total_bytes)
 }
 
 #[cfg(test)]

@@ -181,7 +181,13 @@ impl ShareMonitor {
         deadline: Instant,
     ) -> bool {
         let is_near = usage.space.used_bytes >= usage.limit_bytes() / 4 * 3;
-        if share.exempts_all || (!is_near && usage.state == RetentionState::Keeping) {
+        // The posts that a site refuses on a full disk displace nothing.
+        let is_at_limit = match usage.state {
+            RetentionState::Keeping => false,
+            RetentionState::Pruning => true,
+            RetentionState::Refusing => !usage.policy.is_site,
+        };
+        if share.exempts_all || !(is_near || is_at_limit) {
             return false;
         }
         let is_funded_reading = |entry: &LogEntry| {

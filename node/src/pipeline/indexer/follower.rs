@@ -113,6 +113,15 @@ impl Follower {
         self.state.borrow().clone()
     }
 
+    /// Completes with the cause of a failure, and never after an orderly end.
+    pub(crate) async fn failed(mut self) -> String {
+        let failed = self.state.wait_for(Result::is_err).await.map(|state| state.clone());
+        match failed {
+            Ok(Err(cause)) => cause,
+            Ok(Ok(_)) | Err(_) => std::future::pending().await,
+        }
+    }
+
     /// Waits until the coverage `is_enough`, or for `patience`. Returns the state at that time.
     pub(crate) async fn wait_for(
         &self,

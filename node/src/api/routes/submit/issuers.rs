@@ -49,7 +49,7 @@ impl Api {
         if self.is_stored(&sealed).await? {
             return Ok(None);
         }
-        self.check_space(&sealed.body.payload)?;
+        self.check_space(&sealed.body)?;
         self.check_member(&sealed.body).await?;
         let Some(payer) = self.payer(&sealed.body).await? else { return Ok(None) };
         // A forged body must not use up the share.
