@@ -79,6 +79,8 @@ pub struct Host {
     pub hosted_accounts: Vec<Address>,
     /// Whether the node is a copy that can lack bodies of the gateway. Nothing is sent meanwhile.
     pub is_node_behind: Option<Arc<dyn Fn() -> bool + Send + Sync>>,
+    /// Whether the disk lacks the room for new public readings.
+    pub refuses_public: Option<Arc<dyn Fn() -> bool + Send + Sync>>,
     /// The present addresses of other gateways, which precede those of trace sources.
     pub find_endpoint: Option<Arc<EndpointLookup>>,
     /// Whether a place in the ledger that was stored at this time is still valid.

@@ -16,6 +16,9 @@ use crate::{
 /// Maximum length of a control message, in bytes. A longer one is refused.
 pub(crate) const CONTROL_BYTES_MAX: usize = 32 * 1024;
 
+/// Retry delay after [`Refusal::DiskFull`], which usually lasts until a person acts.
+const DISK_FULL_PAUSE: Duration = Duration::from_secs(30);
+
 /// Code of [`Refusal::Signed`].
 pub(crate) const SIGNED_BODY: &str = "signed_body";
 
@@ -204,6 +207,9 @@ pub(crate) enum Refusal {
     /// The queue is full.
     #[error("queue full: retry in {} s", .retry_after.as_secs())]
     Full { retry_after: Duration },
+    /// The site keeps the rest of its disk for private readings.
+    #[error("disk nearly full: the site refuses public readings until its owner has freed space")]
+    DiskFull,
     /// The disk failed, or the gateway is shutting down. The message may be stored.
     #[error("storage error: the gateway cannot write to its store; check its log")]
     Storage,
@@ -253,6 +259,7 @@ impl Refusal {
     pub(crate) const fn retry_after(&self) -> Option<Duration> {
         match self {
             Self::Quota { retry_after, .. } | Self::Full { retry_after } => Some(*retry_after),
+            Self::DiskFull => Some(DISK_FULL_PAUSE),
             _ => None,
         }
     }
@@ -266,6 +273,7 @@ impl Refusal {
             Self::Signed(_) => SIGNED_BODY,
             Self::Quota { .. } => "quota",
             Self::Full { .. } => "full",
+            Self::DiskFull => "disk_full",
             Self::Storage => "storage",
             Self::Control(error) => error.code(),
         }

@@ -241,7 +241,7 @@ const fn code(refusal: &Refusal) -> ResponseType {
         Refusal::Format(_) => ResponseType::BadRequest,
         Refusal::Signed(_) => ResponseType::Conflict,
         Refusal::Quota { .. } => ResponseType::TooManyRequests,
-        Refusal::Full { .. } => ResponseType::ServiceUnavailable,
+        Refusal::Full { .. } | Refusal::DiskFull => ResponseType::ServiceUnavailable,
         Refusal::Storage => ResponseType::InternalServerError,
         Refusal::Control(error) => control::code(error),
     }

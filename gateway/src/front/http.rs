@@ -355,7 +355,7 @@ fn problem(refusal: &Refusal) -> Response {
         Refusal::Format(_) => StatusCode::BAD_REQUEST,
         Refusal::Signed(_) => StatusCode::CONFLICT,
         Refusal::Quota { .. } => StatusCode::TOO_MANY_REQUESTS,
-        Refusal::Full { .. } => StatusCode::SERVICE_UNAVAILABLE,
+        Refusal::Full { .. } | Refusal::DiskFull => StatusCode::SERVICE_UNAVAILABLE,
         Refusal::Storage => StatusCode::INTERNAL_SERVER_ERROR,
         Refusal::Control(error) => control::status(error),
     };

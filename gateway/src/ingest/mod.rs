@@ -66,6 +66,7 @@ pub(crate) struct WriterLink {
     pub(crate) queue: mpsc::Sender<Incoming>,
     pub(crate) backlog: Arc<Mutex<Backlog>>,
     pub(crate) chunks: Arc<ChunkStore>,
+    pub(crate) refuses_public: Option<Arc<dyn Fn() -> bool + Send + Sync>>,
 }
 
 /// Entry point for messages of all protocols.
@@ -76,6 +77,7 @@ pub(crate) struct Ingest {
     pub(crate) queue: mpsc::Sender<Incoming>,
     backlog: Arc<Mutex<Backlog>>,
     chunks: Arc<ChunkStore>,
+    refuses_public: Option<Arc<dyn Fn() -> bool + Send + Sync>>,
     /// Held by the one sender that waits for space in the queue. The others wait for this lock, in
     /// order of arrival.
     next_waiter: AsyncMutex<()>,
@@ -187,7 +189,7 @@ impl Ingest {
         reported: Arc<ReportedStreams>,
         seal: SealMode,
         lookup: Lookup,
-        WriterLink { queue, backlog, chunks }: WriterLink,
+        WriterLink { queue, backlog, chunks, refuses_public }: WriterLink,
         metrics: Arc<Metrics>,
         clock: Clock,
     ) -> Self {
@@ -200,6 +202,7 @@ impl Ingest {
             queue,
             backlog,
             chunks,
+            refuses_public,
             next_waiter: AsyncMutex::new(()),
             confirmed_acks: Arc::default(),
             waiters: Waiters::default(),

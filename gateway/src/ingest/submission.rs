@@ -101,6 +101,9 @@ impl Ingest {
         if is_public && !self.devices.may_publish(&device, upload.token) {
             return Err(Refusal::Login);
         }
+        if is_public && self.refuses_public.as_ref().is_some_and(|refuses| refuses()) {
+            return Err(Refusal::DiskFull);
+        }
         let packing = if is_bulk { Packing::Batch } else { self.packing(&device, &content) };
         let (answer, pending) = oneshot::channel();
         let settings = Arc::new(settings);

@@ -104,7 +104,12 @@ impl Shared {
             reported.clone(),
             config.queue.seal,
             Lookup::new(node.clone()),
-            WriterLink { queue, backlog: backlog.clone(), chunks: chunks.clone() },
+            WriterLink {
+                queue,
+                backlog: backlog.clone(),
+                chunks: chunks.clone(),
+                refuses_public: host.refuses_public.clone(),
+            },
             metrics.clone(),
             clock.clone(),
         );

@@ -232,7 +232,9 @@ const fn reason(refusal: &Refusal) -> PublishAckReason {
         // 0x99
         Refusal::Format(_) => PublishAckReason::PayloadFormatInvalid,
         // 0x97
-        Refusal::Quota { .. } | Refusal::Full { .. } => PublishAckReason::QuotaExceeded,
+        Refusal::Quota { .. } | Refusal::Full { .. } | Refusal::DiskFull => {
+            PublishAckReason::QuotaExceeded
+        }
         Refusal::Control(ControlError::Full) => PublishAckReason::QuotaExceeded,
         // 0x83
         Refusal::Signed(_) | Refusal::Storage | Refusal::Control(_) => {

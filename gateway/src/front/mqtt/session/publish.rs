@@ -117,7 +117,7 @@ impl Session<'_> {
         // it.
         match refusal {
             Refusal::Login => return link.close(DisconnectReason::NotAuthorized).await,
-            Refusal::Full { .. } | Refusal::Storage => {
+            Refusal::Full { .. } | Refusal::DiskFull | Refusal::Storage => {
                 return link.close(DisconnectReason::Unavailable).await;
             }
             Refusal::NotAllowed { .. }
