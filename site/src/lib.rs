@@ -26,6 +26,7 @@ pub mod copies;
 mod counter;
 mod credentials;
 mod credits;
+mod disk;
 mod first_start;
 mod folder;
 mod front;

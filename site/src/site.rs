@@ -190,7 +190,8 @@ impl Site {
         settings.devices = Some(plan.registry.clone());
         let log = Notes::to(&|note| tracing::debug!(note = note.text, "note of a change"));
         let client = Client::without_context(settings)?.with_notes(log);
-        let gateway = address_of(Some(&plan.gateway_key))?.text(plan.kind);
+        let gateway_address = address_of(Some(&plan.gateway_key))?;
+        let gateway = gateway_address.text(plan.kind);
         let owner = address_of(Some(&plan.owner_key))?;
         let access = Arc::new(AccessStore::open(&plan.folder)?);
         let mut listed_peers = Vec::new();
@@ -198,6 +199,7 @@ impl Site {
         let members = Arc::new(match &plan.role {
             Role::Lasting(settings) => {
                 node.set_site_owner(owner);
+                node.handle().set_site_gateway(gateway_address);
                 local_network = settings.local_network()?;
                 // The gateway creates a new one, so that no copy of the folder has a valid token.
                 remove_file(&OperatorToken::beside(&plan.registry).path())?;
@@ -308,6 +310,8 @@ impl Site {
             host.retain = RetainMode::Flagged;
             host.counter = Some(self.counter.clone());
             host.merges_points = true;
+            let node = self.node.clone();
+            host.refuses_public = Some(Arc::new(move || node.refuses_public_posts()));
             let site = self.clone();
             host.rewind_since = Some(Arc::new(move |time| site.history.rewind_since(time)));
             let site = self.clone();
@@ -418,6 +422,7 @@ impl Site {
         tokio::select! {
             never = upkeep => never,
             never = tls::follow(self) => never,
+            never = alarms::outage::report_end(self) => never,
             never = Box::pin(backup::schedule::run(self)) => never,
             never = Box::pin(scheduled_reports::run(self)) => never,
             never = Box::pin(credentials::run(self)) => never,

@@ -2,16 +2,15 @@
 
 use weft_client::host::machine_time;
 use weft_core::{genesis::Genesis, keys::Sign as _};
-use weft_durable::DiskSpace;
 use weft_gateway::device::DeviceProblem;
-use weft_node::config::{ByteSize, Retention};
+use weft_node::config::Retention;
 use weft_sdk::Error;
 use weft_text::format::{exact_span, span};
 
 use crate::{
     api::shares::has_suspended,
     backup::{self, BackupHealth, BackupState},
-    committee,
+    committee, disk,
     first_start::require_files,
     folder::Folder,
     renewal::Secret,
@@ -21,10 +20,6 @@ use crate::{
 
 /// Age from which a backup is old, in ms.
 const BACKUP_AGE_MAX_MS: u64 = 7 * 86_400_000;
-
-/// Free share of the disk below which it counts as filling. The node prunes below 10 %.
-const FREE_PERCENT_MIN: u64 = 15;
-const FREE_BYTES_MIN: u64 = 1 << 30;
 
 /// Waiting messages from which the queue counts as filling: a tenth of its default limit.
 const FILLING_MESSAGES: usize = 100_000;
@@ -41,7 +36,7 @@ pub fn of_stopped(folder: &Folder) -> Result<Vec<String>, Error> {
     let backups = BackupState::open(folder)?.get();
     let missed = backups.schedule.as_ref().and_then(backup::schedule::missed_warning);
     let warnings = [
-        disk(folder),
+        disk::warning(folder),
         missed.or_else(|| old_backup(folder)),
         pruning(folder, &settings),
         crate::tls::warning(folder, &settings),
@@ -129,7 +124,7 @@ pub(crate) async fn owner_key_warning(site: &Site) -> Option<String> {
 pub(crate) async fn running_warnings(site: &Site) -> Result<Vec<String>, Error> {
     let Ok(settings) = site.settings() else { return Ok(Vec::new()) };
     let folder = &site.plan.folder;
-    let mut warnings = Vec::from_iter(disk(folder));
+    let mut warnings = Vec::from_iter(disk::warning(folder));
     if let BackupHealth::Problem(warning) = site.backups.health() {
         warnings.push(warning);
     } else {
@@ -224,18 +219,6 @@ fn old_backup(folder: &Folder) -> Option<String> {
         "{cause}, and only its folder has the private readings; run `weft backup site FILE`, and \
          keep the file on another disk"
     ))
-}
-
-pub(crate) fn disk(folder: &Folder) -> Option<String> {
-    let DiskSpace { free, total, .. } = DiskSpace::of(folder.path())?;
-    (free < FREE_BYTES_MIN.max(total / 100 * FREE_PERCENT_MIN)).then(|| {
-        format!(
-            "the disk has only {} of {} free, and below 10 % the node deletes the proofs of the \
-             oldest readings; free space or enlarge the disk",
-            ByteSize(free).rounded(),
-            ByteSize(total).rounded()
-        )
-    })
 }
 
 pub(crate) fn pruning(folder: &Folder, settings: &SiteSettings) -> Option<String> {

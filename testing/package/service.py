@@ -161,7 +161,7 @@ def refuse_missing_site(host: Host) -> None:
     """Deletes the folder. The next start fails once, names the cause, and creates no site."""
     host.run("systemctl", "stop", "weft-site").ok()
     host.run("rm", "-r", SITE).ok()
-    # The limit of starts also counts those of the earlier steps.
+    # The count of restarts includes those of the earlier steps.
     host.run("systemctl", "reset-failed").ok()
     started = host.run("systemctl", "start", "weft-site")
     if started.code == 0:

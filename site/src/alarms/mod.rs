@@ -17,6 +17,7 @@ mod index;
 mod mail;
 mod mail_tls;
 mod message;
+pub mod outage;
 mod outbox;
 mod problems;
 mod quota;

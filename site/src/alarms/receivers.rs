@@ -142,7 +142,7 @@ impl Receivers {
         }
     }
 
-    fn resolve(&self, receiver: &Receiver) -> Result<Receiver, Error> {
+    pub(super) fn resolve(&self, receiver: &Receiver) -> Result<Receiver, Error> {
         match receiver {
             Receiver::Named { name } => self.find(name),
             own => Ok(own.clone()),

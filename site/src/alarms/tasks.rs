@@ -9,10 +9,12 @@ use std::{
 
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
+use weft_gateway::hosted::next_tick;
 
 use super::{absences, erasures, feed, incidents, now, problems, receiver::Receiver, receivers};
 use crate::{
     backup::BackupHealth,
+    disk::DiskWatch,
     site::{Site, stalled_since},
     warnings,
 };
@@ -31,10 +33,8 @@ const START_INTERVAL: Duration = Duration::from_secs(60);
 /// Interval at which the states of the rules are compared with the shown words.
 const WORDS_INTERVAL: Duration = Duration::from_secs(60);
 
-/// Interval of the looks at the disk, and the time with room after which its alarm ends. A node
-/// that prunes makes the free space flap.
-const DISK_INTERVAL: Duration = Duration::from_secs(60);
-const DISK_RECOVERY: Duration = Duration::from_secs(3_600);
+/// Interval of the looks at the disk, and at the other limits of storage.
+const STORAGE_INTERVAL: Duration = Duration::from_secs(10);
 
 const NOT_STORED: &str = "alarms are not stored, so a restart can repeat reports";
 
@@ -110,28 +110,20 @@ async fn translate_rules(site: &Site) -> ! {
     }
 }
 
-/// Warns before the site deletes proofs or the readings of partners for lack of room.
+/// Warns of a disk that fills, and of each deletion that the site makes by itself.
 async fn watch_storage(site: &Site) -> ! {
     let Ok(settings) = site.settings() else { std::future::pending().await };
-    let folder = &site.plan.folder;
-    site.alarms.state().handle_pruning(now(), warnings::pruning(folder, settings));
-    let mut seen_full: Option<Instant> = None;
+    site.alarms.state().handle_pruning(now(), warnings::pruning(&site.plan.folder, settings));
+    let mut disk = DiskWatch::default();
     loop {
-        let disk = match warnings::disk(folder) {
-            Some(warning) => {
-                seen_full = Some(Instant::now());
-                BackupHealth::Problem(warning)
-            }
-            None if seen_full.is_some_and(|at| at.elapsed() < DISK_RECOVERY) => {
-                BackupHealth::Pending
-            }
-            None => BackupHealth::Fine,
-        };
-        site.alarms.report_problem("disk", disk);
+        disk.report(site).await;
+        if let Some(notice) = disk.lost_history(site).await {
+            site.alarms.state().handle_pruning(now(), Some(notice));
+        }
         let copies = site.received.room_warning().map_or(BackupHealth::Fine, BackupHealth::Problem);
         site.alarms.report_problem("copies of shared devices", copies);
         crate::credits::report(site);
-        sleep(DISK_INTERVAL).await;
+        next_tick(STORAGE_INTERVAL).await;
     }
 }
 

@@ -62,10 +62,15 @@ pub(super) async fn store(
     })?;
     let notes = match await_start(&site, revision).await {
         Ok(notes) => notes,
-        Err(error) if take_back(&site, before, revision)? => {
-            return Err(error.during("the sale was not stored").into());
-        }
-        Err(_) => Vec::new(),
+        Err(error) => match take_back(&site, before, revision) {
+            Ok(true) => return Err(error.during("the sale was not stored").into()),
+            Ok(false) => Vec::new(),
+            // As on a full disk. The stored sale applies, so a failure would be a wrong answer.
+            Err(_) => vec![format!(
+                "warning: the sale is stored, and starts once the site can serve it: {}",
+                error.cause()
+            )],
+        },
     };
     let listed = site.sales.list().into_iter().find(|sale| sale.terms.stream == name);
     let value = listed.ok_or_else(|| {

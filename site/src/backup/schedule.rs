@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use tokio::{sync::oneshot, task::spawn_blocking};
 use weft_client::host::machine_time;
 use weft_durable::DiskSpace;
-use weft_node::config::ByteSize;
+use weft_node::DiskLevel;
 use weft_sdk::Error;
 use weft_text::format::{date, quote};
 
@@ -24,14 +24,12 @@ use super::{
 };
 use crate::{
     archive::{Backup, Draft, PublicBackupKey},
+    disk,
     folder::Folder,
     schedule::{Attempts, folder::TargetFolder},
     site::Site,
     state_file::StateFile,
 };
-
-/// Share of the site's own disk that a backup leaves free. The node prunes below 10 %.
-const FREE_PERCENT_MIN: u64 = 12;
 
 /// Request of `POST /backup-schedule`.
 #[derive(Serialize, Deserialize)]
@@ -263,25 +261,21 @@ pub(crate) fn require_newest(folder: &Path, site: &str, restored: u64) -> Result
     )))
 }
 
-/// Refuses a folder that is gone, and a backup for which the node would delete its proofs.
+/// Refuses a folder that is gone, and a backup that would take the room of new readings.
 fn require_room(site: &Folder, folder: &Path, bytes: u64) -> Result<(), Error> {
     tempfile::NamedTempFile::new_in(folder)
         .map_err(|error| target_folder(site, folder).unusable(&error))?;
-    let Some(DiskSpace { free, total, .. }) = DiskSpace::of(folder) else { return Ok(()) };
-    // A small file changes nothing for the node, and a site with a full disk needs its backups.
-    let can_cause_pruning = is_same_disk(site.path(), folder) && bytes > total / 1_000;
-    let reserve = if can_cause_pruning { total / 100 * FREE_PERCENT_MIN } else { 0 };
-    let needed = bytes.saturating_add(reserve);
-    if free < needed {
-        let cause = format!(
-            "{} has {} free, and needs {}",
-            folder.display(),
-            ByteSize(free).rounded(),
-            ByteSize(needed).rounded()
-        );
-        return Err(Error::failed(cause).next("free space, or select a folder on another disk"));
-    }
-    Ok(())
+    // A site with a full disk needs its backups, and a small file takes little from the sensors.
+    let is_small = DiskSpace::of(folder).is_some_and(|space| bytes <= space.total / 1_000);
+    let avoided = if is_small { DiskLevel::Reserve } else { DiskLevel::NoBulk };
+    let lack = if is_same_disk(site.path(), folder) {
+        disk::lack_of_room(folder, bytes, avoided)
+    } else {
+        DiskSpace::of(folder).and_then(|space| disk::lack(space.free, bytes))
+    };
+    let Some(lack) = lack else { return Ok(()) };
+    Err(Error::failed(format!("{} {lack}", folder.display()))
+        .next("free space, or select a folder on another disk"))
 }
 
 fn target_folder<'a>(site: &'a Folder, folder: &'a Path) -> TargetFolder<'a> {

@@ -7,14 +7,20 @@ use std::{
 };
 
 use flate2::bufread::MultiGzDecoder;
+use weft_node::config::ByteSize;
 use weft_sdk::Error;
 
-use super::Import;
+use super::{Import, disk_full};
 
 const GZIP_START: [u8; 2] = [0x1f, 0x8b];
 
 /// Size of the text that is unpacked between two looks at the free space, in bytes.
 const STEP_BYTES: u64 = 8 << 20;
+
+/// A file may unpack to this many times its size, or to the bytes that each file may have. Readings
+/// shrink to a tenth or a fiftieth, and a file of zeros to a thousandth.
+const RATIO_MAX: u64 = 200;
+const UNPACKED_BYTES_ALLOWED: u64 = 256 << 20;
 
 pub(super) struct Upload {
     file: File,
@@ -60,9 +66,27 @@ pub(super) fn unpack(import: &Import, mut file: File) -> Result<File, Error> {
     if file.read_exact(&mut start).is_err() || start != GZIP_START {
         return Ok(file);
     }
+    // The first pass only counts, so a file that is refused takes no space from the sensors.
+    let packed_bytes = file.metadata().map_err(Error::failed)?.len();
+    let mut bytes = 0;
+    for_each_step(import, &file, |text| {
+        bytes += text.len() as u64;
+        check_ratio(packed_bytes, bytes)?;
+        import.require_space(bytes)
+    })?;
+    let mut unpacked = tempfile::tempfile_in(&import.folder).map_err(cannot_write)?;
+    for_each_step(import, &file, |text| unpacked.write_all(text).map_err(cannot_write))?;
+    Ok(unpacked)
+}
+
+/// Passes the whole content of a compressed file to `take`.
+fn for_each_step(
+    import: &Import,
+    mut file: &File,
+    mut take: impl FnMut(&[u8]) -> Result<(), Error>,
+) -> Result<(), Error> {
     file.rewind().map_err(Error::failed)?;
     let mut packed = MultiGzDecoder::new(BufReader::new(file));
-    let mut unpacked = tempfile::tempfile_in(&import.folder).map_err(cannot_write)?;
     let mut text = Vec::new();
     loop {
         import.require_running()?;
@@ -72,12 +96,53 @@ pub(super) fn unpack(import: &Import, mut file: File) -> Result<File, Error> {
                 .next("copy or export it again")
         })?;
         if text.is_empty() {
-            return Ok(unpacked);
+            return Ok(());
         }
-        unpacked.write_all(&text).map_err(cannot_write)?;
+        take(&text)?;
     }
 }
 
+fn check_ratio(packed_bytes: u64, unpacked_bytes: u64) -> Result<(), Error> {
+    let bytes_max = packed_bytes.saturating_mul(RATIO_MAX).max(UNPACKED_BYTES_ALLOWED);
+    if unpacked_bytes <= bytes_max {
+        return Ok(());
+    }
+    let [packed, limit] = [packed_bytes, bytes_max].map(|bytes| ByteSize(bytes).rounded());
+    Err(Error::usage(format!("the compressed file of {packed} unpacks to more than {limit}"))
+        .next("if it really has that many readings, unpack it and import the result"))
+}
+
 pub(super) fn cannot_write(error: io::Error) -> Error {
-    Error::failed(format!("cannot use a temporary file in the folder of the site: {error}"))
+    let cause = format!("cannot use a temporary file in the folder of the site: {error}");
+    match error.kind() {
+        io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => disk_full(cause),
+        _ => Error::failed(cause),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use flate2::{Compression, write::GzEncoder};
+    use weft_sdk::ErrorKind;
+
+    use super::*;
+
+    #[test]
+    fn neither_a_length_nor_a_compression_takes_the_disk() {
+        let dir = tempfile::tempdir().unwrap();
+        let new_import = |bytes| Import::new(dir.path().to_owned(), "id".to_owned(), bytes);
+        let refusal = new_import(u64::MAX).err().unwrap();
+        assert_eq!((refusal.kind(), refusal.code()), (ErrorKind::Refused, Some("disk_full")));
+
+        let mut member = GzEncoder::new(Vec::new(), Compression::best());
+        member.write_all(&vec![0; 1 << 20]).unwrap();
+        let member = member.finish().unwrap();
+        let unpack_mib = |count| {
+            let mut file = tempfile::tempfile().unwrap();
+            file.write_all(&member.repeat(count)).unwrap();
+            unpack(&new_import(0).unwrap(), file)
+        };
+        assert_eq!(unpack_mib(9).unwrap().metadata().unwrap().len(), 9 << 20);
+        assert_eq!(unpack_mib(1_000).unwrap_err().kind(), ErrorKind::Usage);
+    }
 }

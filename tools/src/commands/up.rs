@@ -5,7 +5,7 @@ mod service;
 
 use std::{
     env,
-    io::{IsTerminal as _, stdout},
+    io::{IsTerminal as _, stderr, stdout},
     path::PathBuf,
     pin::pin,
     process::Command,
@@ -15,18 +15,22 @@ use std::{
 use clap::value_parser;
 use tokio::time::timeout;
 use weft_node::{Setting, config::LogConfig};
-use weft_site::{Folder, Site, StartOptions, copies, finder};
+use weft_site::{
+    Folder, Site, StartOptions,
+    alarms::outage::{Outage, is_disk_at_fault},
+    copies, finder,
+};
 use weft_text::format::quote;
 
 use self::banner::Banner;
 use crate::{
     args::parse_setting,
-    failure::Failure,
+    failure::{CANNOT_LISTEN, Exit, Failure},
     output::Output,
     program,
     service::{
         logs, readiness,
-        site::{End, serve},
+        site::{End, note_outage, serve},
     },
     signals::shutdown_signal,
 };
@@ -80,7 +84,8 @@ pub(crate) struct Args {
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
-    let mut has_banner = args.restarted;
+    let is_restarted = args.restarted;
+    let mut has_banner = is_restarted;
     let is_unattended = args.unattended;
     let Args { dir, name, join, port, host, set, accept_rollback, rejoin, service, log, .. } = args;
     let ticket = join.filter(|ticket| !ticket.is_empty());
@@ -109,42 +114,87 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     check_copies(&folder, output)?;
     let prepared = tokio::select! {
         asked = &mut asked => return asked,
-        prepared = weft_site::prepare(&folder, options, finder::remember) => prepared?,
+        prepared = weft_site::prepare(&folder, options, finder::remember) => prepared,
     };
-    prepared.notes.iter().for_each(|note| output.note(note));
-
-    let is_new = prepared.is_new;
-    let on_start = async |site: &Site| -> Result<(), Failure> {
-        readiness::report(output);
-        if !has_banner {
-            show_banner(site, &folder, is_new, output).await?;
-            has_banner = true;
+    let is_prepared = prepared.is_ok();
+    let served = match prepared {
+        Ok(prepared) => {
+            prepared.notes.iter().for_each(|note| output.note(note));
+            let is_new = prepared.is_new;
+            let on_start = async |site: &Site| -> Result<(), Failure> {
+                readiness::report(output);
+                if !has_banner {
+                    show_banner(site, &folder, is_new, output).await?;
+                    has_banner = true;
+                }
+                Ok(())
+            };
+            serve(&folder, prepared, on_start, asked.as_mut(), output).await
         }
-        Ok(())
+        // Only a person passes wrong flags, and reads the answer.
+        Err(error) if error.kind() != Exit::Failed && !is_unattended && !is_restarted => {
+            return Err(error.into());
+        }
+        Err(error) => Err(error.into()),
     };
-    let end = serve(&folder, prepared, on_start, asked.as_mut(), output).await?;
-    let End::Restart = end else { return Ok(()) };
+    match served {
+        Ok(End::Asked) => return Ok(()),
+        Ok(End::Restart) => {}
+        Err(failure) => tokio::select! {
+            asked = &mut asked => return asked,
+            retry = await_retry(&folder, failure, is_restarted, output) => retry?,
+        },
+    }
     // The signal can have come during the shutdown.
     if timeout(Duration::ZERO, asked).await.is_ok() {
         return Ok(());
     }
     drop(lock);
-    Err(restart(&folder, log, has_banner, output))
+    let mut command = own_program();
+    if is_prepared {
+        // The other flags have changed the folder for good, or must not apply again.
+        command.args(["up", "--dir"]).arg(folder.path()).env_remove("WEFT_JOIN");
+        command.args(has_banner.then_some("--restarted"));
+        command.args(log.map(|filter| format!("--log={filter}")));
+        command.args(output.is_json().then_some("--json"));
+    } else {
+        command.args(env::args_os().skip(1));
+    }
+    // The new start keeps the process id, for a service manager.
+    let error = program::replace(&mut command);
+    Err(Failure::failed(format!("cannot restart the site: {error}")).next("start the site again"))
 }
 
-/// Replaces this process by a new start, which keeps the process id for a service manager. The
-/// other flags have changed the folder for good, or must not apply again. Returns only on failure.
-fn restart(folder: &Folder, log: Option<String>, has_banner: bool, output: Output) -> Failure {
+/// Tells the receivers of a site that does not run. Returns when the next start is due, or with the
+/// `failure` if a person has to act first.
+async fn await_retry(
+    folder: &Folder,
+    failure: Failure,
+    is_restarted: bool,
+    output: Output,
+) -> Result<(), Failure> {
+    let Some(outage) = Outage::open(folder) else { return Err(failure) };
+    // Whoever starts a site learns at once of an obstacle other than the disk. A site that has
+    // restarted itself has nobody to start it again.
+    let is_retried = (is_restarted && failure.exit() == Exit::Failed)
+        || (failure.code() != Some(CANNOT_LISTEN) && is_disk_at_fault(folder));
+    if is_retried {
+        note_outage(&failure, output);
+        // `systemctl start`, and with it an upgrade of the package, must not wait for the disk.
+        readiness::report(output);
+        outage.sit_out(failure.cause()).await;
+        return Ok(());
+    }
+    if is_restarted || !stderr().is_terminal() {
+        outage.report(failure.cause()).await;
+    }
+    Err(failure)
+}
+
+fn own_program() -> Command {
     // An upgrade can have removed the file of the running program.
     let program = env::current_exe().ok().filter(|file| file.exists());
-    let mut command = Command::new(program.unwrap_or_else(|| program::find("weft")));
-    command.args(["up", "--dir"]).arg(folder.path()).env_remove("WEFT_JOIN");
-    command.args(has_banner.then_some("--restarted"));
-    command.args(log.map(|filter| format!("--log={filter}")));
-    command.args(output.is_json().then_some("--json"));
-    let error = program::replace(&mut command);
-    Failure::failed(format!("cannot restart the site with new keys: {error}"))
-        .next("start the site again")
+    Command::new(program.unwrap_or_else(|| program::find("weft")))
 }
 
 /// Fails if the user's site has left its folder, because later starts would prefer a new one.

@@ -12,15 +12,16 @@ use std::{
 };
 
 use tokio::time::timeout;
+use weft_gateway::Gateway;
 use weft_node::Node;
-use weft_site::{Folder, Prepared, Site, SitePlan};
+use weft_site::{Folder, Prepared, Site, SitePlan, alarms::outage};
 
 use super::{
     gateway,
     node::{gone, not_started},
 };
 use crate::{
-    failure::{CANNOT_LISTEN, Failure},
+    failure::{CANNOT_LISTEN, Exit, Failure},
     output::Output,
 };
 
@@ -30,7 +31,7 @@ const CLAIM_TIME: Duration = Duration::from_secs(5);
 /// The reason for which a site has stopped without a failure.
 pub(crate) enum End {
     Asked,
-    /// The site or one of its members has new keys.
+    /// The site or one of its members has new keys, or a part has failed and can start again.
     Restart,
 }
 
@@ -75,14 +76,10 @@ async fn serve_with(
     let mut selling = pin!(site.sell());
     let ended = tokio::select! {
         asked = asked => asked.map(|()| End::Asked),
-        () = site.await_restart() => Ok(End::Restart),
         never = site.raise_alarms() => match never {},
         failed = announced => failed,
-        never = site.maintain() => match never {},
+        end = Box::pin(work(&site, folder, node, &gateway, output)) => end,
         () = &mut selling => unreachable!("the seller runs until its stop"),
-        cause = node.stopped() => Err(gone(&cause)),
-        cause = gateway.failed() => Err(Failure::failed(cause)
-            .next("start the site again; all acknowledged readings are on disk")),
     };
     site.stop_alarms().await;
     site.stop_selling();
@@ -92,6 +89,49 @@ async fn serve_with(
     gateway.shutdown().await;
     site.store_last_uses();
     ended
+}
+
+/// Runs the tasks of the site until it has to start again. After the failure of a part they stop,
+/// while the alarms and the other parts continue until a start can succeed.
+async fn work(
+    site: &Site,
+    folder: &Folder,
+    node: &Node,
+    gateway: &Gateway,
+    output: Output,
+) -> Result<End, Failure> {
+    let failure = tokio::select! {
+        () = site.await_restart() => return Ok(End::Restart),
+        never = site.maintain() => match never {},
+        cause = node.stopped() => gone(&cause),
+        failure = index_failed(node, folder) => failure,
+        cause = gateway.failed() => Failure::failed(cause),
+    };
+    // No restart helps a program that is too old.
+    if failure.exit() != Exit::Failed {
+        return Err(failure);
+    }
+    note_outage(&failure, output);
+    outage::sit_out(site, failure.cause()).await;
+    Ok(End::Restart)
+}
+
+/// Completes once the disk has stopped an index. Damaged data would stop it again at each start,
+/// and the rest of the site works without it.
+async fn index_failed(node: &Node, folder: &Folder) -> Failure {
+    let cause = node.handle().index_failed().await;
+    if !outage::is_disk_at_fault(folder) {
+        return std::future::pending().await;
+    }
+    Failure::failed(format!("an index failed: {cause}"))
+}
+
+pub(crate) fn note_outage(failure: &Failure, output: Output) {
+    output.note(&format!(
+        "warning: the site has stopped recording, and starts again by itself as soon as it can; \
+         all acknowledged readings are on disk. Cause: {}",
+        failure.cause()
+    ));
 }
 
 /// Replaces the next step of a part, which names flags that `weft up` lacks.

@@ -37,8 +37,6 @@ pub(crate) fn stop() -> Result<(), Failure> {
 
 /// Starts the service, now and after each reboot.
 pub(crate) fn start() -> Result<(), Failure> {
-    // Earlier failures would count against the limit of starts. This fails if there were none.
-    let _ = on_unit(&["reset-failed"]);
     on_unit(&["enable"])?;
     on_unit(&["start"]).map(drop).map_err(with_start_advice)
 }

@@ -72,8 +72,8 @@ impl Policy {
         space.used_bytes > self.limit_bytes(space)
     }
 
-    /// Whether to refuse new readings, apart from the batches of a site. A pruning node does so only
-    /// if pruning falls behind, and early enough that a compaction still fits.
+    /// Whether to refuse new readings, apart from the batches of a site. A pruning node does so
+    /// only if pruning falls behind, and early enough that a compaction still fits.
     pub(super) fn refuses(&self, space: &Space) -> bool {
         if self.is_site {
             return level(space) >= DiskLevel::NoPublicPosts || self.refuses_own_batches(space);

@@ -6,6 +6,8 @@ mod answers;
 mod backup;
 mod device_lists;
 mod export;
+#[cfg(target_os = "linux")]
+mod full_disk;
 mod journal;
 mod kills;
 mod owner;
