@@ -208,8 +208,8 @@ pub struct MqttConfig {
     /// TCP address for MQTT over TLS, used if [`TlsConfig`] has a certificate. Default
     /// `0.0.0.0:8883`.
     pub tls_listen: SocketAddr,
-    /// Maximum concurrent connections; further ones wait to be accepted. Each needs up to 64 KiB of
-    /// memory. Default 16,384.
+    /// Maximum concurrent connections; further ones wait to be accepted. Each needs up to 128 KiB
+    /// of memory. Default 16,384.
     pub connections_max: usize,
     /// Clients that may subscribe to readings without a login, if the node needs no reader token:
     /// `none`, `local` (this machine, not over WebSocket) or `all`. Behind a TCP proxy on this

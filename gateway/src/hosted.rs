@@ -87,6 +87,8 @@ pub struct Host {
     pub rewind_since: Option<Arc<RewindTest>>,
     /// Whether the points of a device without that setting merge.
     pub merges_points: bool,
+    /// Whether the quota of a private device only warns while the disk has room.
+    pub has_soft_quota: bool,
     /// Takes the place of the files in the section `tls`.
     pub certificate: Option<weft_tls::ServedCertificate>,
     /// Decides about MQTT, CoAP and the readers of private streams.

@@ -1,6 +1,7 @@
 //! Messages of devices: input, acknowledgement and refusal, independent of the protocol.
 //!
-//! Invariant: an [`Accepted`] exists only for a message that is stored durably.
+//! Invariants: an [`Accepted`] exists only for a message that is stored durably. No protocol
+//! answers a refusal with a temporary [`Outlook`] as it answers a permanent one.
 
 use std::{fmt, time::Duration};
 
@@ -18,6 +19,9 @@ pub(crate) const CONTROL_BYTES_MAX: usize = 32 * 1024;
 
 /// Retry delay after [`Refusal::DiskFull`], which usually lasts until a person acts.
 const DISK_FULL_PAUSE: Duration = Duration::from_secs(30);
+
+/// Retry delay for clients after a temporary failure whose end is unknown.
+const FAILURE_PAUSE: Duration = Duration::from_secs(10);
 
 /// Code of [`Refusal::Signed`].
 pub(crate) const SIGNED_BODY: &str = "signed_body";
@@ -213,9 +217,35 @@ pub(crate) enum Refusal {
     /// The disk failed, or the gateway is shutting down. The message may be stored.
     #[error("storage error: the gateway cannot write to its store; check its log")]
     Storage,
+    /// The gateway does not know to which owner the readings of a private device belong.
+    #[error(
+        "{0} is private, and claimed.toml does not name its owner; restore that file, or run \
+        `weft device claim {0} --plain`"
+    )]
+    Unclaimed(DeviceName),
     /// A control message cannot be routed.
     #[error(transparent)]
     Control(#[from] ControlError),
+}
+
+/// What a refusal means for the sender of the message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Outlook {
+    /// The message was not examined. The sender must keep it, and log in again.
+    Unauthenticated,
+    /// The cause lies with the gateway or its settings. The sender must keep the message.
+    Temporary { retry_after: Duration },
+    /// The cause lies in the message, so a repeat would only block those behind it.
+    Permanent,
+}
+
+/// The cause of a permanent refusal, without any part of the reading.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Defect {
+    /// With the limit, in bytes.
+    TooLong(usize),
+    /// The cause, a semicolon and the next step.
+    Invalid(&'static str),
 }
 
 /// Refusal of a control message.
@@ -255,12 +285,26 @@ impl ControlError {
 }
 
 impl Refusal {
+    pub(crate) const fn outlook(&self) -> Outlook {
+        match self {
+            Self::Login => Outlook::Unauthenticated,
+            Self::Quota { retry_after, .. } | Self::Full { retry_after } => {
+                Outlook::Temporary { retry_after: *retry_after }
+            }
+            Self::DiskFull => Outlook::Temporary { retry_after: DISK_FULL_PAUSE },
+            Self::Storage | Self::Unclaimed(_) => Outlook::Temporary { retry_after: FAILURE_PAUSE },
+            // A control message is no reading. It ends with its exchange, which begins again.
+            Self::NotAllowed { .. } | Self::Format(_) | Self::Signed(_) | Self::Control(_) => {
+                Outlook::Permanent
+            }
+        }
+    }
+
     /// Returns the time after which a retry may succeed.
     pub(crate) const fn retry_after(&self) -> Option<Duration> {
-        match self {
-            Self::Quota { retry_after, .. } | Self::Full { retry_after } => Some(*retry_after),
-            Self::DiskFull => Some(DISK_FULL_PAUSE),
-            _ => None,
+        match self.outlook() {
+            Outlook::Temporary { retry_after } => Some(retry_after),
+            Outlook::Unauthenticated | Outlook::Permanent => None,
         }
     }
 
@@ -275,6 +319,7 @@ impl Refusal {
             Self::Full { .. } => "full",
             Self::DiskFull => "disk_full",
             Self::Storage => "storage",
+            Self::Unclaimed(_) => "unclaimed",
             Self::Control(error) => error.code(),
         }
     }

@@ -310,6 +310,7 @@ impl Site {
             host.retain = RetainMode::Flagged;
             host.counter = Some(self.counter.clone());
             host.merges_points = true;
+            host.has_soft_quota = true;
             let node = self.node.clone();
             host.refuses_public = Some(Arc::new(move || node.refuses_public_posts()));
             let site = self.clone();

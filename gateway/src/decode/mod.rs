@@ -30,6 +30,7 @@ use std::time::Duration;
 use weft_core::{
     codec::Decode as _,
     digest::BodyId,
+    market::batch::READING_BYTES_MAX,
     time::Time,
     tx::{ContentType, NetworkId, SealedBody},
 };
@@ -38,12 +39,28 @@ use weft_formats::{
     without_final_nul,
 };
 
+use crate::upload::Defect;
+
 pub(crate) use declared::Declared;
 pub(crate) use times::{has_wrong_time, replace_wrong_times};
 pub use weft_formats::detect_content_type;
 
-/// Maximum payload, in bytes.
-pub(crate) const PAYLOAD_BYTES_MAX: usize = 16 * 1024;
+/// Maximum lengths of a message, in bytes. A longer one is refused.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct SizeLimit {
+    /// Of the payload as it is sent.
+    pub(crate) payload: usize,
+    /// Of its stored form, which resolved SenML and a conversion to UTF-8 make longer.
+    pub(crate) stored: usize,
+}
+
+impl SizeLimit {
+    /// The reading fits into a transaction with its stream name.
+    pub(crate) const PUBLIC: Self = Self { payload: 16 * 1024, stored: 20 * 1024 };
+
+    /// The reading fits into a chunk, which buyers and partners of each version can read.
+    pub(crate) const PRIVATE: Self = Self { payload: READING_BYTES_MAX, stored: READING_BYTES_MAX };
+}
 
 /// Maximum difference between the clocks of device and gateway at which the device's time
 /// identifies a reading. Clocks that restart at each boot usually differ more.
@@ -79,12 +96,34 @@ pub(crate) fn decode(
     declared: Declared,
     network: Option<NetworkId>,
     now: Time,
+    limit: SizeLimit,
 ) -> Result<Decoded, FormatError> {
-    if payload.len() > PAYLOAD_BYTES_MAX {
-        return Err(FormatError::TooLong { actual: payload.len() });
+    check_length(payload, limit.payload)?;
+    let decoded = decode_as(payload, declared, network, now, limit)?;
+    match &decoded {
+        Decoded::Reading { bytes, .. } => check_length(bytes, limit.stored)?,
+        // Such a body has the form of a transaction, also if its device is private.
+        Decoded::Sealed(..) => check_length(payload, SizeLimit::PUBLIC.payload)?,
     }
+    Ok(decoded)
+}
+
+pub(crate) const fn check_length(bytes: &[u8], limit: usize) -> Result<(), FormatError> {
+    if bytes.len() > limit {
+        return Err(FormatError::TooLong { actual: bytes.len(), limit });
+    }
+    Ok(())
+}
+
+fn decode_as(
+    payload: &[u8],
+    declared: Declared,
+    network: Option<NetworkId>,
+    now: Time,
+    limit: SizeLimit,
+) -> Result<Decoded, FormatError> {
     let (content_type, charset) = match declared {
-        Declared::Nothing => return decode_undeclared(payload, network, now),
+        Declared::Nothing => return decode_undeclared(payload, network, now, limit),
         Declared::Sealed => return sealed::decode(payload, network),
         Declared::Type(content_type) => (content_type, None),
         Declared::Encoded(content_type, charset) => (content_type, Some(charset)),
@@ -111,17 +150,23 @@ fn decode_undeclared(
     payload: &[u8],
     network: Option<NetworkId>,
     now: Time,
+    limit: SizeLimit,
 ) -> Result<Decoded, FormatError> {
     if let Ok(sealed) = SealedBody::from_bytes(payload) {
         return sealed::check(sealed, network);
     }
-    if let Some(senml) = senml::detect_cbor(payload, now) {
+    // A pack that is too long when resolved stays as it was sent.
+    let fits = |pack: &Decoded| match pack {
+        Decoded::Reading { bytes, .. } => bytes.len() <= limit.stored,
+        Decoded::Sealed(..) => false,
+    };
+    if let Some(senml) = senml::detect_cbor(payload, now).filter(fits) {
         return Ok(senml);
     }
     let payload = without_final_nul(payload);
-    let structured = charset::to_utf8(payload, None)
-        .ok()
-        .and_then(|text| senml::detect_json(&text, now).or_else(|| json::decode_structure(&text)));
+    let structured = charset::to_utf8(payload, None).ok().and_then(|text| {
+        senml::detect_json(&text, now).filter(fits).or_else(|| json::decode_structure(&text))
+    });
     let as_sent = || Decoded::untimed(detect_content_type(payload), payload);
     Ok(structured.unwrap_or_else(as_sent))
 }
@@ -139,10 +184,12 @@ pub(crate) fn is_identity(time: Time, now: Time) -> bool {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum FormatError {
     /// The payload exceeds the limit.
-    #[error("payload too long: {actual} bytes, the limit is {PAYLOAD_BYTES_MAX}; split it")]
+    #[error("payload too long: {actual} bytes, the limit is {limit}; split it")]
     TooLong {
         /// Payload length, in bytes.
         actual: usize,
+        /// Maximum length, in bytes.
+        limit: usize,
     },
     /// The time field of the device has an unusable value.
     #[error("invalid time {actual:?} in {field}: {cause}")]
@@ -184,6 +231,33 @@ pub(crate) enum FormatError {
     /// The idempotency key was used with another payload.
     #[error("this Idempotency-Key was used with another payload; use a new key for each payload")]
     KeyReused,
+}
+
+impl FormatError {
+    /// Returns the cause for the owner. The text of the error can quote the payload.
+    pub(crate) const fn defect(&self) -> Defect {
+        Defect::Invalid(match self {
+            Self::TooLong { limit, .. } => return Defect::TooLong(*limit),
+            Self::Time { cause, .. } | Self::Private { cause } => cause,
+            Self::Text { .. } | Self::Content(ContentError::Text(_)) => {
+                "it is not text in UTF-8; let the device declare its encoding"
+            }
+            Self::Content(ContentError::Json(_)) => {
+                "it is invalid JSON; correct the payload or its content type"
+            }
+            Self::Content(ContentError::Cbor(_)) => {
+                "it is invalid CBOR; correct the payload or its content type"
+            }
+            Self::Content(_) => "it is invalid SenML; correct the payload or its content type",
+            Self::Sealed { .. } => {
+                "it is no valid signed reading of this network; check the firmware"
+            }
+            Self::Points(_) => "it is invalid line protocol; see the answer in the client's log",
+            Self::KeyReused => {
+                "its Idempotency-Key was used with another payload; use a new key for each reading"
+            }
+        })
+    }
 }
 
 #[cfg(test)]

@@ -8,18 +8,15 @@ use weft_formats::{
 
 use super::{Decoded, FormatError};
 
-/// Maximum length of a resolved pack, in bytes: the pack fits into a body with its stream name.
-const RESOLVED_BYTES_MAX: usize = 20 * 1024;
-
 pub(super) fn decode_json(text: &str, now: Time) -> Result<Decoded, FormatError> {
-    encode(&Pack::from_json(text, now).map_err(|error| ContentError::from_senml(text, error))?, now)
+    let pack = Pack::from_json(text, now).map_err(|error| ContentError::from_senml(text, error))?;
+    Ok(encode(&pack, now))
 }
 
 pub(super) fn decode_cbor(payload: &[u8], now: Time) -> Result<Decoded, FormatError> {
-    encode(
-        &Pack::from_cbor(payload, now).map_err(|error| ContentError::from_senml("", error))?,
-        now,
-    )
+    let pack =
+        Pack::from_cbor(payload, now).map_err(|error| ContentError::from_senml("", error))?;
+    Ok(encode(&pack, now))
 }
 
 /// Decodes text that may be a pack. Formats no error, which would cost more than storing a reading.
@@ -27,12 +24,12 @@ pub(super) fn detect_json(text: &str, now: Time) -> Option<Decoded> {
     if !text.trim_ascii_start().starts_with('[') {
         return None;
     }
-    encode(&Pack::from_json(text, now).ok()?, now).ok()
+    Some(encode(&Pack::from_json(text, now).ok()?, now))
 }
 
 /// Decodes bytes that may be a pack in CBOR. Formats no error either.
 pub(super) fn detect_cbor(payload: &[u8], now: Time) -> Option<Decoded> {
-    encode(&Pack::from_cbor(payload, now).ok()?, now).ok()
+    Some(encode(&Pack::from_cbor(payload, now).ok()?, now))
 }
 
 /// Checks the times of plain JSON that nodes read as a pack.
@@ -51,15 +48,11 @@ fn wrong_unit(error: TimeError) -> Option<Box<FormatError>> {
     matches!(error, TimeError::Unit { .. }).then(|| Box::new(ContentError::SenmlTime(error).into()))
 }
 
-fn encode(pack: &Pack, now: Time) -> Result<Decoded, FormatError> {
+fn encode(pack: &Pack, now: Time) -> Decoded {
     let bytes = pack.to_cbor();
     let time = pack.absolute_time();
-    if bytes.len() > RESOLVED_BYTES_MAX {
-        let rule = "the resolved pack exceeds 20 KiB; send fewer records";
-        return Err(ContentError::Senml(rule).into());
-    }
     let time_error = pack.check_times(now).err().and_then(wrong_unit);
-    Ok(Decoded::Reading { content_type: ContentType::SENML_CBOR, bytes, time, time_error })
+    Decoded::Reading { content_type: ContentType::SENML_CBOR, bytes, time, time_error }
 }
 
 #[cfg(test)]

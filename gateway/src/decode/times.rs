@@ -8,16 +8,20 @@
 use std::collections::BTreeMap;
 
 use serde_json::value::RawValue;
-use weft_core::{market::batch::Reading, time::Time, tx::ContentType};
+use weft_core::{
+    market::batch::{READING_BYTES_MAX, Reading},
+    time::Time,
+    tx::ContentType,
+};
 use weft_formats::{
     check::{ContentError, check_content, check_time},
     line_protocol::{self, Point},
     senml::Pack,
 };
 
-/// Maximum length of a pack after the replacement, in bytes. Any pack that a device can declare as
-/// SenML stays below it.
-const PACK_BYTES_MAX: usize = 40 * 1024;
+/// Maximum length after the replacement, in bytes. It leaves room for the head of a fleet reading.
+/// A longer reading keeps its bytes, under a type that has no times.
+const REPLACED_BYTES_MAX: usize = READING_BYTES_MAX - 1_024;
 
 /// Whether a payload that came at `arrival` states a time that nodes would replace.
 pub(crate) fn has_wrong_time(content_type: ContentType, bytes: &[u8], arrival: Time) -> bool {
@@ -48,7 +52,12 @@ pub(crate) fn replace_wrong_times(reading: &mut Reading, arrival: Time) {
             }
             point.to_line()
         });
-        reading.bytes = Vec::from_iter(lines).join("\n").into_bytes();
+        let text = Vec::from_iter(lines).join("\n");
+        if text.len() <= REPLACED_BYTES_MAX.max(reading.bytes.len()) {
+            reading.bytes = text.into_bytes();
+        } else {
+            reading.content_type = ContentType::RAW;
+        }
     } else if let Some(pack) = redated_pack(reading, arrival) {
         reading.content_type = ContentType::SENML_CBOR;
         reading.bytes = pack;
@@ -82,7 +91,7 @@ fn redated_pack(reading: &Reading, arrival: Time) -> Option<Vec<u8>> {
         records.append(&mut resolved);
     }
     let pack = Pack::from_json(&serde_json::to_string(&records).ok()?, arrival).ok()?;
-    Some(pack.to_cbor()).filter(|bytes| bytes.len() <= PACK_BYTES_MAX)
+    Some(pack.to_cbor()).filter(|bytes| bytes.len() <= REPLACED_BYTES_MAX)
 }
 
 #[cfg(test)]

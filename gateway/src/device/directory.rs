@@ -410,8 +410,17 @@ impl DeviceDirectory {
 
     /// Returns the Device that `name` stands for. Checks the file at each call: a reading of a new
     /// owner with the generation of the seller would be deleted.
+    ///
+    /// A file that cannot be loaded keeps its last valid content, which [`Self::watch`] reports.
     pub(crate) fn claim(&self, name: &DeviceName) -> Option<AccountRef> {
-        lock(&self.claims_file).reload(|| self.load_claims()).ok()?;
+        let reloaded = lock(&self.claims_file).reload(|| self.load_claims());
+        // A valid file waits while the site cannot record it. A claim that it ends must not count.
+        if reloaded.is_err()
+            && let Ok(waiting) = Claims::load_shared(&self.path)
+            && waiting.devices.get(name) != self.claims().devices.get(name)
+        {
+            return None;
+        }
         lock(&self.addresses).by_name.get(name).copied()
     }
 

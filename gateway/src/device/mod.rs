@@ -5,6 +5,7 @@ mod file_watch;
 mod logins;
 mod problems;
 mod refusals;
+mod sightings;
 
 pub(crate) use directory::{CommandSets, DeviceDirectory, REGISTRY_POLL_PERIOD};
 pub(crate) use file_watch::FileWatch;
@@ -12,6 +13,7 @@ pub(crate) use logins::{Login, Logins};
 #[doc(hidden)]
 pub use problems::DeviceProblem;
 pub(crate) use problems::{DeviceProblems, Mishap, StoredProblem, TimeFault};
+pub(crate) use sightings::{Sighting, Sightings};
 #[doc(hidden)]
 pub use weft_registry::QuotaChange;
 pub(crate) use weft_registry::{

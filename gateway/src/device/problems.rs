@@ -1,4 +1,4 @@
-//! Device problems: readings that were refused or got another time, for the owner to learn of.
+//! Device problems: readings that were refused, dropped or changed, for the owner to learn of.
 //!
 //! A sensor cannot pass a refusal on, and MQTT 3.1.1 has none. So a site shows each problem as a
 //! warning, and reports it to the receivers of alarms.
@@ -17,10 +17,16 @@ use weft_core::{
     address::{Address, NetworkKind},
     time::{Span, Time},
 };
+use weft_formats::check::ContentError;
 use weft_text::format::date;
 
-use super::{DeviceDirectory, DeviceName, InputSettings, Quota};
-use crate::{clock::Clock, lock::lock};
+use super::{DeviceDirectory, DeviceName, InputSettings, Quota, Sighting, Sightings};
+use crate::{
+    clock::Clock,
+    decode::FormatError,
+    lock::lock,
+    upload::{Defect, Refusal},
+};
 
 const DAY: Span = Span::from_secs(86_400);
 
@@ -30,13 +36,15 @@ const PROBLEMS_MAX: usize = 4_096;
 /// Pause between two writes of a problem that goes on.
 const STORE_PAUSE: Span = Span::from_secs(600);
 
+/// Maximum length of the topic in a description, in characters. The rest is omitted.
+const TOPIC_CHARS_MAX: usize = 100;
+
 /// A problem that the readings of a device have had lately.
 #[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeviceProblem {
     pub device: String,
-    /// `privacy`, `signer`, `quota`, `format`, `time`, `signature` or `series`. A device has at
-    /// most one problem of each subject.
+    /// A word such as `quota` or `format`. A device has at most one problem of each subject.
     pub subject: &'static str,
     /// The cause, a semicolon and the next step.
     pub text: String,
@@ -47,8 +55,16 @@ pub struct DeviceProblem {
 pub(crate) enum Mishap {
     /// Refused, because this part of the daily quota is used up.
     Quota(&'static str),
-    /// Refused for its content, without an answer that says so.
-    Dropped,
+    /// Stored, although this part of the daily quota is used up.
+    AboveQuota(&'static str),
+    /// Refused for now, because the private device has no claim.
+    Unclaimed,
+    /// Refused for good.
+    Refused(Defect),
+    /// Dropped, because its topic can contain keys or PINs.
+    Withheld,
+    /// Stored without a value that is named like a credential.
+    Masked,
     /// Refused for its time.
     TimeRefused(TimeFault),
     /// Stored with the time of its arrival.
@@ -81,6 +97,7 @@ pub(crate) struct DeviceProblems {
     /// The records that differ from those in the queue store. Locked after `records`.
     changed: Mutex<BTreeSet<(Subject, DeviceName)>>,
     has_changed: Notify,
+    pub(crate) sightings: Sightings,
 }
 
 /// A problem in the queue store, so that it outlasts a restart.
@@ -100,16 +117,22 @@ pub(crate) struct StoredProblem {
 enum Subject {
     Privacy,
     Signer,
+    Owner,
     Quota,
     Format,
     Time,
     Signature,
     Series,
+    Volume,
+    Topic,
+    Secret,
 }
 
 /// The last mishap of one subject, with the settings under which it happened.
 struct Record {
     cause: Cause,
+    /// Topic or stream of the message; empty if it is unknown.
+    topic: String,
     at: Time,
     /// The time of the mishap that the queue store has.
     stored_at: Time,
@@ -126,16 +149,39 @@ enum Cause {
 impl DeviceProblems {
     pub(crate) fn new(devices: Arc<DeviceDirectory>, clock: Clock) -> Self {
         let has_changed = Notify::new();
-        Self { devices, clock, records: Mutex::default(), changed: Mutex::default(), has_changed }
+        Self {
+            devices,
+            clock,
+            records: Mutex::default(),
+            changed: Mutex::default(),
+            has_changed,
+            sightings: Sightings::default(),
+        }
     }
 
     /// Notes a mishap, and logs the first one of its problem.
     pub(crate) fn note(&self, device: &DeviceName, mishap: Mishap) {
+        self.note_at(device, "", mishap);
+    }
+
+    /// Remembers a sighting. Returns whether it is the first, so that the owner hears of it once.
+    pub(crate) fn remember(&self, device: &DeviceName, kind: Sighting, topic: &str) -> bool {
+        let is_first = self.sightings.add(device, kind, topic);
+        if is_first {
+            self.has_changed.notify_one();
+        }
+        is_first
+    }
+
+    /// As [`Self::note`], for a message at `topic`, which must not contain the device's token.
+    pub(crate) fn note_at(&self, device: &DeviceName, topic: &str, mishap: Mishap) {
         let Some(settings) = self.devices.device(device) else { return };
         let at = self.clock.now();
         let input = self.devices.input(device);
         let cause = Cause::Mishap(mishap);
-        let mut record = Record { cause, at, stored_at: at, quota: settings.quota, input };
+        // The first semicolon of a description ends its cause.
+        let topic = format!("{topic:.TOPIC_CHARS_MAX$}").replace(';', ",");
+        let mut record = Record { cause, topic, at, stored_at: at, quota: settings.quota, input };
         let key = (mishap.subject(), device.clone());
         let mut records = lock(&self.records);
         let earlier = records.get(&key);
@@ -171,7 +217,14 @@ impl DeviceProblems {
         for StoredProblem { device, subject, text, at, quota, input } in stored {
             let at = Time::from_millis(at);
             let input = input.map(Arc::new);
-            let record = Record { cause: Cause::Stored(text), at, stored_at: at, quota, input };
+            let record = Record {
+                cause: Cause::Stored(text),
+                topic: String::new(),
+                at,
+                stored_at: at,
+                quota,
+                input,
+            };
             records.insert((subject, device), record);
         }
         self.remove_ended(&mut records);
@@ -219,9 +272,14 @@ impl DeviceProblems {
         };
         let day = |time: Time| time.as_millis() / DAY.as_millis();
         match subject {
-            Subject::Quota => day(now) == day(record.at) && settings.quota == record.quota,
-            Subject::Privacy | Subject::Signer | Subject::Signature => now < record.at + DAY,
-            Subject::Format | Subject::Time | Subject::Series => {
+            Subject::Owner => now < record.at + DAY && self.devices.claim_entry(device).is_none(),
+            Subject::Quota | Subject::Volume => {
+                day(now) == day(record.at) && settings.quota == record.quota
+            }
+            Subject::Privacy | Subject::Signer | Subject::Signature | Subject::Secret => {
+                now < record.at + DAY
+            }
+            Subject::Format | Subject::Time | Subject::Series | Subject::Topic => {
                 now < record.at + DAY && self.devices.input(device) == record.input
             }
         }
@@ -233,62 +291,59 @@ impl DeviceProblems {
             Cause::Stored(text) => return text.clone(),
         };
         let last = date(self.clock.date(record.at).as_millis());
-        let (effect, fault) = match mishap {
-            Mishap::Quota(what) => {
-                return format!(
-                    "{device} has used up its daily quota of {what}, so its readings are refused \
-                     and raise no alarms until midnight UTC; raise the quota with `weft device set \
-                     {device} --{what} NUMBER`"
-                );
-            }
-            Mishap::Dropped => {
-                return format!(
-                    "a message of {device} was invalid or too long, and was dropped at {last}; the \
-                     log has its topic and the cause"
-                );
-            }
-            Mishap::TimeGuessed => {
-                return format!(
-                    "a reading that {device} sent at {last} can be an hour off, because the clocks \
-                     changed at its local time; let the device send UTC"
-                );
-            }
-            Mishap::OtherSigner => {
-                return format!(
-                    "a message for {device} was refused at {last}, because another key has signed \
-                     its earlier ones; whether the board is new or the token has leaked, run \
-                     `weft device token {device}`, and give the new token to your sensor"
-                );
-            }
-            Mishap::Unsigned => {
-                return format!(
-                    "a message of {device} lost its signature at {last}, because the gateway had \
-                     to mask a value, or to change its stream name or content type; rename the \
-                     field or shorten the name at the device"
-                );
-            }
-            Mishap::Disclosed(issuer, kind) => {
-                let issuer = issuer.text(kind);
-                return format!(
-                    "private readings of {device} are public for good, because somebody attached \
-                     a signed message to the ledger, as found at {last}; let the sensor use TLS, \
-                     and see them with `weft read '{device}/#' --issuer {issuer}`. If the device \
-                     has been public, queries can count them twice"
-                );
-            }
-            Mishap::Probes => return describe_probes(device, &last),
-            Mishap::TimeRefused(fault) => ("was refused", fault),
-            Mishap::TimeReplaced(fault) => ("got the time of its arrival", fault),
-        };
-        let (cause, next) = match fault {
-            TimeFault::Unreadable(next) => ("cannot be read", next),
-            TimeFault::WrongClock => (
-                "is over an hour ahead, or from a clock that was never set",
-                "check the clocks of the device and of this machine",
+        let topic = record.topic.escape_debug();
+        match mishap {
+            Mishap::Quota(what) => format!(
+                "{device} has used up its daily quota of {what}, so its readings are refused and \
+                 raise no alarms until midnight UTC; raise the quota with `weft device set \
+                 {device} --{what} NUMBER`"
             ),
-        };
-        let next = next.replace("NAME", device.as_str());
-        format!("a reading of {device} {effect} at {last}, because its own time {cause}; {next}")
+            Mishap::AboveQuota(what) => format!(
+                "{device} is above its daily quota of {what}, so its readings are stored only \
+                 while the disk has room; check the device, or raise the quota with `weft device \
+                 set {device} --{what} NUMBER`"
+            ),
+            Mishap::Unclaimed => format!(
+                "the readings of {device} are refused, because claimed.toml does not name its \
+                 owner; restore that file, or run `weft device claim {device} --plain`"
+            ),
+            Mishap::Refused(defect) => describe_refusal(device, &record.topic, &last, defect),
+            Mishap::Withheld => format!(
+                "the messages of {device} at \"{topic}\" and similar topics are dropped, because \
+                 they can contain keys or PINs; if one is a reading, keep it with `weft device set \
+                 {device} --topic TOPIC=STREAM`"
+            ),
+            Mishap::Masked => format!(
+                "a value of {topic} is masked or removed, because it is named like a password or \
+                 a PIN; if it is a reading, rename its field at the device"
+            ),
+            Mishap::TimeGuessed => format!(
+                "a reading that {device} sent at {last} can be an hour off, because the clocks \
+                 changed at its local time; let the device send UTC"
+            ),
+            Mishap::OtherSigner => format!(
+                "a message for {device} was refused at {last}, because another key has signed its \
+                 earlier ones; whether the board is new or the token has leaked, run `weft device \
+                 token {device}`, and give the new token to your sensor"
+            ),
+            Mishap::Unsigned => format!(
+                "a message of {device} lost its signature at {last}, because the gateway had to \
+                 mask a value, or to change its stream name or content type; rename the field or \
+                 shorten the name at the device"
+            ),
+            Mishap::Disclosed(issuer, kind) => format!(
+                "private readings of {device} are public for good, because somebody attached a \
+                 signed message to the ledger, as found at {last}; let the sensor use TLS, and see \
+                 them with `weft read '{device}/#' --issuer {}`. If the device has been public, \
+                 queries can count them twice",
+                issuer.text(kind)
+            ),
+            Mishap::Probes => describe_probes(device, &last),
+            Mishap::TimeRefused(fault) => describe_time(device, "was refused", &last, fault),
+            Mishap::TimeReplaced(fault) => {
+                describe_time(device, "got the time of its arrival", &last, fault)
+            }
+        }
     }
 }
 
@@ -300,11 +355,70 @@ fn describe_probes(device: &DeviceName, since: &str) -> String {
     )
 }
 
+fn describe_refusal(device: &DeviceName, topic: &str, last: &str, defect: Defect) -> String {
+    let place = match topic {
+        "" => String::new(),
+        topic => format!(" to \"{}\"", topic.escape_debug()),
+    };
+    let cause = match defect {
+        Defect::TooLong(limit) => &format!(
+            "it is too long for the limit of {} KiB; let the device split it, or drop the topic \
+             with `weft device set {device} --ignore TOPIC`",
+            limit / 1_024
+        ),
+        Defect::Invalid(cause) => cause,
+    };
+    format!("a message of {device}{place} was refused and dropped at {last}, because {cause}")
+}
+
+fn describe_time(device: &DeviceName, effect: &str, last: &str, fault: TimeFault) -> String {
+    let (cause, next) = match fault {
+        TimeFault::Unreadable(next) => ("cannot be read", next),
+        TimeFault::WrongClock => (
+            "is over an hour ahead, or from a clock that was never set",
+            "check the clocks of the device and of this machine",
+        ),
+    };
+    let next = next.replace("NAME", device.as_str());
+    format!("a reading of {device} {effect} at {last}, because its own time {cause}; {next}")
+}
+
 impl Mishap {
+    /// Returns what the owner must learn of the refusal of a reading.
+    pub(crate) fn of(refusal: &Refusal) -> Option<Self> {
+        match refusal {
+            Refusal::Quota { what, .. } => Some(Self::Quota(what)),
+            Refusal::Unclaimed(_) => Some(Self::Unclaimed),
+            // A broker states at such a topic that its bridge is connected.
+            Refusal::NotAllowed { topic, .. } if topic.starts_with("$SYS/") => None,
+            Refusal::NotAllowed { .. } => Some(Self::Refused(Defect::Invalid(
+                "that topic is reserved, or belongs to another device; correct topic or user",
+            ))),
+            // These have the subject `time`, which is noted where the time is read.
+            Refusal::Format(
+                FormatError::Time { .. } | FormatError::Content(ContentError::SenmlTime(_)),
+            ) => None,
+            Refusal::Format(error) => Some(Self::Refused(error.defect())),
+            Refusal::Signed(rejection) if rejection.is_of_other_signer() => Some(Self::OtherSigner),
+            // A signing device corrects itself by the receipt, queue and disk have their own
+            // alarms, and the others concern no reading.
+            Refusal::Signed(_)
+            | Refusal::Full { .. }
+            | Refusal::DiskFull
+            | Refusal::Storage
+            | Refusal::Login
+            | Refusal::Control(_) => None,
+        }
+    }
+
     const fn subject(self) -> Subject {
         match self {
             Self::Quota(_) => Subject::Quota,
-            Self::Dropped => Subject::Format,
+            Self::AboveQuota(_) => Subject::Volume,
+            Self::Unclaimed => Subject::Owner,
+            Self::Refused(_) => Subject::Format,
+            Self::Withheld => Subject::Topic,
+            Self::Masked => Subject::Secret,
             Self::OtherSigner => Subject::Signer,
             Self::Unsigned => Subject::Signature,
             Self::Disclosed(..) => Subject::Privacy,
@@ -318,6 +432,10 @@ impl Subject {
     const fn name(self) -> &'static str {
         match self {
             Self::Quota => "quota",
+            Self::Volume => "volume",
+            Self::Owner => "owner",
+            Self::Topic => "topic",
+            Self::Secret => "secret",
             Self::Format => "format",
             Self::Time => "time",
             Self::Privacy => "privacy",

@@ -40,21 +40,24 @@ use self::{
 use crate::{
     clock::Clock,
     control::{COMMAND, Control},
-    decode::{Declared, FormatError, PAYLOAD_BYTES_MAX},
+    decode::{Declared, FormatError},
     device::DeviceName,
     final_wait::{FinalWait, UNKNOWN_MESSAGE},
     hosted::access::{HostRules, coap_route},
     ingest::Ingest,
     lock::lock,
     receipt::{Receipt, Stage},
-    upload::{Accepted, Delivery, MessageId, Refusal, Upload, UploadKind, delivery_key},
+    upload::{
+        Accepted, CONTROL_BYTES_MAX, ControlError, Delivery, MessageId, Refusal, Upload,
+        UploadKind, delivery_key,
+    },
 };
 
 /// Period in which a message identifier belongs to one message (RFC 7252 section 4.8.2).
 const EXCHANGE_LIFETIME: Duration = Duration::from_secs(247);
 
-/// Maximum datagram length, in bytes. Longer ones are truncated and therefore invalid.
-const DATAGRAM_BYTES_MAX: usize = 20 * 1024;
+/// Maximum datagram length, in bytes. UDP has no longer ones, so none is truncated.
+const DATAGRAM_BYTES_MAX: usize = 64 * 1024;
 
 /// Retry delay for clients while too many bodies are being received.
 const BUSY_PAUSE: Duration = Duration::from_secs(10);
@@ -200,6 +203,16 @@ impl RequestError {
         Self::Request(code, text.to_owned())
     }
 
+    /// Returns the length that the body has exceeded, in bytes.
+    const fn size_limit(&self) -> Option<usize> {
+        match self {
+            Self::Block(BlockError::TooLong(limit))
+            | Self::Message(Refusal::Format(FormatError::TooLong { limit, .. })) => Some(*limit),
+            Self::Message(Refusal::Control(ControlError::TooLong)) => Some(CONTROL_BYTES_MAX),
+            _ => None,
+        }
+    }
+
     fn reply(&self) -> Reply {
         let (code, text, wait) = match self {
             Self::Request(code, text) => (*code, text.clone(), None),
@@ -220,12 +233,8 @@ impl RequestError {
             let seconds = u32::try_from(wait.as_secs().max(1)).unwrap_or(u32::MAX);
             options.push((CoapOption::MaxAge, options::value(seconds)));
         }
-        if code == ResponseType::RequestEntityTooLarge {
+        if let Some(longest) = self.size_limit() {
             // Maximum length of a body (RFC 7959 section 2.9.3).
-            let longest = match self {
-                Self::Block(BlockError::TooLong(limit)) => *limit,
-                _ => PAYLOAD_BYTES_MAX,
-            };
             let longest = u32::try_from(longest).unwrap_or(u32::MAX);
             options.push((CoapOption::Size1, options::value(longest)));
         }
@@ -241,7 +250,9 @@ const fn code(refusal: &Refusal) -> ResponseType {
         Refusal::Format(_) => ResponseType::BadRequest,
         Refusal::Signed(_) => ResponseType::Conflict,
         Refusal::Quota { .. } => ResponseType::TooManyRequests,
-        Refusal::Full { .. } | Refusal::DiskFull => ResponseType::ServiceUnavailable,
+        Refusal::Full { .. } | Refusal::DiskFull | Refusal::Unclaimed(_) => {
+            ResponseType::ServiceUnavailable
+        }
         Refusal::Storage => ResponseType::InternalServerError,
         Refusal::Control(error) => control::code(error),
     }
@@ -294,9 +305,13 @@ async fn handle_request(
     let device = authenticate()?;
     let wait = checked_wait(request)?;
     let declared = options::declared(request);
-    let payload =
-        server.assemble(request, from, &device, stream.as_str(), declared, PAYLOAD_BYTES_MAX)?;
-    let Some(payload) = payload else {
+    let limit = server.ingest.size_limit(&device).payload;
+    let payload = server.assemble(request, from, &device, stream.as_str(), declared, limit);
+    if let Err(RequestError::Block(BlockError::TooLong(_))) = payload {
+        let refusal = FormatError::TooLong { actual: limit + 1, limit }.into();
+        server.ingest.refused_reading(&device, &token, &stream, &refusal);
+    }
+    let Some(payload) = payload? else {
         return Ok(reply_to_block(ResponseType::Continue, request));
     };
     let delivery = Delivery::Within(exchange_key(request, from, &payload), EXCHANGE_LIFETIME);

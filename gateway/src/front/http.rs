@@ -242,7 +242,7 @@ async fn read_body(
     headers: &HeaderMap,
     body: axum::body::Body,
     limit: usize,
-    too_long: fn(usize) -> Response,
+    too_long: impl FnOnce(usize) -> Response,
 ) -> Result<Vec<u8>, Response> {
     let stated = headers.get(CONTENT_LENGTH).and_then(|length| length.to_str().ok()?.parse().ok());
     if let Some(actual) = stated.filter(|length| *length > limit) {
@@ -263,8 +263,9 @@ async fn read_body(
         Ok(Ok(payload)) if payload.len() > limit => Err(too_long(payload.len())),
         Ok(Ok(payload)) => Ok(payload),
         Ok(Err(error)) => {
-            let detail = format!("cannot read the request body: {error}");
-            Err(problem_text(StatusCode::BAD_REQUEST, "format", &detail, None))
+            // The connection has broken, which is no fault of the content.
+            let detail = format!("the request body did not arrive: {error}; retry");
+            Err(problem_text(StatusCode::REQUEST_TIMEOUT, "timeout", &detail, None))
         }
         Err(_) => {
             let seconds = BODY_TIME.as_secs();
@@ -355,7 +356,9 @@ fn problem(refusal: &Refusal) -> Response {
         Refusal::Format(_) => StatusCode::BAD_REQUEST,
         Refusal::Signed(_) => StatusCode::CONFLICT,
         Refusal::Quota { .. } => StatusCode::TOO_MANY_REQUESTS,
-        Refusal::Full { .. } | Refusal::DiskFull => StatusCode::SERVICE_UNAVAILABLE,
+        Refusal::Full { .. } | Refusal::DiskFull | Refusal::Unclaimed(_) => {
+            StatusCode::SERVICE_UNAVAILABLE
+        }
         Refusal::Storage => StatusCode::INTERNAL_SERVER_ERROR,
         Refusal::Control(error) => control::status(error),
     };

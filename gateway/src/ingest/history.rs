@@ -21,7 +21,7 @@ use weft_sealed::access::PrivateStream;
 
 use super::{Ingest, secrets, submission::mapped_topic};
 use crate::{
-    decode::PAYLOAD_BYTES_MAX,
+    decode::SizeLimit,
     device::{DeviceName, EventStream, InputSettings},
     hosted::QueueHandle,
     lock::lock,
@@ -36,8 +36,8 @@ pub const HISTORY_CHUNK_READINGS: usize = CHUNK_READINGS_MAX - 1;
 /// Maximum size of the contents of an imported chunk, in bytes.
 pub const HISTORY_CHUNK_BYTES: usize = CHUNK_BYTES_MAX / 4;
 
-/// Maximum size of an imported reading, in bytes: that of a message of a device.
-pub const HISTORY_READING_BYTES: usize = PAYLOAD_BYTES_MAX;
+/// Maximum size of an imported reading, in bytes: that of a message of a private device.
+pub const HISTORY_READING_BYTES: usize = SizeLimit::PRIVATE.stored;
 
 /// Chunks and bytes that gather for one sync of the queue.
 const GROUP_CHUNKS: usize = 256;
@@ -174,7 +174,8 @@ impl HistoryStream {
     pub fn declare(&self, content_type: ContentType, bytes: &mut Vec<u8>) {
         if let Some(input) = &self.input {
             // As for live readings, a declaration that does not fit has no effect.
-            let _ = input.declaration().mark(self.name(), content_type, bytes, PAYLOAD_BYTES_MAX);
+            let _ =
+                input.declaration().mark(self.name(), content_type, bytes, HISTORY_READING_BYTES);
         }
     }
 }

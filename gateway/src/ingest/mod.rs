@@ -36,13 +36,14 @@ pub(crate) use self::signed::shows_readings;
 use crate::agreements::ReportedStreams;
 use crate::clock::Clock;
 use crate::config::SealMode;
+use crate::decode::SizeLimit;
 use crate::device::{DeviceDirectory, DeviceName, DeviceProblems, Mishap};
 use crate::final_wait::Waiters;
 use crate::lock::lock;
 use crate::metrics::Metrics;
 use crate::private::ChunkStore;
 use crate::queue::{
-    Backlog, ConfirmedAcks, Content, Incoming, Packing, Store, SyncPacer, check_quota,
+    Backlog, ConfirmedAcks, Content, DeviceUsage, Forwarded, Incoming, Packing, Store, SyncPacer,
 };
 use crate::repeats::KnownTimes;
 use crate::signed::{Finding, Lookup};
@@ -90,10 +91,8 @@ pub(crate) struct Ingest {
     pub(crate) problems: Arc<DeviceProblems>,
     pub(crate) probes: Probes,
     pub(crate) known_times: Arc<Mutex<KnownTimes>>,
-    /// Devices whose dropped management topic was logged.
-    bridges: Mutex<BTreeSet<DeviceName>>,
-    /// For each device, the streams whose masked values were logged.
-    masked_streams: Mutex<BTreeMap<DeviceName, BTreeSet<String>>>,
+    /// Whether the quota of a private device only warns while the disk has room.
+    has_soft_quota: bool,
     /// For each device, the streams whose short form was logged.
     short_streams: Mutex<BTreeMap<DeviceName, BTreeSet<String>>>,
     /// For each device, the streams and causes of the logged declarations without effect.
@@ -134,6 +133,12 @@ impl Submission {
     /// Sets the flag RETAIN of MQTT.
     pub(crate) const fn with_retain(mut self, is_retained: bool) -> Self {
         self.incoming.is_retained = is_retained;
+        self
+    }
+
+    /// Marks a message with RETAIN that comes from the bridge of a broker.
+    pub(crate) fn with_forwarded(mut self, forwarded: Option<Forwarded>) -> Self {
+        self.incoming.forwarded = forwarded.map(Box::new);
         self
     }
 
@@ -210,14 +215,26 @@ impl Ingest {
             network: OnceLock::new(),
             probes: Probes::default(),
             known_times: Arc::default(),
-            bridges: Mutex::default(),
-            masked_streams: Mutex::default(),
+            has_soft_quota: false,
             short_streams: Mutex::default(),
             unmarked_streams: Mutex::default(),
             unknown_keys: Mutex::default(),
             lookup: Arc::new(lookup),
             metrics,
             clock,
+        }
+    }
+
+    pub(crate) fn with_soft_quota(self, has_soft_quota: bool) -> Self {
+        Self { has_soft_quota, ..self }
+    }
+
+    /// Returns the maximum lengths of a message of `device`.
+    pub(crate) fn size_limit(&self, device: &DeviceName) -> SizeLimit {
+        if self.devices.is_private(device.as_str()) {
+            SizeLimit::PRIVATE
+        } else {
+            SizeLimit::PUBLIC
         }
     }
 
@@ -244,6 +261,20 @@ impl Ingest {
     /// Counts a refusal by a protocol front end.
     pub(crate) fn refused(&self, refusal: &Refusal) {
         self.metrics.refused(refusal);
+    }
+
+    /// Counts the refusal of a reading at `topic`, and tells the owner, because no sensor does.
+    pub(crate) fn refused_reading(
+        &self,
+        device: &DeviceName,
+        token: &[u8],
+        topic: &str,
+        refusal: &Refusal,
+    ) {
+        self.refused(refusal);
+        if let Some(mishap) = Mishap::of(refusal) {
+            self.problems.note_at(device, &secrets::mask_text(topic, token), mishap);
+        }
     }
 
     /// Passes a message to the writer. Messages keep the order of these calls. A full queue refuses
@@ -326,15 +357,16 @@ impl Ingest {
         let sizes = Vec::from_iter(contents.iter().map(Content::bytes));
         let check = || {
             let settings = self.devices.device(device).filter(|device| device.enabled);
-            check_quota(queue, device, &settings.ok_or(Refusal::Login)?, &sizes, self.clock.now())?;
+            let settings = settings.ok_or(Refusal::Login)?;
+            let now = self.clock.now();
+            let usage = DeviceUsage::read(queue, device, now).plus(sizes.len(), sizes.iter().sum());
+            let is_soft = self.has_soft_quota && self.devices.is_private(device.as_str());
+            if let Some(what) = usage.check(device, &settings, is_soft, &self.backlog, now)? {
+                self.problems.note(device, Mishap::AboveQuota(what));
+            }
             self.has_room(&sizes).then_some(()).ok_or(Refusal::Full { retry_after: BUSY_PAUSE })
         };
-        check().inspect_err(|refusal| {
-            self.refused(refusal);
-            if let Refusal::Quota { what, .. } = refusal {
-                self.problems.note(device, Mishap::Quota(what));
-            }
-        })
+        check().inspect_err(|refusal| self.refused_reading(device, &[], "", refusal))
     }
 
     /// Stores admitted messages durably and in order, and returns their numbers. After an error, a

@@ -7,9 +7,9 @@ use weft_sealed::access::FleetReading;
 
 use crate::{
     agreements::ReportedStreams,
-    decode::FormatError,
     device::{DeviceDirectory, DeviceName},
     queue::Content,
+    upload::Refusal,
 };
 
 /// Selects the readings that stay off the ledger.
@@ -26,14 +26,14 @@ impl PrivacyFilter {
         name: &DeviceName,
         content: Content,
         now: Time,
-    ) -> Result<Content, FormatError> {
+    ) -> Result<Content, Refusal> {
         if !self.devices.is_private(name.as_str()) {
             return Ok(self.mark_for_fleet(name, content, now));
         }
-        // A body that the device has signed would put its reading on the ledger in plain text.
+        // A body that the device has signed would put its reading on the ledger in plain text. The
+        // device has just become private, which has also ended the token of this message.
         let Content::Reading { stream, content_type, time, bytes } = content else {
-            let cause = "the device has just become private; send the message again";
-            return Err(FormatError::Private { cause });
+            return Err(Refusal::Login);
         };
         let device = self.owned(name)?;
         let stream = StreamName::parse(&stream).expect("the ingest has checked the name");
@@ -41,9 +41,8 @@ impl PrivacyFilter {
     }
 
     /// Returns the Device that gets the private readings of `name`.
-    pub(super) fn owned(&self, name: &DeviceName) -> Result<AccountRef, FormatError> {
-        let cause = "the device has no owner in claimed.toml; run `weft device claim NAME --plain`";
-        self.devices.claim(name).ok_or(FormatError::Private { cause })
+    pub(super) fn owned(&self, name: &DeviceName) -> Result<AccountRef, Refusal> {
+        self.devices.claim(name).ok_or_else(|| Refusal::Unclaimed(name.clone()))
     }
 
     fn mark_for_fleet(&self, name: &DeviceName, content: Content, now: Time) -> Content {

@@ -12,7 +12,6 @@ use weft_formats::series::{Declaration, DeclarationError, ProbeReading, ProbeSea
 
 use super::Ingest;
 use crate::{
-    decode::PAYLOAD_BYTES_MAX,
     device::{InputSettings, Mishap},
     lock::lock,
     queue::{CurrentStore, StoreError},
@@ -121,6 +120,6 @@ impl Ingest {
         }
         let declaration =
             if tags.is_empty() { declared } else { Declaration { tags: &tags, ..declared } };
-        declaration.mark(stream, content_type, bytes, PAYLOAD_BYTES_MAX)
+        declaration.mark(stream, content_type, bytes, self.size_limit(&upload.device).payload)
     }
 }

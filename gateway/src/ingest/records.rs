@@ -6,7 +6,7 @@ use serde_json::{Deserializer, value::RawValue};
 use weft_core::{time::Time, tx::ContentType};
 use weft_formats::{senml::Pack, without_final_nul};
 
-use crate::decode::{Declared, PAYLOAD_BYTES_MAX};
+use crate::decode::Declared;
 
 /// Returns the records of a JSON array or of JSON Lines, if they have the time field of the device.
 pub(super) fn split<'a>(
@@ -19,7 +19,7 @@ pub(super) fn split<'a>(
         declared,
         Declared::Nothing | Declared::Type(ContentType::JSON | ContentType::TEXT)
     );
-    if !can_be_json || payload.len() > PAYLOAD_BYTES_MAX {
+    if !can_be_json {
         return None;
     }
     let text = str::from_utf8(without_final_nul(payload)).ok()?;

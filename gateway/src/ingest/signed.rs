@@ -17,7 +17,7 @@ use crate::{
     decode::FormatError,
     device::{Device, InputSettings, Mishap},
     queue::{Content, Incoming, Packing},
-    upload::{Delivery, Upload, delivery_key},
+    upload::{Delivery, Refusal, Upload, delivery_key},
 };
 
 /// Maximum readings of a body, because one chunk takes all of them. The journal sends 256.
@@ -39,7 +39,7 @@ impl Ingest {
         settings: Device,
         input: Option<&InputSettings>,
         sealed: Box<SealedBody>,
-    ) -> Result<Submission, FormatError> {
+    ) -> Result<Submission, Refusal> {
         let name = &upload.device;
         let device = self.privacy.owned(name)?;
         let (data, signed) = split(&sealed.body).map_err(|cause| FormatError::Private { cause })?;
@@ -75,7 +75,14 @@ impl Ingest {
         let (incoming, pending) = Incoming::unmetered(name.clone(), content, Delivery::Once(key));
         let settings = Arc::new(settings);
         let payload_bytes = upload.payload.len() as u64;
-        let incoming = Incoming { settings, earlier, packing, payload_bytes, ..incoming };
+        let incoming = Incoming {
+            settings,
+            earlier,
+            packing,
+            payload_bytes,
+            has_soft_quota: self.has_soft_quota,
+            ..incoming
+        };
         let lookup = Some(self.lookup.spawn_private(sealed, device, is_unchanged));
         Ok(Submission { incoming, pending: Pending(pending), lookup })
     }

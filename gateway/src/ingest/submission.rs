@@ -19,16 +19,14 @@ use super::{
 use crate::{
     clock::Clock,
     decode::{
-        Declared, Decoded, FormatError, PAYLOAD_BYTES_MAX, decode, has_wrong_time, is_identity,
+        Declared, Decoded, FormatError, SizeLimit, check_length, decode, has_wrong_time,
+        is_identity,
     },
-    device::{DeviceName, InputSettings, Mishap, NAME_BYTES_MAX, TimeFault},
+    device::{DeviceName, InputSettings, Mishap, NAME_BYTES_MAX, Sighting, TimeFault},
     lock::lock,
     queue::{Content, Incoming, Packing, has_derived_name},
     upload::{Delivery, PacketDelivery, Refusal, Upload, UploadKind, delivery_key},
 };
-
-/// Maximum streams of a device with a warning about masked values. Further streams get none.
-const MASKED_STREAMS_MAX: usize = 32;
 
 /// Maximum streams of a device whose short form is logged. Further streams are not logged.
 const SHORT_STREAMS_MAX: usize = 256;
@@ -41,41 +39,54 @@ const UNMARKED_STREAMS_MAX: usize = 32;
 impl Ingest {
     /// Validates and decodes a message, independently of the queue. `None` if its topic is ignored.
     pub(crate) fn decode(&self, upload: Upload<'_>) -> Result<Option<Submission>, Refusal> {
-        self.try_decode(upload).inspect_err(|refusal| self.metrics.refused(refusal))
+        let Upload { ref device, token, topic, .. } = upload;
+        let decoded = self.try_decode(&upload);
+        decoded.inspect_err(|refusal| self.refused_reading(device, token, topic, refusal))
     }
 
-    fn try_decode(&self, upload: Upload<'_>) -> Result<Option<Submission>, Refusal> {
+    /// Refuses a message whose payload of `actual` bytes was skipped, unless its topic is ignored.
+    pub(crate) fn refuse_skipped(&self, upload: &Upload<'_>, actual: usize) -> Result<(), Refusal> {
+        if self.kept_stream(upload, self.devices.input(&upload.device).as_deref()).is_none() {
+            return Ok(());
+        }
+        let limit = self.size_limit(&upload.device).payload;
+        let refusal = FormatError::TooLong { actual, limit }.into();
+        self.refused_reading(&upload.device, upload.token, upload.topic, &refusal);
+        Err(refusal)
+    }
+
+    /// Returns the stream of a message; `None` if the message is ignored or withheld.
+    fn kept_stream(&self, upload: &Upload<'_>, input: Option<&InputSettings>) -> Option<String> {
+        let stream = self.stream_of(upload, input);
+        if stream.is_none() || bridge_topics::withhold(upload, input, &self.problems) {
+            self.metrics.ignored();
+            return None;
+        }
+        stream
+    }
+
+    fn try_decode(&self, upload: &Upload<'_>) -> Result<Option<Submission>, Refusal> {
         // The device may have been disabled since it logged in.
         let settings = self.devices.device(&upload.device).filter(|device| device.enabled);
         let settings = settings.ok_or(Refusal::Login)?;
         let input = self.devices.input(&upload.device);
-        let Some(stream) = self.stream_of(&upload, input.as_deref()) else {
-            self.metrics.ignored();
-            return Ok(None);
-        };
-        if bridge_topics::is_withheld(upload.topic, input.as_deref()) {
-            self.note_withheld(&upload);
-            return Ok(None);
-        }
-        let mut records = self.records(&upload, input.as_deref());
+        let Some(stream) = self.kept_stream(upload, input.as_deref()) else { return Ok(None) };
+        let limit = self.size_limit(&upload.device);
+        check_length(upload.payload, limit.payload)?;
+        let mut records = self.records(upload, input.as_deref());
         // The last record stands for the message, in its receipt and among its repeats.
         let last = records.pop();
         let mut earlier = Vec::new();
         for record in &records {
-            earlier.push(self.content(record, stream.clone(), input.as_deref())?.0);
+            earlier.push(self.content(record, stream.clone(), input.as_deref(), limit)?.0);
         }
         let (content, delivery, sealed) =
-            self.content(last.as_ref().unwrap_or(&upload), stream, input.as_deref())?;
+            self.content(last.as_ref().unwrap_or(upload), stream, input.as_deref(), limit)?;
         // A registration and a transfer show no reading of a private device.
         let is_harmless = sealed.as_ref().is_some_and(|it| !shows_readings(&it.body));
         let sealed = match sealed {
             Some(sealed) if !is_harmless && self.devices.is_private(upload.device.as_str()) => {
-                return Ok(Some(self.decode_private(
-                    &upload,
-                    settings,
-                    input.as_deref(),
-                    sealed,
-                )?));
+                return self.decode_private(upload, settings, input.as_deref(), sealed).map(Some);
             }
             sealed => sealed,
         };
@@ -88,7 +99,7 @@ impl Ingest {
         };
         let is_bulk = earlier.len() >= BULK_READINGS
             || matches!(upload.kind, UploadKind::Point { is_bulk: true, .. });
-        let device = upload.device;
+        let device = upload.device.clone();
         let payload_bytes = upload.payload.len() as u64;
         let now = self.clock.date(self.clock.now());
         let content =
@@ -118,7 +129,9 @@ impl Ingest {
             delivery,
             finding: None,
             is_admitted,
+            has_soft_quota: self.has_soft_quota && !is_public && !is_harmless,
             is_retained: false,
+            forwarded: None,
             can_wait: false,
             answer,
         };
@@ -151,7 +164,8 @@ impl Ingest {
         secrets::remove(&stream, ContentType::TEXT, &mut bytes, upload.token);
         let declaration = input.as_deref().map(InputSettings::declaration).unwrap_or_default();
         // The submission logs a declaration without effect.
-        let _ = declaration.mark(&stream, ContentType::TEXT, &mut bytes, PAYLOAD_BYTES_MAX);
+        let limit = self.size_limit(&upload.device).payload;
+        let _ = declaration.mark(&stream, ContentType::TEXT, &mut bytes, limit);
         Some((stream, bytes))
     }
 
@@ -195,18 +209,6 @@ impl Ingest {
         }
     }
 
-    fn note_withheld(&self, upload: &Upload<'_>) {
-        self.metrics.ignored();
-        if lock(&self.bridges).insert(upload.device.clone()) {
-            tracing::warn!(
-                device = %upload.device,
-                topic = &*secrets::mask_text(upload.topic, upload.token),
-                "dropping topics that can contain keys or PINs, such as the log of a bridge; \
-                 to keep one topic, run `weft device set DEVICE --topic TOPIC=STREAM`"
-            );
-        }
-    }
-
     /// Notes that a front end has removed a credential from the payload of `upload`.
     pub(crate) fn note_removed_credential(&self, upload: &Upload<'_>) {
         if let Some(stream) = self.stream_of(upload, self.devices.input(&upload.device).as_deref())
@@ -216,15 +218,8 @@ impl Ingest {
     }
 
     pub(super) fn note_masked(&self, device: &DeviceName, stream: &str) {
-        let mut devices = lock(&self.masked_streams);
-        let streams = devices.entry(device.clone()).or_default();
-        if streams.len() < MASKED_STREAMS_MAX && streams.insert(stream.to_owned()) {
-            tracing::warn!(
-                %device,
-                stream,
-                "masking or removing values that are named like a PIN or a password, such as \
-                 user_code or api_key; to keep an ordinary value, rename its field at the device"
-            );
+        if self.problems.remember(device, Sighting::Masked, stream) {
+            self.problems.note_at(device, stream, Mishap::Masked);
         }
     }
 
@@ -283,11 +278,12 @@ impl Ingest {
         upload: &Upload<'_>,
         stream: String,
         input: Option<&InputSettings>,
+        limit: SizeLimit,
     ) -> Result<(Content, Delivery, Option<Box<SealedBody>>), FormatError> {
         let Upload { token, payload, declared, kind, .. } = *upload;
         let now = self.clock.payload_time();
         let (content_type, mut bytes, time, time_error) =
-            match decode(payload, declared, self.network.get().copied(), now)? {
+            match decode(payload, declared, self.network.get().copied(), now, limit)? {
                 Decoded::Reading { content_type, bytes, time, time_error } => {
                     (content_type, bytes, time, time_error)
                 }
@@ -307,6 +303,8 @@ impl Ingest {
         if secrets::remove(&stream, content_type, &mut bytes, token) {
             self.note_masked(&upload.device, &stream);
         }
+        // A mask can be longer than its secret, and no chunk could take a longer reading.
+        check_length(&bytes, limit.stored)?;
         let device = &upload.device;
         let stated = match (kind, time_error, input) {
             (UploadKind::Point { time, .. }, ..) => Ok(time),

@@ -213,6 +213,11 @@ impl Backlog {
         self.disk_allowance = bytes;
     }
 
+    /// Bytes of new messages that the disk can take.
+    pub(crate) const fn disk_allowance(&self) -> u64 {
+        self.disk_allowance
+    }
+
     /// Whether `count` further messages with a total of `bytes` fit into the queue.
     pub(crate) const fn has_room(&self, count: usize, bytes: u64) -> bool {
         self.disk_allowance > 0

@@ -34,6 +34,7 @@ mod problems;
 mod quotas;
 mod reader_sessions;
 mod receipts;
+mod replays;
 mod restored;
 mod retain_flags;
 mod retained;
@@ -63,6 +64,7 @@ pub(crate) use network::NetworkBinding;
 pub(crate) use pacing::SyncPacer;
 pub(crate) use policies::next_policy;
 pub(crate) use reader_sessions::{ReaderKey, ReaderProgress, ReaderRecord, SubscriptionRecord};
+pub(crate) use replays::Forwarded;
 pub(crate) use restored::NextChunk;
 pub(crate) use retain_flags::reader_payload;
 pub(crate) use retained::{RetainedRow, RetainedStream};
@@ -70,7 +72,7 @@ pub(crate) use sessions::MqttSession;
 pub(crate) use signers::{QueuedMessage, Signer};
 pub(crate) use store::{Store, StoreError};
 pub(crate) use write_batch::WriteBatch;
-pub(crate) use writer::{Incoming, Writer, check_quota};
+pub(crate) use writer::{DeviceUsage, Incoming, Writer};
 
 /// Returns the key of the slot for record `number` of a `kind` that keeps the last `count` records.
 fn slot(kind: u8, number: u64, count: u64) -> [u8; 5] {

@@ -1,9 +1,11 @@
-//! Stored problems: the warnings about the readings of devices, which outlast a restart.
+//! Stored problems: the warnings about the readings of devices, and the sightings,
+//! which outlast a restart.
 
 use super::{Store, StoreError, store::key};
 use crate::device::{DeviceProblems, StoredProblem};
 
 const PROBLEM: u8 = b'z';
+pub(super) const SIGHTING: u8 = b'K';
 
 impl Store {
     /// Omits a record that a later version wrote. The next such reading brings its warning back.
@@ -15,13 +17,26 @@ impl Store {
         Ok(problems)
     }
 
+    pub(crate) fn sightings(&self) -> Result<Vec<String>, StoreError> {
+        let mut sightings = Vec::new();
+        for item in self.database.prefix([SIGHTING]) {
+            let key = item.key()?;
+            sightings.push(String::from_utf8_lossy(key.get(1..).unwrap_or_default()).into_owned());
+        }
+        Ok(sightings)
+    }
+
     /// Stores the changes of `problems` durably. Blocks.
     pub(super) fn save_problems(&self, problems: &DeviceProblems) -> Result<(), StoreError> {
         let changes = problems.take_changes();
-        if changes.is_empty() {
+        let sightings = problems.sightings.take_unsaved();
+        if changes.is_empty() && sightings.is_empty() {
             return Ok(());
         }
         let mut writes = self.write_batch();
+        for sighting in sightings {
+            writes.insert(key(SIGHTING, sighting.as_bytes()), []);
+        }
         for (name, problem) in changes {
             let key = key(PROBLEM, name.as_bytes());
             match problem.and_then(|problem| serde_json::to_vec(&problem).ok()) {

@@ -26,8 +26,9 @@ use weft_core::time::Time;
 
 use self::private::PrivateBodies;
 use super::{
-    Arrivals, Backlog, ConfirmedAcks, Content, Entry, Packing, Store, StoreError, SyncPacer,
-    WriteBatch, dedup::Deduplicator, retained::RetainedChanges, store::Usage,
+    Arrivals, Backlog, ConfirmedAcks, Content, Entry, Forwarded, Packing, Store, StoreError,
+    SyncPacer, WriteBatch, dedup::Deduplicator, replays::Replays, retained::RetainedChanges,
+    store::Usage,
 };
 use crate::{
     agreements::Deriver,
@@ -52,6 +53,10 @@ const FULL_PAUSE: Duration = Duration::from_secs(10);
 /// Minimum interval between two warnings about one device.
 const LOG_PERIOD: Duration = Duration::from_secs(60);
 
+/// Allowance of the disk below which a soft quota refuses too, in bytes, so that one device cannot
+/// take the last room from the others. The disk then has 512 MiB above its reserve.
+const SOFT_QUOTA_ALLOWANCE_MIN: u64 = 128 << 20;
+
 const DAY_MS: u64 = 86_400_000;
 
 /// Result of a submission.
@@ -59,6 +64,7 @@ pub(crate) type SubmitResult = Result<Accepted, Refusal>;
 
 /// Submitted message on its way to the disk.
 #[derive(Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "independent properties of a message")]
 pub(crate) struct Incoming {
     pub(crate) device: DeviceName,
     pub(crate) settings: Arc<Device>,
@@ -68,6 +74,8 @@ pub(crate) struct Incoming {
     pub(crate) packing: Packing,
     /// Payload size, which counts towards the quota.
     pub(crate) payload_bytes: u64,
+    /// Whether the quota only warns while the disk has room.
+    pub(crate) has_soft_quota: bool,
     pub(crate) delivery: Delivery,
     /// For a body that the device signed.
     pub(crate) finding: Option<Box<Finding>>,
@@ -76,6 +84,7 @@ pub(crate) struct Incoming {
     pub(crate) is_admitted: bool,
     /// Whether an MQTT client has set RETAIN.
     pub(crate) is_retained: bool,
+    pub(crate) forwarded: Option<Box<Forwarded>>,
     /// Whether the message can wait for others that share its sync.
     pub(crate) can_wait: bool,
     pub(crate) answer: oneshot::Sender<SubmitResult>,
@@ -100,7 +109,9 @@ impl Incoming {
             delivery,
             finding: None,
             is_admitted: false,
+            has_soft_quota: false,
             is_retained: false,
+            forwarded: None,
             can_wait: false,
             answer,
         };
@@ -116,8 +127,10 @@ struct Admission<'a> {
     payload_bytes: u64,
     delivery: Delivery,
     finding: Option<&'a Finding>,
+    has_soft_quota: bool,
     is_admitted: bool,
     is_retained: bool,
+    forwarded: Option<Box<Forwarded>>,
 }
 
 /// Writer of the queue.
@@ -142,17 +155,12 @@ struct Group {
     bytes: u64,
     remarks: HashMap<MessageId, Remarks>,
     devices: HashMap<DeviceName, DeviceUsage>,
+    /// The part of its soft quota that a device has exceeded.
+    above_quota: HashMap<DeviceName, &'static str>,
     retained: RetainedChanges,
+    replays: Replays,
     private: PrivateBodies,
     answers: Vec<(oneshot::Sender<SubmitResult>, SubmitResult)>,
-}
-
-/// Usage of a device, read once per group.
-#[derive(Clone, Copy)]
-struct DeviceUsage {
-    usage: Usage,
-    /// Proof of work of the day, in tries.
-    work: u64,
 }
 
 impl Writer {
@@ -235,7 +243,7 @@ impl Writer {
             let Incoming { device, settings, content, packing, payload_bytes, delivery, .. } =
                 message;
             let finding = message.finding.as_deref();
-            let signed_by = finding.map(|_| device.clone());
+            let sender = device.clone();
             let entry = Entry { id: MessageId(self.next_id), device, received: now, content };
             let is_admitted = message.is_admitted;
             let is_retained = message.is_retained;
@@ -249,28 +257,28 @@ impl Writer {
                 finding,
                 is_admitted,
                 is_retained,
+                has_soft_quota: message.has_soft_quota,
+                forwarded: message.forwarded,
             };
             let result = self.admit(entry, admission, &mut group, &mut writes);
             if result.as_ref().is_ok_and(|accepted| !accepted.is_repeat) {
                 self.derive_from_last(&mut group, &mut writes);
             }
-            match (&result, &signed_by) {
-                (Err(Refusal::Quota { device, what, .. }), _) => {
-                    problems.note(device, Mishap::Quota(what));
-                }
-                (Err(Refusal::Signed(rejection)), Some(device))
-                    if rejection.is_of_other_signer() =>
-                {
-                    problems.note(device, Mishap::OtherSigner);
-                }
-                _ => {}
+            if let Err(refusal) = &result
+                && let Some(mishap) = Mishap::of(refusal)
+            {
+                problems.note(&sender, mishap);
             }
             group.answers.push((message.answer, result));
         }
         for (device, DeviceUsage { usage, .. }) in &group.devices {
             writes.set_usage(device, *usage);
         }
+        for (device, what) in &group.above_quota {
+            problems.note(device, Mishap::AboveQuota(what));
+        }
         mem::take(&mut group.retained).write(&mut writes);
+        mem::take(&mut group.replays).write(&mut writes);
         let written = writes.commit(None);
         if let Err(error) = &written {
             tracing::error!(%error, "cannot write to the queue; messages are refused");
@@ -364,13 +372,22 @@ impl Writer {
             self.dedup.add_repeat(delivery, id, at, writes);
             return Ok(Accepted { id, is_repeat: true, at, remarks });
         }
+        if let Some(forwarded) = &admission.forwarded
+            && let Some(id) =
+                group.replays.find(&self.store, forwarded).map_err(|_| Refusal::Storage)?
+        {
+            return Ok(Accepted { id, is_repeat: true, at, remarks });
+        }
         let count = 1 + admission.earlier.len();
         // An import is no message of the device, and leaves the quota to live readings.
         let charged = match entry.content {
             Content::History { .. } => None,
             _ => {
-                let before = self.usage(&entry.device, at, group);
-                Some(before.charge(&entry.device, settings, count, payload_bytes, at)?)
+                let after = self.usage(&entry.device, at, group).plus(count, payload_bytes);
+                let is_soft = admission.has_soft_quota;
+                let above = after.check(&entry.device, settings, is_soft, &self.backlog, at)?;
+                group.above_quota.extend(above.map(|what| (entry.device.clone(), what)));
+                Some(after)
             }
         };
         let earlier_bytes: u64 = admission.earlier.iter().map(Content::bytes).sum();
@@ -396,6 +413,9 @@ impl Writer {
             self.keep_private(&entry.device, settings.token, finding, id..=entry.id, group, writes);
         }
         self.dedup.add(delivery, id, at, writes);
+        if let Some(forwarded) = admission.forwarded {
+            group.replays.add(*forwarded, id);
+        }
         if let Some(DeviceUsage { usage, work }) = charged {
             let usage = Usage { last: self.clock.date(at), ..usage };
             group.devices.insert(entry.device.clone(), DeviceUsage { usage, work });
@@ -489,52 +509,49 @@ impl Writer {
     }
 }
 
-/// Checks that the quota of `device` allows further messages with these payload `sizes`.
-pub(crate) fn check_quota(
-    store: &Store,
-    device: &DeviceName,
-    settings: &Device,
-    sizes: &[u64],
-    now: Time,
-) -> Result<(), Refusal> {
-    DeviceUsage::read(store, device, now)
-        .charge(device, settings, sizes.len(), sizes.iter().sum(), now)
-        .map(drop)
+/// The usage of a device on one day.
+#[derive(Clone, Copy)]
+pub(crate) struct DeviceUsage {
+    usage: Usage,
+    /// Proof of work of the day, in tries.
+    work: u64,
 }
 
 impl DeviceUsage {
-    fn read(store: &Store, device: &DeviceName, now: Time) -> Self {
+    pub(crate) fn read(store: &Store, device: &DeviceName, now: Time) -> Self {
         let day = now.as_millis() / DAY_MS;
         Self { usage: store.usage(device).on(day), work: store.work(device, day) }
     }
 
-    /// Returns the usage after `count` messages with these payload `bytes`, within the quota.
-    fn charge(
+    /// Returns the usage after `count` further messages with these payload `bytes`.
+    pub(crate) const fn plus(mut self, count: usize, bytes: u64) -> Self {
+        self.usage.messages = self.usage.messages.saturating_add(count as u64);
+        self.usage.bytes = self.usage.bytes.saturating_add(bytes);
+        self
+    }
+
+    /// Checks that the quota allows this usage. Returns the part of a soft quota that it exceeds.
+    pub(crate) fn check(
         self,
         device: &DeviceName,
-        settings: &Device,
-        count: usize,
-        bytes: u64,
+        Device { quota, .. }: &Device,
+        is_soft: bool,
+        backlog: &Mutex<Backlog>,
         now: Time,
-    ) -> Result<Self, Refusal> {
-        let Self { usage, work } = self;
-        let quota = settings.quota;
-        let messages = usage.messages.saturating_add(count as u64);
-        let bytes = usage.bytes.saturating_add(bytes);
-        if messages > quota.messages_per_day {
-            return Err(quota_exceeded(device, "messages", now));
+    ) -> Result<Option<&'static str>, Refusal> {
+        let what = if self.usage.messages > quota.messages_per_day {
+            "messages"
+        } else if self.usage.bytes > quota.bytes_per_day {
+            "bytes"
+        } else if self.work >= quota.work_per_day {
+            "work"
+        } else {
+            return Ok(None);
+        };
+        if is_soft && lock(backlog).disk_allowance() >= SOFT_QUOTA_ALLOWANCE_MIN {
+            return Ok(Some(what));
         }
-        if bytes > quota.bytes_per_day {
-            return Err(quota_exceeded(device, "bytes", now));
-        }
-        if work >= quota.work_per_day {
-            return Err(quota_exceeded(device, "work", now));
-        }
-        Ok(Self { usage: Usage { messages, bytes, ..usage }, work })
+        let retry_after = Duration::from_millis(DAY_MS - now.as_millis() % DAY_MS);
+        Err(Refusal::Quota { device: device.clone(), what, retry_after })
     }
-}
-
-fn quota_exceeded(device: &DeviceName, what: &'static str, now: Time) -> Refusal {
-    let retry_after = Duration::from_millis(DAY_MS - now.as_millis() % DAY_MS);
-    Refusal::Quota { device: device.clone(), what, retry_after }
 }

@@ -46,7 +46,7 @@ use crate::{
     start_error::StartError,
 };
 
-/// Maximum messages between the listeners and the writer: 16 KiB each, 64 MiB in total.
+/// Maximum messages between the listeners and the writer: at most 64 KiB each, 256 MiB in total.
 const INGEST_QUEUE_MAX: usize = 4_096;
 
 /// Time for connections to end at shutdown.
@@ -113,7 +113,7 @@ impl Shared {
             metrics.clone(),
             clock.clone(),
         );
-        let ingest = Arc::new(ingest);
+        let ingest = Arc::new(ingest.with_soft_quota(host.has_soft_quota));
         let current = open_queue(config, &ingest).map_err(|error| not_opened(config, &error))?;
         let connections = Connections::new(current.clone(), metrics.clone(), clock.clone());
         let connections = Arc::new(connections.with_rewinds(host.rewind_since.clone()));
@@ -279,7 +279,9 @@ fn bind(what: &'static str, address: SocketAddr) -> Result<(SocketAddr, TcpListe
 /// Opens the queue, and continues the warnings about devices that it has kept.
 fn open_queue(config: &Config, ingest: &Ingest) -> Result<Arc<CurrentStore>, StoreError> {
     let current = CurrentStore::open(config.gateway.data_dir.clone())?;
-    ingest.problems.restore(current.store()?.problems()?);
+    let store = current.store()?;
+    ingest.problems.restore(store.problems()?);
+    ingest.problems.sightings.restore(store.sightings()?);
     let current = Arc::new(current);
     ingest.probes.restore(&current)?;
     Ok(current)

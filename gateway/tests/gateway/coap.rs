@@ -22,6 +22,17 @@ const GET: u8 = 0x01;
 const CONFIRMABLE: u8 = 0x41;
 const NON_CONFIRMABLE: u8 = 0x51;
 
+/// Posts `payload` in one datagram, and returns the code of the response.
+pub(crate) async fn post_code(
+    gateway: SocketAddr,
+    device: &str,
+    token: &str,
+    payload: &[u8],
+) -> (u8, u8) {
+    let sensor = Sensor::new(gateway, device, token).await;
+    sensor.ask(&sensor.post(CONFIRMABLE, 1, &[], payload)).await.code
+}
+
 /// CoAP client of a device, with the token of its URL.
 #[derive(Clone)]
 struct Sensor {

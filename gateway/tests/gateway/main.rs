@@ -6,7 +6,9 @@
     reason = "a test that finds something else than it expects fails"
 )]
 
+mod acknowledged;
 mod admin;
+mod bridges;
 mod bundles;
 mod coap;
 mod commands;

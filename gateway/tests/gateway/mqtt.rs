@@ -165,12 +165,12 @@ async fn v3_refusals_send_receipts_and_do_not_block_later_messages() {
     next(&mut events, |packet| matches!(packet, Packet::SubAck(_)).then_some(())).await;
     let topics = ["up/b/temp", "up/a/long"];
     let long = "2".repeat(17_000);
-    for (topic, payload) in [(topics[0], "1"), (topics[1], &long), ("up/a/t", "3"), ("up/a/t", "4")]
-    {
+    for (topic, payload) in [(topics[0], "1"), (topics[1], &long), ("up/a/t", "3")] {
         client.publish(topic, QoS::AtLeastOnce, false, payload).await.unwrap();
     }
+    client.publish("up/a/t", QoS::AtMostOnce, false, "4").await.unwrap();
     let (mut acknowledged, mut told) = (0, Vec::new());
-    while acknowledged < 4 || told.len() < 4 {
+    while acknowledged < 3 || told.len() < 4 {
         let receipt = next(&mut events, |packet| match packet {
             Packet::PubAck(_) => Some(None),
             Packet::Publish(publish) => Some(Some(publish.payload)),

@@ -144,7 +144,7 @@ async fn a_registration_with_a_reading_and_readings_without_an_owner_are_refused
 
     fs::write(network.path("claimed.toml"), "").unwrap();
     let (status, answer) = post(&gateway, "/up/hall/temp", &token, &[], SECRET).await;
-    assert!(status == 400 && answer.to_string().contains("weft device claim"), "{answer}");
+    assert!(status == 503 && answer.to_string().contains("weft device claim"), "{answer}");
     gateway.shutdown().await;
 }
 

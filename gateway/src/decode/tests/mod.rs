@@ -9,10 +9,42 @@ use super::*;
 const NOW: Time = Time::from_millis(1_760_000_000_000);
 
 fn stored(payload: &[u8], declared: Declared) -> Option<(ContentType, Vec<u8>)> {
-    match decode(payload, declared, None, NOW) {
+    match decode(payload, declared, None, NOW, SizeLimit::PUBLIC) {
         Ok(Decoded::Reading { content_type, bytes, .. }) => Some((content_type, bytes)),
         _ => None,
     }
+}
+
+#[test]
+fn no_stored_form_exceeds_its_limit() {
+    let latin1 = Declared::media_type("text/plain; charset=iso-8859-1");
+    for limit in [SizeLimit::PUBLIC, SizeLimit::PRIVATE] {
+        let decode = |payload: &[u8], declared| decode(payload, declared, None, NOW, limit);
+        assert!(decode(&vec![b'x'; limit.payload], latin1).is_ok());
+        let doubled = FormatError::TooLong { actual: 2 * limit.payload, limit: limit.stored };
+        assert_eq!(decode(&vec![0xb0; limit.payload], latin1), Err(doubled));
+
+        let records = r#",{"v":1}"#.repeat(limit.stored / 68);
+        let pack = format!(r#"[{{"bn":"{}","v":1}}{records}]"#, "n".repeat(64));
+        let declared = decode(pack.as_bytes(), Declared::Type(ContentType::SENML_JSON));
+        assert!(matches!(declared, Err(FormatError::TooLong { .. })), "{declared:?}");
+        let as_sent = Decoded::untimed(ContentType::JSON, pack.as_bytes());
+        assert_eq!(decode(pack.as_bytes(), Declared::Nothing), Ok(as_sent));
+    }
+}
+
+#[test]
+fn replaced_times_keep_a_reading_within_a_chunk() {
+    let lines = "m v=1 1750000000\n".repeat(READING_BYTES_MAX / 18) + "m v=2 1860000000";
+    let mut reading = weft_core::market::batch::Reading {
+        time: NOW,
+        content_type: ContentType::TEXT,
+        bytes: lines.into(),
+    };
+    assert!(has_wrong_time(reading.content_type, &reading.bytes, NOW));
+    replace_wrong_times(&mut reading, NOW);
+    assert!(reading.bytes.len() <= READING_BYTES_MAX);
+    assert!(!has_wrong_time(reading.content_type, &reading.bytes, NOW));
 }
 
 #[test]
@@ -38,8 +70,8 @@ fn declared_payloads_must_match_their_type() {
     assert_eq!(stored(b"{", of(ContentType::JSON)), None);
     assert_eq!(stored(b"\xff", of(ContentType::TEXT)), None);
     assert_eq!(stored(b" {\r\n", of(ContentType::TEXT)), Some((ContentType::TEXT, b"{".to_vec())));
-    assert_eq!(stored(&[b'x'; PAYLOAD_BYTES_MAX + 1], Declared::Nothing), None);
-    assert!(stored(&[b'x'; PAYLOAD_BYTES_MAX], Declared::Nothing).is_some());
+    assert_eq!(stored(&[b'x'; SizeLimit::PUBLIC.payload + 1], Declared::Nothing), None);
+    assert!(stored(&[b'x'; SizeLimit::PUBLIC.payload], Declared::Nothing).is_some());
 }
 
 #[test]
@@ -189,7 +221,7 @@ let is_senml = content_type == ContentType::SENML_CBOR;
             _ => Declared::Type(content_type),
         };
         // Only resolved SenML can be longer than its payload.
-        if bytes.len() <= PAYLOAD_BYTES_MAX {
+        if bytes.len() <= SizeLimit::PUBLIC.payload {
             prop_assert_eq!(stored(&bytes, again), Some((content_type, bytes)));
         }
     }
@@ -197,10 +229,10 @@ let is_senml = content_type == ContentType::SENML_CBOR;
     #[test]
     fn deep_nesting_does_not_cause_deep_recursion(depth in 1_usize..16_000, which in 0_usize..4) {
         let piece: &[u8] = [&b"["[..], b"{\"a\":", b"\x81", b"\xc1"][which];
-        let payload = piece.repeat(depth.min(PAYLOAD_BYTES_MAX / piece.len()));
+        let payload = piece.repeat(depth.min(SizeLimit::PUBLIC.payload / piece.len()));
         for declared in [Declared::Nothing, Declared::Type(ContentType::JSON),
             Declared::Type(ContentType::CBOR), Declared::Type(ContentType::SENML_CBOR)] {
-            let _ = decode(&payload, declared, None, NOW);
+            let _ = decode(&payload, declared, None, NOW, SizeLimit::PUBLIC);
         }
     }
 }

@@ -20,7 +20,7 @@ const BODY_LIFETIME: Duration = Duration::from_secs(247);
 /// Maximum bodies per device; a further one replaces the oldest.
 const DEVICE_BODIES_MAX: usize = 4;
 
-/// Maximum bodies in total: 32 MiB at most.
+/// Maximum bodies in total: 128 MiB at most.
 const BODIES_MAX: usize = 1_024;
 
 /// Block1 or Block2 option.
@@ -193,7 +193,9 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::decode::PAYLOAD_BYTES_MAX;
+    use crate::decode::SizeLimit;
+
+    const PAYLOAD_BYTES_MAX: usize = SizeLimit::PUBLIC.payload;
 
     /// Splits `bytes` into blocks, with message identifiers from `first` on.
     fn blocks(bytes: &[u8], exponent: u8, first: u16) -> Vec<(u16, Block, Vec<u8>)> {

@@ -16,7 +16,11 @@ use encoding_rs::Encoding;
 use flate2::bufread::{DeflateDecoder, MultiGzDecoder, ZlibDecoder};
 use tokio::task::spawn_blocking;
 
-use super::{problem_text, read_body};
+use super::{problem, problem_text, read_body};
+use crate::{
+    device::Mishap,
+    upload::{Defect, Refusal},
+};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Coding {
@@ -30,7 +34,7 @@ pub(super) async fn read_unpacked(
     headers: &HeaderMap,
     body: Body,
     limit: usize,
-    too_long: fn(usize) -> Response,
+    too_long: impl FnOnce(usize) -> Response,
 ) -> Result<Vec<u8>, Response> {
     let sent = read_body(headers, body, limit, too_long).await?;
     let names = headers.get_all(CONTENT_ENCODING).into_iter();
@@ -44,7 +48,7 @@ pub(super) async fn read_unpacked(
         return Ok(sent);
     }
     let unpacked = spawn_blocking(move || coding.unpack(&sent, limit)).await;
-    let (status, detail) = match unpacked.unwrap_or_else(|error| Err(error.into())) {
+    let (status, detail) = match unpacked.map_err(|_| problem(&Refusal::Storage))? {
         Ok(bytes) if bytes.len() <= limit => return Ok(bytes),
         Ok(_) => (
             StatusCode::PAYLOAD_TOO_LARGE,
@@ -56,6 +60,18 @@ pub(super) async fn read_unpacked(
         ),
     };
     Err(problem_text(status, "format", &detail, None))
+}
+
+/// Returns what the owner must learn of readings that [`read_unpacked`] has refused with `answer`.
+pub(super) fn mishap_of(answer: &Response, limit: usize) -> Option<Mishap> {
+    let defect = match answer.status() {
+        StatusCode::PAYLOAD_TOO_LARGE => Defect::TooLong(limit),
+        StatusCode::BAD_REQUEST | StatusCode::UNSUPPORTED_MEDIA_TYPE => {
+            Defect::Invalid("it cannot be unpacked; check its Content-Encoding")
+        }
+        _ => return None,
+    };
+    Some(Mishap::Refused(defect))
 }
 
 impl Coding {

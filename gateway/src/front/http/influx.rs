@@ -34,7 +34,7 @@ use weft_series::repeats::Version;
 
 use super::{
     Http,
-    encoding::read_unpacked,
+    encoding::{mishap_of, read_unpacked},
     health_problem,
     login::{self, Authorization},
     point_versions::PointVersions,
@@ -42,12 +42,12 @@ use super::{
     request_slots::RequestSlots,
 };
 use crate::{
-    decode::{Declared, FormatError, PAYLOAD_BYTES_MAX},
+    decode::{Declared, FormatError, SizeLimit, check_length},
     device::{DeviceName, Mishap, TimeFault},
-    ingest::{BULK_READINGS, Ingest, Pending, Submission},
+    ingest::{BULK_READINGS, Ingest, Pending, Submission, secrets::mask_text},
     queue::next_policy,
     repeats::{NewPoints, Repeats},
-    upload::{Delivery, PointVersion, Refusal, Upload, UploadKind},
+    upload::{Defect, Delivery, Outlook, PointVersion, Refusal, Upload, UploadKind},
 };
 
 /// Maximum length of a request, as sent and unpacked, in bytes. Telegraf splits a longer one.
@@ -124,15 +124,32 @@ async fn write_points(
     body: Body,
 ) -> Result<StatusCode, Response> {
     let refused = |refusal| api.problem(&refusal);
-    let invalid = |detail: String| problem_text(StatusCode::BAD_REQUEST, "format", &detail, None);
     let ingest = &*http.ingest;
     let (device, token) = authenticate(ingest, headers, query).map_err(refused)?;
-    let precision = api.precision(query).map_err(|error| invalid(error.to_string()))?;
+    let invalid = |cause, detail: String| {
+        ingest.problems.note(&device, Mishap::Refused(Defect::Invalid(cause)));
+        problem_text(StatusCode::BAD_REQUEST, "format", &detail, None)
+    };
+    let precision = api.precision(query).map_err(|error| {
+        invalid("its precision is unknown; correct that of the client", error.to_string())
+    })?;
     let slot = timeout(BUSY_TIME, slots.acquire(&device)).await;
     let _slot = slot.map_err(|_| refused(Refusal::Full { retry_after: BUSY_TIME }))?;
-    let body = read_unpacked(headers, body, REQUEST_BYTES_MAX, too_long).await?;
-    let text = str::from_utf8(&body)
-        .map_err(|error| invalid(format!("{error}; send line protocol in UTF-8")))?;
+    let body =
+        read_unpacked(headers, body, REQUEST_BYTES_MAX, too_long).await.map_err(|answer| {
+            if let Some(mishap) = mishap_of(&answer, REQUEST_BYTES_MAX) {
+                ingest.problems.note(&device, mishap);
+            } else if api == Api::V1 {
+                // The body has not arrived, and the client must keep its points.
+                let detail = "the request body did not arrive; retry";
+                return problem_text(StatusCode::SERVICE_UNAVAILABLE, "timeout", detail, None);
+            }
+            answer
+        })?;
+    let text = str::from_utf8(&body).map_err(|error| {
+        let detail = format!("{error}; send line protocol in UTF-8");
+        invalid("it is not text in UTF-8; correct the encoding of the client", detail)
+    })?;
     let now = Some(http.clock.date(http.clock.now())).filter(|now| *now != Time::ZERO);
     let merges = ingest.devices.input(&device).and_then(|input| input.merge_points);
     let merges = merges.unwrap_or(http.merges_points);
@@ -172,7 +189,7 @@ impl Api {
 
     /// Telegraf's output for version 1 drops its points after each status from 400 to 499.
     fn problem(self, refusal: &Refusal) -> Response {
-        if self == Self::V1 && matches!(refusal, Refusal::Quota { .. }) {
+        if self == Self::V1 && matches!(refusal.outlook(), Outlook::Temporary { .. }) {
             let status = StatusCode::SERVICE_UNAVAILABLE;
             let detail = refusal.to_string();
             return problem_text(status, refusal.code(), &detail, refusal.retry_after());
@@ -418,11 +435,24 @@ impl WriteRequest<'_> {
     /// Returns a valid point, or the cause and the next step.
     fn check<'a>(&self, point: Result<Point<'a>, LineError>) -> Result<Point<'a>, String> {
         let now = self.now.unwrap_or(UNSET_CLOCK);
-        let point = point.map_err(|error| error.to_string())?;
+        let invalid = |topic: &str, error: FormatError| {
+            let topic = mask_text(topic, self.token.as_bytes());
+            self.http.ingest.problems.note_at(
+                &self.device,
+                &topic,
+                Mishap::Refused(error.defect()),
+            );
+            error.to_string()
+        };
+        let point = point.map_err(|error| invalid("", FormatError::Points(error.to_string())))?;
         if let Some(Err(error)) = point.time().map(|time| check_time(time, now)) {
             let count = point.line.split_whitespace().next_back().and_then(|it| it.parse().ok());
             return Err(match count.and_then(|it| TimeUnit::detect(it, now)) {
-                Some(unit) => format!("the time looks like {unit} since 1970; set that precision"),
+                Some(unit) => {
+                    let fault = TimeFault::Unreadable("set the precision of the client");
+                    self.http.ingest.problems.note(&self.device, Mishap::TimeRefused(fault));
+                    format!("the time looks like {unit} since 1970; set that precision")
+                }
                 None => {
                     let mishap = Mishap::TimeRefused(TimeFault::WrongClock);
                     self.http.ingest.problems.note(&self.device, mishap);
@@ -430,10 +460,9 @@ impl WriteRequest<'_> {
                 }
             });
         }
-        let line = self.stored_line(&point);
-        if line.len() > PAYLOAD_BYTES_MAX {
-            return Err(FormatError::TooLong { actual: line.len() }.to_string());
-        }
+        let limit = if self.is_private { SizeLimit::PRIVATE } else { SizeLimit::PUBLIC };
+        check_length(self.stored_line(&point).as_bytes(), limit.payload)
+            .map_err(|error| invalid(&point.measurement, error))?;
         Ok(point)
     }
 

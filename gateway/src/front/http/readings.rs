@@ -16,13 +16,17 @@ use axum::{
 use weft_core::tx::ContentType;
 
 use super::{
-    Http, encoding::read_unpacked, invalid_wait, json_answer, login, problem, problem_text,
+    Http,
+    encoding::{mishap_of, read_unpacked},
+    invalid_wait, json_answer, login, problem, problem_text,
 };
 use crate::{
-    decode::{Declared, FormatError, PAYLOAD_BYTES_MAX, detect_content_type},
+    decode::{Declared, FormatError, detect_content_type},
+    device::Mishap,
     final_wait::requested_wait,
+    ingest::secrets::mask_text,
     receipt::{Receipt, Stage},
-    upload::{Delivery, Upload, UploadKind, delivery_key},
+    upload::{Defect, Delivery, Upload, UploadKind, delivery_key},
 };
 
 /// Stores the body of a POST, PUT or PATCH. Trackers send an empty body, and values in the query.
@@ -39,11 +43,18 @@ pub(super) async fn post(
     let token = if in_header.is_empty() { in_url.as_bytes() } else { in_header.as_bytes() };
     // Authenticates before the body is read, so that strangers cannot send one.
     let device = http.ingest.authenticate(&name, token).map_err(|refusal| problem(&refusal))?;
-    let too_long = |actual| problem(&FormatError::TooLong { actual }.into());
-    let body = read_unpacked(&headers, body, PAYLOAD_BYTES_MAX, too_long).await?;
+    let note = |mishap| http.ingest.problems.note_at(&device, &mask_text(&topic, token), mishap);
+    let limit = http.ingest.size_limit(&device).payload;
+    let too_long = |actual| problem(&FormatError::TooLong { actual, limit }.into());
+    let body = read_unpacked(&headers, body, limit, too_long).await.inspect_err(|answer| {
+        if let Some(mishap) = mishap_of(answer, limit) {
+            note(mishap);
+        }
+    })?;
     let text = |name: &str| headers.get(name).and_then(|value| value.to_str().ok());
     let media_type = text(CONTENT_TYPE.as_str()).unwrap_or_default();
     if media_type.split('/').next().is_some_and(|kind| kind.eq_ignore_ascii_case("multipart")) {
+        note(Mishap::Refused(Defect::Invalid("it is a multipart form; send a plain form or JSON")));
         let detail = "unsupported type: passwords cannot be removed from a multipart form; \
                       send application/x-www-form-urlencoded";
         return Err(problem_text(StatusCode::UNSUPPORTED_MEDIA_TYPE, "format", detail, None));

@@ -16,7 +16,7 @@ use super::{
     v3, v5,
     wire::{BUSY_BUFFER_BYTES, CodecError, ConnectionCodec, Frame, IDLE_BUFFER_BYTES},
 };
-use crate::decode::FormatError;
+use crate::decode::{FormatError, SizeLimit};
 
 /// Timeout for writing a packet, after which the device is disconnected.
 const WRITE_TIME: Duration = Duration::from_secs(10);
@@ -83,7 +83,10 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> Link<Io> {
                 id: message.id,
                 is_resent: false,
                 is_retained: false,
-                declared: Err(FormatError::TooLong { actual: message.payload_bytes }),
+                declared: Err(FormatError::TooLong {
+                    actual: message.payload_bytes,
+                    limit: SizeLimit::PRIVATE.payload,
+                }),
             })),
         }
     }

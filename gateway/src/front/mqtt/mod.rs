@@ -17,6 +17,7 @@
 //! will is handled like any other message.
 
 mod acks;
+mod broker;
 mod link;
 mod login_log;
 mod packets;

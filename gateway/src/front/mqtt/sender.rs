@@ -142,6 +142,10 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> SenderSession<'_, Io> {
         let Some(path) = message.topic.strip_prefix(COMMANDS) else {
             let cause = "a command token publishes only to command/DEVICE/NAME";
             self.refusals.warn(&message.topic, cause);
+            // A device with the wrong token must not take an acknowledgement for a stored reading.
+            if message.topic.starts_with("up/") {
+                return self.link.close(DisconnectReason::NotAuthorized).await;
+            }
             return self.acknowledge(message.id, message.qos, false).await;
         };
         let is_full = self.open.len() >= OPEN_MAX;

@@ -24,6 +24,7 @@ use self::commands::CommandLink;
 use super::{
     Connections, DownlinkMessage, Mqtt, Registration,
     acks::{AckTracker, SEEN_TIME},
+    broker::BrokerLink,
     link::{CloseReason, Link, keep_alive_expired},
     packets::{ClientDisconnect, Connect, DisconnectReason, Inbound, Outbound, Publish},
     readers,
@@ -63,6 +64,7 @@ struct Session<'a> {
     client: String,
     state: ClientState<'a>,
     acks: AckTracker,
+    broker: BrokerLink,
     /// Time of the last PUBLISH, or of CONNECT.
     last_published: Instant,
     /// Identifiers of the messages with QoS 2 whose PUBREL has not arrived.
@@ -134,6 +136,7 @@ pub(super) async fn run<Io: AsyncRead + AsyncWrite + Unpin + Send>(
         state,
         unreleased: BTreeSet::new(),
         acks: AckTracker::default(),
+        broker: BrokerLink::new(Instant::now()),
         last_published: Instant::now(),
         window: ReceiveWindow::new(&mqtt.ingest),
         registration,
@@ -241,6 +244,7 @@ impl Session<'_> {
     ) -> Result<Option<Inbound>, CloseReason> {
         loop {
             self.record_confirmed_acks(&received, now);
+            self.broker.handle_packet(now, self.window.is_empty());
             let Inbound::Publish(message) = received else { return Ok(Some(received)) };
             self.submit(message, link.is_v5());
             if self.window.is_full() {
@@ -324,6 +328,7 @@ impl Session<'_> {
                     return link.close(DisconnectReason::Unavailable).await;
                 };
                 self.apply_filters();
+                self.broker.handle_answers(Instant::now());
                 link.send(Outbound::Subscribed(id, granted)).await
             }
             Inbound::Unsubscribe { id, filters } => {
@@ -331,6 +336,8 @@ impl Session<'_> {
                     return link.close(DisconnectReason::Unavailable).await;
                 }
                 self.apply_filters();
+                self.broker.handle_unsubscribe(&filters);
+                self.broker.handle_answers(Instant::now());
                 link.send(Outbound::Unsubscribed(id, filters.len())).await
             }
             Inbound::Ping => link.send(Outbound::Pong).await,

@@ -237,7 +237,7 @@ const fn reason(refusal: &Refusal) -> PublishAckReason {
         }
         Refusal::Control(ControlError::Full) => PublishAckReason::QuotaExceeded,
         // 0x83
-        Refusal::Signed(_) | Refusal::Storage | Refusal::Control(_) => {
+        Refusal::Signed(_) | Refusal::Storage | Refusal::Unclaimed(_) | Refusal::Control(_) => {
             PublishAckReason::ImplementationSpecificError
         }
     }

@@ -54,6 +54,11 @@ impl<'a> ReceiveWindow<'a> {
         self.submitted.len() + self.waiting.len() >= UNACKNOWLEDGED_MAX.into()
     }
 
+    /// Whether each message has its answer.
+    pub(super) fn is_empty(&self) -> bool {
+        self.submitted.is_empty() && self.waiting.is_empty()
+    }
+
     /// Adds a message, which [`Self::next`] submits.
     pub(super) fn push(&mut self, head: PublishHead, submission: Step<Submission>) {
         self.waiting.push_back((head, submission));
@@ -72,8 +77,7 @@ impl<'a> ReceiveWindow<'a> {
             if !results.is_empty() {
                 return Poll::Ready(Some(results));
             }
-            let is_empty = self.submitted.is_empty() && self.waiting.is_empty();
-            if !is_empty {
+            if !self.is_empty() {
                 return Poll::Pending;
             }
             // Most connections are idle most of the time.

@@ -20,12 +20,13 @@ use rmqtt_codec::{
 };
 use tokio_util::codec::{Decoder, Encoder};
 
-/// Maximum length of a buffered packet, in bytes: the longest control message with its topic and
+/// Maximum length of a buffered packet, in bytes: the longest private reading with its topic and
 /// properties.
-const PACKET_BYTES_MAX: u32 = 34 * 1024;
+const PACKET_BYTES_MAX: u32 = 66 * 1024;
+const _: () = assert!(PACKET_BYTES_MAX as usize > crate::decode::SizeLimit::PRIVATE.payload);
 const _: () = assert!(PACKET_BYTES_MAX as usize > crate::upload::CONTROL_BYTES_MAX);
 
-/// Maximum length of CONNECT, in bytes: a will with the maximum payload of a reading.
+/// Maximum length of CONNECT, in bytes: a will with the maximum payload of a public reading.
 const CONNECT_BYTES_MAX: usize = 18 * 1024;
 
 /// First byte of CONNECT.
@@ -330,7 +331,7 @@ mod tests {
 
     /// Topics, with the length of a payload above the limit, or `None` for a short message.
     fn messages() -> impl Strategy<Value = Vec<(String, Option<usize>, bool)>> {
-        let length = proptest::option::of(PACKET_BYTES_MAX as usize..60_000);
+        let length = proptest::option::of(PACKET_BYTES_MAX as usize..90_000);
         proptest::collection::vec(("[a-z/]{1,30}", length, any::<bool>()), 1..6)
     }
 

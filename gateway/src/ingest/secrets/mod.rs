@@ -26,7 +26,8 @@ use weft_formats::check::check_cbor;
 
 pub(crate) use self::form::is_credential;
 pub(super) use self::pin::names_pin;
-use self::rule::{Secrecy, is_measured};
+use self::rule::Secrecy;
+pub(super) use self::rule::is_measured;
 
 /// Byte that replaces each byte of a secret.
 const MASK: u8 = b'x';

@@ -141,7 +141,7 @@ impl Role {
 }
 
 /// Whether `value` is a number that cannot be a PIN.
-pub(super) fn is_measured(value: &[u8]) -> bool {
+pub(crate) fn is_measured(value: &[u8]) -> bool {
     is_number(value) && !Secrecy::Pin.hides(value.trim_ascii())
 }
 

@@ -203,7 +203,8 @@ proptest! {
         nesting in prop::collection::vec(any::<bool>(), 0..8),
     ) {
         for (declared, payload) in payloads(&name, &secret, &nesting) {
-            let decoded = decode(&payload, Declared::Type(declared), None, NOW).unwrap();
+            let limit = crate::decode::SizeLimit::PUBLIC;
+            let decoded = decode(&payload, Declared::Type(declared), None, NOW, limit).unwrap();
             let Decoded::Reading { content_type, mut bytes, .. } = decoded else { panic!() };
             let length = bytes.len();
             remove("a/m", content_type, &mut bytes, TOKEN.as_bytes());

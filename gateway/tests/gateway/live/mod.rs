@@ -57,7 +57,8 @@ async fn site_with_copies(
     let mut added = AddedConfig::default();
     added.queue.proof_interval = "1h".to_owned().try_into().unwrap();
     let node_token = node.map(|node| node.reader_token().to_owned());
-    let host = Host { node_token, opens_private: true, shared, ..Host::default() };
+    let host =
+        Host { node_token, opens_private: true, has_soft_quota: true, shared, ..Host::default() };
     let key = Arc::new(HostKey::from_seed(Scheme::MlDsa44, &[9; 32]).unwrap());
     Gateway::open_with(network.config(&url), added, host, key, Clock::default()).await.unwrap()
 }

@@ -21,8 +21,12 @@ use crate::{
         window::{PublishHead, PublishResult, Step},
     },
     ingest::Submission,
+    queue::Forwarded,
     receipt::Downlink as _,
-    upload::{ControlError, Delivery, PacketDelivery, Refusal, Upload, UploadKind, delivery_key},
+    upload::{
+        ControlError, Defect, Delivery, Outlook, PacketDelivery, Refusal, Upload, UploadKind,
+        delivery_key,
+    },
 };
 
 impl Session<'_> {
@@ -40,8 +44,19 @@ impl Session<'_> {
         let submission = self.submission(&message, kind);
         let now = Instant::now();
         let silence = now - mem::replace(&mut self.last_published, now);
-        let submission = submission.map(|step| step.map(|it| it.after_silence(silence)));
+        let forwarded = self.forwarded(&message);
+        let complete = |it: Submission| it.after_silence(silence).with_forwarded(forwarded);
+        let submission = submission.map(|step| step.map(complete));
         self.window.push(PublishHead { id, is_exact, topic: message.topic }, submission);
+    }
+
+    /// Identifies a retained message of a broker, which its bridge sends again at each connection.
+    fn forwarded(&mut self, message: &Publish) -> Option<Forwarded> {
+        let Publish { topic, payload, is_retained, .. } = message;
+        if !self.broker.handle_publish(topic) || !is_retained {
+            return None;
+        }
+        Some(Forwarded::new(&self.device, topic, payload, self.broker.is_backlog()))
     }
 
     pub(super) fn submission(&self, message: &Publish, kind: UploadKind) -> Step<Submission> {
@@ -53,7 +68,12 @@ impl Session<'_> {
             return self.control.send(&self.device, target, message.payload.clone()).map(|()| None);
         }
         let upload = self.upload(message, kind);
-        let upload = upload.inspect_err(|refusal| self.ingest.refused(refusal))?;
+        let upload = upload.inspect_err(|refusal| {
+            self.ingest.refused_reading(&self.device, &self.password, &message.topic, refusal);
+        })?;
+        if let Err(FormatError::TooLong { actual, .. }) = message.declared {
+            return self.ingest.refuse_skipped(&upload, actual).map(|()| None);
+        }
         Ok(self.ingest.decode(upload)?.map(|it| it.with_retain(message.is_retained)))
     }
 
@@ -62,7 +82,7 @@ impl Session<'_> {
         let Some(stream) = topics::stream(&self.device, topic) else {
             return Err(Refusal::NotAllowed { device: self.device.clone(), topic: topic.clone() });
         };
-        let declared = match message.declared.clone()? {
+        let declared = match message.declared.clone().unwrap_or(Declared::Nothing) {
             Declared::Nothing if topics::is_sparkplug(stream) => Declared::Type(ContentType::RAW),
             declared => declared,
         };
@@ -101,6 +121,7 @@ impl Session<'_> {
             }
         }
         self.flush(link).await?;
+        self.broker.handle_answers(Instant::now());
         if let Some(highest) = highest {
             self.acks.record(highest, Instant::now());
         }
@@ -113,26 +134,29 @@ impl Session<'_> {
         PublishHead { id, is_exact, topic }: PublishHead,
         refusal: Refusal,
     ) -> Result<(), CloseReason> {
-        // A message that may be accepted later is not acknowledged, so that the device retransmits
-        // it.
-        match refusal {
-            Refusal::Login => return link.close(DisconnectReason::NotAuthorized).await,
-            Refusal::Full { .. } | Refusal::DiskFull | Refusal::Storage => {
-                return link.close(DisconnectReason::Unavailable).await;
+        let is_unanswered = !link.is_v5() || id.is_none();
+        if let Some(reason) = close_reason(&refusal, link.is_v5(), id.is_some()) {
+            // Only the owner can end this refusal before midnight, so the device learns its cause.
+            if let Refusal::Quota { .. } = refusal {
+                self.publish_refused(&topic, &refusal);
+                self.flush(link).await?;
             }
-            Refusal::NotAllowed { .. }
-            | Refusal::Format(_)
-            | Refusal::Signed(_)
-            | Refusal::Quota { .. }
-            | Refusal::Control(_) => {}
+            return link.close(reason).await;
         }
         self.refusals.warn(&topic, &refusal);
-        let is_unanswered = !link.is_v5() || id.is_none();
-        if is_unanswered && matches!(refusal, Refusal::Format(_)) {
-            self.ingest.problems.note(&self.device, Mishap::Dropped);
-        }
         if is_unanswered || matches!(refusal, Refusal::Signed(_)) {
             self.publish_refused(&topic, &refusal);
+        }
+        // A signing device corrects itself by the receipt. Without one, it loses its readings.
+        if let Refusal::Signed(rejection) = &refusal
+            && !rejection.is_of_other_signer()
+            && !self.connections.has_subscriber(&self.device)
+        {
+            let defect = Defect::Invalid(
+                "its signed body cannot take effect; see the cause in the log, and let the device \
+                 subscribe to its receipts",
+            );
+            self.ingest.problems.note(&self.device, Mishap::Refused(defect));
         }
         let Some(id) = id else { return Ok(()) };
         // No PUBREL follows a PUBREC with an error.
@@ -151,5 +175,24 @@ impl Session<'_> {
         }
         let to = format!("dn/{}/rcpt", self.device);
         self.connections.publish(&self.device, &to, receipt.to_string().into());
+    }
+}
+
+/// Returns why the connection ends after a refusal; `None` if the message is answered.
+///
+/// A client forgets a message after any PUBACK, and retransmits only those without one. So a
+/// message that can be stored later stays unanswered.
+const fn close_reason(refusal: &Refusal, is_v5: bool, has_id: bool) -> Option<DisconnectReason> {
+    match refusal.outlook() {
+        Outlook::Unauthenticated => Some(DisconnectReason::NotAuthorized),
+        // A quota lasts for hours, in which the device should get its commands. MQTT 5 has a
+        // reason code for it, and a message with QoS 0 is neither acknowledged nor repeated.
+        Outlook::Temporary { .. }
+            if matches!(refusal, Refusal::Quota { .. }) && (is_v5 || !has_id) =>
+        {
+            None
+        }
+        Outlook::Temporary { .. } => Some(DisconnectReason::Unavailable),
+        Outlook::Permanent => None,
     }
 }
