@@ -170,6 +170,26 @@ impl Machine {
         self.shared.wall_time = Some(time);
     }
 
+    /// Pauses or resumes signing, for the node of a site whose clock can be wrong. Such a node
+    /// reviews its rest at each idle round, and so resumes without a further input.
+    #[doc(hidden)]
+    pub const fn hold_checkpoints(&mut self, holds: bool) {
+        self.shared.holds_checkpoints = holds;
+    }
+
+    /// Pauses or resumes the pruning by age. [`Self::prune_below`] still applies.
+    #[doc(hidden)]
+    pub const fn hold_history(&mut self, holds: bool) {
+        self.shared.holds_history = holds;
+    }
+
+    /// Begins or ends rounds without the idle pause. While the ledger time stands still, only the
+    /// number of commits brings the next state root.
+    #[doc(hidden)]
+    pub const fn hurry(&mut self, hurries: bool) {
+        self.shared.hurries = hurries;
+    }
+
     /// Sets the loads of all connections; call it before each group of inputs. Admission then
     /// stays within the capacity of the links, and requests wait for data that is in transit.
     /// Without this call, links have no limit.

@@ -131,6 +131,7 @@ impl Execution {
         let gc_round = consensus.gc_round(horizons.at(consensus.start));
         let reads = cx.reads;
         let history = cx.shared.limits.history;
+        let is_held = cx.shared.holds_history;
         let requested = cx.shared.prune_below.min(window);
         let mut tables = cx.tables();
         let before = self.floor;
@@ -142,6 +143,7 @@ impl Execution {
                 commits_max = REQUESTED_AT_ONCE;
                 self.raise_to(&mut floor, requested, &tables);
             }
+            History::For(_) if is_held => {}
             History::For(span) => self.raise(&mut floor, window, span, &tables),
         }
         prune_commits(&mut floor, commits_max, &mut tables);

@@ -46,6 +46,12 @@ pub(crate) struct Shared {
     pub(crate) prune_below: CommitIndex,
     /// The time for own checkpoints, if the clock of the timers is not the wall clock.
     pub(crate) wall_time: Option<Time>,
+    /// Whether the validator signs nothing, because its clock can be wrong.
+    pub(crate) holds_checkpoints: bool,
+    /// Whether no history is pruned for its age, because the ledger time can be wrong.
+    pub(crate) holds_history: bool,
+    /// Whether rounds follow each other without the idle pause, because a client needs them.
+    pub(crate) hurries: bool,
     /// Time by which data in transit can arrive after a message that names it. Each request for
     /// such data waits that much longer: its answer would load the same links a second time.
     pub(crate) transit: Span,

@@ -109,6 +109,7 @@ impl Components {
     /// Whether rounds follow each other without the idle pause.
     pub(super) fn is_awake(&self, cx: &Context<'_>) -> bool {
         self.dag.citations.has_citable_tips()
+            || cx.shared.hurries
             || self.execution.has_vote_due()
             || self.is_changing_epoch(cx)
             || self.is_refreshing_time(cx.now, cx.shared)
@@ -126,6 +127,7 @@ impl Components {
     /// The key of this validator, if it may sign. State sync pauses signing.
     pub(super) fn signing_key(&self, cx: &Context<'_>) -> Option<Arc<dyn Sign>> {
         let is_paused = self.sync.is_active()
+            || cx.shared.holds_checkpoints
             || self.witness.awaited_round(self.consensus.engine.quorum_round()).is_some()
             || self.lacks_chain()
             || self.is_comparing_chains(cx.shared)
