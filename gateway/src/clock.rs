@@ -10,12 +10,16 @@
 //! Invariant: a reading is never dated by a clock that is known to be wrong. If the correct time
 //! cannot be derived, the reading has time 0, which the protocol defines as "no clock".
 
+use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use weft_client::host::{CLOCK_DIFFERENCE_MAX, clock_problem, machine_time, machine_uptime};
 use weft_core::time::{Span, Time};
 
-use crate::lock::lock;
+use crate::{
+    hosted::{CertainTime, Host},
+    lock::lock,
+};
 
 /// 2001-01-01. Clocks that were never set start in 1970, 1980 or 2000.
 const SET_SINCE: Time = weft_formats::signed::CLOCK_SET_SINCE;
@@ -24,8 +28,36 @@ const SET_SINCE: Time = weft_formats::signed::CLOCK_SET_SINCE;
 const STEP_MIN_MS: u64 = 1_000;
 
 /// Clock of a gateway. All clones share their state.
-#[derive(Clone, Debug, Default)]
-pub struct Clock(Arc<Mutex<State>>);
+#[derive(Clone, Default)]
+pub struct Clock {
+    state: Arc<Mutex<State>>,
+    certain_time: Option<Arc<CertainTime>>,
+}
+
+/// The time at which the queue was loaded.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Start {
+    /// As the clock showed it then.
+    pub(crate) shown: Time,
+    /// With the steps that the clock has followed since.
+    pub(crate) corrected: Time,
+}
+
+/// The network's time at the arrival of a waiting message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Arrival {
+    pub(crate) time: Time,
+    /// Against this time, that of the device is judged.
+    pub(crate) latest: Time,
+    /// The same for the times inside of the payload.
+    pub(crate) payload_latest: Time,
+}
+
+impl fmt::Debug for Clock {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.state.fmt(f)
+    }
+}
 
 /// All values are in milliseconds.
 #[derive(Debug, Default)]
@@ -34,6 +66,8 @@ struct State {
     ahead: u64,
     /// Offset of the network's time from this clock, once measured.
     offset: Option<i64>,
+    /// Whether a commit of the present has shown the network's time since the start.
+    is_witnessed: bool,
     /// Difference between system time and uptime at the last reading.
     boot: Option<i64>,
     /// Sum of the steps of the system clock that this clock has not followed.
@@ -91,6 +125,21 @@ fn is_large(offset_ms: i64) -> bool {
 }
 
 impl Clock {
+    /// Lets a site say which time is certain.
+    pub(crate) fn hosted_by(self, host: &Host) -> Self {
+        Self { certain_time: host.certain_time.clone(), ..self }
+    }
+
+    /// Limits `now` to the time that has certainly passed. Each deletion by age measures to this.
+    pub(crate) fn certain(&self, now: Time) -> Time {
+        self.certain_time.as_ref().map_or(now, |certain| now.min(certain()))
+    }
+
+    /// Whether the site doubts the system clock.
+    pub(crate) fn is_in_doubt(&self) -> bool {
+        self.certain_time.as_ref().is_some_and(|certain| certain() == Time::ZERO)
+    }
+
     /// Returns the system time without its ignored steps; 0 before 1970.
     pub(crate) fn now(&self) -> Time {
         self.state().read(machine_time(), machine_uptime())
@@ -107,7 +156,7 @@ impl Clock {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        lock(&self.0)
+        lock(&self.state)
     }
 
     /// Returns the offset of the network's time from the system clock, in milliseconds. 0 if the
@@ -119,6 +168,12 @@ impl Clock {
     /// Whether this clock was compared with the network's time.
     pub(crate) fn is_measured(&self) -> bool {
         self.state().offset.is_some()
+    }
+
+    /// Whether the network's time is only assumed, because no commit has shown it yet.
+    pub(crate) fn is_assumed(&self) -> bool {
+        let state = self.state();
+        state.offset.is_some() && !state.is_witnessed
     }
 
     /// Whether a step of the system clock waits for its comparison with the network.
@@ -136,7 +191,9 @@ impl Clock {
 
     /// Ends a comparison with the offset from the system clock. Returns false if a step has made
     /// that offset invalid.
-    pub(crate) fn end_comparison(&self, offset_ms: Option<i64>) -> bool {
+    pub(crate) fn end_comparison(&self, offset_ms: Option<i64>, is_witnessed: bool) -> bool {
+        // Without a commit, the node of a site only repeats the clock that is in doubt.
+        let offset_ms = offset_ms.filter(|_| is_witnessed || !self.is_in_doubt());
         self.now();
         let mut state = self.state();
         if state.has_stepped {
@@ -144,6 +201,7 @@ impl Clock {
         }
         if let Some(offset_ms) = offset_ms {
             state.set_offset(offset_ms);
+            state.is_witnessed |= is_witnessed;
         }
         state.is_comparing = false;
         true
@@ -176,10 +234,30 @@ impl Clock {
         if dated < SET_SINCE { Time::ZERO } else { dated }
     }
 
+    /// Dates a waiting message, which has `stamp` in the store and `received` in the backlog.
+    /// `start` is `None` for a message that has arrived since the start.
+    pub(crate) fn arrival(&self, stamp: Time, received: Time, start: Option<Start>) -> Arrival {
+        let latest = self.date(received);
+        let at = |time| Arrival { time, latest: time, payload_latest: time };
+        match start {
+            Some(start) if stamp > start.shown => {
+                let time = Self::date_earlier(stamp, start.shown, latest);
+                // A machine that starts with an old time must not rewrite what waits.
+                let payload_latest = if self.state().is_witnessed { time } else { stamp };
+                Arrival { time, latest, payload_latest }
+            }
+            // The correction of a clock that started ahead does not apply to the run before.
+            Some(start) if (SET_SINCE..=self.date(start.corrected)).contains(&stamp) => {
+                at(latest.max(stamp))
+            }
+            _ => at(latest),
+        }
+    }
+
     /// Dates a `stamp` of an earlier run that lies after `start`, the time of this clock at its
     /// start. `latest` is the network's time at that start. The stamp counts only if it is nearer
     /// to the network's time: otherwise the earlier clock was wrong too.
-    pub(crate) fn date_earlier(stamp: Time, start: Time, latest: Time) -> Time {
+    fn date_earlier(stamp: Time, start: Time, latest: Time) -> Time {
         if stamp < SET_SINCE {
             Time::ZERO
         } else if latest.since(stamp) < stamp.since(start) {
@@ -239,6 +317,33 @@ mod tests {
         assert_eq!(Clock::date_earlier(boot + day, boot, now), Time::ZERO, "it was not set");
         let saved = now.before(day);
         assert_eq!(Clock::date_earlier(saved + Span::from_secs(60), saved, now), now, "behind");
+    }
+
+    #[test]
+    fn a_correction_applies_only_to_the_stamps_of_the_wrong_clock() {
+        let at = |ms: i64| Time::from_millis((56 * YEAR_MS + ms).unsigned_abs());
+        let shown = at(YEAR_MS);
+        let (right, wrong) = (at(-60_000), at(YEAR_MS - 60_000));
+
+        let member = Clock::default();
+        member.state().set_offset(-YEAR_MS);
+        let start = Some(Start { shown, corrected: shown });
+        assert_eq!(member.arrival(right, right, start).time, right);
+        assert_eq!(member.arrival(wrong, wrong, start).time, right);
+
+        let set_back = Clock::default();
+        let start = Some(Start { shown, corrected: at(0) });
+        assert_eq!(set_back.arrival(right, at(-YEAR_MS - 60_000), start).time, right);
+        assert_eq!(set_back.arrival(wrong, right, start).time, right);
+    }
+
+    #[test]
+    fn only_a_commit_measures_a_clock_in_doubt() {
+        let host = Host { certain_time: Some(Arc::new(|| Time::ZERO)), ..Host::default() };
+        let clock = Clock::default().hosted_by(&host);
+        assert!(clock.end_comparison(Some(0), false) && !clock.is_measured());
+        assert!(clock.end_comparison(Some(0), true) && clock.is_measured());
+        assert_eq!(clock.certain(clock.now()), Time::ZERO);
     }
 
     #[test]

@@ -81,6 +81,8 @@ pub struct Host {
     pub is_node_behind: Option<Arc<dyn Fn() -> bool + Send + Sync>>,
     /// Whether the disk lacks the room for new public readings.
     pub refuses_public: Option<Arc<dyn Fn() -> bool + Send + Sync>>,
+    /// The latest time that has certainly passed; zero while the clock is in doubt.
+    pub certain_time: Option<Arc<CertainTime>>,
     /// The present addresses of other gateways, which precede those of trace sources.
     pub find_endpoint: Option<Arc<EndpointLookup>>,
     /// Whether a place in the ledger that was stored at this time is still valid.
@@ -131,6 +133,9 @@ pub enum Rewind {
 
 /// Returns the [`Rewind`] for a place that was stored at the given time.
 pub type RewindTest = dyn Fn(weft_core::time::Time) -> Rewind + Send + Sync;
+
+/// See [`Host::certain_time`].
+pub type CertainTime = dyn Fn() -> weft_core::time::Time + Send + Sync;
 
 /// Returns the routes that the HTTP ports serve, given those of the gateway.
 pub type Front = dyn Fn(Router) -> Router + Send + Sync;

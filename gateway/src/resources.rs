@@ -74,7 +74,7 @@ pub(crate) async fn maintain(
         sleep(PERIOD).await;
         let queue = queue.clone();
         let devices = devices.clone();
-        let limit = clock.now().before(REMOVED_KEEP);
+        let limit = clock.certain(clock.now()).before(REMOVED_KEEP);
         let done = spawn_blocking(move || {
             warn_of_little_space(queue.dir());
             queue.store()?.expire_devices(limit, |name| devices.device(name).is_some())

@@ -119,6 +119,7 @@ impl Gateway {
         key: Arc<dyn Sign>,
         clock: Clock,
     ) -> BoxFuture<'static, Result<Self, StartError>> {
+        let clock = clock.hosted_by(&host);
         Box::pin(Self::start(config, added, host, key, clock))
     }
 

@@ -205,14 +205,13 @@ impl QueueSupervisor {
     pub(crate) fn load(&self, store: &Store) -> Result<(), StoreError> {
         let mut backlog = Backlog::new(self.limits);
         let ingest = self.ingest.upgrade();
-        backlog.loaded = self.clock.now();
+        let now = self.clock.now();
         for entry in store.waiting()? {
-            let mut entry = entry?;
-            // The clock of an earlier run can have been ahead.
-            entry.received = entry.received.min(backlog.loaded);
+            let entry = entry?;
             let packing = ingest.as_ref().map(|it| it.packing(&entry.device, &entry.content));
             backlog.add(&entry, packing.unwrap_or(Packing::Single));
         }
+        backlog.end_loading(now);
         // From now on, clock steps are detected.
         backlog.follow_clock(&self.clock);
         backlog.set_disk_allowance(self.current.allowance(backlog.stats().bytes));

@@ -27,7 +27,6 @@ use weft_core::{
     keys::{Sign, Verify},
     machine::{Input, Machine, Setup, Status},
     message::Hello,
-    time::Time,
 };
 use weft_keys::{Key, RetryingKey};
 use weft_net::{Events, Net};
@@ -177,7 +176,7 @@ impl Components {
         let (mut machine, key) = self.machine(clock, &stopping, verifier.clone()).await?;
         let (unmarked, peer_check) = join(&mut machine, &self.config);
         let (link, due) = SubmissionLink::new(&machine);
-        let shared = self.shared_state(clock, machine.status().committed.1, verifier)?;
+        let shared = self.shared_state(clock, &machine.status(), verifier)?;
         let (status_in, status) = watch::channel(first_status(&mut machine, &shared.feed));
         let limits = queue_limits(&self.config);
         let connections = self.connections();
@@ -206,6 +205,7 @@ impl Components {
             link,
             unmarked,
             wall,
+            own: self.id,
             window_budget_bytes: self.config.added.p2p.window_budget_bytes,
             peer_check: Some(peer_check),
         };
@@ -301,7 +301,7 @@ impl Components {
     fn shared_state(
         &self,
         clock: Clock,
-        ledger_time: Time,
+        status: &Status,
         verifier: Arc<CachingVerifier>,
     ) -> Result<SharedState, StartError> {
         let ingest = &self.config.ingest;
@@ -326,8 +326,19 @@ impl Components {
             // Everything that was read at the start is on disk.
             activity: Arc::new(MachineActivity::new(self.store.next_position(), clock.now())),
             clock,
-            wall: Arc::new(WallClock::open(clock, &self.config.node.data_dir, ledger_time)),
+            wall: Arc::new(self.wall_clock(clock, status)),
         })
+    }
+
+    fn wall_clock(&self, clock: Clock, status: &Status) -> WallClock {
+        let data_dir = &self.config.node.data_dir;
+        let (_, ledger_time) = status.committed;
+        let wall = WallClock::open(clock, data_dir, ledger_time);
+        wall.follow_committee(&status.epoch.current.config.committee, &self.id);
+        if self.config.added.p2p.site.is_some() {
+            wall.guard_start(data_dir, (status.anchor.index.0 > 0).then_some(ledger_time));
+        }
+        wall
     }
 
     fn api(

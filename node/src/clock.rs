@@ -4,6 +4,7 @@
 //! system clock therefore neither delays timers nor fires them all at once. This clock only
 //! measures durations: each time that leaves the node comes from [`WallClock`].
 
+mod doubt;
 mod step_rule;
 mod wall;
 
@@ -12,6 +13,7 @@ use std::time::Instant;
 use weft_client::host::{machine_time, machine_uptime};
 use weft_core::time::{Span, Time};
 
+pub use self::doubt::ClockDoubt;
 use self::step_rule::Sample;
 pub(crate) use self::wall::{ClockState, WallClock};
 
@@ -39,6 +41,11 @@ impl Clock {
     pub fn now(&self) -> Time {
         let elapsed = self.started.elapsed().as_millis();
         self.at + Span::from_millis(u64::try_from(elapsed).unwrap_or(u64::MAX))
+    }
+
+    /// Whether the system reports a synchronised clock.
+    fn is_synchronised(&self) -> bool {
+        !self.is_simulated && doubt::is_synchronised()
     }
 
     /// Reads the system clock and the uptime at one instant.

@@ -9,9 +9,10 @@ use std::{
 use axum::{
     Router,
     extract::Request,
+    http::HeaderValue,
     response::{IntoResponse as _, Response},
 };
-use weft_client::host::{BodyPosition, ReadRights};
+use weft_client::host::{BodyPosition, ReadRights, network::NodeClocks};
 use weft_core::{
     address::Address,
     count::CountedStream,
@@ -33,6 +34,7 @@ use crate::{
         services::reader::Reader,
         services::visitors,
     },
+    clock::{ClockDoubt, ClockState},
     lock::lock,
     ops::retention::posters,
 };
@@ -105,6 +107,48 @@ impl NodeHandle {
             cause = times.failed() => cause,
             cause = series.failed() => cause,
         }
+    }
+
+    /// The latest time that has certainly passed. Whatever a site deletes by age, it measures to
+    /// this time. Zero while the clock is in doubt, and after the node has stopped.
+    pub fn certain_time(&self) -> Time {
+        self.clock_state().map_or(Time::ZERO, |clocks| clocks.certain_time())
+    }
+
+    /// The clocks of the node. `None` after it has stopped.
+    pub fn clocks(&self) -> Option<NodeClocks> {
+        self.clock_state().map(NodeClocks::from)
+    }
+
+    /// The doubt about the clock, if there is one.
+    pub fn clock_doubt(&self) -> Option<ClockDoubt> {
+        self.clock_state()?.doubt
+    }
+
+    /// Whether the validator signs nothing, because its clock is in doubt.
+    pub fn is_held_by_clock(&self) -> bool {
+        self.clock_state().is_some_and(|clocks| clocks.is_held)
+    }
+
+    /// Trusts the system clock, if it is near the time that the owner has `seen`. Blocks.
+    pub fn accept_clock(&self, seen: Time) -> Option<NodeClocks> {
+        self.api.get()?.upgrade()?.wall.accept(seen).map(NodeClocks::from)
+    }
+
+    /// Ends a doubt if `time`, which the system clock of a member shows, agrees with this clock.
+    pub fn compare_with_member(&self, time: Time) {
+        if let Some(api) = self.api.get().and_then(Weak::upgrade) {
+            api.wall.compare_with_member(time);
+        }
+    }
+
+    /// The time of the node, for the header `Date`.
+    pub fn date_header(&self) -> Option<HeaderValue> {
+        self.api.get()?.upgrade()?.date_header().try_into().ok()
+    }
+
+    fn clock_state(&self) -> Option<ClockState> {
+        Some(self.api.get()?.upgrade()?.wall.read())
     }
 
     /// Keeps the network at its usual rate for some seconds.

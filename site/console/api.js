@@ -42,6 +42,7 @@ import { parametersOf } from "../streams/readings.js";
  * @property {Record<string, number>} ports
  * @property {number | null} balance
  * @property {number | null} stalled_since
+ * @property {boolean} clock_in_doubt
  * @property {number | null} second_history
  * @property {string[]} warnings
  * @property {number | null} last_backup

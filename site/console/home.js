@@ -4,7 +4,7 @@
 
 import { el, empty, refresh, replace } from "../shared/dom.js";
 import { openAlarms } from "./alarms.js";
-import { get } from "./api.js";
+import { get, post } from "./api.js";
 import { button } from "./forms.js";
 import { askForImport } from "./imports.js";
 import { slot } from "./page.js";
@@ -96,11 +96,23 @@ function footOf({ filter, after, total, next }) {
 }
 
 /** @param {Status} status */
-function attentionNotice({ warnings, stalled_since: stalled, second_history: second }) {
+function attentionNotice(status) {
+  const { warnings, stalled_since: stalled, second_history: second } = status;
   const link = el("a", { href: "#/site" }, `See ${counted(warnings.length, "warning")}`);
   if (second !== null) {
     return el("p", { class: "notice bad first", role: "alert" },
       sentence(causeOf(warnings[0])), " ", link);
+  }
+  if (status.clock_in_doubt) {
+    // The site refuses the confirmation unless the clock of this browser agrees.
+    const accept = async () => {
+      await post("clock", { time: Date.now() });
+      location.reload();
+    };
+    const confirm = hasRole("owner") && button("The time is right", accept);
+    return el("p", { class: "notice warn first" }, "The site was off for more than a day, or its"
+      + " clock is wrong. It records and alarms, but waits with proofs and deletions. ",
+    link, " ", confirm);
   }
   if (stalled !== null) {
     return el("p", { class: "notice warn first" }, `The network has stood still since`

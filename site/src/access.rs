@@ -19,6 +19,7 @@ use std::{
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 use weft_client::host::machine_time;
+use weft_node::NodeHandle;
 use weft_registry::TokenHash;
 use weft_sdk::{
     Error, ErrorKind,
@@ -136,13 +137,19 @@ pub(crate) struct AccessStore {
     /// The Grants that have ended since the start. A reader's view of the ledger can still have a
     /// Grant that has left [`Access::ending`].
     ended: Mutex<BTreeSet<String>>,
+    /// Tells what has certainly expired. A site that does not run deletes nothing by age.
+    node: Option<NodeHandle>,
 }
 
 impl State for Access {}
 
 impl AccessStore {
     pub(crate) fn open(folder: &Folder) -> Result<Self, Error> {
-        Ok(Self { file: StateFile::open(folder.access())?, ended: Mutex::default() })
+        Ok(Self { file: StateFile::open(folder.access())?, ended: Mutex::default(), node: None })
+    }
+
+    pub(crate) fn with_clock(self, node: NodeHandle) -> Self {
+        Self { node: Some(node), ..self }
     }
 
     /// Whether the owner has ended the Grant with this id.
@@ -159,7 +166,7 @@ impl AccessStore {
         self.file.changes()
     }
 
-    /// Applies `change`, which sees no expired code. After an error, nothing has changed.
+    /// Deletes the expired codes and links, and applies `change`. An error changes nothing.
     pub(crate) fn update<T>(
         &self,
         change: impl FnOnce(&mut Access) -> Result<T, Error>,
@@ -169,7 +176,7 @@ impl AccessStore {
             let mut ended = self.ended.lock().unwrap_or_else(PoisonError::into_inner);
             ended.extend(access.ending.iter().cloned());
             drop(ended);
-            let now = machine_time().as_millis();
+            let now = self.node.as_ref().map_or(0, |node| node.certain_time().as_millis());
             access.tickets.retain(|_, code| code.until > now);
             access.login_codes.retain(|_, code| code.until > now);
             access.links.retain(|_, link| link.until.is_none_or(|until| until > now));
@@ -257,7 +264,9 @@ pub(crate) fn take_code(
     secret: &str,
 ) -> Result<(String, OpenCode), Error> {
     let found = codes.iter().find(|(_, code)| code.secret.matches(secret.as_bytes()));
-    let name = found.map(|(name, _)| name.clone());
+    // An expired code stays in the file while the clock can be wrong.
+    let now = machine_time().as_millis();
+    let name = found.filter(|(_, code)| code.until > now).map(|(name, _)| name.clone());
     name.and_then(|name| codes.remove_entry(&name)).ok_or_else(|| {
         Error::new(ErrorKind::Refused, "the code was used or replaced, or has expired")
             .with_code("login")

@@ -97,6 +97,8 @@ async fn handle(
         return Ok(answer);
     }
     let is_status = request.uri().path() == "/v1/status";
+    // Clients read the time of the site from this route.
+    let is_probe = request.uri().path() == "/healthz";
     let acting = login.as_ref().filter(|_| admission == Admission::Login);
     let response = dispatch(&front, request, acting).await;
     // The first use of a reader token is on disk before its holder has an answer.
@@ -104,6 +106,9 @@ async fn handle(
     let mut response = response.map_err(refusal)?;
     if is_status {
         response.headers_mut().insert(SITE_HEADER, HeaderValue::from_static("1"));
+    }
+    if is_probe && let Some(date) = site.node.date_header() {
+        response.headers_mut().insert(axum::http::header::DATE, date);
     }
     Ok(match login.filter(|login| login.name.is_some()) {
         Some(LoggedIn { token, .. }) if response.body().size_hint().exact().is_none() => {

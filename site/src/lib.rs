@@ -20,6 +20,7 @@ pub mod alarms;
 mod api;
 pub mod archive;
 pub mod backup;
+mod clock;
 mod committee;
 mod console;
 pub mod copies;

@@ -10,7 +10,7 @@ use tokio::{
     task::JoinSet,
     time::{sleep, timeout},
 };
-use weft_client::host::{NodeClient, market::BuyerRoutes};
+use weft_client::host::{NodeClient, machine_time, market::BuyerRoutes};
 use weft_core::{address::NetworkKind, digest::NodeId, epoch::PROTOCOL_BUNDLES};
 use weft_gateway::{
     Gateway,
@@ -42,6 +42,7 @@ use crate::{
     alarms::{self, AlarmStore, Receivers},
     api,
     backup::{self, Backups},
+    clock,
     counter::Counter,
     credentials,
     credits::Credits,
@@ -193,7 +194,7 @@ impl Site {
         let gateway_address = address_of(Some(&plan.gateway_key))?;
         let gateway = gateway_address.text(plan.kind);
         let owner = address_of(Some(&plan.owner_key))?;
-        let access = Arc::new(AccessStore::open(&plan.folder)?);
+        let access = Arc::new(AccessStore::open(&plan.folder)?.with_clock(node.handle()));
         let mut listed_peers = Vec::new();
         let mut local_network = LocalNetwork::private();
         let members = Arc::new(match &plan.role {
@@ -318,6 +319,8 @@ impl Site {
             let site = self.clone();
             let is_behind = move || site.access.get().is_behind || site.history.is_rejoining();
             host.is_node_behind = Some(Arc::new(is_behind));
+            let node = self.node.clone();
+            host.certain_time = Some(Arc::new(move || node.certain_time()));
             let site = self.clone();
             host.find_endpoint = Some(Arc::new(move |id| {
                 let roster = site.members.roster();
@@ -424,6 +427,7 @@ impl Site {
             never = upkeep => never,
             never = tls::follow(self) => never,
             never = alarms::outage::report_end(self) => never,
+            never = Box::pin(clock::run(self)) => never,
             never = Box::pin(backup::schedule::run(self)) => never,
             never = Box::pin(scheduled_reports::run(self)) => never,
             never = Box::pin(credentials::run(self)) => never,
@@ -502,6 +506,13 @@ impl Site {
     /// Fails while a change of the ledger could only stay open.
     pub(crate) fn require_progress(&self) -> Result<(), Error> {
         self.history.require_one()?;
+        if self.node.is_held_by_clock() {
+            let shown = weft_text::format::date(machine_time().as_millis());
+            let cause =
+                format!("the ledger waits, because the clock is in doubt: it shows {shown}");
+            let next = format!("nothing was changed; {}", clock::NEXT_STEP);
+            return Err(Error::new(ErrorKind::Refused, cause).with_code("stalled").next(next));
+        }
         let Some(since) = stalled_since(&self.node) else { return Ok(()) };
         let cause = format!("the ledger stands still since {}", weft_text::format::date(since));
         Err(Error::new(ErrorKind::Refused, cause)
@@ -514,7 +525,7 @@ impl Site {
 pub(crate) fn stalled_since(node: &NodeHandle) -> Option<u64> {
     // The ledger time follows the clocks of the validators, and the age that of this machine.
     let (time, age) = node.last_commit()?;
-    (age.as_millis() > STALLED_MS).then_some(time.as_millis())
+    (age.as_millis() > STALLED_MS || node.is_held_by_clock()).then_some(time.as_millis())
 }
 
 /// Pauses a periodic task: for at most `period` while commits come, and at rest until the next

@@ -16,6 +16,7 @@ import first_day
 import forgery
 import sites
 import stages
+import wrong_clocks
 from checks import check_all, require_bundle
 from plant import Plant, Record
 from ports import reserve_ports
@@ -113,6 +114,7 @@ def main() -> int:
     parser.add_argument("--changes", action="store_true", help="only the table of changes")
     parser.add_argument("--sites", action="store_true", help="only the year of two sites")
     parser.add_argument("--forgery", action="store_true", help="only the forged reports")
+    parser.add_argument("--clocks", action="store_true", help="only the sites with wrong clocks")
     parser.add_argument("--keep", type=Path, help="new folder that keeps the aged network")
     args = parser.parse_args()
     if args.keep:
@@ -123,6 +125,8 @@ def main() -> int:
             run_changes(args.program, folder, args.seed)
         elif args.forgery:
             forgery.run(args.program, folder)
+        elif args.clocks:
+            wrong_clocks.run(args.program, folder)
         elif args.sites:
             sites.run(args.program, folder)
         else:

@@ -1,6 +1,6 @@
 /* A clock that a test can move, for all processes that preload this library (Linux with glibc).
  *
- * The file $TEST_CLOCK holds two offsets in nanoseconds, which the test changes at any time.
+ * The file $TEST_CLOCK holds two offsets in nanoseconds and a flag, which the test changes at any time.
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -12,6 +12,7 @@
 #include <sys/mman.h>
 #include <sys/syscall.h>
 #include <sys/time.h>
+#include <sys/timex.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -22,6 +23,8 @@ struct offsets {
     int64_t stepped;
     /* Moves all clocks: this time has passed. */
     int64_t passed;
+    /* Unless it is 0, no time service vouches for the system clock. A file may end before it. */
+    int64_t is_unsynchronised;
 };
 
 static const struct offsets no_offsets;
@@ -75,6 +78,13 @@ time_t time(time_t *copy)
     if (copy)
         *copy = now.tv_sec;
     return now.tv_sec;
+}
+
+/* The time service of this machine knows nothing of the moved clock. */
+int adjtimex(struct timex *state)
+{
+    *state = (struct timex){.status = offsets->is_unsynchronised ? STA_UNSYNC : 0};
+    return offsets->is_unsynchronised ? TIME_ERROR : TIME_OK;
 }
 
 /* Rust's timed waits give the kernel a deadline on the monotonic clock, which must be its own. */

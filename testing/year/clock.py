@@ -11,8 +11,8 @@ MINUTE = 60
 HOUR = 3600
 DAY = 86400
 
-STEPPED, PASSED = 0, 1
-OFFSETS_BYTES = 16
+STEPPED, PASSED, UNSYNCHRONISED = 0, 1, 2
+OFFSETS_BYTES = 24
 
 
 class Clock:
@@ -40,3 +40,7 @@ class Clock:
     def step(self, span: float) -> None:
         """Moves the system clock alone, as NTP or an operator does."""
         self._offsets[STEPPED] += int(span * 1e9)
+
+    def report(self, *, is_synchronised: bool) -> None:
+        """Sets what the system says about its clock. At first, the clock is synchronised."""
+        self._offsets[UNSYNCHRONISED] = int(not is_synchronised)

@@ -2,7 +2,7 @@
 # Runs the test of a year; see README.md.
 #
 #     sh testing/year/run.sh PROGRAM [--seed N] [--keep FOLDER]
-#         [--short | --changes | --sites | --forgery]
+#         [--short | --changes | --sites | --forgery | --clocks]
 set -eu
 here=$(cd "$(dirname "$0")" && pwd)
 PYTHONPATH=$here/../compat exec python3 -B "$here" "$@"

@@ -62,7 +62,7 @@ pub(crate) enum Command {
     Node(node::Args),
     /// Check or print the settings of a node or a gateway
     Config(config::Args),
-    /// Show the time of a node, or confirm a large step of its system clock
+    /// Show the time of a site or node, or confirm that its system clock is right
     Clock(clock::Args),
     /// Show, change or recover the committee of validators
     Committee(committee::Args),

@@ -6,15 +6,16 @@ use crate::shell::{Command, Shell};
 use crate::steps::Passed;
 use crate::suites;
 
-/// Runs the table of changes, the year with one validator, the year of two sites and the forged
-/// reports, with the program of step `test`.
+/// Runs the table of changes, the year with one validator, the year of two sites, the forged
+/// reports and the wrong clocks, with the program of step `test`.
 pub(crate) fn step(shell: &Shell) -> Result<Passed> {
     if !shell.has("python3") || !shell.has("npm") {
         let line = "not checked: the test of a year; install python3 and npm first";
         return Ok(Passed { note: "not run".to_owned(), unchecked: Some(line.to_owned()) });
     }
     let part = |flag| Command::new(&format!("sh testing/year/run.sh target/debug/weft {flag}"));
-    shell.run_side_by_side(&["--changes", "--short", "--sites", "--forgery"].map(part))?;
+    let parts = ["--changes", "--short", "--sites", "--forgery", "--clocks"];
+    shell.run_side_by_side(&parts.map(part))?;
     Ok(Passed::default())
 }
 

@@ -17,12 +17,18 @@ const FRESH_COMMITS: u64 = 3;
 /// Longest wait for those commits. An idle network makes about one per second.
 const FRESH_WAIT: Duration = Duration::from_secs(8);
 
+/// Age of the newest commit from which a network stands still, in milliseconds. At rest, it
+/// commits once in 10 s.
+const STALLED_MS: u64 = 15_000;
+
 /// Result of a comparison of this machine's clock, a node's clock and the ledger time.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ClockComparison {
     /// How far the network's time is ahead, in milliseconds. `None` if that is unknown.
     pub offset_ms: Option<i64>,
+    /// Whether a commit of the present has shown that time. Otherwise it is that of the node.
+    pub is_witnessed: bool,
     /// Cause and next step, if the clock of the node is wrong.
     pub node_problem: Option<String>,
 }
@@ -42,27 +48,51 @@ impl NodeClient {
     ) -> Result<ClockComparison, ClientError> {
         let ahead = |time: u64| time.checked_signed_diff(now().as_millis()).unwrap_or(i64::MAX);
         let agree = |a: i64, b: i64| Duration::from_millis(a.abs_diff(b)) <= CLOCK_DIFFERENCE_MAX;
-        let last = self.status().await?.finality;
+        let status = self.status().await?;
+        let is_dated_back = is_dated_back(&status, now());
+        let last = status.finality;
         let ledger = ahead(last.time);
         // The response contains whole seconds, rounded down.
         let node = self.clock().await?.map(|clock| ahead(clock.as_millis() + 500));
-        let offset_ms = match node {
-            Some(node) if agree(node, ledger) && agree(node, 0) == agree(ledger, 0) => Some(node),
-            _ if agree(ledger, 0) => Some(0),
-            // Both clocks say that the commit is old.
-            Some(node) if agree(node, 0) && ledger < 0 => Some(node),
+        let is_present = |time| agree(ahead(time), 0);
+        let (offset_ms, is_witnessed) = match node {
+            Some(node) if agree(node, ledger) && agree(node, 0) == agree(ledger, 0) => {
+                (Some(node), true)
+            }
+            _ if agree(ledger, 0) => (Some(0), true),
+            // Both clocks say that the commit is old. At a site they are the same clock, so only
+            // further commits tell whether it is ahead.
+            Some(node) if agree(node, 0) && ledger < 0 => {
+                let mut fresh = None;
+                if is_dated_back {
+                    fresh = self.fresh_ledger_time(last, is_present).await?;
+                }
+                // The first commits after a halt or a common step are still old.
+                if let Some((last, _)) = fresh.take_if(|(last, _)| !is_present(last.time)) {
+                    fresh = self.fresh_ledger_time(last, is_present).await?;
+                }
+                match fresh {
+                    Some((last, false)) if is_present(last.time) => (Some(node), true),
+                    Some((last, false)) => (Some(ahead(last.time)), true),
+                    // A ledger time that stands still would give all readings one time.
+                    Some((_, true)) | None => (Some(node), false),
+                }
+            }
             _ => {
-                let mut fresh = self.fresh_ledger_time(last).await?;
+                let mut fresh = self.fresh_ledger_time(last, is_present).await?;
                 let is_ahead = |(last, _): &(Finality, bool)| Some(ahead(last.time)) > node;
                 // After the validators' clocks were set back, the ledger time stands still. The
                 // first commits do not show that, because they have the times of older checkpoints.
                 if let Some((last, false)) = fresh.clone().filter(is_ahead)
                     && node.is_some_and(|node| agree(node, 0))
                 {
-                    fresh = self.fresh_ledger_time(last).await?.or(fresh);
+                    fresh = self.fresh_ledger_time(last, is_present).await?.or(fresh);
                 }
-                let stands = fresh.as_ref().is_some_and(|fresh| fresh.1 && is_ahead(fresh));
-                node.filter(|_| stands).or(fresh.map(|(last, _)| ahead(last.time)))
+                match fresh {
+                    Some(fresh) if fresh.1 && is_ahead(&fresh) && node.is_some() => (node, false),
+                    Some((last, _)) => (Some(ahead(last.time)), true),
+                    None => (None, false),
+                }
             }
         };
         let wrong = node.zip(offset_ms).filter(|(node, offset)| !agree(*node, *offset));
@@ -71,7 +101,7 @@ impl NodeClient {
             let seconds = node.abs_diff(offset) / 1_000;
             format!("the clock of node {url} is wrong by {seconds} s; tell its operator")
         });
-        Ok(ClockComparison { offset_ms, node_problem })
+        Ok(ClockComparison { offset_ms, is_witnessed, node_problem })
     }
 
     /// Makes a site at rest commit at its usual rate for some seconds. Each wait for a ledger time
@@ -82,16 +112,20 @@ impl NodeClient {
 
     /// Waits for commits after `before`, and returns the last unless the node replays old ones.
     /// Also returns whether their time stands still: each commit added only the minimum of 1 ms.
+    /// A commit whose time `is_present` ends the wait.
     async fn fresh_ledger_time(
         &self,
         mut before: Finality,
+        is_present: impl Fn(u64) -> bool,
     ) -> Result<Option<(Finality, bool)>, ClientError> {
         self.end_rest().await;
         let start = Instant::now();
         while start.elapsed() < FRESH_WAIT {
             sleep(FRESH_WAIT / 32).await;
             let Status { finality, syncing, .. } = self.status().await?;
-            if syncing
+            if is_present(finality.time) {
+                return Ok(Some((finality, false)));
+            } else if syncing
                 || Duration::from_millis(finality.time.abs_diff(before.time)) > CLOCK_DIFFERENCE_MAX
             {
                 before = finality;
@@ -103,6 +137,16 @@ impl NodeClient {
         }
         Ok(None)
     }
+}
+
+/// Whether the node has just made a commit that was old by its clock. Its clock is then ahead,
+/// unless the network ends a halt.
+fn is_dated_back(status: &Status, now: Time) -> bool {
+    let Finality { time, made_at, .. } = status.finality;
+    let rest_lag_ms = status.more.get("rest_lag_ms").and_then(serde_json::Value::as_u64);
+    let lead_ms = made_at.saturating_sub(time).saturating_sub(rest_lag_ms.unwrap_or(0));
+    now.as_millis().saturating_sub(made_at) <= STALLED_MS
+        && Duration::from_millis(lead_ms) > CLOCK_DIFFERENCE_MAX
 }
 
 /// Describes a wrong clock, given how far the network's time is ahead; `None` if the clock is

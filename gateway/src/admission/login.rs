@@ -123,7 +123,7 @@ impl LoginService {
         let LoginContext { key, node, devices, metrics, reported, current, clock } = context;
         let owners = Vec::from_iter(config.owners.iter().map(|owner| owner.address()));
         let store = current.store()?;
-        let now = clock.now();
+        let now = clock.certain(clock.now());
         let mut stored = store.logins()?;
         // A name belongs to the login that is applied last, which must be the newest one.
         stored.sort_by_key(|(_, login)| login.expiry);
@@ -224,8 +224,9 @@ impl LoginService {
             let now = self.clock.now();
             // Under a right clock, a far expiry stems from a clock that was ahead.
             let is_right = self.clock.is_measured() && self.clock.offset_ms() == 0;
+            let certain = self.clock.certain(now);
             let has_ended =
-                |expiry| expiry <= now || (is_right && expiry > now + TOKEN_TIME + TOKEN_TIME);
+                |expiry| expiry <= certain || (is_right && expiry > now + TOKEN_TIME + TOKEN_TIME);
             let is_over = |address: &Address| {
                 self.devices.logins().get(address).is_some_and(|login| has_ended(login.expiry))
             };

@@ -336,21 +336,16 @@ impl LiveReadings {
     fn unproved(&self, mut entry: Entry, first_new: u64) -> Option<(AccountRef, LiveReading)> {
         let LiveContext { backlog, clock, .. } = &self.0.context;
         let stamp = entry.received;
-        let loaded = {
+        let start = {
             let backlog = lock(backlog);
             backlog.correct(&mut entry);
-            backlog.loaded
+            (entry.id.0 < first_new).then_some(backlog.start)
         };
         let Content::Private { device, stream, mut reading } = entry.content else { return None };
-        let latest = clock.date(entry.received);
-        let is_of_earlier_clock = stamp > loaded && entry.id.0 < first_new;
-        replace_wrong_times(&mut reading, if is_of_earlier_clock { stamp } else { latest });
-        if reading.time == Time::ZERO || Clock::is_wrong(reading.time, latest) {
-            reading.time = if is_of_earlier_clock {
-                Clock::date_earlier(stamp, loaded, latest)
-            } else {
-                latest
-            };
+        let arrival = clock.arrival(stamp, entry.received, start);
+        replace_wrong_times(&mut reading, arrival.payload_latest);
+        if reading.time == Time::ZERO || Clock::is_wrong(reading.time, arrival.latest) {
+            reading.time = arrival.time;
         }
         Some((device, LiveReading { stream, message: entry.id.0 + 1, is_proved: false, reading }))
     }

@@ -196,9 +196,13 @@ impl NodeHost {
     }
 
     /// The time before which data is older than `age`. [`Time::ZERO`] until the clock was compared
-    /// with the network, because a wrong clock must delete nothing.
+    /// with the network and while it is in doubt, because a wrong clock must delete nothing.
     pub(super) fn cutoff(&self, age: Span) -> Time {
-        if self.clock.is_measured() { self.now().before(age) } else { Time::ZERO }
+        if self.clock.is_measured() {
+            self.clock.certain(self.now()).before(age)
+        } else {
+            Time::ZERO
+        }
     }
 
     pub(super) async fn kind(&self) -> Result<NetworkKind, ClientError> {

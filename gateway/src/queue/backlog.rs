@@ -28,7 +28,7 @@ use weft_sealed::access::FLEET_READINGS_MAX;
 use self::bundles::Traffic;
 use self::interval::Gathered;
 use super::{Content, Entry, has_derived_name, member_of};
-use crate::clock::Clock;
+use crate::clock::{Clock, Start};
 use crate::device::{DeviceName, EventStream};
 use crate::upload::MessageId;
 
@@ -175,7 +175,7 @@ pub(crate) struct Backlog {
     /// Bytes that may still be added before the disk is measured again.
     disk_allowance: u64,
     /// Time at which the waiting messages were loaded. It limits their times of arrival.
-    pub(crate) loaded: Time,
+    pub(crate) start: Start,
 }
 
 /// Messages that a device may send next.
@@ -204,7 +204,7 @@ impl Backlog {
             gathered: Gathered::new(),
             changed: BTreeSet::new(),
             disk_allowance: u64::MAX,
-            loaded: Time::ZERO,
+            start: Start { shown: Time::ZERO, corrected: Time::ZERO },
         }
     }
 
@@ -436,6 +436,29 @@ impl Backlog {
         }
     }
 
+    /// Ends the loading at `now`, and corrects the messages that seem to have arrived later. Their
+    /// clock was ahead by an unknown time, so they keep their distances, and end with the next
+    /// message whose time is possible.
+    pub(crate) fn end_loading(&mut self, now: Time) {
+        self.start = Start { shown: now, corrected: now };
+        let queued = self.queues.values_mut().flat_map(|queue| &mut queue.waiting);
+        let mut all = Vec::from_iter(queued.chain(self.gathered.messages_mut()));
+        all.sort_unstable_by_key(|waiting| waiting.id);
+        // The stored and the corrected time of the following message.
+        let mut next_stamp = now;
+        let mut next = now;
+        for waiting in all.into_iter().rev() {
+            let stamp = waiting.received;
+            if stamp > now {
+                // A longer distance can be the difference between two wrong clocks.
+                let distance = next_stamp.since(stamp).min(Span::from_secs(86_400));
+                waiting.received = next.before(distance);
+            }
+            next_stamp = stamp;
+            next = waiting.received;
+        }
+    }
+
     /// Corrects the timestamps after a step of the system clock.
     pub(crate) fn follow_clock(&mut self, clock: &Clock) {
         if let Some(step_ms) = clock.take_step() {
@@ -460,6 +483,8 @@ impl Backlog {
     /// so messages of the last two seconds arrived after the step.
     fn shift(&mut self, step_ms: i64, now: Time) {
         let after = now.before(Span::from_secs(2))..=now;
+        let start = self.start.corrected.as_millis().saturating_add_signed(step_ms);
+        self.start.corrected = Time::from_millis(start);
         // A pause must not grow by a step back.
         self.queues.values_mut().for_each(|queue| queue.not_before = Time::ZERO);
         self.gathered.not_before = Time::ZERO;

@@ -161,8 +161,15 @@ impl Sender {
         if known.is_some_and(|known| known.genesis != genesis) {
             return Err(format!("the node at {} is of another network", self.node.url()));
         }
-        // Before the first reading is dated.
+        // Before the first reading is dated. A sealed reading keeps its time, so a clock in doubt
+        // must not date it.
+        let mut is_in_doubt = self.clock.is_in_doubt();
         self.compare_clocks(true).await;
+        while is_in_doubt && !self.clock.is_measured() {
+            next_tick(CLOSE_COMPARE_PERIOD).await;
+            is_in_doubt = self.clock.is_in_doubt();
+            self.compare_clocks(false).await;
+        }
         let tips = self.node.tips().await.map_err(text)?;
         let account = poster.address();
         let next = poster.next_sequence().await;
@@ -232,7 +239,8 @@ impl Sender {
             if is_due {
                 reported = Instant::now();
             }
-            if is_due || self.clock.is_unverified() || self.clock.offset_ms() != 0 {
+            let is_unsure = self.clock.is_unverified() || self.clock.is_assumed();
+            if is_due || is_unsure || self.clock.offset_ms() != 0 {
                 self.compare_clocks(is_due).await;
                 self.wakeup.notify_one();
             }
@@ -244,7 +252,7 @@ impl Sender {
         loop {
             self.clock.begin_comparison();
             let compared = self.node.compare_clocks(|| self.clock.system_time()).await;
-            let ClockComparison { offset_ms, node_problem, .. } = compared
+            let ClockComparison { offset_ms, is_witnessed, node_problem, .. } = compared
                 .inspect_err(|error| tracing::debug!(%error, "cannot compare the clocks"))
                 .unwrap_or_default();
             if let Some(problem) = node_problem.filter(|_| reports_node) {
@@ -252,7 +260,7 @@ impl Sender {
             }
             // Under the lock, so that no batch has times from before a step that the clock follows.
             let mut backlog = lock(&self.backlog);
-            if self.clock.end_comparison(offset_ms) {
+            if self.clock.end_comparison(offset_ms, is_witnessed) {
                 backlog.follow_clock(&self.clock);
                 break;
             }
@@ -269,35 +277,29 @@ impl Sender {
 
     /// Sets the time of each message; `taken` contains the times of arrival.
     fn date(&self, entries: &mut [Entry], taken: &[(MessageId, Time)]) {
-        let loaded = lock(&self.backlog).loaded;
+        let start = lock(&self.backlog).start;
         for entry in entries {
             let stamp = entry.received;
             let found = taken.binary_search_by_key(&entry.id, |(id, _)| *id).ok();
             if let Some((_, received)) = found.and_then(|at| taken.get(at)) {
                 entry.received = *received;
             }
-            let latest = self.clock.date(entry.received);
-            let is_of_earlier_clock = stamp > loaded && entry.id.0 < self.store.first_new_id;
-            let arrival = if is_of_earlier_clock {
-                Clock::date_earlier(stamp, loaded, latest)
-            } else {
-                latest
-            };
+            let start = (entry.id.0 < self.store.first_new_id).then_some(start);
+            let arrival = self.clock.arrival(stamp, entry.received, start);
             let time = match &mut entry.content {
                 Content::Reading { time, .. } => time,
                 Content::Private { reading, .. } | Content::Fleet(FleetReading { reading, .. }) => {
-                    // A machine that starts with an old time must not rewrite what waits.
-                    replace_wrong_times(reading, if is_of_earlier_clock { stamp } else { latest });
+                    replace_wrong_times(reading, arrival.payload_latest);
                     &mut reading.time
                 }
                 Content::Sealed(_) | Content::History { .. } => continue,
             };
-            if *time != Time::ZERO && Clock::is_wrong(*time, latest) {
+            if *time != Time::ZERO && Clock::is_wrong(*time, arrival.latest) {
                 self.report(&entry.device, *time);
                 *time = Time::ZERO;
             }
             if *time == Time::ZERO {
-                *time = arrival;
+                *time = arrival.time;
             }
         }
     }

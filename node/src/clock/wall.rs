@@ -5,6 +5,8 @@
 //!
 //! Invariant: a refusal is in the file `clock.toml` before anybody learns of it.
 //!
+//! At a site, the time can also be in [doubt](super::doubt) since the start.
+//!
 //! The ledger offset is a lasting difference between the times of new commits and the node's time.
 //!
 //! The first commits after a halt or a clock step have the time of older checkpoints, so a
@@ -16,16 +18,19 @@ use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
 use weft_client::host::CLOCK_DIFFERENCE_MAX;
+use weft_core::committee::Committee;
+use weft_core::digest::NodeId;
 use weft_core::time::{Span, Time};
 
 use super::Clock;
+use super::doubt::{ClockDoubt, OpenDoubt};
 use super::step_rule::{Refusal, STEP_MAX, STEP_MIN_MS, Sample, StepRule};
 use crate::lock::lock;
 
 const FILE: &str = "clock.toml";
 /// Interval at which a refusal is written again. A reboot loses the time since the last write.
 const SAVE_PERIOD: Span = Span::from_secs(60);
-/// Largest difference between the system clock and the time that a confirmation names.
+/// Largest difference between the system clock and the time that a witness names.
 const CONFIRMATION_AGE_MAX: Span = Span::from_secs(600);
 
 /// Time for which all commits must differ.
@@ -38,16 +43,38 @@ pub(crate) struct ClockState {
     pub(crate) system: Time,
     /// How far the times of new commits stay ahead of `time`, in milliseconds; 0 if they agree.
     pub(crate) ledger_offset_ms: i64,
+    pub(crate) doubt: Option<ClockDoubt>,
+    /// Whether the validator signs nothing, because the ledger would get the time in doubt.
+    pub(crate) is_held: bool,
 }
 
 impl ClockState {
+    /// The latest time that has certainly passed: the earlier of the node's and the network's.
+    /// Zero during a doubt.
+    pub(crate) fn certain_time(&self) -> Time {
+        if self.doubt.is_some() {
+            return Time::ZERO;
+        }
+        Time::from_millis(self.time.as_millis().saturating_add_signed(self.ledger_offset_ms.min(0)))
+    }
+
+    /// The doubt or the refused step, and the next step.
+    pub(crate) fn problem(&self) -> Option<String> {
+        let doubt = self.doubt.map(|_| {
+            "the clock is in doubt, because the site started more than 24 hours after its newest \
+             commit; if the clock is wrong, correct it; if it is right, run `weft clock accept`"
+                .to_owned()
+        });
+        doubt.or_else(|| self.refusal_text())
+    }
+
     /// The forward step that waits for the operator; zero without one.
     pub(crate) const fn refused_step(&self) -> Span {
         self.system.since(self.time)
     }
 
     /// The refused step and the next step.
-    pub(crate) fn refusal_text(&self) -> Option<String> {
+    fn refusal_text(&self) -> Option<String> {
         let seconds = self.refused_step().as_millis().div_ceil(1_000);
         let hours = STEP_MAX.as_millis() / 3_600_000;
         (seconds > 0).then(|| {
@@ -75,6 +102,18 @@ struct State {
     ledger_offset: LedgerOffset,
     /// Steady time at which the file is written again; `None` without a file.
     save_at: Option<Time>,
+    is_site: bool,
+    doubt: Option<OpenDoubt>,
+    /// Whether the clock of this validator can date commits against all others.
+    dates_alone: bool,
+}
+
+impl State {
+    fn end_doubt(&mut self, cause: &str) {
+        if let Some(doubt) = self.doubt.take() {
+            doubt.end(cause);
+        }
+    }
 }
 
 impl WallClock {
@@ -93,8 +132,49 @@ impl WallClock {
         };
         let rule = StepRule::start(clock.sample(), refusal, ledger);
         let save_at = refusal.map(|_| Time::ZERO);
-        let state = State { rule, ledger, ledger_offset: LedgerOffset::default(), save_at };
+        let state = State {
+            rule,
+            ledger,
+            ledger_offset: LedgerOffset::default(),
+            save_at,
+            is_site: false,
+            doubt: None,
+            dates_alone: false,
+        };
         Self { clock, file, state: Mutex::new(state) }
+    }
+
+    /// Applies the rules of a site, which doubts a start long after its `newest_commit`.
+    pub(crate) fn guard_start(&self, data_dir: &Path, newest_commit: Option<Time>) {
+        let time = self.now();
+        let mut state = lock(&self.state);
+        state.is_site = true;
+        state.doubt = OpenDoubt::open(data_dir, newest_commit, time, self.clock.now());
+        drop(state);
+        let clocks = self.read();
+        if clocks.doubt.is_some() {
+            tracing::warn!("{}", clocks.problem().unwrap_or_default());
+        }
+    }
+
+    /// Notes the committee in force. A commit has the lower median of the times of a quorum.
+    pub(crate) fn follow_committee(&self, committee: &Committee, own: &NodeId) {
+        let weight = committee.weigh(committee.author_of(own));
+        lock(&self.state).dates_alone = weight.saturating_mul(2) > committee.quorum();
+    }
+
+    /// Whether a site must not prune by the ledger time: its clock is in doubt, or the clocks of
+    /// the validators have been far ahead of it.
+    pub(crate) fn holds_history(&self, time: Time) -> bool {
+        let state = lock(&self.state);
+        state.doubt.is_some() || (state.is_site && state.ledger.since(time) > STEP_MAX)
+    }
+
+    /// Ends a doubt if the clock of a member, which shows `time`, agrees.
+    pub(crate) fn compare_with_member(&self, time: Time) {
+        if agree(self.now(), time) {
+            lock(&self.state).end_doubt("the clock of a member agrees");
+        }
     }
 
     /// The time of the node.
@@ -111,6 +191,13 @@ impl WallClock {
         if step_ms.unsigned_abs() >= STEP_MIN_MS {
             tracing::warn!(step_ms, "the time of the node follows a step of the clock");
         }
+        let time = state.rule.time(sample);
+        if state.doubt.as_mut().is_some_and(|doubt| !doubt.review(time, self.clock.now())) {
+            state.end_doubt("the clock was corrected");
+        }
+        if state.doubt.is_some() && self.clock.is_synchronised() {
+            state.end_doubt("the system reports a synchronised clock");
+        }
         self.publish(&mut state, sample)
     }
 
@@ -118,12 +205,13 @@ impl WallClock {
     pub(crate) fn accept(&self, seen: Time) -> Option<ClockState> {
         let mut state = lock(&self.state);
         let sample = self.clock.sample();
-        if sample.system.since(seen).max(seen.since(sample.system)) > CONFIRMATION_AGE_MAX {
+        if !agree(sample.system, seen) {
             return None;
         }
         let step_ms = sample.system.since(state.rule.time(sample)).as_millis();
         tracing::warn!(step_ms, "the operator has confirmed the system clock");
         state.rule = StepRule::start(sample, None, state.ledger);
+        state.end_doubt("the operator has confirmed it");
         Some(self.publish(&mut state, sample))
     }
 
@@ -131,6 +219,9 @@ impl WallClock {
     pub(crate) fn note_commit(&self, ledger: Time, own: Time) {
         let mut state = lock(&self.state);
         state.ledger = ledger;
+        if !state.dates_alone && agree(ledger, own) {
+            state.end_doubt("the clocks of the validators agree");
+        }
         state.ledger_offset.note(ledger, own, self.clock.now());
     }
 
@@ -143,7 +234,10 @@ impl WallClock {
     fn publish(&self, state: &mut State, sample: Sample) -> ClockState {
         let time = state.rule.time(sample);
         let ledger_offset_ms = state.ledger_offset.lasting_ms;
-        let clocks = ClockState { time, system: sample.system, ledger_offset_ms };
+        let doubt = state.doubt.as_ref().map(|open| open.doubt);
+        let is_patient = doubt.is_some_and(|doubt| doubt.patience_left() > Span::default());
+        let is_held = is_patient && state.dates_alone;
+        let clocks = ClockState { time, system: sample.system, ledger_offset_ms, doubt, is_held };
         let stored = match state.rule.refusal(sample) {
             Some(refusal) if state.save_at.is_none_or(|at| at <= self.clock.now()) => {
                 state.save_at = Some(self.clock.now() + SAVE_PERIOD);
@@ -164,6 +258,10 @@ impl WallClock {
         }
         clocks
     }
+}
+
+fn agree(one: Time, other: Time) -> bool {
+    one.since(other).max(other.since(one)) <= CONFIRMATION_AGE_MAX
 }
 
 #[derive(Debug, Default)]
@@ -201,6 +299,43 @@ mod tests {
         assert!(wall.read().refusal_text().is_some());
         assert!(wall.accept(at(20_003)).unwrap().refusal_text().is_none());
         assert!(wall.now() >= at(20_003) && !dir.path().join(FILE).exists());
+    }
+
+    #[test]
+    fn only_a_witness_with_a_clock_of_its_own_ends_a_doubt() {
+        fn day(number: u64) -> Time {
+            Time::from_millis(number * 86_400_000)
+        }
+        let is_doubted_after = |dates_alone, event: fn(&WallClock)| {
+            let dir = tempfile::tempdir().unwrap();
+            let wall = WallClock::open(Clock::start_at(day(20_007)), dir.path(), day(20_000));
+            lock(&wall.state).dates_alone = dates_alone;
+            wall.guard_start(dir.path(), Some(day(20_000)));
+            event(&wall);
+            let clocks = wall.read();
+            let is_doubted = clocks.doubt.is_some();
+            assert_eq!(clocks.certain_time() == Time::ZERO, is_doubted);
+            assert_eq!(wall.holds_history(clocks.time), is_doubted);
+            assert_eq!(clocks.is_held, is_doubted && dates_alone);
+            assert_eq!(dir.path().join("clock-doubt.toml").exists(), is_doubted);
+            is_doubted
+        };
+        assert!(is_doubted_after(true, |wall| wall.note_commit(day(20_007), day(20_007))));
+        assert!(is_doubted_after(false, |wall| wall.note_commit(day(20_001), day(20_007))));
+        assert!(!is_doubted_after(false, |wall| wall.note_commit(day(20_007), day(20_007))));
+        assert!(is_doubted_after(true, |wall| wall.compare_with_member(day(20_001))));
+        assert!(!is_doubted_after(true, |wall| wall.compare_with_member(day(20_007))));
+        assert!(is_doubted_after(true, |wall| _ = wall.accept(day(20_001))));
+        assert!(!is_doubted_after(true, |wall| _ = wall.accept(day(20_007))));
+    }
+
+    #[test]
+    fn the_earlier_of_two_times_is_certain() {
+        let certain = |ledger_offset_ms| {
+            let time = Time::from_millis(100_000);
+            ClockState { time, ledger_offset_ms, ..ClockState::default() }.certain_time()
+        };
+        assert_eq!([-60_000, 60_000].map(certain), [40_000, 100_000].map(Time::from_millis));
     }
 
     #[test]

@@ -353,8 +353,8 @@ impl HealthSnapshot<'_> {
     /// A ledger time that is ahead passes with its next step: after a clock was set back, only
     /// waiting helps, and a load balancer must not remove all nodes meanwhile.
     fn clock(&self) -> Check {
-        if let Some(refusal) = self.clocks.refusal_text() {
-            return Check::failed("clock", refusal);
+        if let Some(problem) = self.clocks.problem() {
+            return Check::failed("clock", problem);
         }
         let offset_ms = self.clocks.ledger_offset_ms;
         let seconds = offset_ms.unsigned_abs() / 1_000;

@@ -13,6 +13,7 @@ pub(crate) struct MachineActivity {
     committed_at_ms: AtomicU64,
     switched_at_ms: AtomicU64,
     is_wake_requested: AtomicBool,
+    hurry_until_ms: AtomicU64,
 }
 
 impl MachineActivity {
@@ -25,6 +26,7 @@ impl MachineActivity {
             committed_at_ms: AtomicU64::new(now.as_millis()),
             switched_at_ms: AtomicU64::new(0),
             is_wake_requested: AtomicBool::new(false),
+            hurry_until_ms: AtomicU64::new(0),
         }
     }
 
@@ -53,6 +55,15 @@ impl MachineActivity {
 
     pub(super) fn take_wake_request(&self) -> bool {
         self.is_wake_requested.swap(false, Ordering::Acquire)
+    }
+
+    /// Asks for rounds without the idle pause before `end`.
+    pub(crate) fn hurry_until(&self, end: Time) {
+        self.hurry_until_ms.fetch_max(end.as_millis(), Ordering::Relaxed);
+    }
+
+    pub(super) fn is_hurried(&self, now: Time) -> bool {
+        now.as_millis() < self.hurry_until_ms.load(Ordering::Relaxed)
     }
 
     /// Start of the oldest unfinished step or write. Reveals a thread that hangs.

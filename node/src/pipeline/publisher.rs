@@ -5,6 +5,7 @@ use std::{path::PathBuf, sync::Arc};
 use tokio::sync::watch;
 use weft_core::{
     admit::Verified,
+    digest::NodeId,
     machine::{Archive, Batch, Epoch, Event, Source, Status, Table, ToNet},
     time::Time,
 };
@@ -47,6 +48,7 @@ pub(crate) struct Publisher {
     /// The data directory, until its marker says that the chain has started.
     pub(crate) unmarked: Option<PathBuf>,
     pub(crate) wall: Arc<WallClock>,
+    pub(crate) own: NodeId,
     /// The setting `p2p.window_budget_bytes`.
     pub(crate) window_budget_bytes: u64,
     /// The check of the configured peers, until it has ended.
@@ -208,6 +210,7 @@ impl Publisher {
 
     fn handle_epoch_start(&self, epoch: &Epoch) {
         self.widen_windows(epoch);
+        self.wall.follow_committee(&epoch.config.committee, &self.own);
         let Epoch { config, first_commit, .. } = epoch;
         let epoch = config.number;
         let protocol = config.protocol;

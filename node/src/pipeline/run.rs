@@ -32,7 +32,7 @@ use weft_storage::{
 };
 
 use crate::{
-    clock::{Clock, WallClock},
+    clock::{Clock, ClockState, WallClock},
     ops::{health::StopCause, metrics::Metrics, retention::DiskMonitor},
     pipeline::{
         activity::MachineActivity,
@@ -189,8 +189,11 @@ impl Driver<'_, '_> {
         let now = self.clock.now();
         let out = &mut Outbox::default();
         self.activity.machine.begin(now);
-        let at = self.wall.now();
+        let ClockState { time: at, is_held, .. } = self.wall.read();
         self.machine.set_wall_time(at);
+        self.machine.hold_checkpoints(is_held);
+        self.machine.hold_history(self.wall.holds_history(at));
+        self.machine.hurry(self.activity.is_hurried(now));
         self.machine.prune_below(self.disk.usage().prune_below);
         // Counted before the loads, so that an output that leaves meanwhile is not missed.
         let unsent_groups = self.writer.unfinished();

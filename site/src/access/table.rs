@@ -478,6 +478,11 @@ pub(crate) const TABLE: &[Row] = &[
         ],
     },
     Row {
+        subject: "the confirmation of the clock",
+        open_to: &[OWNER],
+        routes: &["POST /site/v1/clock"],
+    },
+    Row {
         subject: "the stored time stamps",
         open_to: &[VIEWER],
         routes: &["GET /site/v1/stamps", "GET /site/v1/stamps/token", "GET /site/v1/stamps/list"],

@@ -9,7 +9,7 @@ use weft_registry::{DeviceName, Retention, Retentions};
 use weft_sdk::Error;
 use weft_watch::Erasures;
 
-use super::{AlarmStore, now};
+use super::AlarmStore;
 use crate::{folder::Folder, site::Site};
 
 /// Pause between two looks at the erasures, which commands also write without the site.
@@ -62,13 +62,13 @@ pub(crate) async fn forget_erased(site: &Site) -> Result<(), Error> {
     apply(site, 0).await
 }
 
-/// As [`forget_erased`], for a site that does not run.
+/// As [`forget_erased`], for a site that does not run. Its clock is unchecked, so nothing expires.
 pub(crate) async fn forget_erased_in(folder: &Folder, erasures: &Retentions) -> Result<(), Error> {
     let alarms = AlarmStore::open(folder)?;
     if !alarms.state().has_readings() {
         return Ok(());
     }
-    alarms.state().erase(&Applied { retentions: erasures.clone(), now: now() });
+    alarms.state().erase(&Applied { retentions: erasures.clone(), now: 0 });
     alarms.save().await
 }
 
@@ -80,7 +80,8 @@ async fn apply(site: &Site, interval_ms: u64) -> Result<(), Error> {
     let mut applied = site.alarms.erasures.lock().await;
     let registry = site.plan.registry.clone();
     let loaded = spawn_blocking(move || Retentions::load(&registry)).await;
-    let present = Applied { retentions: loaded.map_err(Error::failed)??, now: now() };
+    let now = site.node.certain_time().as_millis();
+    let present = Applied { retentions: loaded.map_err(Error::failed)??, now };
     let is_changed = present.retentions != applied.retentions;
     let has_retention = present.retentions.devices.values().any(|it| it.keep_ms.is_some());
     if is_changed {

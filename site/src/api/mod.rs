@@ -9,6 +9,7 @@ mod backups;
 mod bill;
 mod changes;
 mod chunks;
+mod clock;
 mod committee;
 mod credentials;
 mod credits;
@@ -171,7 +172,7 @@ fn routes() -> Vec<Route> {
     routes.extend(routes_of_readings());
     routes.extend(routes_of_alarms());
     routes.extend(routes_of_values());
-    routes.extend(routes_of_stamps());
+    routes.extend(routes_of_time());
     routes.extend(routes_of_credits());
     routes
 }
@@ -242,8 +243,9 @@ fn routes_of_values() -> Vec<Route> {
     ]
 }
 
-fn routes_of_stamps() -> Vec<Route> {
+fn routes_of_time() -> Vec<Route> {
     vec![
+        Route::new(Method::POST, "/clock", clock::confirm),
         Route::new(Method::GET, "/stamps", stamps::show),
         Route::new(Method::POST, "/stamps", stamps::stamp_now),
         Route::new(Method::GET, "/stamps/token", stamps::export),

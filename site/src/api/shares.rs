@@ -319,7 +319,8 @@ pub(super) async fn given_grants(site: &Site) -> Result<Vec<Grant>, Error> {
 /// Drops the requests, and the Grants that have expired or that the site has ended.
 fn in_force(site: &Site, mut grants: Vec<Grant>) -> Vec<Grant> {
     let access = site.access.get();
-    let now = machine_time();
+    // The copies of partners' readings are deleted with their Grants.
+    let now = site.node.certain_time();
     grants.retain(|grant| {
         let has_expired = grant.expiry.is_some_and(|expiry| expiry <= now);
         let has_ended = has_expired || access.ending.contains(&grant.id.to_string());

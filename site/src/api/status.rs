@@ -13,7 +13,7 @@ use weft_text::format::date;
 
 use super::Answer;
 use crate::{
-    backup,
+    backup, clock,
     reach::{self, ReachReport},
     sales,
     site::{Role, Site, stalled_since},
@@ -50,9 +50,11 @@ pub(crate) async fn of(site: &Site) -> Result<SiteStatus, Error> {
     let stalled_since = stalled_since(&site.node);
     let waiting = parts.queue.waiting();
 
-    // A second history explains a standstill, and needs another step.
+    // A second history or a clock in doubt explains a standstill, and needs another step.
     let mut warnings = Vec::from_iter(site.history.warning());
-    let unexplained = stalled_since.filter(|_| site.history.require_one().is_ok());
+    let is_explained = site.history.require_one().is_err() || site.node.is_held_by_clock();
+    let unexplained = stalled_since.filter(|_| !is_explained);
+    warnings.extend(clock::warning(&site.node));
     warnings.extend(queue_warning(site));
     warnings.extend(restore_warnings(site).await);
     warnings.extend(unexplained.map(|since| {
@@ -93,6 +95,7 @@ pub(crate) async fn of(site: &Site) -> Result<SiteStatus, Error> {
         usable: site.is_usable().await,
         waiting: waiting as u64,
         stalled_since,
+        clock_in_doubt: site.node.clock_doubt().is_some(),
         second_history: site.history.second().map(|history| history.seen_at.as_millis()),
         rejoined: site.history.rejoined(),
         warnings,

@@ -201,8 +201,7 @@ pub(crate) async fn take_running(site: &Site, erased: Erased) -> Result<Backup, 
     if !site.sales.get().offered.is_empty() {
         sleep(SEAL_TIME).await;
     }
-    // A retention counts by the ledger's time, so that a wrong clock deletes nothing.
-    let now = Time::from_millis(site.node_client().status().await?.finality.time);
+    let now = site.node.certain_time();
     let folder = site.plan.folder.clone();
     // A journal that takes no entries must not prevent the backup.
     let history = timeout(FLUSH_TIME, site.alarms.hold_history()).await.ok();

@@ -31,6 +31,9 @@ use crate::{
     state_file::StateFile,
 };
 
+/// Lead over the certain time from which the date of a backup is wrong, in ms.
+const CLOCK_LEAD_MS: u64 = 24 * 3_600_000;
+
 /// Request of `POST /backup-schedule`.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -106,7 +109,7 @@ impl Backups {
 
     /// Writes `backup`, and then deletes the files that it makes dispensable. Blocks.
     fn write(&self, site: &Folder, backup: &Backup, target: &Target) -> Result<(), Error> {
-        let Target { file, folder, key } = target;
+        let Target { file, folder, key, may_rotate } = target;
         // The name is stored before the write, so that the next attempt finds the draft after a
         // kill.
         let earlier = self.state.update(|state| Ok(state.begun.replace(file.clone())))?;
@@ -133,7 +136,7 @@ impl Backups {
             }))
         })?;
         // A file for an earlier key or folder is no reason to delete another backup.
-        let Some(keep) = keep else { return Ok(()) };
+        let Some(keep) = keep.filter(|_| *may_rotate) else { return Ok(()) };
         for old in rotation::dispensable(&self.state.get().written, folder, keep) {
             fs::remove_file(&old.path).map_err(|error| {
                 Error::failed(format!("cannot delete {}: {error}", old.path.display()))
@@ -153,6 +156,8 @@ struct Target {
     file: PathBuf,
     folder: PathBuf,
     key: PublicBackupKey,
+    /// False if a wrong clock can have made this backup due.
+    may_rotate: bool,
 }
 
 /// Runs until the future is dropped.
@@ -227,7 +232,8 @@ async fn attempt(site: &Site, schedule: &Schedule, key: &PublicBackupKey) -> Res
     }
     let backup = super::take_running(site, Erased::Purge).await?;
     let file = schedule.folder.join(file_name(site.name(), backup.manifest.time));
-    let target = Target { file, folder: schedule.folder.clone(), key: key.clone() };
+    let may_rotate = site.node.certain_time().as_millis() + CLOCK_LEAD_MS >= backup.manifest.time;
+    let target = Target { file, folder: schedule.folder.clone(), key: key.clone(), may_rotate };
     let backups = site.backups.clone();
     let folder = site.plan.folder.clone();
     let (sender, written) = oneshot::channel();
@@ -251,7 +257,10 @@ pub(crate) fn require_newest(folder: &Path, site: &str, restored: u64) -> Result
     // The attempt itself reports a folder that is gone.
     let entries = folder.read_dir().into_iter().flatten().flatten();
     let names = entries.filter_map(|entry| entry.file_name().into_string().ok());
-    let Some(newer) = names.filter(|name| shape(name) == shape(&own) && *name > own).max() else {
+    // A name in the future is that of a wrong clock, and says nothing about the order.
+    let latest = file_name(site, now().max(restored) + CLOCK_LEAD_MS);
+    let later = names.filter(|name| shape(name) == shape(&own) && *name > own && *name <= latest);
+    let Some(newer) = later.max() else {
         return Ok(());
     };
     let cause = format!("{} is newer than the restored backup", folder.join(newer).display());
@@ -311,6 +320,7 @@ mod tests {
         add(&file_name("farm", time));
         add(&file_name("farm-3", time + 1_000));
         add("farm-notes.backup");
+        add(&file_name("farm", now().max(time) + 2 * CLOCK_LEAD_MS));
         require_newest(folder.path(), "farm", time).unwrap();
 
         let newer = file_name("farm", time + 1_000);

@@ -165,6 +165,7 @@ const EFFECTS: &[(Effect, &[&str])] = &[
             "POST /site/v1/commands/signatures",
             "POST /site/v1/guest/commands",
             // Steps before or after a change that has an entry.
+            "POST /site/v1/clock",
             "POST /site/v1/deliveries",
             "POST /site/v1/sequences",
             "POST /site/v1/call-ids",

@@ -1,5 +1,5 @@
-//! Exchange between two sites: cards, connections, ports and descriptions, as JSON over the port of
-//! their nodes.
+//! Exchange between two sites: cards, connections, ports, clocks and descriptions, as JSON over the
+//! port of their nodes.
 //!
 //! The protocol is independent of the ledger's, so cards travel while the ledger stands still.
 //!
@@ -18,7 +18,8 @@ use tokio::{
     task::JoinSet,
     time::{Instant, timeout},
 };
-use weft_core::digest::NodeId;
+use weft_client::host::machine_time;
+use weft_core::{digest::NodeId, time::Time};
 use weft_node::{AlpnConnection, AlpnListener, Connection};
 
 use super::{
@@ -63,6 +64,8 @@ enum Request {
     Ports(PortRequest),
     /// Answered by [`SharedDescriptions`], for those of the streams that the caller may read.
     Descriptions { streams: BTreeSet<String> },
+    /// Answered by the system clock in ms. Not by the network's time, which can be the caller's.
+    Clock,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -161,6 +164,15 @@ pub(crate) async fn ask_descriptions(
     timeout(CONNECTION_TIME, request).await.ok()?
 }
 
+/// `None` also for a site of 0.4.0, which does not know the request.
+pub(crate) async fn ask_clock(network: &Network, member: &Member) -> Option<Time> {
+    let request = async {
+        let call = contacts::call(network, member).await?;
+        ask(&call.connection, &Request::Clock).await.map(Time::from_millis)
+    };
+    timeout(CONNECTION_TIME, request).await.ok()?
+}
+
 async fn ask<T: DeserializeOwned>(link: &Connection, request: &Request) -> Option<T> {
     let (mut output, mut input) = link.open_bi().await.ok()?;
     output.write_all(&serde_json::to_vec(request).ok()?).await.ok()?;
@@ -231,7 +243,11 @@ async fn answer(network: &Network, caller: NodeId, request: Request) -> Option<V
             let answer = partners::answer(&site, roster.of_node(&caller)?, streams);
             serde_json::to_vec(&Box::pin(answer).await?).ok()
         }
-        Request::Connections { .. } | Request::Ports(_) | Request::Descriptions { .. } => None,
+        Request::Clock if is_admitted() => serde_json::to_vec(&machine_time().as_millis()).ok(),
+        Request::Connections { .. }
+        | Request::Ports(_)
+        | Request::Descriptions { .. }
+        | Request::Clock => None,
     }
 }
 

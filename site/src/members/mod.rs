@@ -45,7 +45,7 @@ use self::{
 pub(crate) use self::{
     card::{SignedCard, bare_host, is_address},
     directory::{CheckedCard, Validators},
-    exchange::{ALPN, ask_descriptions},
+    exchange::{ALPN, ask_clock, ask_descriptions},
     graph::MEMBERS_MAX,
     network::Network,
     pairs::{Pair, PairState, check_pairs, connected_pairs},

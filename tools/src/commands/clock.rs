@@ -1,10 +1,9 @@
-//! `weft clock`: shows the time of a node, and confirms a step of its system clock.
+//! `weft clock`: shows the time of a site or node, and confirms its system clock.
 //!
 //! Invariant: a node accepts only the system time that the operator has seen.
 
 use std::path::PathBuf;
 
-use serde_json::json;
 use weft_client::host::network::{AcceptClock, NodeClocks};
 use weft_core::time::Time;
 use weft_node::NodeSettings;
@@ -31,9 +30,9 @@ pub(crate) struct Args {
 
 #[derive(Debug, clap::Subcommand)]
 enum Action {
-    /// Confirm that the system clock of a running node is right; the ledger time never goes back
+    /// Confirm that the system clock of a site or node is right; the ledger time never goes back
     Accept {
-        /// Key file of the node [default: from the configuration]
+        /// Key file of the node [default: from the configuration; a site needs none]
         #[arg(long, value_name = "FILE")]
         key: Option<PathBuf>,
         /// Do not ask for confirmation
@@ -49,7 +48,13 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let node = config.as_ref().map_or_else(|| args.target.client(), local_client)?;
     let mut clocks = node.clocks().await?;
     if let Some(Action::Accept { key, yes }) = args.action {
-        let key = node_key(key.or(config.map(|one| one.node.key_file)), &node).await?;
+        let key = key.or(config.map(|one| one.node.key_file));
+        let client = args.target.library(None, output)?;
+        // At a site, the owner's login takes the place of the node's key.
+        let key = match key {
+            None if client.internal().site().is_some() => None,
+            key => Some(node_key(key, &node).await?),
+        };
         let seen = AcceptClock(Time::from_millis(clocks.system_time));
         let effect = "the ledger time follows for good, and all that ends before it expires";
         output.note(&format!("system     {}\neffect     {effect}", date(clocks.system_time)));
@@ -57,16 +62,21 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
             return Err(Failure::usage("the time was not confirmed; nothing was sent")
                 .next("answer y, or add --yes"));
         }
-        clocks = node.accept_clock(&*key, seen).await?;
+        clocks = match key {
+            Some(key) => node.accept_clock(&*key, seen).await?,
+            None => client.internal().confirm_clock(seen.0).await?,
+        };
     }
-    let NodeClocks { time, system_time, refused_step_ms, .. } = clocks;
-    let value =
-        json!({ "time": time, "system_time": system_time, "refused_step_ms": refused_step_ms });
-    output.show(&value, || match refused_step_ms {
+    let NodeClocks { time, system_time, refused_step_ms, in_doubt, .. } = clocks;
+    let command = if args.config.is_some() { " --config FILE" } else { "" };
+    let next = format!(
+        "next:      correct the system clock, or confirm it with `weft clock accept{command}`"
+    );
+    output.show(&clocks, || match refused_step_ms {
+        0 if in_doubt => format!("time       {}, in doubt since the start\n{next}", date(time)),
         0 => format!("time       {}, as the system clock", date(time)),
         step => format!(
-            "time       {}\nsystem     {}, {} ahead\nnext:      correct the system clock, or \
-             confirm it with `weft clock accept --config FILE`",
+            "time       {}\nsystem     {}, {} ahead\n{next}",
             date(time),
             date(system_time),
             span(step)

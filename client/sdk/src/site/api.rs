@@ -63,6 +63,9 @@ pub struct SiteStatus {
     pub waiting: u64,
     /// Time of the newest commit, if the ledger stands still.
     pub stalled_since: Option<u64>,
+    /// Whether the site waits for a confirmation of its clock.
+    #[serde(default)]
+    pub clock_in_doubt: bool,
     /// Time at which the site saw a second history, while that needs the owner.
     pub second_history: Option<u64>,
     /// The last time that the site left its history for another one.

@@ -21,16 +21,20 @@ pub struct NodeClocks {
     pub system_time: u64,
     /// Forward step of the system clock that waits for the operator, in ms; 0 without one.
     pub refused_step_ms: u64,
+    /// Whether a site started over 24 hours after its newest commit, and its time has no witness.
+    #[serde(default)]
+    pub in_doubt: bool,
 }
 
 impl NodeClocks {
     /// Describes the clocks of a node.
     #[doc(hidden)]
-    pub const fn new(time: Time, system_time: Time, refused_step: Span) -> Self {
+    pub const fn new(time: Time, system_time: Time, refused_step: Span, in_doubt: bool) -> Self {
         Self {
             time: time.as_millis(),
             system_time: system_time.as_millis(),
             refused_step_ms: refused_step.as_millis(),
+            in_doubt,
         }
     }
 }

@@ -312,3 +312,31 @@ fn nothing_gathers_until_bundles_are_allowed() {
     assert!(bundle(&mut backlog, 900).is_empty());
     assert_eq!(name(&mut backlog, 900), Some(("a".into(), 0, 9)));
 }
+
+#[test]
+fn messages_of_a_clock_that_was_ahead_keep_their_order_and_distances() {
+    const DAY: u64 = 86_400_000;
+    let now = 10 * DAY;
+    let cases = [
+        (5, 5),
+        // Two runs with different wrong clocks, then a right one, and a wrong one again.
+        (40 * DAY, 8 * DAY - 700),
+        (400 * DAY, 9 * DAY - 700),
+        (400 * DAY + 700, 9 * DAY),
+        (9 * DAY, 9 * DAY),
+        (400 * DAY, now - 30),
+        (400 * DAY + 30, now),
+    ];
+    let mut backlog = Backlog::new(LIMITS);
+    let numbered = (0..).zip(cases);
+    let entries = numbered.map(|(id, (stamp, _))| entry(id, &format!("d{}", id % 2), stamp));
+    let entries = Vec::from_iter(entries);
+    for entry in &entries {
+        backlog.add(entry, Packing::Single);
+    }
+    backlog.end_loading(at(now));
+    for (mut entry, (_, expected)) in entries.into_iter().zip(cases) {
+        backlog.correct(&mut entry);
+        assert_eq!(entry.received, at(expected), "{:?}", entry.id);
+    }
+}

@@ -28,7 +28,7 @@ pub(super) fn routes() -> Routes {
 
 impl From<ClockState> for NodeClocks {
     fn from(state: ClockState) -> Self {
-        Self::new(state.time, state.system, state.refused_step())
+        Self::new(state.time, state.system, state.refused_step(), state.doubt.is_some())
     }
 }
 

@@ -48,6 +48,13 @@ const HANDOVERS_MAX: usize = 1_024;
 /// Longest wait for a certified state root: an idle network needs 5 s, and clients wait for 10 s.
 const ROOT_WAIT: Duration = Duration::from_secs(8);
 
+/// The same while the ledger time is ahead and stands still. Only one of up to 160 commits then has
+/// a root, so the node hurries.
+const RARE_ROOT_WAIT: Duration = Duration::from_secs(30);
+
+/// Lead of the ledger time that delays a root, and the time for which each look hurries the node.
+const ROOT_PERIOD: Span = Span::from_secs(2);
+
 /// Time by which a span may end after the clock of this node. A client then waits for that end.
 const AHEAD_MAX: Span = Span::from_secs(60);
 
@@ -173,7 +180,9 @@ async fn range(
         until,
         trusted: api.epoch(params.trust.unwrap_or(0)).await?,
     };
-    let deadline = Instant::now() + ROOT_WAIT;
+    let clocks = api.wall.read();
+    let is_ledger_ahead = api.status.borrow().committed.1 > clocks.time + ROOT_PERIOD;
+    let deadline = Instant::now() + if is_ledger_ahead { RARE_ROOT_WAIT } else { ROOT_WAIT };
     let mut certificates = api.feed.certificates();
     // A client that has just posted a reading finds it in a span without an end.
     let first = query.clone();
@@ -192,12 +201,19 @@ async fn range(
         if let Some(proof) = found.await?? {
             return Ok(octets(&proof));
         }
-        let has_news = Instant::now() < deadline
+        if is_ledger_ahead {
+            api.activity.hurry_until(api.clock.now() + ROOT_PERIOD);
+        }
+        let has_news = !clocks.is_held
+            && Instant::now() < deadline
             && matches!(timeout_at(deadline, certificates.changed()).await, Ok(Ok(())));
         is_running |= has_news;
         // During a standstill, a span without an end ends at the last certified root.
         if !has_news && (is_running || wanted.take().is_none()) {
-            return Err(not_proven("no certified state covers the span yet"));
+            return Err(match clocks.problem().filter(|_| clocks.is_held) {
+                Some(detail) => Problem::new(StatusCode::CONFLICT, codes::NOT_PROVEN, detail),
+                None => not_proven("no certified state covers the span yet"),
+            });
         }
     }
 }

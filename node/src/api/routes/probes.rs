@@ -47,11 +47,8 @@ struct Health {
 ))]
 async fn healthz(State(api): State<SharedApi>) -> impl IntoResponse {
     let busy = api.activity.busy_since().map(|since| api.clock.now().since(since));
-    // Clients date readings by this header, so it must not show a refused step.
-    let date =
-        httpdate::fmt_http_date(UNIX_EPOCH + Duration::from_millis(api.wall.now().as_millis()));
     let health = Health { status: "ok", busy_ms: busy.unwrap_or_default().as_millis() };
-    ([(header::DATE, date)], Json(health))
+    ([(header::DATE, api.date_header())], Json(health))
 }
 
 /// Runs the health checks. Failed checks name the cause and the next step.
@@ -78,6 +75,12 @@ async fn metrics(State(api): State<SharedApi>) -> ApiResult<Response> {
 }
 
 impl Api {
+    /// Clients date readings by this header, so it must not show a refused step. The server's own
+    /// header also stays in the future after the clock was set back.
+    pub(crate) fn date_header(&self) -> String {
+        httpdate::fmt_http_date(UNIX_EPOCH + Duration::from_millis(self.wall.now().as_millis()))
+    }
+
     fn readiness(&self) -> Readiness {
         let store = &self.checks.store;
         let health = store.health().map_err(|error| error.to_string());

@@ -93,6 +93,8 @@ struct StatusAnswer {
     /// Progress of state sync; only while the node is syncing.
     #[serde(skip_serializing_if = "Option::is_none")]
     sync: Option<SyncView>,
+    /// Time by which the last commit is older because the network rests, in ms.
+    rest_lag_ms: u64,
     /// Progress of finality.
     finality: FinalityStatus,
     /// Present once the committee has signed a history that contradicts the chain of this node.
@@ -235,6 +237,7 @@ async fn status(State(api): State<SharedApi>) -> Json<StatusAnswer> {
         known_addresses: status.known_addresses,
         syncing: status.fetching || status.sync.is_some(),
         sync: status.sync.map(|sync| SyncView::of(&sync, api.clock.now())),
+        rest_lag_ms: api.submitter.status.borrow().rest.time_lag.as_millis(),
         finality: FinalityStatus {
             committed: status.anchor.index.0,
             commit: status.committed.0.to_string(),

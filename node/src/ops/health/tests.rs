@@ -261,8 +261,8 @@ fn stopped_finality_names_the_recovery_command() {
 fn clocks_that_differ_are_shown() {
     let (status, committee) = (status(), committee());
     let with = |system_ms, ledger_offset_ms| {
-        let clocks =
-            ClockState { time: Time::ZERO, system: Time::from_millis(system_ms), ledger_offset_ms };
+        let system = Time::from_millis(system_ms);
+        let clocks = ClockState { system, ledger_offset_ms, ..ClockState::default() };
         HealthSnapshot { clocks, ..snapshot(&status, &committee) }
     };
     for (snapshot, ok, text) in [

@@ -11,6 +11,7 @@ use serde::de::DeserializeOwned;
 use serde_json::json;
 use tokio::time::timeout;
 use weft_client::host::StreamPattern;
+use weft_client::host::network::NodeClocks;
 use weft_core::codec::Decode as _;
 use weft_core::keys::PublicKey;
 use weft_core::time::Time;
@@ -418,6 +419,11 @@ impl Internal<'_> {
 
     pub async fn remove_stamp_authority(&self) -> Result<StampStatus, Error> {
         self.require_site()?.delete(&["stamp-authority"], &[]).await
+    }
+
+    /// States that the present time is `time`. The site trusts its clock if that agrees.
+    pub async fn confirm_clock(&self, time: Time) -> Result<NodeClocks, Error> {
+        self.require_site()?.post(&["clock"], &json!({ "time": time.as_millis() })).await
     }
 
     pub async fn stamp_now(&self) -> Result<StampStatus, Error> {

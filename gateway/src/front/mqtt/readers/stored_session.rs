@@ -151,13 +151,14 @@ impl<'a> StoredSession<'a> {
             progress: self.window.progress(),
             subscriptions: self.subscriber.subscriptions().into_iter().map(Into::into).collect(),
         };
+        let certain = self.connections.clock.certain(now);
         let current = self.connections.current.clone();
         let key = self.key;
         blocking(move || match record.expiry_s {
             0 => current.store()?.remove_reader_session(key).map(|()| true),
             _ => current
                 .store()?
-                .set_reader_session(key, &record, |it| has_expired(it, started, now)),
+                .set_reader_session(key, &record, |it| has_expired(it, started, certain)),
         })
         .await
     }
@@ -244,7 +245,7 @@ async fn load(
     is_clean: bool,
 ) -> Result<Option<ReaderRecord>, Refusal> {
     let started = connections.started;
-    let now = connections.clock.now();
+    let now = connections.clock.certain(connections.clock.now());
     let current = connections.current.clone();
     blocking(move || {
         let store = current.store()?;
