@@ -10,7 +10,7 @@ use std::{
 };
 
 use weft_core::{
-    market::batch::SealedBatch,
+    market::batch::{CHUNK_BYTES_MAX, SealedBatch},
     time::Time,
     tx::{Bundle, StreamName},
 };
@@ -53,10 +53,17 @@ struct StreamQueue {
 }
 
 impl StreamQueue {
-    /// The number of messages that can form the next chunk.
+    /// The number of messages that can form the next chunk. Each of them is read from the disk, so
+    /// the count ends with the bytes of a chunk.
     fn chunk_length(&self) -> usize {
-        let mut first = self.waiting.iter().take(CHUNK_MESSAGES_MAX);
-        first.position(|one| one.is_history).map_or(CHUNK_MESSAGES_MAX, |before| before.max(1))
+        let mut bytes = 0;
+        for (before, one) in self.waiting.iter().take(CHUNK_MESSAGES_MAX).enumerate() {
+            bytes += one.bytes;
+            if one.is_history || bytes > CHUNK_BYTES_MAX as u64 {
+                return before.max(1);
+            }
+        }
+        CHUNK_MESSAGES_MAX
     }
 }
 
@@ -317,6 +324,19 @@ mod tests {
             backlog.release_chunks(Time::ZERO);
             bundles.push(bundle);
         }
+    }
+
+    #[test]
+    fn large_readings_are_scheduled_by_their_bytes() {
+        let mut backlog = backlog();
+        let mut all = Vec::from_iter((0..40).map(|id| entry(id, 1, 5)));
+        for entry in &mut all {
+            let Content::Private { reading, .. } = &mut entry.content else { panic!() };
+            reading.bytes = vec![1; 64 << 10];
+            backlog.add(entry, Packing::Single);
+        }
+        let chunks = drain(&mut backlog, &all, INTERVAL_MS + 5).concat();
+        assert_eq!(Vec::from_iter(chunks.iter().map(Vec::len)), [15, 15, 10]);
     }
 
     #[test]
