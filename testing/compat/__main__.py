@@ -8,28 +8,40 @@ import sys
 import tempfile
 import time
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import backups
 import bundles
 import clients
 import commands
+import fleet_gateway
 import http_api
 import later
+import moved
 import proof_files
 import sample
 import sessions
 import site_check
 import site_sample
 import site_upgrade
+import site_users
 import traces
 import upgrade
-from expect import breaks, stable
+from expect import LOOSE, breaks, stable
 from program import StepError, Weft, poll
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
 
 HERE = Path(__file__).resolve().parent
 SAMPLES = HERE / "samples"
+FILES = "files.tar.gz"
+ANSWERS = "answers.json"
+SITE_ANSWERS = "site-answers.json"
 # Differences that are no break: a wrong result was corrected. By place, with the reason.
 CORRECTIONS = HERE / "corrections.json"
 
@@ -55,6 +67,7 @@ def observe(weft: Weft, facts: dict[str, str], recorded: dict[str, Any]) -> dict
         found |= later.answers(weft, url, facts)
         found |= bundles.answers(weft, facts)
         found |= traces.answers(weft, url, facts)
+        found |= fleet_gateway.answers(weft, url, facts)
         found |= backups.answers(weft, facts)
         found |= commands.changes(weft, facts)
         found |= commands.texts(weft, facts)
@@ -86,78 +99,124 @@ def run_clients(weft: Weft, built: clients.Built) -> list[str]:
     return broken
 
 
+@contextmanager
+def in_new_folder(program: Path) -> Iterator[Weft]:
+    """Gives a program an empty folder."""
+    with tempfile.TemporaryDirectory(prefix="weft-compat-") as folder:
+        yield Weft(program, Path(folder))
+
+
+def open_files(weft: Weft, path: Path) -> dict[str, str]:
+    """Unpacks the files of a sample, sets its clock if it has one, and returns its facts."""
+    facts = sample.unpack(path / FILES, weft.folder)
+    if "stopped" in facts:
+        moved.start(weft, float(facts["stopped"]) + moved.PAUSE)
+    return facts
+
+
+def write_answers(path: Path, runs: list[dict[str, Any]], loose: set[str]) -> None:
+    """Stores what the answers of two runs share."""
+    shared = stable(runs[0], runs[1], loose)
+    path.write_text(json.dumps(shared, indent=1, sort_keys=True, ensure_ascii=False) + "\n")
+    print(f"recorded {len(runs[0])} answers in {path}")
+
+
 def record(program: Path, name: str) -> None:
     """Makes a sample with this program, and notes what it answers over two runs."""
     target = SAMPLES / name
     target.mkdir(parents=True)
-    archive = target / "files.tar.gz"
-    with tempfile.TemporaryDirectory(prefix="weft-compat-") as folder:
-        weft = Weft(program, Path(folder))
+    with in_new_folder(program) as weft:
         sample.make(weft)
-        sample.pack(weft.folder, archive)
-    runs: list[dict[str, Any]] = []
+        sample.pack(weft.folder, target / FILES)
+    runs = []
     for _ in range(2):
-        with tempfile.TemporaryDirectory(prefix="weft-compat-") as folder:
-            weft = Weft(program, Path(folder))
-            runs.append(observe(weft, sample.unpack(archive, weft.folder), {}))
-    shared = json.dumps(stable(runs[0], runs[1]), indent=1, sort_keys=True, ensure_ascii=False)
-    (target / "answers.json").write_text(shared + "\n")
-    print(f"recorded {len(runs[0])} answers in {target}")
+        with in_new_folder(program) as weft:
+            runs.append(observe(weft, open_files(weft, target), {}))
+    write_answers(target / ANSWERS, runs, LOOSE)
 
 
 def record_sites(program: Path, name: str) -> None:
-    """Adds the folders of two sites to a sample."""
+    """Adds the folders of two sites to a sample, and notes what they answer over two runs."""
     archive = SAMPLES / name / site_sample.ARCHIVE
     if archive.exists() or not archive.parent.exists():
         raise StepError(f"{name} is no sample without sites; run `record` for a new commit first")
-    with tempfile.TemporaryDirectory(prefix="weft-compat-") as folder:
-        site_sample.record(Weft(program, Path(folder)), archive)
-    print(f"recorded two sites in {archive}")
+    runs = []
+    with site_users.reserve_ports():
+        with in_new_folder(program) as weft:
+            site_sample.record(weft, archive)
+        # Different pauses show which values follow the clock.
+        for pause in (moved.PAUSE, 10 * moved.PAUSE):
+            with in_new_folder(program) as weft:
+                runs.append(site_check.check(weft, archive, pause))
+    write_answers(archive.with_name(SITE_ANSWERS), runs, set())
 
 
-def check_sites(program: Path, archive: Path) -> list[str]:
-    """Runs the sites of a sample and returns what failed."""
-    with tempfile.TemporaryDirectory(prefix="weft-compat-") as folder:
-        return site_check.broken(Weft(program, Path(folder)), archive)
-
-
-def check(program: Path, built: clients.Built) -> int:
-    """Checks all samples and all client programs; returns how much is broken."""
+def differences(recorded: dict[str, Any], found: dict[str, Any]) -> list[str]:
+    """Names each difference from the recorded answers that was not made on purpose."""
     corrections: dict[str, str] = json.loads(CORRECTIONS.read_text())
-    broken: list[str] = []
-    count = 0
+    lines = []
+    for place, answer in recorded.items():
+        ends = breaks(answer, found[place]) if place in found else [" is missing"]
+        lines += [place + end for end in ends]
+    return [line for line in lines if not line.startswith(tuple(corrections))]
+
+
+@dataclass
+class Result:
+    """The outcome of one part of a sample."""
+
+    path: Path
+    answers: int
+    broken: list[str]
+
+
+def check_files(program: Path, path: Path, built: clients.Built | None) -> Result:
+    """Runs the node and the gateways of a sample, and the client programs if they are built."""
+    recorded = json.loads((path / ANSWERS).read_text())
+    with in_new_folder(program) as weft:
+        facts = open_files(weft, path)
+        if sample.is_expired(facts):
+            print(f"not checked: market and amounts of sample {path.name}: its offer expired")
+            recorded = sample.without_market(recorded)
+        broken = differences(recorded, observe(weft, facts, recorded))
+        # A sample that names its protocol is of a network that began with it.
+        if built and (path == min(SAMPLES.iterdir()) or "protocol" in facts):
+            # The client programs have the clock of this machine.
+            broken += run_clients(Weft(program, weft.folder), built)
+    return Result(path, len(recorded), broken)
+
+
+def check_sites(program: Path, path: Path) -> Result:
+    """Runs the sites of a sample."""
+    answers = path / SITE_ANSWERS
+    recorded = json.loads(answers.read_text()) if answers.exists() else {}
+    broken = []
+    try:
+        with site_users.reserve_ports(), in_new_folder(program) as weft:
+            broken += differences(recorded, site_check.check(weft, path / site_sample.ARCHIVE))
+    except StepError as error:
+        broken.append(f"sites: {error}")
+    return Result(path, len(recorded), broken)
+
+
+def check(program: Path, paths: list[Path], built: clients.Built | None) -> int:
+    """Checks samples and client programs; returns how much is broken."""
+    with_sites = [path for path in paths if (path / site_sample.ARCHIVE).exists()]
     # The sites mostly wait, so they run beside the other samples.
-    pool = ThreadPoolExecutor(max_workers=1)
-    archives = sorted(SAMPLES.glob(f"*/{site_sample.ARCHIVE}"))
-    site_results = [pool.submit(check_sites, program, archive) for archive in archives]
-    for path in sorted(SAMPLES.iterdir()):
-        recorded = json.loads((path / "answers.json").read_text())
-        with tempfile.TemporaryDirectory(prefix="weft-compat-") as folder:
-            weft = Weft(program, Path(folder))
-            facts = sample.unpack(path / "files.tar.gz", weft.folder)
-            if sample.is_expired(facts):
-                print(f"not checked: market and amounts of sample {path.name}: its offer expired")
-                recorded = sample.without_market(recorded)
-            found = observe(weft, facts, recorded)
-            # A sample that names its protocol is of a network that began with it.
-            if count == 0 or "protocol" in facts:
-                broken += run_clients(weft, built)
-        count += len(recorded)
-        for place, answer in recorded.items():
-            lines = breaks(answer, found[place]) if place in found else [" is missing"]
-            new = [line for line in lines if not is_correction(place + line, corrections)]
-            broken += [f"{place}{line}\n    promised since {path.name}" for line in new]
-    with tempfile.TemporaryDirectory(prefix="weft-compat-") as folder:
-        broken += proof_files.broken(program, Path(folder))
-    for result in site_results:
-        broken += result.result()
+    with ThreadPoolExecutor(max_workers=1) as pool:
+        of_sites = pool.map(partial(check_sites, program), with_sites)
+        results = [*(check_files(program, path, built) for path in paths), *of_sites]
+    broken = [f"{line}\n    promised since {it.path.name}" for it in results for line in it.broken]
+    with in_new_folder(program) as weft:
+        broken += proof_files.broken(program, weft.folder)
     for line in broken:
         print(f"BROKEN  {line}")
     if broken:
         print(NEXT_STEP)
     else:
-        programs = f"{len(clients.PROGRAMS)} client programs"
-        print(f"{count} answers, {2 * len(archives)} sites and {programs} as promised")
+        count = sum(it.answers for it in results)
+        programs = f"{len(clients.PROGRAMS) if built else 0} client programs"
+        print(f"{count} answers, {2 * len(with_sites)} sites and {programs} as promised")
     return len(broken)
 
 
@@ -165,11 +224,6 @@ NEXT_STEP = """
 What users wrote against an earlier version breaks. Keep the old name, field or format beside the
 new one. If the old answer was wrong, add its place to testing/compat/corrections.json with the
 reason, and a line to CHANGELOG.md. See testing/compat/README.md."""
-
-
-def is_correction(line: str, corrections: dict[str, str]) -> bool:
-    """Tells whether a difference was made on purpose."""
-    return any(line.startswith(place) for place in corrections)
 
 
 def main() -> int:
@@ -181,6 +235,9 @@ def main() -> int:
     one.add_argument("--library", type=Path, required=True, help="libweft_client.a")
     one.add_argument("--rust", type=Path, required=True, help="the program weft-compat-client")
     one.add_argument("--root", type=Path, default=HERE.parent.parent, help="top folder to check")
+    single = verbs.add_parser("sample", help="check a program against one sample, without clients")
+    single.add_argument("--program", type=Path, required=True, help="the program `weft`")
+    single.add_argument("commit", help="the name of the sample")
     other = verbs.add_parser("record", help="make a sample of a released version")
     other.add_argument("--program", type=Path, required=True, help="the program `weft` of it")
     other.add_argument("commit", help="the commit, for the name of the sample")
@@ -201,8 +258,10 @@ def main() -> int:
                 with tempfile.TemporaryDirectory(prefix="weft-compat-") as folder:
                     part.check(Weft(args.released, Path(folder)), Weft(args.program, Path(folder)))
             return 0
+        if args.verb == "sample":
+            return min(check(args.program, [SAMPLES / args.commit], None), 1)
         built = clients.Built(args.library.resolve(), args.rust.resolve(), args.root.resolve())
-        return min(check(args.program, built), 1)
+        return min(check(args.program, sorted(SAMPLES.iterdir()), built), 1)
     except StepError as error:
         print(f"BROKEN  {error}\n{NEXT_STEP}")
         return 1

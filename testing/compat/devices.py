@@ -8,7 +8,7 @@ from typing import Any
 from urllib.parse import urlsplit
 
 from expect import loosen
-from program import PATIENCE
+from program import PATIENCE, StepError
 
 CONNACK, PUBLISH, PUBACK, SUBACK = 2, 3, 4, 9
 # What a device is told of a message, in this order.
@@ -41,6 +41,50 @@ def receive(link: socket.socket) -> tuple[int, bytes]:
         shift += 7
         if byte < 128:
             return head >> 4, read(length)
+
+
+def connect(port: int, user: str, token: str, is_clean: bool = True) -> socket.socket:
+    """Logs in on loopback. The user is also the client id."""
+    link = socket.create_connection(("127.0.0.1", port), PATIENCE)
+    head = text("MQTT") + (b"\x04\xc2" if is_clean else b"\x04\xc0") + b"\x00\x3c"
+    link.sendall(packet(0x10, head + text(user) + text(user) + text(token)))
+    kind, content = receive(link)
+    if kind != CONNACK or content[1] != 0:
+        link.close()
+        raise StepError(f"the MQTT login of {user} got packet {kind} with {content.hex()}")
+    return link
+
+
+def await_packet(link: socket.socket, wanted: int) -> bytes:
+    """Returns the content of the next packet of a type."""
+    while True:
+        try:
+            kind, content = receive(link)
+        except OSError as error:
+            raise StepError(f"no MQTT packet of type {wanted}: {error}") from error
+        if kind == wanted:
+            return content
+        if kind == 0:
+            raise StepError(f"the MQTT connection ended before a packet of type {wanted}")
+
+
+def next_message(link: socket.socket, qos: int) -> list[str]:
+    """Returns the topic and the payload of the next message, which has an id from QoS 1 on."""
+    content = await_packet(link, PUBLISH)
+    end = 2 + int.from_bytes(content[:2], "big")
+    return [content[2:end].decode(), content[end + 2 * qos :].decode()]
+
+
+def subscribe(link: socket.socket, topic: str) -> None:
+    """Subscribes at QoS 1."""
+    link.sendall(packet(0x82, b"\x00\x01" + text(topic) + b"\x01"))
+    await_packet(link, SUBACK)
+
+
+def publish_retained(link: socket.socket, topic: str, payload: str) -> None:
+    """Publishes at QoS 1 with the flag RETAIN."""
+    link.sendall(packet(0x33, text(topic) + b"\x00\x07" + payload.encode()))
+    await_packet(link, PUBACK)
 
 
 def mqtt(address: str, token: str) -> dict[str, Any]:

@@ -6,7 +6,7 @@ two recordings gave the same one.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Container, Iterator
 from typing import Any
 
 # Text for people, and what changes by itself: only the type of these fields is promised.
@@ -66,16 +66,16 @@ def loosen(value: Any) -> Any:
     return kind(value) if is_number else value
 
 
-def stable(first: Any, second: Any, name: str = "") -> Any:
+def stable(first: Any, second: Any, loose: Container[str] = LOOSE, name: str = "") -> Any:
     """Keeps what two recordings share; other values are replaced by their types."""
     if isinstance(first, dict) and isinstance(second, dict):
         shared = [field for field in first if field in second]
-        return {field: stable(first[field], second[field], field) for field in shared}
+        return {field: stable(first[field], second[field], loose, field) for field in shared}
     if isinstance(first, list) and isinstance(second, list):
         if len(first) == len(second):
-            return [stable(one, other, name) for one, other in zip(first, second)]
+            return [stable(one, other, loose, name) for one, other in zip(first, second)]
         return shape(first or second)
-    if name not in LOOSE and first == second:
+    if name not in loose and first == second:
         return first
     return kind(first) if kind(first) == kind(second) else "<any>"
 
@@ -132,5 +132,12 @@ def list_breaks(recorded: list[Any], present: Any, path: str) -> Iterator[str]:
 
 
 def by_name(items: list[Any]) -> dict[str, Any]:
-    """Turns a list of things with names into an object."""
-    return {item["name"]: item for item in items if isinstance(item, dict) and "name" in item}
+    """Turns a list of things with names into an object. Each repeat of a name gets a `'`."""
+    named: dict[str, Any] = {}
+    for item in items:
+        if isinstance(item, dict) and "name" in item:
+            name = item["name"]
+            while name in named:
+                name = f"{name}'"
+            named[name] = item
+    return named

@@ -223,6 +223,21 @@ def wait(url: str, place: str, authorization: dict[str, str], state: str) -> Any
     raise StepError(f"{place} is not {state} after {PATIENCE} s: {receipt}")
 
 
+def wait_for_port(address: str) -> None:
+    """Waits while another check on this machine uses a UDP address that a sample has stored."""
+    host, port = address.split(":")
+    until = time.monotonic() + PATIENCE
+    while True:
+        with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
+            try:
+                probe.bind((host, int(port)))
+                return
+            except OSError as error:
+                if time.monotonic() > until:
+                    raise StepError(f"another program uses UDP port {port}: {error}") from error
+        time.sleep(0.2)
+
+
 def free_port() -> int:
     """Reserves the ports of one network until the process ends, and returns the first.
 

@@ -4,7 +4,8 @@
 #     sh testing/compat/run.sh                        builds all programs
 #     RELEASED=FILE WEFT=FILE sh testing/compat/run.sh
 #
-# Only in ./check --release, because the build of the released programs takes minutes.
+# Only in ./check --release, because the build of the released programs takes minutes. They stay in
+# target/released for the next run.
 set -eu
 cd "$(dirname "$0")/../.."
 upgrade() {
@@ -18,7 +19,7 @@ fi
 # The releases share the build of their libraries. With the present time on all sources (-m), cargo
 # keeps no package of the other release.
 folder=target/released
-for commit in ccb3971 7eac6116 f9514399 6d2d8ec4 8ba6a9fd; do
+for commit in ccb3971 7eac6116 f9514399 6d2d8ec4 8ba6a9fd 99e020eb; do
     if [ ! -x "$folder/weft-$commit" ]; then
         rm -rf $folder/tree && mkdir -p $folder/tree
         git archive "$commit" | tar -xm -C $folder/tree

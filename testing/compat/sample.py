@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import json
 import shutil
-import socket
 import subprocess
 import time
 from pathlib import Path
@@ -16,10 +15,11 @@ from typing import Any
 
 import backups
 import bundles
+import fleet_gateway
 import later
 import traces
 from expect import loosen
-from program import PATIENCE, Server, StepError, Weft, ask, wait
+from program import Server, StepError, Weft, ask, wait, wait_for_port
 
 # Where the seller of a sample listens: the address is part of its offer on the ledger.
 SELLER = "127.0.0.1:28812"
@@ -46,24 +46,9 @@ def node(weft: Weft, *more: str) -> Server:
     return server
 
 
-def wait_for_port() -> None:
-    """Waits while another check on this machine sells."""
-    host, port = SELLER.split(":")
-    until = time.monotonic() + PATIENCE
-    while True:
-        with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
-            try:
-                probe.bind((host, int(port)))
-                return
-            except OSError as error:
-                if time.monotonic() > until:
-                    raise StepError(f"another program uses UDP port {port}: {error}") from error
-        time.sleep(0.2)
-
-
 def sell(weft: Weft, *more: str, readings: str = "") -> Server:
     """Starts the seller of the sample."""
-    wait_for_port()
+    wait_for_port(SELLER)
     what = ("hall/price", "-", "--price", "1", "--count", "5", "--sample-delay", "0")
     how = ("--listen", SELLER, "--days", str(DAYS), "--dir", "market", "--key", "net/demo1.key")
     return weft.serve("open", "market", "sell", *what, *how, *more, stdin=readings)
@@ -89,6 +74,7 @@ def make(weft: Weft) -> None:
         later.make_agreement(weft, facts)
         shutil.copy(Path(__file__).parent / "gateway.toml", weft.folder)
         traces.make(weft, facts, validator.ready["api"])
+        fleet_gateway.make(weft, facts, validator.ready["api"])
         shown = weft.run("config", "print", "--config", CONFIGURATION).ok().out
         (weft.folder / ALL_SETTINGS).write_bytes(shown)
         weft.run("key", "new", "follower.key").ok()
@@ -102,6 +88,7 @@ def make(weft: Weft) -> None:
         list_facts(weft, facts)
         prove(weft, facts)
     backups.make(weft, facts)
+    facts["stopped"] = str(time.time())
     (weft.folder / "facts.json").write_text(json.dumps(facts, indent=1, sort_keys=True) + "\n")
 
 
@@ -289,8 +276,8 @@ def unpack(archive: Path, folder: Path) -> dict[str, str]:
 
 
 def is_expired(facts: dict[str, str]) -> bool:
-    """Tells whether the offer of a sample has expired. No offer lasts longer than a year."""
-    return time.time() > float(facts["until"])
+    """Tells whether the offer of a sample without a moved clock has expired, after a year."""
+    return "stopped" not in facts and time.time() > float(facts["until"])
 
 
 def without_market(recorded: dict[str, Any]) -> dict[str, Any]:

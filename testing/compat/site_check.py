@@ -6,56 +6,63 @@ The clock of the programs continues where the recording stopped, so nothing in a
 from __future__ import annotations
 
 import json
-import runpy
-from pathlib import Path
-from typing import Any
+from contextlib import ExitStack
+from typing import TYPE_CHECKING, Any
 
+import inbox
+import moved
+import site_answers
 import site_sample
+import site_state
 from bundles import texts
-from program import StepError, Weft, ask, poll
-from site_sample import ERASED, OF_CARRIER, PUBLIC, READINGS, SHARED, SOLD, Users, call, start
+from program import Weft, ask, poll
+from site_sample import ERASED, OF_CARRIER, PUBLIC, READINGS, SHARED, SOLD
+from site_users import Users, call, flush, require, start, unpack, upload, url
 
-CLOCK = Path(__file__).resolve().parent.parent / "year/clock.py"
-# Time between the stop of the released sites and their start, in seconds.
-PAUSE = 60
+if TYPE_CHECKING:
+    from pathlib import Path
+
 # A restored validator waits 30 s before it signs. Each poll skips so many seconds of that wait.
 SKIPPED_PER_POLL = 0.3
 
 
-def broken(top: Weft, archive: Path) -> list[str]:
-    """Checks a sample in the folder of `top`, and returns the first broken promise, if any."""
-    facts = site_sample.unpack(archive, top.folder)
-    clock = runpy.run_path(str(CLOCK))["Clock"](top.folder)
-    top.environment |= clock.environment
-    with site_sample.reserve_ports():
-        clock.step(float(facts["stopped"]) + PAUSE - clock.now())
-        try:
-            check(Users(top), facts, clock)
-        except StepError as error:
-            return [f"sites: {error}\n    promised since {archive.parent.name}"]
-    return []
-
-
-def check(users: Users, facts: dict[str, str], clock: Any) -> None:
-    """Checks the stored content first, and then continues to use the sites."""
+def check(top: Weft, archive: Path, pause: float = moved.PAUSE) -> dict[str, Any]:
+    """Checks the stored content, and then continues to use the sites. Returns their answers."""
+    facts = unpack(archive, top.folder)
+    clock = moved.start(top, float(facts["stopped"]) + pause)
+    users = Users(top)
+    has_answers = "further" in facts
+    found: dict[str, Any] = {}
     check_report(users)
-    with start(users.farm) as farm, start(users.carrier):
-        check_partners(users)
+    with ExitStack() as running:
+        reports = running.enter_context(inbox.webhooks())
+        running.enter_context(inbox.undisturbed_auditor())
+        farm = running.enter_context(start(users.farm))
+        running.enter_context(start(users.carrier))
+        check_partners(users, facts)
+        if has_answers:
+            found |= site_answers.stored(users, facts, reports)
         check_payments(users, facts)
-        check_settings(users.farm)
+        if has_answers:
+            # The first proof of a stream locks a bond, so this follows the check of the balances.
+            found |= site_answers.proved(users, facts)
+        check_settings(users.farm, facts)
         check_own_readings(users.farm)
-        check_shares(users)
+        check_shares(users, facts)
         check_credentials(users, facts)
         check_sale(users, facts)
-        check_kept_policy(users.farm, facts)
+        if has_answers:
+            found |= site_answers.changes(users, facts)
+        else:
+            check_kept_policy(users.farm, facts)
         farm.stop()
-        check_backup(users, facts, clock)
+        found |= check_backup(users, facts, clock)
+    return site_answers.promised(found, facts, top.folder)
 
 
-def require(subject: str, found: Any, expected: Any) -> None:
-    """Fails unless a value is the expected one."""
-    if found != expected:
-        raise StepError(f"{subject}: expected {expected!r}, found {found!r}")
+def is_common(name: str, facts: dict[str, str]) -> bool:
+    """Tells whether each sample has this device, rule or partner. Answers show the others."""
+    return name not in facts.get("further", "").split()
 
 
 def require_readings(user: Weft, stream: str, expected: list[str]) -> None:
@@ -75,17 +82,20 @@ def check_report(users: Users) -> None:
     require("excursions of the report", peaks, READINGS[SHARED][-1:])
 
 
-def check_partners(users: Users) -> None:
+def check_partners(users: Users, facts: dict[str, str]) -> None:
     """The sites connect, and the ended partner stays ended."""
-    require_partner(users.farm, "carrier")
-    require_partner(users.carrier, "farm")
+    require_partner(users.farm, "carrier", facts)
+    require_partner(users.carrier, "farm", facts)
 
 
-def require_partner(owner: Weft, name: str) -> None:
+def require_partner(owner: Weft, name: str, facts: dict[str, str]) -> None:
     """Waits until a site is connected to its only partner."""
-    names = [partner["name"] for partner in call(owner, "GET", "partners")]
-    require(f"partners of {owner.folder.name}", names, [name])
-    poll(f"a connection to {name}", lambda: call(owner, "GET", "partners")[0]["connected"])
+
+    def partners() -> list[Any]:
+        return [it for it in call(owner, "GET", "partners") if is_common(it["name"], facts)]
+
+    require(f"partners of {owner.folder.name}", [it["name"] for it in partners()], [name])
+    poll(f"a connection to {name}", lambda: partners()[0]["connected"])
 
 
 def check_payments(users: Users, facts: dict[str, str]) -> None:
@@ -101,11 +111,12 @@ def check_payments(users: Users, facts: dict[str, str]) -> None:
     require("payment with a new id", paid, 5)
 
 
-def check_settings(farm: Weft) -> None:
+def check_settings(farm: Weft, facts: dict[str, str]) -> None:
     """The devices keep their privacy, and the alarm rule keeps its limit and its open alarm."""
-    privacy = {device["name"]: device["private"] for device in call(farm, "GET", "devices")}
+    devices = [it for it in call(farm, "GET", "devices") if is_common(it["name"], facts)]
+    privacy = {device["name"]: device["private"] for device in devices}
     require("privacy of the devices", privacy, {"freezer": True, "meter": True, "roof": False})
-    rules = call(farm, "GET", "alarms")
+    rules = [it for it in call(farm, "GET", "alarms") if is_common(it["rule"]["name"], facts)]
     limits = {it["rule"]["name"]: it["rule"]["when"]["above"] for it in rules}
     require("alarm rules", limits, {"thaw": -15})
     require("open alarms", [alarm["stream"] for alarm in rules[0]["open"]], [SHARED])
@@ -119,9 +130,9 @@ def check_own_readings(farm: Weft) -> None:
         require_readings(farm, stream, [] if stream == ERASED else sent)
 
 
-def check_shares(users: Users) -> None:
+def check_shares(users: Users, facts: dict[str, str]) -> None:
     """Each partner reads the shared and the public devices of the other one."""
-    shares = call(users.farm, "GET", "shares")
+    shares = [it for it in call(users.farm, "GET", "shares") if is_common(it["device"], facts)]
     holders = sorted((it["device"], it["guest"] or it["partner"]) for it in shares)
     require("shares", holders, [("freezer", "carrier"), ("freezer", "vet"), ("van", "carrier")])
     for stream in (SHARED, PUBLIC):
@@ -138,7 +149,7 @@ def check_credentials(users: Users, facts: dict[str, str]) -> None:
         require_readings(user, SHARED, READINGS[SHARED])
     for secret, route in (("link", "/site/v1/guest/series"), ("reader_token", "/v1/series")):
         headers = {"Authorization": f"Bearer {facts[secret]}"}
-        answer = ask(site_sample.url(users.farm), "GET", f"{route}?stream={SHARED}", headers)
+        answer = ask(url(users.farm), "GET", f"{route}?stream={SHARED}", headers)
         require(f"status for the {secret}", answer.status, 200)
         counts = [it["intervals"][0]["count"] for it in json.loads(answer.body)["series"]]
         require(f"readings for the {secret}", counts, [len(READINGS[SHARED])])
@@ -148,16 +159,16 @@ def check_sale(users: Users, facts: dict[str, str]) -> None:
     """The carrier keeps its purchase, and pays only for a new reading."""
     require_readings(users.carrier, f"farm/{SOLD}", READINGS[SOLD])
     sent = [*READINGS[SOLD], "440"]
-    site_sample.upload(users.farm, facts, SOLD, sent[-1])
-    site_sample.flush(users.farm)
-    site_sample.buy(users, len(sent))
+    upload(users.farm, facts, SOLD, sent[-1])
+    flush(users.farm)
+    site_sample.buy(users, len(sent), site_state.CUSTOMER_PAID if "further" in facts else 0)
     require_readings(users.carrier, f"farm/{SOLD}", sent)
 
 
 def check_kept_policy(farm: Weft, facts: dict[str, str]) -> None:
     """The only retention policy of an earlier device stays in its streams, also in an import."""
     headers = {"Authorization": f"Bearer {facts['meter_token']}"}
-    written = ask(site_sample.url(farm), "POST", "/write?rp=year", headers, b"load v=1")
+    written = ask(url(farm), "POST", "/write?rp=year", headers, b"load v=1")
     require("status of the write API", written.status, 204)
     lines = ["# DML", "# CONTEXT-DATABASE:meter"]
     for policy in ("year", "hourly"):
@@ -171,7 +182,7 @@ def check_kept_policy(farm: Weft, facts: dict[str, str]) -> None:
     )
 
 
-def check_backup(users: Users, facts: dict[str, str], clock: Any) -> None:
+def check_backup(users: Users, facts: dict[str, str], clock: Any) -> dict[str, Any]:
     """The farm returns from its backup with a new home, and pays on the carrier's ledger."""
     lost = users.farm.folder.rename(users.top.folder / "lost")
     farm = users.named("farm")
@@ -179,13 +190,14 @@ def check_backup(users: Users, facts: dict[str, str], clock: Any) -> None:
 
     def is_ready() -> bool:
         clock.advance(SKIPPED_PER_POLL)
-        return ask(site_sample.url(farm), "GET", "/readyz").status == 200
+        return ask(url(farm), "GET", "/readyz").status == 200
 
     with start(farm):
-        require_partner(farm, "carrier")
+        require_partner(farm, "carrier", facts)
         require("owner of the restored site", farm.value("address")["address"], facts["farm"])
         poll("the restored validator", is_ready)
         farm.run("send", facts["carrier"], "5").ok()
         require("logins of the restored site", call(farm, "GET", "logins"), [])
-        check_settings(farm)
+        check_settings(farm, facts)
         check_own_readings(farm)
+        return site_answers.restored(farm, facts) if "further" in facts else {}

@@ -19,7 +19,7 @@ from threading import Event
 from typing import Any
 
 from program import Ended, Server, StepError, Weft, ask, poll
-from site_sample import PORT_NAMES
+from site_users import PORT_NAMES
 
 INVITERS = {
     "bolt": "acme",
@@ -252,8 +252,12 @@ def check_released_ids(old: Weft, new: Weft) -> None:
         site.new.run("restore", "released.backup").ok()
         site.start()
         answer = poll("a repeat after the restore", lambda: repeat_by_http(site, visitor))
-        if answer != "unconfirmed":
-            raise StepError(f"the restored site does not ask about the released id: {answer}")
+        # Version 0.3.0 kept its ids in the home, which no backup has.
+        if site.old.run("--version").ok().out.split()[1] == b"0.3.0":
+            if answer != "unconfirmed":
+                raise StepError(f"the restored site does not ask about the released id: {answer}")
+        elif not isinstance(answer, dict) or not answer["repeat"]:
+            raise StepError(f"the restored site does not know the released id: {answer}")
         require_balance(site, visitor, AMOUNT)
     print("ok  a released id pays once after an upgrade, and after a restore on a new machine")
 

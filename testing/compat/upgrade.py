@@ -25,7 +25,7 @@ PORT = 28900
 FREE_PORTS = ("--api", "127.0.0.1:0", "--listen", "127.0.0.1:0")
 APPROVE = ("--yes", *(f"--key=net/node{number}/node.key" for number in range(3)))
 # Earlier releases must refuse the node store of this program.
-RELEASES_WITH_THIS_STORE = ("0.3.0",)
+RELEASES_WITH_THIS_STORE = ("0.3.0", "0.4.0")
 
 
 class Network:

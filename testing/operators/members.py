@@ -12,7 +12,7 @@ import time
 from pathlib import Path
 
 from program import StepError, Weft, ask
-from site_sample import PORT_NAMES
+from site_users import PORT_NAMES
 
 SITES = 30
 # Each site invites that many others, so the last ones are three links from the founder.

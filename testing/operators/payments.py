@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Any
 
 from program import Ended, StepError, Weft, ask, poll
-from site_sample import PORT_NAMES
+from site_users import PORT_NAMES
 
 IDS = 1_000
 LOGINS = 3
