@@ -109,6 +109,9 @@ pub(crate) struct OpenCode {
     /// The role that a login code gives.
     #[serde(default, skip_serializing_if = "LoginRole::is_owner")]
     pub(crate) role: LoginRole,
+    /// The time of a clock in doubt at which the code was open, in ms.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) doubted_at: Option<u64>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -130,6 +133,9 @@ pub(crate) struct Suspension {
     /// The Grants of shares from after the restore.
     pub(crate) except: BTreeSet<String>,
 }
+
+/// Lead from which a clock counts as wrong for the end of a code, in ms.
+const CLOCK_ERROR_MS: u64 = 600_000;
 
 /// The file, with its content in memory.
 pub(crate) struct AccessStore {
@@ -177,10 +183,17 @@ impl AccessStore {
             ended.extend(access.ending.iter().cloned());
             drop(ended);
             let now = self.node.as_ref().map_or(0, |node| node.certain_time().as_millis());
-            access.tickets.retain(|_, code| code.until > now);
-            access.login_codes.retain(|_, code| code.until > now);
+            let shown = machine_time().as_millis();
+            access.tickets.retain(|_, code| !code.has_ended(now, shown));
+            access.login_codes.retain(|_, code| !code.has_ended(now, shown));
             access.links.retain(|_, link| link.until.is_none_or(|until| until > now));
             let result = change(access)?;
+            if self.node.is_some() && now.saturating_add(CLOCK_ERROR_MS) < shown {
+                let codes = access.tickets.values_mut().chain(access.login_codes.values_mut());
+                for code in codes.filter(|code| code.until > shown) {
+                    code.doubted_at.get_or_insert(shown);
+                }
+            }
             // A link ends with its Grant, whichever route has ended that Grant.
             access.links.retain(|grant, _| !access.ending.contains(grant));
             access.prune_origins();
@@ -252,9 +265,16 @@ impl Access {
 }
 
 impl OpenCode {
+    /// Whether the code has expired by the `certain` time, or stems from a clock that was ahead of
+    /// the one that is `shown` now. Such a code would stay open for as long as that lead.
+    fn has_ended(&self, certain: u64, shown: u64) -> bool {
+        self.until <= certain
+            || self.doubted_at.is_some_and(|at| at > shown.saturating_add(CLOCK_ERROR_MS))
+    }
+
     /// A code for an owner, without a balance.
     pub(crate) const fn new(secret: TokenHash, until: u64) -> Self {
-        Self { secret, until, balance: 0, member: None, role: LoginRole::Owner }
+        Self { secret, until, balance: 0, member: None, role: LoginRole::Owner, doubted_at: None }
     }
 }
 

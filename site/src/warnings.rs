@@ -207,11 +207,14 @@ async fn moved_from_genesis(site: &Site, genesis: &Genesis) -> Result<u64, Error
 }
 
 fn old_backup(folder: &Folder) -> Option<String> {
-    let age_ms = backup::last_time(folder).map(|at| machine_time().as_millis().saturating_sub(at));
-    let cause = match age_ms {
+    let now = machine_time().as_millis();
+    let cause = match backup::last_time(folder) {
         None => "the site has no backup".to_owned(),
-        Some(age_ms) if age_ms > BACKUP_AGE_MAX_MS => {
-            format!("the last backup is {} old", span(age_ms))
+        Some(at) if now.saturating_sub(at) > BACKUP_AGE_MAX_MS => {
+            format!("the last backup is {} old", span(now - at))
+        }
+        Some(at) if at.saturating_sub(now) > BACKUP_AGE_MAX_MS => {
+            "a wrong clock has dated the last backup, so its age is unknown".to_owned()
         }
         Some(_) => return None,
     };

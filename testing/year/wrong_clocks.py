@@ -131,13 +131,14 @@ def start_a_year_ahead(farm: Farm) -> None:
     poll("the alarm", lambda: "clock is in doubt" in str(farm.problems), PATIENCE)
     poll("a backup in doubt", lambda: farm.backups() - backups, PATIENCE)
     # A change of the logins deletes the links that have ended.
-    farm.weft.run("login", "--new", "phone", "--role=viewer").ok()
+    code = farm.weft.value("login", "--new", "phone", "--role=viewer")["code"]
     require(farm.committed() == committed, "the validator has committed a time in doubt")
     require(farm.backups() > backups, "a backup was deleted")
 
     farm.set_error(0)
     farm.require_readings()
     farm.require_link()
+    require(farm.weft.run("login", code).code == REFUSED, "a code of the wrong clock works")
     require(farm.weft.run("doctor").out.count(b"differ by") == 0, "the site shows a wrong date")
 
     farm.restart(error=YEAR)
@@ -159,6 +160,13 @@ def start_after_a_halt(farm: Farm) -> None:
     require(farm.is_in_doubt(), "a halt has caused no doubt")
     farm.clock.report(is_synchronised=True)
     farm.require_readings()
+    farm.clock.report(is_synchronised=False)
+
+    # A machine without a battery starts with the time of its shutdown.
+    farm.restart(halt=3 * DAY, error=-3 * DAY)
+    farm.set_error(0)
+    farm.clock.report(is_synchronised=True)
+    farm.site.settle(farm.clock)
     farm.clock.report(is_synchronised=False)
     farm.require_link()
 

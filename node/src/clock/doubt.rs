@@ -22,6 +22,9 @@ const PATIENCE: Span = Span::from_secs(24 * 3_600);
 /// Interval at which the running time is stored. A crash loses the time since the last write.
 const SAVE_PERIOD: Span = Span::from_secs(60);
 
+/// Age from which a stored trusted time is replaced, in ms.
+const TRUSTED_AGE_MS: u64 = 600_000;
+
 /// The state of a doubt about the clock of a site.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClockDoubt {
@@ -90,18 +93,22 @@ impl OpenDoubt {
         }
         if self.save_at <= steady {
             self.save_at = steady + SAVE_PERIOD;
-            let text = toml::to_string(&self.doubt).map_err(io::Error::other);
-            let saved = text.and_then(|it| weft_durable::replace_file(&self.file, it.as_bytes()));
-            if let Err(error) = saved {
-                let file = self.file.display();
-                tracing::error!(%error, %file, "cannot store the doubt about the clock");
-            }
+            self.save();
         }
         true
     }
 
-    pub(super) fn end(self, cause: &str) {
-        tracing::info!(cause, "the clock is no longer in doubt");
+    /// Keeps the file after the end of the doubt, with `time` in place of the newest commit. A
+    /// ledger that has got the wrong time would let the same wrong clock pass at a later start.
+    pub(super) fn note_trusted(&mut self, time: Time) {
+        let stored = self.doubt;
+        if stored.run_ms > 0 || stored.newest_commit.abs_diff(time.as_millis()) >= TRUSTED_AGE_MS {
+            self.doubt = ClockDoubt { newest_commit: time.as_millis(), run_ms: 0 };
+            self.save();
+        }
+    }
+
+    pub(super) fn remove(self) {
         match std::fs::remove_file(&self.file).and_then(|()| weft_durable::sync_parent(&self.file))
         {
             Err(error) if error.kind() != ErrorKind::NotFound => {
@@ -109,6 +116,15 @@ impl OpenDoubt {
                 tracing::error!(%error, %file, "cannot delete the doubt about the clock");
             }
             _ => {}
+        }
+    }
+
+    fn save(&self) {
+        let text = toml::to_string(&self.doubt).map_err(io::Error::other);
+        let saved = text.and_then(|text| weft_durable::replace_file(&self.file, text.as_bytes()));
+        if let Err(error) = saved {
+            let file = self.file.display();
+            tracing::error!(%error, %file, "cannot store the doubt about the clock");
         }
     }
 }
@@ -146,7 +162,7 @@ mod tests {
         let mut open = OpenDoubt::open(dir, Some(hours(newest)), hours(time), hours(7))?;
         for hour in 0..=run {
             if !open.review(hours(time + hour), hours(7 + hour)) {
-                open.end("corrected");
+                open.remove();
                 return None;
             }
         }

@@ -33,6 +33,9 @@ const SAVE_PERIOD: Span = Span::from_secs(60);
 /// Largest difference between the system clock and the time that a witness names.
 const CONFIRMATION_AGE_MAX: Span = Span::from_secs(600);
 
+/// Pause between two questions whether the system clock is synchronised.
+const ASK_PERIOD: Span = Span::from_secs(1);
+
 /// Time for which all commits must differ.
 const LASTING: Span = Span::from_secs(10);
 
@@ -104,6 +107,10 @@ struct State {
     save_at: Option<Time>,
     is_site: bool,
     doubt: Option<OpenDoubt>,
+    /// A doubt that has ended, while the ledger time is still far ahead.
+    ended_doubt: Option<OpenDoubt>,
+    /// Steady time of the next question to the system, until it first reports a synchronised clock.
+    ask_at: Option<Time>,
     /// Whether the clock of this validator can date commits against all others.
     dates_alone: bool,
 }
@@ -111,7 +118,8 @@ struct State {
 impl State {
     fn end_doubt(&mut self, cause: &str) {
         if let Some(doubt) = self.doubt.take() {
-            doubt.end(cause);
+            tracing::info!(cause, "the clock is not in doubt");
+            self.ended_doubt = Some(doubt);
         }
     }
 }
@@ -139,6 +147,8 @@ impl WallClock {
             save_at,
             is_site: false,
             doubt: None,
+            ended_doubt: None,
+            ask_at: None,
             dates_alone: false,
         };
         Self { clock, file, state: Mutex::new(state) }
@@ -149,6 +159,7 @@ impl WallClock {
         let time = self.now();
         let mut state = lock(&self.state);
         state.is_site = true;
+        state.ask_at = Some(Time::ZERO);
         state.doubt = OpenDoubt::open(data_dir, newest_commit, time, self.clock.now());
         drop(state);
         let clocks = self.read();
@@ -195,8 +206,18 @@ impl WallClock {
         if state.doubt.as_mut().is_some_and(|doubt| !doubt.review(time, self.clock.now())) {
             state.end_doubt("the clock was corrected");
         }
-        if state.doubt.is_some() && self.clock.is_synchronised() {
-            state.end_doubt("the system reports a synchronised clock");
+        let steady = self.clock.now();
+        if let Some(asked) = state.ask_at.filter(|at| *at <= steady) {
+            state.ask_at = Some(steady + ASK_PERIOD);
+            if self.clock.is_synchronised() {
+                state.ask_at = None;
+                state.end_doubt("the system reports a synchronised clock");
+                // A machine without a battery starts with the time of its shutdown, so the first
+                // answer of its time service can be a step of days. Later steps need the owner.
+                if asked > Time::ZERO {
+                    state.rule = StepRule::start(sample, None, ledger);
+                }
+            }
         }
         self.publish(&mut state, sample)
     }
@@ -234,6 +255,13 @@ impl WallClock {
     fn publish(&self, state: &mut State, sample: Sample) -> ClockState {
         let time = state.rule.time(sample);
         let ledger_offset_ms = state.ledger_offset.lasting_ms;
+        if state.ledger.since(time) <= STEP_MAX {
+            if let Some(ended) = state.ended_doubt.take() {
+                ended.remove();
+            }
+        } else if let Some(ended) = &mut state.ended_doubt {
+            ended.note_trusted(time);
+        }
         let doubt = state.doubt.as_ref().map(|open| open.doubt);
         let is_patient = doubt.is_some_and(|doubt| doubt.patience_left() > Span::default());
         let is_held = is_patient && state.dates_alone;
@@ -327,6 +355,21 @@ mod tests {
         assert!(!is_doubted_after(true, |wall| wall.compare_with_member(day(20_007))));
         assert!(is_doubted_after(true, |wall| _ = wall.accept(day(20_001))));
         assert!(!is_doubted_after(true, |wall| _ = wall.accept(day(20_007))));
+    }
+
+    #[test]
+    fn a_clock_that_has_reached_the_ledger_is_doubted_again_after_its_correction() {
+        let dir = tempfile::tempdir().unwrap();
+        let day = |number: u64| Time::from_millis(number * 86_400_000);
+        let starts_in_doubt = |time, ledger| {
+            let wall = WallClock::open(Clock::start_at(day(time)), dir.path(), day(ledger));
+            wall.guard_start(dir.path(), Some(day(ledger)));
+            wall.read().doubt.is_some()
+        };
+        assert!(starts_in_doubt(20_365, 20_000));
+        assert!(!starts_in_doubt(20_000, 20_365));
+        assert!(starts_in_doubt(20_365, 20_365));
+        assert!(!starts_in_doubt(20_000, 20_365));
     }
 
     #[test]

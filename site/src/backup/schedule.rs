@@ -114,6 +114,14 @@ impl Backups {
         // kill.
         let earlier = self.state.update(|state| Ok(state.begun.replace(file.clone())))?;
         earlier.iter().for_each(|earlier| Draft::remove_abandoned(earlier));
+        // The files of a long doubt about the clock can have filled the disk.
+        if *may_rotate
+            && require_room(site, folder, backup.bytes()).is_err()
+            && let Some(schedule) = &self.state.get().schedule
+            && schedule.folder == *folder
+        {
+            self.rotate(folder, schedule.keep)?;
+        }
         require_room(site, folder, backup.bytes())?;
         // The write would replace that backup, which can have other content under the same name.
         if file.symlink_metadata().is_ok() {
@@ -137,10 +145,14 @@ impl Backups {
         })?;
         // A file for an earlier key or folder is no reason to delete another backup.
         let Some(keep) = keep.filter(|_| *may_rotate) else { return Ok(()) };
+        self.rotate(folder, keep)
+    }
+
+    fn rotate(&self, folder: &Path, keep: u16) -> Result<(), Error> {
         for old in rotation::dispensable(&self.state.get().written, folder, keep) {
             fs::remove_file(&old.path).map_err(|error| {
                 Error::failed(format!("cannot delete {}: {error}", old.path.display()))
-                    .next("the new backup is complete; check the permissions of the folder")
+                    .next("the newer backups are complete; check the permissions of the folder")
             })?;
             self.state.update(|state| {
                 state.written.retain(|other| *other != old);
@@ -257,13 +269,18 @@ pub(crate) fn require_newest(folder: &Path, site: &str, restored: u64) -> Result
     // The attempt itself reports a folder that is gone.
     let entries = folder.read_dir().into_iter().flatten().flatten();
     let names = entries.filter_map(|entry| entry.file_name().into_string().ok());
-    // A name in the future is that of a wrong clock, and says nothing about the order.
-    let latest = file_name(site, now().max(restored) + CLOCK_LEAD_MS);
-    let later = names.filter(|name| shape(name) == shape(&own) && *name > own && *name <= latest);
-    let Some(newer) = later.max() else {
-        return Ok(());
+    let names = Vec::from_iter(names.filter(|name| shape(name) == shape(&own)));
+    // A name in the future is that of a wrong clock, and says nothing about the order. If the
+    // restored backup has one, either its clock or the present one is wrong.
+    let latest = file_name(site, now() + CLOCK_LEAD_MS);
+    let plausible = names.iter().filter(|name| **name <= latest).max();
+    let (newest, relation) = match names.iter().max() {
+        _ if own <= latest => (plausible.filter(|name| **name > own), "is"),
+        Some(last) if *last > own => (Some(last), "is"),
+        _ => (plausible, "can be"),
     };
-    let cause = format!("{} is newer than the restored backup", folder.join(newer).display());
+    let Some(newest) = newest.map(|name| folder.join(name)) else { return Ok(()) };
+    let cause = format!("{} {relation} newer than the restored backup", newest.display());
     Err(Error::failed(cause).next(format!(
         "restore that file, or continue from the older state with `weft backup schedule {}`",
         quote(folder.display())
@@ -314,18 +331,21 @@ mod tests {
     #[test]
     fn only_a_later_backup_of_the_same_site_holds_the_schedule() {
         let folder = tempfile::tempdir().unwrap();
-        let time = 1_800_000_000_500;
+        let time = 1_700_000_000_500;
         let add = |name: &str| fs::write(folder.path().join(name), "").unwrap();
         add(&file_name("farm", time - 1_000));
         add(&file_name("farm", time));
         add(&file_name("farm-3", time + 1_000));
         add("farm-notes.backup");
-        add(&file_name("farm", now().max(time) + 2 * CLOCK_LEAD_MS));
+        let future = now() + 2 * CLOCK_LEAD_MS;
+        add(&file_name("farm", future));
         require_newest(folder.path(), "farm", time).unwrap();
 
         let newer = file_name("farm", time + 1_000);
         add(&newer);
         let error = require_newest(folder.path(), "farm", time).unwrap_err();
         assert!(error.cause().contains(&newer), "{error}");
+        let error = require_newest(folder.path(), "farm", future).unwrap_err();
+        assert!(error.cause().contains(&format!("{newer} can be newer")), "{error}");
     }
 }

@@ -31,13 +31,14 @@ impl EarlyReports {
         let file = &site.scheduled_reports.state;
         let now = machine_time().as_millis();
         let zone = site.time_zone();
-        if !rewind(&mut Schedules::clone(&file.get()), now, u64::MAX, &zone) {
+        let ledger = site.node.last_commit().map_or(u64::MAX, |(time, _)| time.as_millis());
+        if !rewind(&mut Schedules::clone(&file.get()), now, ledger, u64::MAX, &zone) {
             self.seen_at = None;
             return;
         }
         let has_lasted = self.seen_at.get_or_insert_with(Instant::now).elapsed() >= LASTING;
         let lead_max_ms = if has_lasted { u64::MAX } else { LEAD_MAX_MS };
-        match file.update(|state| Ok(rewind(state, now, lead_max_ms, &zone))) {
+        match file.update(|state| Ok(rewind(state, now, ledger, lead_max_ms, &zone))) {
             Ok(true) => tracing::warn!("the clock went back, so early reports will be repeated"),
             Ok(false) => {}
             Err(error) => tracing::warn!(%error, "cannot take back early reports"),
@@ -45,12 +46,13 @@ impl EarlyReports {
     }
 }
 
-/// Returns whether a destination was ahead of `now`, by at most `lead_max_ms`.
-fn rewind(state: &mut Schedules, now: u64, lead_max_ms: u64, zone: &TimeZone) -> bool {
+/// Returns whether a destination was ahead of `now`, by at most `lead_max_ms`. `ledger` is the
+/// time of the newest commit.
+fn rewind(state: &mut Schedules, now: u64, ledger: u64, lead_max_ms: u64, zone: &TimeZone) -> bool {
     let mut has_changed = false;
     for schedule in state.schedules.values_mut() {
         // Such a clock is behind, as one that starts in 1970.
-        if now.saturating_add(LEAD_MAX_MS) < schedule.created {
+        if now.saturating_add(LEAD_MAX_MS) < schedule.created.min(ledger) {
             continue;
         }
         let present = schedule.every.period_at(now, zone).times.start;
@@ -101,17 +103,19 @@ mod tests {
             (HOUR_MS, u64::MAX, false),
         ] {
             let mut state = sent.clone();
-            assert_eq!(rewind(&mut state, now, lead_max_ms, &zone), is_early, "{now}");
+            assert_eq!(rewind(&mut state, now, end, lead_max_ms, &zone), is_early, "{now}");
             let again = Progress { rewinds: Some(1), ..before.clone() };
             for delivery in &state.schedules["haccp"].deliveries {
                 assert_eq!(delivery.progress == again, is_early);
             }
-            assert!(!rewind(&mut state, now, lead_max_ms, &zone), "once");
+            assert!(!rewind(&mut state, now, end, lead_max_ms, &zone), "once");
 
             // A restore of the earlier state keeps the period due.
             let mut restored = sent.clone();
             restored.catch_up(&state);
             assert_eq!(restored, state);
         }
+        let now = sent.schedules["haccp"].created - 9_000 * HOUR_MS;
+        assert!(rewind(&mut sent, now, now, u64::MAX, &zone), "created under a wrong clock");
     }
 }
