@@ -10,6 +10,7 @@ import subprocess
 import sys
 import textwrap
 import time
+from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from pathlib import Path
@@ -19,7 +20,12 @@ from shrink import shrink
 
 HERE = Path(__file__).parent
 # Stories with different themes, and without a long import. Choose again when the steps change.
-FIXED_SEEDS = (2, 5, 6)
+FIXED_SEEDS = (5, 6, 24)
+# A site takes at most that many faults, so that a failure can be shortened.
+FAULTS_PER_SITE = 50
+# The link must outlast each wrong clock, and the report needs the proof of each reading.
+BEFORE_FAULTS = ("equip", "link until=30d")
+AFTER_FAULTS = ("report stream=probe/steady/mqtt hours=1 length=0",)
 
 
 def parse_arguments() -> argparse.Namespace:
@@ -29,6 +35,7 @@ def parse_arguments() -> argparse.Namespace:
     mode = parser.add_mutually_exclusive_group()
     mode.add_argument("--seed", type=int, nargs="+", help="play these seeds")
     mode.add_argument("--minutes", type=float, help="play new seeds for that long")
+    mode.add_argument("--faults", type=int, metavar="N", help="play N faults of lone sites")
     mode.add_argument("--replay", type=Path, metavar="FILE", help="play the steps in a file")
     mode.add_argument("--shell", action="store_true", help="open a shell for a printed story")
     parser.add_argument("--jobs", type=int, default=4, help="stories at a time; default 4")
@@ -39,8 +46,9 @@ def parse_arguments() -> argparse.Namespace:
     arguments = parser.parse_args()
     if not arguments.program.is_file():
         parser.error(f"{arguments.program} is no file; build it with `cargo build --package weft`")
-    if arguments.jobs < 1 or (arguments.minutes is not None and arguments.minutes <= 0):
-        parser.error("--jobs and --minutes need a number above 0")
+    numbers = (arguments.jobs, arguments.minutes, arguments.faults)
+    if any(number is not None and number <= 0 for number in numbers):
+        parser.error("--jobs, --minutes and --faults need a number above 0")
     try:
         arguments.steps = arguments.replay and parse_steps(arguments.replay.read_text("utf-8-sig"))
     except (OSError, ValueError) as error:
@@ -59,6 +67,32 @@ def fixed_plans(base: Plan) -> list[Plan]:
     for file in sorted(HERE.glob("stored/*.story")):
         plans.append(replace(base, name=file.stem, steps=parse_steps(file.read_text())))
     return plans
+
+
+def fault_plans(base: Plan, count: int) -> list[Plan]:
+    """Returns stories that have that many random faults in all."""
+    plans = []
+    for done in range(0, count, FAULTS_PER_SITE):
+        faults = ["fault"] * min(FAULTS_PER_SITE, count - done)
+        seed = secrets.randbelow(10**9)
+        steps = (*BEFORE_FAULTS, *faults, *AFTER_FAULTS)
+        plans.append(replace(base, name=f"faults {seed}", seed=seed, steps=steps))
+    return plans
+
+
+def print_faults(outcomes: list[Outcome]) -> None:
+    """Prints the figures of the faults after which all checks have passed."""
+    tallies = [outcome.tally for outcome in outcomes]
+    kinds = sum((tally.faults for tally in tallies), Counter[str]())
+    delays = [delay for tally in tallies for delay in tally.thaws.values()]
+    if not kinds:
+        return
+    counts = ", ".join(f"{count} {kind}" for kind, count in sorted(kinds.items()))
+    readings = sum(tally.readings for tally in tallies)
+    print(
+        f"faults survived: {kinds.total()} ({counts}); acknowledged readings found: {readings}; "
+        f"thaws reported: {len(delays)}, the slowest after {max(delays, default=0):.1f} s"
+    )
 
 
 def complaint(outcome: Outcome) -> str:
@@ -118,7 +152,8 @@ def main() -> int:
         name = arguments.replay.stem
         results = [run(replace(base, name=name, steps=arguments.steps))]
     else:
-        plans = [with_seed(base, seed) for seed in arguments.seed or ()] or fixed_plans(base)
+        plans = [with_seed(base, seed) for seed in arguments.seed or ()]
+        plans = plans or fault_plans(base, arguments.faults or 0) or fixed_plans(base)
         with ThreadPoolExecutor(arguments.jobs) as pool:
             results = list(pool.map(run, plans))
 
@@ -131,6 +166,7 @@ def main() -> int:
     steps = sum(len(outcome.steps) for _, outcome in results)
     minutes = sum(outcome.seconds for _, outcome in results) / 60
     print(f"steps: {steps}; minutes of all stories: {minutes:.0f}")
+    print_faults([outcome for _, outcome in results])
     print(f"stories: {len(results) - failed} passed, {failed} failed")
     return 1 if failed else 0
 

@@ -288,6 +288,17 @@ def check_stream(story: Story, company: Company, stream: str, *, is_proved: bool
     story.world.ledger.published |= {it.value for it in readings if it.is_public and it.is_certain}
 
 
+def check_query(story: Story, company: Company, stream: str) -> None:
+    """Reads a stream in the cheapest way. A site may need a commit before it corrects a time."""
+    expected = Expectation(f"/query of {stream} at {company.name}", visible(story, company, stream))
+
+    def probe() -> Iterator[Violation]:
+        for found in expected.compare_rows(_query(story.host(company), stream)):
+            yield Violation(Rule.REDATED, found.text) if found.rule == Rule.TIME else found
+
+    story.check(probe)
+
+
 def check_partner(story: Story, owner: Company, reader: Company, stream: str) -> None:
     """Another company gets no private reading beyond its share, and all proved ones within it."""
     world = story.world

@@ -4,17 +4,20 @@ from __future__ import annotations
 
 import math
 from dataclasses import replace
+from itertools import pairwise
 from typing import TYPE_CHECKING, Any
 
-from model import NEVER, Reading
+from model import HOUR_MS, NEVER, Reading
 from rules import Rule, Violation
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
 LIMIT = -15
-# The exit code of `weft verify` for a valid report that does not keep the required limits.
+# The exit code of a verification whose limits are not kept.
 NOT_KEPT = 7
+# A longer time without a reading is a gap, unless somebody permits it.
+GAP_MS = 25 * HOUR_MS
 
 
 def likely_time(reading: Reading) -> int:
@@ -37,6 +40,24 @@ def is_inserted(reading: Reading, earlier: list[Reading]) -> bool:
     """Whether the time of a reading can lie between those of the readings that came before."""
     has_older = any(it.earliest <= reading.latest for it in earlier)
     return has_older and any(it.latest >= reading.earliest for it in earlier)
+
+
+def _has_gap(report: Any, readings: list[Reading]) -> bool:
+    period = report["figures"]["period"]
+    within = [it for it in readings if it.touches(period["from"], period["to"])]
+    pairs = pairwise(sorted(within, key=likely_time))
+    return any(later.earliest - earlier.latest > GAP_MS for earlier, later in pairs)
+
+
+def compare_exit_code(report: Any, code: int, readings: list[Reading]) -> Iterator[Violation]:
+    """Compares a verification with limits. `compare_report` checks the verdict itself."""
+    figures = report["figures"]
+    longest = figures["longest_gap"]
+    has_gap = longest["to"] - longest["from"] > GAP_MS or _has_gap(report, readings)
+    is_broken = "Limits exceeded" in report["verdict"] or report["tone"] == "bad"
+    is_kept = bool(figures["series"]) and not is_broken and not has_gap
+    if is_kept != (code == 0):
+        yield Violation(Rule.GREEN, f"the verification of {report['verdict']!r} ends with {code}")
 
 
 def compare_findings(report: Any, sent: list[Reading], owner: str) -> Iterator[Violation]:
@@ -74,6 +95,8 @@ def compare_report(
         return
     if not possible and report["verdict"].startswith("Readings within"):
         yield Violation(Rule.FIGURES, "a period without readings is called within the limits")
+    if "no gap" in report["verdict"] and _has_gap(report, readings):
+        yield Violation(Rule.GREEN, f"over a day without a reading gets {report['verdict']!r}")
     if not values or len(values) < len(possible):
         return
     [series] = figures["series"]

@@ -9,15 +9,18 @@ from __future__ import annotations
 import ctypes
 import http.client
 import itertools
+import json
+import mmap
 import os
+import signal
 import ssl
 import subprocess
 import time
 from contextlib import closing, contextmanager, suppress
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
-from clock import Clock
+from clock import PASSED, Clock
 from program import PATIENCE, Answer, Ended, StepError, Weft
 from service import Service
 from transcript import Transcript
@@ -32,7 +35,10 @@ SITE = "home/.local/share/weft/site"
 LOOPBACK = "127.0.0.1"
 HTTP_PORT = 4880
 HTTPS_PORT = 4883
+MQTT_PORT = 1883
 MQTTS_PORT = 8883
+# The port of `phone` in lab.sh.
+PHONE_PORT = 9000
 
 CLONE_NEWNET = 0x4000_0000
 LIBC = ctypes.CDLL(None, use_errno=True)
@@ -59,6 +65,7 @@ class Lab:
         subprocess.run(["mount", "-t", "tmpfs", "tmpfs", str(FOLDER.parent)], check=True)
         (FOLDER / "bin").mkdir(parents=True)
         (FOLDER / "bin/weft").symlink_to(program)
+        (FOLDER / "bin/phone.py").symlink_to(FUNCTIONS.with_name("phone.py"))
         # Debian installs `ip` in the last folder.
         os.environ["PATH"] = f"{FOLDER}/bin:{os.environ['PATH']}:/usr/sbin"
         os.chdir(FOLDER)
@@ -94,7 +101,21 @@ class Lab:
         """Waits between two polls."""
         time.sleep(POLL_S)
         if is_fast:
-            self.clock.advance(SKIP_PER_POLL_S)
+            self.advance(SKIP_PER_POLL_S)
+
+    def skip(self, seconds: int) -> None:
+        """Lets time pass at once."""
+        self.transcript.add("skip", str(seconds))
+        self.advance(seconds)
+        # Each link between sites has timed out.
+        self.idle(2)
+
+    def advance(self, seconds: float) -> None:
+        """Moves all clocks, without a line in the transcript."""
+        self.clock.advance(seconds)
+        for machine in self.machines.values():
+            if machine.own_clock:
+                machine.own_clock[PASSED] += int(seconds * 1e9)
 
     def idle(self, seconds: int) -> None:
         """Lets the machines run for that long by their clock."""
@@ -117,6 +138,8 @@ class Machine:
         self._weft = Weft(lab.program, self.folder, 2 * PATIENCE)
         self._weft.environment |= lab.clock.environment
         self.site = Service(self._weft, "site")
+        # The offsets of a machine that has left the clock of the lab.
+        self.own_clock: memoryview | None = None
 
     def weft(self, *args: str) -> Ended:
         """Runs a command of the program under test."""
@@ -155,19 +178,59 @@ class Machine:
         """Runs any program to its end."""
         return finish(self.spawn(*command))
 
-    def up(self, *flags: str) -> None:
+    def up(self, *flags: str, waits: bool = True) -> None:
         """Starts the site, and waits until it is ready."""
         self._transcript.add("up", self.name, *flags)
         with self._entered():
-            self.site.start_until("ready", "up", *flags)
+            if waits:
+                self.site.start_until("ready", "up", *flags)
+            else:
+                self._transcript.lines[-1] += " & sleep 1"
+                self.site.start("up", *flags)
 
-    def down(self, signal: str) -> None:
-        """Ends the site with `TERM` or `KILL`."""
-        self._transcript.add("down", self.name, signal)
-        if signal == "KILL":
+    def down(self, name: str) -> None:
+        """Ends the site with the signal `TERM` or `KILL`."""
+        self._transcript.add("down", self.name, name)
+        if name == "KILL":
             self.site.kill()
         else:
             self.site.stop()
+
+    @contextmanager
+    def frozen(self) -> Iterator[None]:
+        """Holds the site at its present instruction."""
+        process = self.site.process
+        assert process
+        process.send_signal(signal.SIGSTOP)
+        yield
+        process.send_signal(signal.SIGCONT)
+
+    def set_clock(self, error_s: int, *, is_synchronised: bool = True) -> None:
+        """Sets the error of this machine's clock. The first call needs a stopped site."""
+        state = "synchronised" if is_synchronised and not error_s else "free"
+        self._lab.shell("set_clock", self.name, str(error_s), state)
+        if not self.own_clock:
+            path = FOLDER / f"{self.name}.clock"
+            with path.open("r+b") as file:
+                self.own_clock = memoryview(mmap.mmap(file.fileno(), 0)).cast("q")
+            self._weft.environment["TEST_CLOCK"] = str(path)
+
+    def start_phone(self) -> None:
+        """Starts the webhook of this machine, unless it runs."""
+        if not (FOLDER / f"{self.name}.phone").exists():
+            self._lab.shell("phone", self.name)
+
+    def phone_reports(self) -> list[Any]:
+        """Returns all reports that the webhook has got."""
+        self._transcript.add("cat", f"{self.name}.phone")
+        file = FOLDER / f"{self.name}.phone"
+        lines = file.read_text().split("\n")[:-1] if file.exists() else []
+        return [json.loads(line) for line in lines]
+
+    def move_thread(self) -> None:
+        """Makes the calling thread a program of this machine, for good."""
+        with Path("/run/netns", self.name).open() as own:
+            _enter(own.fileno())
 
     def ask_own_site(self, method: str, path: str, body: str | None = None) -> Answer:
         """Sends a request with the login in the site's folder."""

@@ -230,6 +230,10 @@ class Folder:
         self.names = {other: it for other, it in self.names.items() if it != name}
         self.names[company] = name
 
+    def note_temporary(self, kind: str, name: str) -> None:
+        """Books an object that one step has added and removed."""
+        self.journal.update((kind, action, name) for action in ("added", "removed"))
+
     def streams(self) -> list[str]:
         """Returns the streams that have readings, or had some."""
         return sorted({reading.stream for reading in self.readings} | self.damaged)

@@ -19,7 +19,9 @@ import steps_access
 import steps_companies
 import steps_device_lists  # noqa: F401
 import steps_disclosures  # noqa: F401
+import steps_faults  # noqa: F401
 import steps_incidents  # noqa: F401
+import steps_limits  # noqa: F401
 import steps_money
 import steps_namesakes  # noqa: F401
 import steps_outages
@@ -44,7 +46,7 @@ from steps_journal import check_journal
 from steps_receivers import check_receivers
 from steps_shop import check_credits
 from steps_values import check_descriptions
-from story import STEPS, NotApplicableError, Story, ViolationError
+from story import STEPS, NotApplicableError, Story, Tally, ViolationError
 
 LENGTH = 35
 # The numbers of these steps that a story tries first.
@@ -81,6 +83,7 @@ class Outcome:
     commands: list[str] = field(default_factory=list)
     failure: Violation | None = None
     seconds: float = 0
+    tally: Tally = field(default_factory=Tally)
 
 
 def parse_steps(text: str) -> tuple[str, ...]:
@@ -117,7 +120,7 @@ def serve() -> None:
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     start = time.monotonic()
     story = Story(Lab(plan.program), Random(plan.seed), plan.patience)
-    outcome = Outcome(commands=story.lab.transcript.lines)
+    outcome = Outcome(commands=story.lab.transcript.lines, tally=story.tally)
     try:
         _tell(story, plan, outcome)
     except ViolationError as error:
@@ -129,6 +132,8 @@ def serve() -> None:
         plan.logs.mkdir(parents=True, exist_ok=True)
         for name in story.world.companies:
             shutil.copy(FOLDER / name / "logs/site.err", plan.logs / f"{plan.name} {name}.log")
+        for file in FOLDER.glob("*.phone"):
+            shutil.copy(file, plan.logs / f"{plan.name} {file.name}")
     outcome.seconds = time.monotonic() - start
     pickle.dump(outcome, sys.stdout.buffer)
 

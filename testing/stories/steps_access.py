@@ -12,7 +12,7 @@ from steps_devices import active_devices, private_devices
 from story import Story, step
 
 # Stories skip whole hours, so no check happens near the end of these terms.
-TERMS_MS = {"never": NEVER, "90min": 3 * HOUR_MS // 2}
+TERMS_MS = {"never": NEVER, "90min": 3 * HOUR_MS // 2, "30d": 30 * 24 * HOUR_MS}
 CODE_MS = 15 * MINUTE * 1000
 
 

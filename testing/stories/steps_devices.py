@@ -5,17 +5,20 @@ from __future__ import annotations
 import json
 from dataclasses import replace
 from datetime import datetime, timezone
-from random import Random
 from typing import TYPE_CHECKING
 
+from check_phone import reports_with
 from check_readings import FIELD, ROWS_MAX, check_stream
 from clock import HOUR, MINUTE
 from lab import HTTP_PORT, LOOPBACK
 from model import HOUR_MS, Company, Credential, Device, ImportedFile, Kind, Message, Reading
+from model_incidents import PHONE
 from rules import Rule, Violation
 from story import Story, step
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator
+
     from program import Ended
 
 # All companies use the same few names, so that names meet.
@@ -31,6 +34,9 @@ DELIVERIES_MAX = 131_072
 LINES_PER_REQUEST = 5_000
 TIME_FIELD = "ts"
 DEFAULT_MESSAGES = 1_000_000
+# The topic of a strain gauge, which ends like one that Zigbee2MQTT uses for itself.
+ORDINARY_TOPIC = "north/bridge/log"
+LARGE_BYTES = 29_000
 
 
 def active_devices(company: Company) -> list[Device]:
@@ -54,13 +60,14 @@ def add_device(story: Story) -> None:
     kinds = ["private"] * 4 + ([] if removed and not removed.is_public else ["public"])
     kind = story.pick("kind", kinds)
     inherits = bool(removed) and story.pick("inherit", ["no", "yes"]) == "yes"
+    flags = ["--public"] if kind == "public" else [*story.optional("private", "--private")]
+    flags += ["--inherit"] if inherits else []
     claimed = story.world.ledger.devices
     # A device from after the backup is still on the ledger, and the site asks to link it again.
     is_lost = not removed and (company.name, name) in claimed
     if is_lost:
         story.host(company).weft("device", "name", name).ok()
-    flags = ["--inherit"] if inherits else []
-    ended = story.host(company).weft("device", "new", name, f"--{kind}", *flags, "--json")
+    ended = story.host(company).weft("device", "new", name, *flags, "--json")
     may_be_offered = removed and company.folder.has_lost_sales
     if ended.code == REFUSED and (may_be_offered or _is_shared(story, company, name)):
         return
@@ -68,6 +75,15 @@ def add_device(story: Story) -> None:
         claimed[company.name, name] = story.number()
     device = Device(name, claimed[company.name, name], is_public=kind == "public")
     company.succeed(device, inherits=inherits)
+    _replace_token(story, company, device, ended)
+
+
+def create_device(story: Story, company: Company, name: str) -> None:
+    """Adds a private device with a name that the site has never had."""
+    ended = story.host(company).weft("device", "new", name, "--json")
+    device = Device(name, story.number(), is_public=False)
+    story.world.ledger.devices[company.name, name] = device.generation
+    company.succeed(device, inherits=False)
     _replace_token(story, company, device, ended)
 
 
@@ -125,22 +141,23 @@ def _replace_token(story: Story, company: Company, device: Device, ended: Ended)
 
 
 def new_reading(story: Story, device: Device, stream: str, degrees: int) -> Reading:
-    """Returns a reading of the present. Its decimals are random, so that no mean equals them."""
-    decimals = Random(story.number()).randrange(10**6)
-    value = float(f"{degrees}.{decimals:06}7")
+    """Returns a reading of the present, with a value that no other one has."""
+    value = float(f"{degrees}.{story.decimals():06}7")
     now = story.lab.now_ms()
     return Reading(f"{device.name}/{stream}", device.generation, value, now, now, device.is_public)
 
 
-def _pick_reading(story: Story, companies: list[Company]) -> tuple[Company, Device, Reading]:
+def _pick_reading(
+    story: Story, companies: list[Company], topics: tuple[str, ...] = STREAMS
+) -> tuple[Company, Device, Reading]:
     company = story.pick_site(companies)
     device = story.pick("device", active_devices(company))
-    stream = story.pick("stream", STREAMS)
+    stream = story.pick("stream", topics)
     return company, device, new_reading(story, device, stream, story.pick("degrees", DEGREES))
 
 
 def sensor_command(device: Device, reading: Reading, form: str, time_s: int = 0) -> tuple[str, ...]:
-    """Returns the command of a sensor. The forms `mqtt` and `http` state no time."""
+    """Returns the command of a sensor. The forms `mqtt`, `large` and `http` state no time."""
     plain = json.dumps({FIELD: reading.value})
     curl = ("curl", "-sS", "--fail-with-body", "--oauth2-bearer", device.token)
     post = (*curl, f"{URL}/up/{reading.stream}", "-H", f"Idempotency-Key: key{reading.value}")
@@ -149,12 +166,14 @@ def sensor_command(device: Device, reading: Reading, form: str, time_s: int = 0)
     records = json.dumps([{TIME_FIELD: stated, FIELD: reading.value}])
     point = f"{reading.stream.partition('/')[2]} {FIELD}={reading.value} {time_s}"
     login = ("-h", LOOPBACK, "-u", device.name, "-P", device.token)
+    publish = ("mosquitto_pub", *login, "-q", "1", "-t", f"up/{reading.stream}", "-m")
     return {
-        "mqtt": ("mosquitto_pub", *login, "-q", "1", "-t", f"up/{reading.stream}", "-m", plain),
+        "mqtt": (*publish, plain),
+        "large": (*publish, json.dumps({FIELD: reading.value, "trace": "x" * LARGE_BYTES})),
         "http": (*post, "--json", plain),
         "senml": (*post, "-H", "Content-Type: application/senml+json", "-d", pack),
         "list": (*post, "--json", records),
-        "line": ("mosquitto_pub", *login, "-q", "1", "-t", f"up/{reading.stream}", "-m", point),
+        "line": (*publish, point),
         "influx": (*curl, f"{URL}/write?precision=s", "-d", point),
     }[form]
 
@@ -183,8 +202,10 @@ def send_now(story: Story, company: Company, reading: Reading, form: str) -> Non
 @step("always", 4)
 def send(story: Story) -> None:
     """A sensor sends a live reading."""
-    company, _, reading = _pick_reading(story, story.world.running())
-    send_now(story, company, reading, story.pick("form", ["mqtt", "http"]))
+    topics = (*STREAMS, *STREAMS, ORDINARY_TOPIC)
+    company, device, reading = _pick_reading(story, story.world.running(), topics)
+    forms = ["mqtt", "http"] * 2 + ([] if device.is_public else ["large"])
+    send_now(story, company, reading, story.pick("form", forms))
 
 
 @step("history", 6)
@@ -210,6 +231,7 @@ def send_future(story: Story) -> None:
     command = sensor_command(device, reading, form, time_s)
     ended = story.host(company).run(*command)
     require_warning(story, company, f"a reading of {device.name} ")
+    _require_alarm(story, company, device)
     if form == "influx" and ended.code == CURL_REFUSED:
         return
     ended.ok()
@@ -223,14 +245,30 @@ def send_future(story: Story) -> None:
 
 @step("devices", 0.5)
 def exhaust_quota(story: Story) -> None:
-    """A quota drops a reading that MQTT acknowledges. The owner learns of it, and raises it."""
+    """The owner learns of a used-up quota. It holds back public readings, and no private ones."""
     company, device, reading = _pick_reading(story, story.world.running())
     host = story.host(company)
     host.weft("device", "set", device.name, "--messages", "0").ok()
-    host.run(*sensor_command(device, reading, "mqtt")).ok()
+    if not device.is_public:
+        send_now(story, company, reading, "mqtt")
+    elif host.run("timeout", "5", *sensor_command(device, reading, "mqtt")).code == 0:
+        story.report(Violation(Rule.REFUSED, f"MQTT acknowledges {reading.value} beyond the quota"))
     require_warning(story, company, f"`weft device set {device.name} --messages")
+    _require_alarm(story, company, device)
     host.weft("device", "set", device.name, "--messages", str(DEFAULT_MESSAGES)).ok()
-    send_now(story, company, replace(reading, earliest=story.lab.now_ms()), "mqtt")
+    send_now(story, company, new_reading(story, device, STREAMS[0], DEGREES[0]), "mqtt")
+
+
+def _require_alarm(story: Story, company: Company, device: Device) -> None:
+    """A phone hears of a problem of a device, also if it was added while that problem lasted."""
+
+    def probe() -> Iterator[Violation]:
+        alarms = reports_with(story, company, kind="device", device=device.name, event="alarm")
+        if not alarms and not reports_with(story, company, subject="open alarms"):
+            yield Violation(Rule.HEARD, f"the phone of {company.name} has nothing on {device.name}")
+
+    if PHONE in company.folder.receivers:
+        story.check(probe)
 
 
 def require_warning(story: Story, company: Company, text: str) -> None:
@@ -269,6 +307,7 @@ def import_file(story: Story) -> None:
     device = story.pick("device", private_devices(company))
     topic = story.pick("stream", STREAMS)
     form = story.pick("form", ["csv", "jsonl", "influx"])
+    flags = story.optional("yes", "--yes")
     readings = []
     for hours in HOURS_AGO:
         time = (story.lab.start_s - hours * HOUR + story.number()) * 1000
@@ -283,7 +322,7 @@ def import_file(story: Story) -> None:
     stream = f"{device.name}/{topic}"
     target = device.name if form == "influx" else stream
     file = ImportedFile(stream, device.generation, target, tuple(lines))
-    _import(story, company, file)
+    _import(story, company, file, *flags)
     company.folder.imports[stream] = file
     company.folder.add(readings)
     # An import stores the oldest reading first, and can span two batches.
@@ -306,10 +345,10 @@ def _as_text(time_s: int) -> str:
     return datetime.fromtimestamp(time_s, timezone.utc).isoformat()
 
 
-def _import(story: Story, company: Company, file: ImportedFile) -> None:
+def _import(story: Story, company: Company, file: ImportedFile, *flags: str) -> None:
     host = story.host(company)
     host.run("sh", "-c", 'printf "%s\\n" "$@" > old.txt', "sh", *file.lines).ok()
-    host.weft("import", "old.txt", "--to", file.target, "--yes").ok()
+    host.weft("import", "old.txt", "--to", file.target, *flags).ok()
 
 
 @step("always", 1.5)
@@ -342,7 +381,7 @@ def erase(story: Story) -> None:
     user = story.pick("by", story.users(company))
     since = story.lab.start_s * 1000 - hours * HOUR_MS
     until = story.lab.now_ms() if hours == 1 else since + 5 * HOUR_MS
-    span = ("--since", str(since // 1000), "--until", "now" if hours == 1 else str(until // 1000))
-    user.weft("device", "erase", stream, *span, "--yes").ok()
+    end = story.optional("until", "--until=now") if hours == 1 else (f"--until={until // 1000}",)
+    user.weft("device", "erase", stream, "--since", str(since // 1000), *end, "--yes").ok()
     company.folder.erase(stream, since, until)
     check_stream(story, company, stream, is_proved=False)

@@ -176,4 +176,4 @@ def _followed(story: Story, owner: Company, stream: str, reading: Reading) -> It
             story.report(violation)
     for company in topics:
         story.host(company).weft("token", "remove", TOKEN).ok()
-        company.folder.journal.update(("token", action, TOKEN) for action in ("added", "removed"))
+        company.folder.note_temporary("token", TOKEN)

@@ -49,12 +49,23 @@ def _pick_kill(story: Story) -> bool:
     return story.pick("kill", ["no", "no", "no", "yes"]) == "yes"
 
 
+def _pick_receiver(story: Story, company: Company, watch: Watch) -> tuple[str, ...]:
+    """Chooses the receiver that a new rule names, if any, and returns its option."""
+    name = story.pick("to", ["omitted", "omitted", *sorted(company.folder.receivers)])
+    if name == "omitted":
+        return ()
+    watch.receiver = name
+    return ("--to", name)
+
+
 @step("alarms", 6)
 def add_alarm(story: Story) -> None:
     """The owner sets a limit for a new stream of a device."""
     company, stream = _pick_unwatched(story, COLD)
-    watch = Watch(f"warm{story.number()}", stream)
-    rule = (watch.name, watch.stream, f"--above={LIMIT}", "--recover-after=0s")
+    at_once = story.optional("recovery", "--recover-after=0s")
+    watch = Watch(f"warm{story.number()}", stream, has_delay=not at_once)
+    to = _pick_receiver(story, company, watch)
+    rule = (watch.name, watch.stream, f"--above={LIMIT}", *at_once, *to)
     story.pick("by", story.users(company)).weft("alarm", "add", *rule).ok()
     company.folder.watches[stream] = watch
 
@@ -66,9 +77,10 @@ def add_state_alarm(story: Story) -> None:
     word = story.pick("word", WORDS)
     user = story.pick("by", story.users(company))
     watch = Watch(f"ajar{story.number()}", stream, words=WORDS[word])
+    to = _pick_receiver(story, company, watch)
     if word == "shown":
         user.weft("value", "set", stream, "--words", "true=open,false=closed").ok()
-    user.weft("alarm", "add", watch.name, stream, "--is=open", "--recover-after=0s").ok()
+    user.weft("alarm", "add", watch.name, stream, "--is=open", "--recover-after=0s", *to).ok()
     company.folder.watches[stream] = watch
 
 
@@ -136,6 +148,8 @@ def change_alarm(story: Story) -> None:
     change = changes[story.pick("change", list(changes))]
     is_killed = _pick_kill(story)
     story.host(company).weft("alarm", *change).ok()
+    if change[0] != "edit":
+        watch.may_be_paused = change[0] == "pause"
     _conclude(story, company, is_killed=is_killed)
 
 

@@ -116,9 +116,7 @@ def move(story: Story) -> None:
 @step("history", 0.6)
 def pass_hours(story: Story) -> None:
     """Hours pass at once."""
-    story.lab.shell("skip", str(story.pick("hours", [2, 5]) * HOUR))
-    # Each link between sites has timed out.
-    story.lab.idle(2)
+    story.lab.skip(story.pick("hours", [2, 5]) * HOUR)
 
 
 @step("always", 0.3)
@@ -218,7 +216,7 @@ def _return(story: Story, company: Company, *, abandons: bool) -> None:
     """Starts a site with its old folder. An owner waits for hours before giving up its partners."""
     if abandons:
         # Until a transaction has expired, a witness can bring it into the other history.
-        story.lab.shell("skip", str(2 * HOUR))
+        story.lab.skip(2 * HOUR)
     story.host(company).up(*(["--accept-rollback"] if abandons else []))
 
 
@@ -240,7 +238,7 @@ def restore(story: Story) -> None:
     host = story.host(company)
     host.down("KILL")
     if is_new:
-        story.lab.shell("rm", "-r", f"{company.name}/home")
+        story.lab.shell("find", f"{company.name}/home", "-mindepth", "1", "-delete")
     key = company.backup.folder.backup_key
     flags = [f"--backup-key={key}"] if key else []
     host.weft("restore", f"../{company.name}.backup", "--replace", *flags).ok()

@@ -10,7 +10,7 @@ from check_access import check_holders, check_routes, mqtt_login, principals, va
 from check_copies import check_copy, check_nobody_else, copied
 from check_network import check_doctor, settle
 from check_readings import ROWS_MAX, Expectation, Row, check_partner, check_stream, prove
-from check_reports import LIMIT, NOT_KEPT, compare_findings, compare_report
+from check_reports import LIMIT, NOT_KEPT, compare_exit_code, compare_findings, compare_report
 from clock import HOUR
 from lab import LOOPBACK, Machine
 from model import NEVER, VISITOR, Company, Kind, Reading, Right, Share, in_chunks, with_disclosed
@@ -192,7 +192,7 @@ def watch_share(story: Story) -> None:
     check_nobody_else(story, reader, f"{partner}/{reading.stream}", [tokens["wide"]])
     for name in tokens:
         host.weft("token", "remove", name).ok()
-        reader.folder.journal.update(("token", action, name) for action in ("added", "removed"))
+        reader.folder.note_temporary("token", name)
 
 
 def start_subscriber(story: Story, caller: Machine, topic: str, login: list[str]) -> Popen[str]:
@@ -243,9 +243,11 @@ def report(story: Story) -> None:
     user = story.pick("by", story.users(company))
     is_past = since_s < until_s < story.lab.start_s
     file = f"../report{story.number()}"
-    period = ("--since", str(since_s), "--until", str(until_s) if is_past else "now")
+    end = ("--until", str(until_s)) if is_past else story.optional("until", "--until=now")
+    period = ("--since", str(since_s), *end)
     tolerance = story.pick("tolerance", [0, 0, 3, 6])
     limits = (f"--max={LIMIT}", *([f"--tolerance={tolerance}h"] if tolerance else []))
+    required = story.optional("required", *limits)
     ended = user.weft("proof", stream, *period, *limits, "--out", f"{file}.html")
 
     stored = in_chunks(company.folder.of_stream(stream))
@@ -257,19 +259,15 @@ def report(story: Story) -> None:
     witness.weft("committee", "save", f"{file}.toml").ok()
     auditor = story.lab.machines[VISITOR]
     committee = ("--committee", f"{file}.toml")
-    verified = auditor.weft("verify", f"{file}.html", *committee, *limits, "--json")
+    verified = auditor.weft("verify", f"{file}.html", *committee, *required, "--json")
     if verified.code in REFUSALS and is_damaged:
         return
-    [shown] = (verified if verified.code == NOT_KEPT else verified.ok()).lines()
-    gap = shown["figures"]["longest_gap"]
-    has_long_gap = gap["to"] - gap["from"] > 25 * HOUR * 1000
-    is_kept = shown["tone"] != "bad" and bool(shown["figures"]["series"]) and not has_long_gap
-    if is_kept != (verified.code == 0):
-        text = f"a check with limits ends with {verified.code} for {shown['verdict']!r}"
-        story.report(Violation(Rule.FIGURES, text))
+    [shown] = (verified if required and verified.code == NOT_KEPT else verified.ok()).lines()
+    sent = story.world.sent
+    readings = [sent[it.value] if it.is_certain else it for it in stored]
+    for violation in compare_exit_code(shown, verified.code, readings) if required else ():
+        story.report(violation)
     if shown["complete"]:
-        sent = story.world.sent
-        readings = [sent[it.value] if it.is_certain else it for it in stored]
         for violation in compare_report(shown, readings, is_damaged=is_damaged):
             story.report(violation)
         of_stream = [it for it in sent.values() if it.stream == stream]

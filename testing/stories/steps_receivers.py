@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from lab import LOOPBACK
+from lab import LOOPBACK, PHONE_PORT
+from model_incidents import PHONE
 from rules import Rule, Violation
 from story import Story, step
 
@@ -14,8 +15,9 @@ if TYPE_CHECKING:
     from model import Company
 
 NAMES = ("night", "office")
-# Each URL has this word, and leads to a closed port of the site's own machine.
+# Each URL has this word.
 SECRET = "S3CR3T"
+# A closed port of the site's own machine.
 URL = f"http://{LOOPBACK}:9/{SECRET}"
 LISTS = ("receivers", "alarms", "status", "journal")
 
@@ -32,23 +34,42 @@ def set_receiver(story: Story) -> None:
     company.folder.receivers[name] = kind
 
 
+@step("always", 1.5)
+def add_phone(story: Story) -> None:
+    """The owner adds a receiver that works, before or after the rules."""
+    running = story.world.running()
+    add_phone_to(story, story.pick_site(it for it in running if PHONE not in it.folder.receivers))
+
+
+def add_phone_to(story: Story, company: Company) -> None:
+    """Adds the webhook on the machine of a site."""
+    host = story.host(company)
+    host.start_phone()
+    host.weft("receiver", "add", PHONE, "--post", f"http://{LOOPBACK}:{PHONE_PORT}/{SECRET}").ok()
+    company.folder.receivers[PHONE] = "webhook"
+
+
 @step("credentials", 0.3)
 def test_receiver(story: Story) -> None:
-    """A test message to a receiver that is down fails."""
+    """A test message to a receiver that is down fails, and the list shows that afterwards."""
     company = story.pick_site(story.world.running())
     name = story.pick("name", sorted(company.folder.receivers))
     ended = story.pick("by", story.users(company)).weft("receiver", "test", name)
-    if ended.code == 0:
-        story.report(Violation(Rule.LISTS, f"{ended.command} succeeded without a server"))
+    if (ended.code == 0) != (name == PHONE):
+        story.report(Violation(Rule.LISTS, f"{ended.command} ends with {ended.code}"))
+    [listed] = [it for it in story.get(company, "/site/v1/receivers") if it["name"] == name]
+    if bool(listed["problem"]) == (name == PHONE):
+        story.report(Violation(Rule.LISTS, f"after its test, a receiver is listed as {listed}"))
     if SECRET in ended.err:
         story.report(Violation(Rule.HIDDEN, f"{ended.command} shows the URL"))
 
 
 @step("credentials", 0.3)
 def remove_receiver(story: Story) -> None:
-    """The owner or a login removes a receiver that no rule uses."""
+    """The owner or a login removes a receiver that no rule names."""
     company = story.pick_site(story.world.running())
-    name = story.pick("name", sorted(company.folder.receivers))
+    named = {watch.receiver for watch in company.folder.watches.values()}
+    name = story.pick("name", [it for it in sorted(company.folder.receivers) if it not in named])
     story.pick("by", story.users(company)).weft("receiver", "remove", name).ok()
     del company.folder.receivers[name]
 
@@ -59,7 +80,7 @@ def check_receivers(story: Story, company: Company) -> None:
 
     def probe() -> Iterator[Violation]:
         all_listed = story.get(company, "/site/v1/receivers")
-        listed = {it["name"]: it["kind"] for it in all_listed if it["name"] in NAMES}
+        listed = {it["name"]: it["kind"] for it in all_listed}
         if listed != expected:
             yield Violation(Rule.LISTS, f"{company.name} has the receivers {listed}")
         for path in LISTS if expected else ():

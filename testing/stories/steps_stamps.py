@@ -38,9 +38,10 @@ def stamp(story: Story) -> None:
         server.terminate()
         finish(server)
     [status] = ended.ok().lines()
-    # No alarm rule of a story has a receiver.
-    if "the site has none" not in (status["warning"] or ""):
-        story.report(Violation(Rule.LISTS, f"nobody hears of a missing stamp, unsaid in {status}"))
+    # The warning says that nobody would hear of a missing stamp.
+    if ("receiver" in (status["warning"] or "")) == bool(company.folder.receivers):
+        text = f"with the receivers {company.folder.receivers}, the stamps have {status}"
+        story.report(Violation(Rule.LISTS, text))
     until = status["newest"]["as_of"]
     company.folder.is_stamped = True
     user.weft("stamp", "stop").ok()

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import json
 import time
+from collections import Counter
 from dataclasses import dataclass, field
 from random import Random
+from threading import Lock
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from model import Company, World
@@ -62,6 +64,17 @@ def step(theme: str, weight: float) -> Callable[[Callable[[Story], None]], Calla
 
 
 @dataclass
+class Tally:
+    """The figures of the faults that a site has come through."""
+
+    faults: Counter[str] = field(default_factory=Counter)
+    # The number of steady readings that it has acknowledged.
+    readings: int = 0
+    # The seconds that each thaw took to its receiver, by its first value.
+    thaws: dict[float, float] = field(default_factory=dict)
+
+
+@dataclass
 class Story:
     """The argument of each step and each check."""
 
@@ -77,6 +90,10 @@ class Story:
     given: dict[str, str] = field(default_factory=dict)
     choices: dict[str, str] = field(default_factory=dict)
     count: int = 0
+    tally: Tally = field(default_factory=Tally)
+    # Steady sensors take values in threads of their own.
+    _decimals: set[int] = field(default_factory=set)
+    _lock: Lock = field(default_factory=Lock)
 
     def pick(self, label: str, options: Iterable[T]) -> T:
         """Chooses an option. The story notes its name, so that other steps can be dropped."""
@@ -87,6 +104,10 @@ class Story:
             raise NotApplicableError
         self.choices[label], option = self.random.choice(named)
         return option
+
+    def optional(self, label: str, *words: str) -> tuple[str, ...]:
+        """Returns an optional argument, or nothing as for a user who does not know it."""
+        return words if self.pick(label, ["given", "omitted"]) == "given" else ()
 
     def pick_site(self, companies: Iterable[Company]) -> Company:
         """Chooses the acting company. Prefers the first, so that steps meet at one site."""
@@ -107,6 +128,15 @@ class Story:
         """Returns a number that the story has not used."""
         self.count += 1
         return self.count
+
+    def decimals(self) -> int:
+        """Returns six digits that the story has not used. They are random, so no mean has them."""
+        with self._lock:
+            random = Random(len(self._decimals))
+            while (digits := random.randrange(10**6)) in self._decimals:
+                pass
+            self._decimals.add(digits)
+            return digits
 
     def get(self, company: Company, path: str) -> Any:
         """Returns the JSON that the owner gets from its site."""
@@ -132,7 +162,7 @@ class Story:
         transcript.bind("name", name, f"jq -r {select} 'select(.card.owner == $owner).name'")
         return str(name)
 
-    def check(self, probe: Callable[[], Iterable[Violation]]) -> None:
+    def check(self, probe: Callable[[], Iterable[Violation]], *, is_fast: bool = True) -> None:
         """Repeats a probe until it finds nothing, and reports the first violation that lasts."""
         start = time.monotonic()
         start_ms = self.lab.now_ms()
@@ -143,7 +173,7 @@ class Story:
             lasting = [it for it in found if it.rule in IMMEDIATE or waited >= self.patience]
             if lasting or not found:
                 break
-            self.lab.pause(is_fast=waited < FAST_UNTIL_S)
+            self.lab.pause(is_fast=is_fast and waited < FAST_UNTIL_S)
         if lasting:
             delay_s = min(delay_s, PRINTED_WAIT_S)
         if delay_s:

@@ -13,6 +13,9 @@ const RUN: &str = "sh testing/stories/run.sh";
 /// Duration of the search, unless `STORY_MINUTES` sets another one.
 const MINUTES_DEFAULT: &str = "20";
 
+/// Number of faults of disk, clock and power, unless `STORY_FAULTS` sets another one.
+const FAULTS_DEFAULT: &str = "300";
+
 /// Runs the fixed seeds and the stored stories, with the program of step `test`.
 pub(crate) fn step(shell: &Shell) -> Result<Passed> {
     let namespaces = Command::new("unshare --map-root-user --net --pid --fork --mount-proc true");
@@ -27,10 +30,12 @@ pub(crate) fn step(shell: &Shell) -> Result<Passed> {
     Ok(Passed::default())
 }
 
-/// Runs new seeds with the release program.
+/// Runs new seeds and random faults with the release program.
 pub(crate) fn search_step(shell: &Shell) -> Result<Passed> {
     let minutes = env::var("STORY_MINUTES").unwrap_or_else(|_| MINUTES_DEFAULT.to_owned());
+    let faults = env::var("STORY_FAULTS").unwrap_or_else(|_| FAULTS_DEFAULT.to_owned());
     shell.run(&Command::new(suites::BUILD))?;
     shell.run(&Command::new(&format!("{RUN} target/release/weft --minutes {minutes}")))?;
+    shell.run(&Command::new(&format!("{RUN} target/release/weft --faults {faults}")))?;
     Ok(Passed::default())
 }

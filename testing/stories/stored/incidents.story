@@ -1,6 +1,8 @@
 # Each excursion is one incident: across kills, an edit, a pause and a restore. An erasure takes its peak.
+# The rule names no receiver, and reaches one that is added later.
 add_device site=acme device=freezer kind=private
-add_alarm site=acme device=freezer by=acme
+add_alarm site=acme device=freezer recovery=given to=omitted by=acme
+add_phone site=acme
 swing site=acme device=freezer degrees=3 form=http kill=yes
 swing site=acme device=freezer degrees=9 form=mqtt kill=no
 change_alarm site=acme device=freezer change=limit kill=no

@@ -1,9 +1,10 @@
 # The readings of a signing sensor are shared and sold like any others. Its repeats store nothing
 # twice, also after a kill and a restore, and a board with an erased flash continues. A message that
-# somebody also attaches to the ledger counts once.
+# somebody also attaches to the ledger counts once. A demand for signatures refuses a bare reading.
 invite site=acme company=bolt
 add_device site=acme device=truck kind=private
 send_signed site=acme device=truck readings=3 flash=kept intruder=yes
+demand_signature site=acme device=truck
 share site=acme device=truck since=ever with=bolt
 sell site=acme device=truck by=acme
 stop site=acme signal=KILL
@@ -13,7 +14,7 @@ buy site=acme stream=truck/signed by=visitor
 add_device site=acme device=freezer kind=public
 toggle_public site=acme device=freezer
 share site=acme device=freezer since=ever with=bolt
-add_alarm site=acme device=freezer by=acme
+add_alarm site=acme device=freezer recovery=given by=acme
 disclose site=acme device=freezer first=site signature=lost signer=published
 back_up site=acme by=acme waiting=no
 disclose site=acme device=freezer first=ledger signature=kept signer=published

@@ -1,9 +1,12 @@
 # The word of a bad state opens one incident and another word ends it, also across kills and a
 # restore. One rule names the word that is sent, and the other one the word that is shown.
+# The second rule names a receiver, so the phone hears only of the first.
+add_phone site=acme
+set_receiver site=acme name=night kind=ntfy by=acme
 add_device site=acme device=freezer kind=private
 add_device site=acme device=truck kind=private
-add_state_alarm site=acme device=freezer word=sent by=acme
-add_state_alarm site=acme device=truck word=shown by=acme
+add_state_alarm site=acme device=freezer word=sent by=acme to=omitted
+add_state_alarm site=acme device=truck word=shown by=acme to=night
 move_door site=acme device=freezer position=open form=mqtt kill=yes
 move_door site=acme device=freezer position=open form=http kill=no
 move_door site=acme device=truck position=open form=http kill=no
