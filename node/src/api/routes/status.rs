@@ -214,7 +214,9 @@ async fn status(State(api): State<SharedApi>) -> Json<StatusAnswer> {
     let (count, bytes) = api.checks.held_size();
     let throughput = api.metrics.throughput();
     let commit_age = api.clock.now().since(api.activity.committed_at());
-    let witness = api.submitter.status.borrow().witness;
+    // A second borrow within one expression would deadlock with a writer that came between them.
+    let submissions = *api.submitter.status.borrow();
+    let witness = submissions.witness;
     let adopted = AdoptedCommits {
         last: witness.adoption.last.0,
         uncompared: witness.adoption.uncompared.map(|commit| commit.0),
@@ -237,7 +239,7 @@ async fn status(State(api): State<SharedApi>) -> Json<StatusAnswer> {
         known_addresses: status.known_addresses,
         syncing: status.fetching || status.sync.is_some(),
         sync: status.sync.map(|sync| SyncView::of(&sync, api.clock.now())),
-        rest_lag_ms: api.submitter.status.borrow().rest.time_lag.as_millis(),
+        rest_lag_ms: submissions.rest.time_lag.as_millis(),
         finality: FinalityStatus {
             committed: status.anchor.index.0,
             commit: status.committed.0.to_string(),
@@ -248,7 +250,7 @@ async fn status(State(api): State<SharedApi>) -> Json<StatusAnswer> {
             round: status.round.count(),
             heard: status.heard.map(Round::count),
             unordered: status.unordered,
-            open_bodies: api.submitter.status.borrow().open_bodies,
+            open_bodies: submissions.open_bodies,
             lowest: status.lowest.0,
             signing: signing_kind(status.signing),
             signs_from: status.signs_from.map(Round::count),
