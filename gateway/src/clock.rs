@@ -24,6 +24,9 @@ use crate::{
 /// 2001-01-01. Clocks that were never set start in 1970, 1980 or 2000.
 const SET_SINCE: Time = weft_formats::signed::CLOCK_SET_SINCE;
 
+/// Generous bound on the error of a measured offset. A commit is some seconds old when it is seen.
+const OFFSET_ERROR_MAX: Span = Span::from_secs(60);
+
 /// Smallest change of the system clock that counts as a step, in milliseconds.
 const STEP_MIN_MS: u64 = 1_000;
 
@@ -246,9 +249,12 @@ impl Clock {
                 let payload_latest = if self.state().is_witnessed { time } else { stamp };
                 Arrival { time, latest, payload_latest }
             }
-            // The correction of a clock that started ahead does not apply to the run before.
-            Some(start) if (SET_SINCE..=self.date(start.corrected)).contains(&stamp) => {
-                at(latest.max(stamp))
+            // The correction of a clock that started ahead does not apply to the run before, if
+            // the stamp fits the network's time better than that clock.
+            Some(start) if stamp >= SET_SINCE => {
+                let network = self.date(start.corrected);
+                let fits = stamp.since(network) < start.shown.since(stamp).min(OFFSET_ERROR_MAX);
+                at(if fits { latest.max(stamp) } else { latest })
             }
             _ => at(latest),
         }
@@ -329,6 +335,7 @@ mod tests {
         member.state().set_offset(-YEAR_MS);
         let start = Some(Start { shown, corrected: shown });
         assert_eq!(member.arrival(right, right, start).time, right);
+        assert_eq!(member.arrival(at(3_000), at(3_000), start).time, at(3_000), "a commit lags");
         assert_eq!(member.arrival(wrong, wrong, start).time, right);
 
         let set_back = Clock::default();
