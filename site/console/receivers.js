@@ -116,7 +116,8 @@ function askForReceiver(present, handleSaved) {
     action: "Test and save",
     submit: async (values) => {
       const name = present?.name ?? plainName(values.name);
-      const body = { name, receiver: setupOf(values), replace: Boolean(present), test: true };
+      const body = { name, receiver: setupOf(values), replace: Boolean(present), test: true,
+        reports_only: "reports_only" in values };
       const saved = await post("receivers", body).catch((error) => {
         error.message = inFormTerms(error.message);
         throw error;
@@ -144,6 +145,8 @@ function fieldsOf(kind) {
       "The server through which you send mail. Add :465 if it uses that port."),
     sideBySide(field("User", { name: "user" }),
       field("Password", { name: "password", type: "password" })),
+    el("label", { class: "check" }, el("input", { type: "checkbox", name: "reports_only" }),
+      "Only scheduled reports, as for an auditor"),
     checkbox("Self-signed server", field("Certificate", { name: "certificate", required: true },
       "Paste its text, with the lines BEGIN and END.")),
   ];

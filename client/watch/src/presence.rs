@@ -13,7 +13,12 @@ use crate::{
     clock::Clock,
     report::{Event, Finding, Report, Sensor},
     sample::Sample,
+    sensors::Source,
 };
+
+/// Age from which an arriving reading is part of a batch, and the time that an upload can take.
+const LATE_MS: u64 = 3_600_000;
+const UPLOAD_MS: u64 = 600_000;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Presence {
@@ -24,9 +29,6 @@ pub(crate) struct Presence {
     /// Whether the last reading came without the ledger.
     #[serde(default, skip_serializing_if = "Not::not")]
     is_live: bool,
-    /// Observed time at which the last reading arrived, whatever time it states.
-    #[serde(skip)]
-    arrived: u64,
 }
 
 /// The time that has passed since the newest reading of a sensor, or of one of its named fields.
@@ -37,8 +39,10 @@ pub struct Quiet<'a> {
     pub field: Option<&'a String>,
     pub last_reading: u64,
     pub length_ms: u64,
-    /// Time since anything has arrived. It is short while a sensor uploads a backlog.
+    /// Time since a usable reading has arrived. It is short while a sensor uploads a backlog.
     pub idle_ms: u64,
+    /// The time that its last upload covered, if that was a batch which reached up to the present.
+    pub batch_ms: Option<u64>,
     /// Whether the sensor is known to be overdue, by an alarm or an excuse.
     pub is_overdue: bool,
     /// Whether it is overdue without an alarm, until its next reading.
@@ -65,23 +69,35 @@ struct Activity {
     patience_ms: Option<u64>,
     #[serde(default, skip_serializing_if = "Not::not")]
     is_excused: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    batch: Option<Batch>,
+    /// Observed time at which the last reading arrived, whatever time it states.
+    #[serde(skip)]
+    arrived: u64,
+}
+
+/// An upload of readings that a sensor has gathered.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+struct Batch {
+    /// Observed times of the upload, and of its oldest reading.
+    arrived: u64,
+    oldest: u64,
 }
 
 impl Presence {
     pub(crate) fn new(sample: &Sample, clock: &Clock) -> Self {
-        let whole = Activity::of(sample, clock);
-        Self { whole, fields: BTreeMap::new(), is_live: false, arrived: clock.observed }
+        Self { whole: Activity::of(sample, clock), fields: BTreeMap::new(), is_live: false }
     }
 
     /// Returns the recoveries. A reading that is older than the silence gives none.
     pub(crate) fn hear(
         &mut self,
         sample: &Sample,
+        source: Source,
         clock: &Clock,
         silence_ms: Option<u64>,
     ) -> Vec<Report> {
         self.is_live = sample.arrived.is_some();
-        self.arrived = clock.observed;
         let reading = Activity::of(sample, clock);
         for named in &sample.named {
             self.fields.entry(named.name.clone()).or_insert(reading);
@@ -97,12 +113,12 @@ impl Presence {
                 field.heard = field.heard.max(reading.heard);
             }
         }
-        if self.whole.renew(reading, clock, silence_ms) {
+        if self.whole.renew(reading, source, clock, silence_ms) {
             reports.push(self.whole.report(&sample.sensor, self.only_field(), time));
         }
         for named in sample.named.iter().filter(|named| named.is_usable) {
             if let Some(field) = self.fields.get_mut(&named.name)
-                && field.renew(reading, clock, silence_ms)
+                && field.renew(reading, source, clock, silence_ms)
             {
                 reports.push(field.report(&sample.sensor, Some(&named.name), time));
             }
@@ -151,7 +167,7 @@ impl Presence {
     ) -> impl Iterator<Item = Quiet<'a>> {
         let behind = self.fields.iter().filter(|(_, field)| field.heard < self.whole.heard);
         let all = behind.map(|(name, field)| (Some(name), field)).chain([(None, &self.whole)]);
-        all.map(move |(field, activity)| activity.quiet(sensor, field, self.arrived, clock))
+        all.map(move |(field, activity)| activity.quiet(sensor, field, clock))
     }
 
     /// An alarm that the new patience does not justify ends without a recovery.
@@ -166,7 +182,7 @@ impl Presence {
         let behind = self.fields.iter_mut().filter(|(_, field)| field.heard < heard);
         let all = behind.map(|(name, field)| (Some(name), field)).chain([(None, &mut self.whole)]);
         for (field, activity) in all {
-            let quiet = activity.quiet(sensor, field, self.arrived, clock);
+            let quiet = activity.quiet(sensor, field, clock);
             activity.patience_ms = patience_of(quiet);
             if activity.patience_ms.is_none_or(|ms| quiet.length_ms <= ms) {
                 activity.is_silent = false;
@@ -224,11 +240,22 @@ impl Activity {
             is_silent: false,
             patience_ms: None,
             is_excused: false,
+            batch: None,
+            arrived: clock.observed,
         }
     }
 
     /// Returns whether a silence has ended, which needs a reading that is not overdue itself.
-    fn renew(&mut self, reading: Self, clock: &Clock, silence_ms: Option<u64>) -> bool {
+    fn renew(
+        &mut self,
+        reading: Self,
+        source: Source,
+        clock: &Clock,
+        silence_ms: Option<u64>,
+    ) -> bool {
+        if source == Source::Arrived {
+            self.note_arrival(reading.heard, clock.observed);
+        }
         self.heard = self.heard.max(reading.heard);
         self.newest = self.newest.max(reading.newest);
         let age_ms = clock.observed.saturating_sub(self.heard);
@@ -239,6 +266,16 @@ impl Activity {
         mem::take(&mut self.is_silent)
     }
 
+    /// Forgets a batch once the sensor sends at once again, as it does after an outage.
+    fn note_arrival(&mut self, heard: u64, now: u64) {
+        self.arrived = now;
+        self.batch.take_if(|batch| now.saturating_sub(batch.arrived) > UPLOAD_MS);
+        if now.saturating_sub(heard) > LATE_MS {
+            let oldest = self.batch.map_or(heard, |batch| batch.oldest.min(heard));
+            self.batch = Some(Batch { arrived: now, oldest });
+        }
+    }
+
     fn deadline(&self, silence_ms: Option<u64>) -> Option<u64> {
         if self.is_silent || (self.is_excused && silence_ms.is_none()) {
             return None;
@@ -246,19 +283,15 @@ impl Activity {
         Some(self.heard.saturating_add(silence_ms.or(self.patience_ms)?))
     }
 
-    const fn quiet<'a>(
-        &self,
-        sensor: &'a Sensor,
-        field: Option<&'a String>,
-        arrived: u64,
-        clock: &Clock,
-    ) -> Quiet<'a> {
+    fn quiet<'a>(&self, sensor: &'a Sensor, field: Option<&'a String>, clock: &Clock) -> Quiet<'a> {
+        let batch = self.batch.filter(|batch| batch.arrived.saturating_sub(self.heard) <= LATE_MS);
         Quiet {
             sensor,
             field,
             last_reading: self.newest,
             length_ms: clock.observed.saturating_sub(self.heard),
-            idle_ms: clock.observed.saturating_sub(arrived),
+            idle_ms: clock.observed.saturating_sub(self.arrived),
+            batch_ms: batch.map(|batch| batch.arrived.saturating_sub(batch.oldest)),
             is_overdue: self.is_silent || self.is_excused,
             is_excused: self.is_excused,
         }

@@ -103,11 +103,16 @@ impl Sensors {
             source,
         };
         if !self.has_wrong_clock(&sample.sensor) {
-            reports.extend(self.hear(sample, clock, rules));
+            reports.extend(self.hear(sample, source, clock, rules));
         } else if source == Source::Arrived {
             // The freezer behind a wrong clock must still raise its alarm.
             timing = Timing { rank: arrived, is_old: false, ..timing };
-            reports.extend(self.hear(&Sample { time: arrived, ..sample.clone() }, clock, rules));
+            reports.extend(self.hear(
+                &Sample { time: arrived, ..sample.clone() },
+                source,
+                clock,
+                rules,
+            ));
         } else {
             // The reading with the latest stated time is not the newest one.
             return reports;
@@ -282,7 +287,13 @@ impl Sensors {
     }
 
     /// Returns the recoveries from silence.
-    fn hear(&mut self, sample: &Sample, clock: &Clock, rules: &Rules) -> Vec<Report> {
+    fn hear(
+        &mut self,
+        sample: &Sample,
+        source: Source,
+        clock: &Clock,
+        rules: &Rules,
+    ) -> Vec<Report> {
         let silence_ms = rules.silence_ms;
         if silence_ms.is_none() && !self.has_patience {
             return Vec::new();
@@ -301,7 +312,7 @@ impl Sensors {
         }
         let presence = self.presence.entry(sensor.clone());
         let presence = presence.or_insert_with(|| Presence::new(sample, clock));
-        let recoveries = presence.hear(sample, clock, silence_ms);
+        let recoveries = presence.hear(sample, source, clock, silence_ms);
         let deadline = presence.deadline(silence_ms).unwrap_or(u64::MAX);
         self.next_deadline = self.next_deadline.min(deadline);
         recoveries

@@ -6,6 +6,7 @@
 //! ```
 
 mod absences;
+mod awaited;
 mod definition;
 mod delivery;
 mod erasures;

@@ -3,13 +3,17 @@
 //! Ledger, queue, devices, disk, stamps and schedules report their own problems. This task looks at
 //! all others, so that no warning waits for somebody to run `weft doctor`.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use tokio::time::Instant;
 use weft_client::host::codes;
 use weft_gateway::hosted::next_tick;
 use weft_sdk::Error;
 use weft_text::format::date;
+use weft_watch::{Event, Finding, Report};
 
 use super::now;
 use crate::{
@@ -34,9 +38,18 @@ const PATIENCE: Duration = Duration::from_secs(590);
 /// Time in which the owner of a new site can set up backups, in ms.
 const FIRST_BACKUP_MS: u64 = 86_400_000;
 
-/// The first look at which each present warning was seen, by its subject.
+/// Different warnings of one subject that are sent while it lasts.
+const TOLD_MAX: usize = 32;
+
+/// The subjects that have warnings now.
 #[derive(Default)]
-struct Seen(BTreeMap<String, Instant>);
+struct Seen(BTreeMap<String, Subject>);
+
+struct Subject {
+    since: Instant,
+    /// The warnings that the receivers have got, without their numbers.
+    told: BTreeSet<String>,
+}
 
 /// Runs until the future is dropped.
 pub(super) async fn watch(site: &Site) -> ! {
@@ -104,7 +117,7 @@ async fn report_backup(site: &Site) -> Result<(), Error> {
 
 async fn report_warnings(site: &Site, seen: &mut Seen) -> Result<(), Error> {
     let mut report = |subject: &str, warnings: Vec<String>| {
-        site.alarms.report_problem(subject, seen.health(subject, &warnings));
+        site.alarms.report_problem(subject, seen.report(site, subject, &warnings));
     };
     report("receivers", Vec::from_iter(failing_receivers(site)));
     let Ok(settings) = site.settings() else { return Ok(()) };
@@ -115,14 +128,17 @@ async fn report_warnings(site: &Site, seen: &mut Seen) -> Result<(), Error> {
     report("port for readers", Vec::from_iter(readers_port(site)));
     report("counts of readings", Vec::from_iter(site.counter.warning()));
     report("sales", site.sales.warnings());
-    report("shared devices", site.received.warnings());
+    let mut shared = site.received.warnings();
+    let room = site.received.room_warning();
+    shared.retain(|warning| Some(warning) != room.as_ref());
+    report("shared devices", shared);
     report("validators", Vec::from_iter(committee::warning(site).await?));
     report("only copy of the ledger", Vec::from_iter(only_copy(site, settings).await?));
 
     let mut problems = BTreeMap::new();
     for (subject, warning) in members::of_members(site).await? {
         let subject = format!("{NETWORK_PREFIX}{subject}");
-        let health = seen.health(&subject, &[warning]);
+        let health = seen.report(site, &subject, &[warning]);
         problems.insert(subject, health);
     }
     seen.0.retain(|it, _| !it.starts_with(NETWORK_PREFIX) || problems.contains_key(it));
@@ -137,16 +153,40 @@ fn failing_receivers(site: &Site) -> Option<String> {
 }
 
 impl Seen {
-    fn health(&mut self, subject: &str, warnings: &[String]) -> BackupHealth {
+    /// An open problem sends no second alarm, so a further warning of its subject is a notice.
+    fn report(&mut self, site: &Site, subject: &str, warnings: &[String]) -> BackupHealth {
+        let (health, further) = self.health(subject, warnings);
+        for cause in further {
+            let finding = Finding::Site { subject: subject.to_owned(), cause };
+            site.alarms.state().report_to_all(Report {
+                event: Event::Notice,
+                time: now(),
+                finding,
+            });
+        }
+        health
+    }
+
+    /// Also returns the warnings that have joined a problem since the last look.
+    fn health(&mut self, subject: &str, warnings: &[String]) -> (BackupHealth, Vec<String>) {
         if warnings.is_empty() {
             self.0.remove(subject);
-            return BackupHealth::Fine;
+            return (BackupHealth::Fine, Vec::new());
         }
-        let since = self.0.entry(subject.to_owned()).or_insert_with(Instant::now);
+        let new = || Subject { since: Instant::now(), told: BTreeSet::new() };
+        let Subject { since, told } = self.0.entry(subject.to_owned()).or_insert_with(new);
         if since.elapsed() < PATIENCE {
-            return BackupHealth::Pending;
+            return (BackupHealth::Pending, Vec::new());
         }
-        BackupHealth::Problem(warnings.join(". "))
+        let was_problem = !told.is_empty();
+        let mut further = Vec::new();
+        for warning in warnings {
+            let words = warning.replace(|letter: char| !letter.is_alphabetic(), "");
+            if told.len() < TOLD_MAX && told.insert(words) && was_problem {
+                further.push(warning.clone());
+            }
+        }
+        (BackupHealth::Problem(warnings.join(". ")), further)
     }
 }
 
@@ -160,9 +200,12 @@ mod tests {
         let mut problems = Vec::new();
         for is_present in [true, true, false, true, true, true, true] {
             let warnings = Vec::from_iter(is_present.then(|| "stalled".to_owned()));
-            problems.push(matches!(seen.health("sales", &warnings), BackupHealth::Problem(_)));
+            problems.push(matches!(seen.health("sales", &warnings).0, BackupHealth::Problem(_)));
             tokio::time::advance(Duration::from_secs(300)).await;
         }
         assert_eq!(problems, [false, false, false, false, false, true, true]);
+        let warnings = ["stalled 2", "sells nothing"].map(str::to_owned);
+        assert_eq!(seen.health("sales", &warnings).1, ["sells nothing"]);
+        assert!(seen.health("sales", &warnings).1.is_empty());
     }
 }

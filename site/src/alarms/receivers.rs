@@ -46,6 +46,9 @@ pub struct NewReceiver {
     /// secret then keeps the present one.
     #[serde(default)]
     pub replace: bool,
+    /// Whether the receiver gets no alarms even before a schedule uses it, as for an auditor.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub reports_only: bool,
     /// Whether the receiver is stored only if it accepts a test message.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub test: bool,
@@ -160,14 +163,14 @@ impl Receivers {
 
 impl Stored {
     fn insert(&mut self, new: NewReceiver) -> Result<(), Error> {
-        let NewReceiver { name, mut receiver, replace, .. } = new;
+        let NewReceiver { name, mut receiver, replace, reports_only, .. } = new;
         let present = self.receivers.get(&name);
         if let Receiver::Webhook { secret: secret @ None, .. } = &mut receiver
             && let Some(Receiver::Webhook { secret: kept, .. }) = present.map(|it| &it.receiver)
         {
             secret.clone_from(kept);
         }
-        let is_for_reports = present.is_some_and(|setup| setup.is_for_reports);
+        let is_for_reports = reports_only || present.is_some_and(|setup| setup.is_for_reports);
         let revision = match present {
             Some(_) if !replace => {
                 return Err(Error::new(ErrorKind::Refused, format!("the receiver {name} exists"))
@@ -241,7 +244,7 @@ pub(crate) fn reserve_for(site: &Site, schedule: &str) -> Vec<String> {
         if !gets_alarms && site.scheduled_reports.using(&name).iter().any(|it| it == schedule) {
             notes.push(format!(
                 "note: {name} gets these reports, and no alarms; if it is your own address, \
-                 name it in one rule with `weft alarm edit RULE --to {name}`"
+                 add it again under another name with `weft receiver add`"
             ));
         }
     }
@@ -370,8 +373,13 @@ mod tests {
             url: url.to_owned(),
             secret: secret.map(str::to_owned),
         };
-        let new =
-            |receiver| NewReceiver { name: "n".to_owned(), receiver, replace: true, test: false };
+        let new = |receiver| NewReceiver {
+            name: "n".to_owned(),
+            receiver,
+            replace: true,
+            reports_only: false,
+            test: false,
+        };
         stored.insert(new(webhook("old", Some("secret")))).unwrap();
         stored.receivers.get_mut("n").unwrap().is_for_reports = true;
         stored.insert(new(webhook("new", None))).unwrap();
@@ -389,7 +397,13 @@ mod tests {
         {
             let receiver = Receiver::Ntfy { url: format!("http://127.0.0.1:21745/{topic}") };
             let name = "night".to_owned();
-            let result = stored.insert(NewReceiver { name, receiver, replace, test: false });
+            let result = stored.insert(NewReceiver {
+                name,
+                receiver,
+                replace,
+                reports_only: false,
+                test: false,
+            });
             assert_eq!(result.is_ok(), replace);
             assert_eq!(stored.receivers["night"].revision, revision);
         }

@@ -21,7 +21,9 @@ pub(super) struct Rule {
     pub(super) receivers: Vec<Receiver>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) is_quiet: bool,
-    /// The login that has paused the rule.
+    /// The start of its pause, and the login that has set it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) paused_at: Option<u64>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) paused_by: Option<String>,
     pub(super) monitor: Monitor,
@@ -65,6 +67,7 @@ impl Rule {
             definition,
             receivers: Vec::new(),
             is_quiet: false,
+            paused_at: None,
             paused_by: None,
             monitor,
             is_started: false,
@@ -116,6 +119,13 @@ impl Rule {
 
     /// Sends all that is due by the clock.
     pub(super) fn expire(&mut self, common: &mut Common<'_>) {
+        // A pause that a wrong clock has dated keeps its length when the clock is set back.
+        if let Some(at) = self.paused_at.as_mut().filter(|at| **at > common.now)
+            && let Some(until) = &mut self.incidents.paused_until
+        {
+            *until = until.saturating_sub(*at - common.now);
+            *at = common.now;
+        }
         if self.monitor.is_due(common.clock) {
             let reports = self.monitor.expire(common.clock, &self.definition.when);
             self.handle(reports, common);
@@ -183,6 +193,11 @@ impl Rule {
                 acknowledged_by: incident.acknowledgement.as_ref().map(|it| it.by.clone()),
             })
         })
+    }
+
+    /// Whether no reading matches, or none has had one of the named fields.
+    pub(super) const fn is_blind(&self) -> bool {
+        self.monitor.has_no_match() || !self.unseen.is_empty()
     }
 
     pub(super) fn problems(&self) -> Vec<String> {

@@ -16,7 +16,7 @@ use weft_watch::{
 };
 
 use super::{
-    absences::{ARRIVAL_PREFIX, UPGRADE_SUBJECT},
+    awaited::{ARRIVAL_PREFIX, Awaited, UPGRADE_SUBJECT},
     definition::{Definition, ListedRule, RuleChange, distinct},
     forgotten::Forgotten,
     health::Health,
@@ -67,9 +67,9 @@ pub(super) struct State {
     /// Whether the receivers of a site from before that still lack their one summary.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) is_upgrading: bool,
-    /// The devices that a rule covers and that have never sent, with the time since which it does.
+    /// The devices that have never sent, and the rules that have never seen their sensor.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub(super) awaited: BTreeMap<String, u64>,
+    pub(super) awaited: BTreeMap<String, Awaited>,
     /// Whether the file lacks a change that has no report and no incident.
     #[serde(skip)]
     pub(super) is_unsaved: bool,
@@ -285,8 +285,9 @@ impl State {
         until: Option<u64>,
         by: Option<String>,
     ) -> Result<(), Error> {
-        let (rule, _) = self.rule_mut(name)?;
+        let (rule, Common { now, .. }) = self.rule_mut(name)?;
         rule.incidents.paused_until = until;
+        rule.paused_at = until.map(|_| now);
         rule.paused_by = by;
         Ok(())
     }
@@ -609,15 +610,14 @@ impl State {
         for prefix in [GUARDIANS_PREFIX, ARRIVAL_PREFIX, UPGRADE_SUBJECT] {
             warnings.extend(self.health.causes(prefix));
         }
-        if self.named.as_ref().is_some_and(|named| !named.is_empty())
-            && self.outboxes.general().next().is_none()
-            && let Some(rule) = self.rules.iter().find(|rule| rule.sends_to_all())
-        {
-            let name = &rule.definition.name;
-            warnings.push(format!(
-                "alarms reach nobody, because each receiver is one of scheduled reports; add \
-                 another one, or name yours with `weft alarm edit {name} --to RECEIVER`"
-            ));
+        let has_named = self.named.as_ref().is_some_and(|named| !named.is_empty());
+        let is_needed = !self.outboxes.has_listener() || self.rules.iter().any(Rule::sends_to_all);
+        if has_named && is_needed && self.outboxes.general().next().is_none() {
+            warnings.push(
+                "alarms reach nobody, because each receiver is one of scheduled reports; add one \
+                 for alarms with `weft receiver add`, also with the same address"
+                    .to_owned(),
+            );
         }
         let mut unmatched = self.rules.iter().filter(|rule| rule.monitor.has_no_match());
         if let Some(first) = unmatched.next() {

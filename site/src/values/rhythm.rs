@@ -43,8 +43,11 @@ const OVERDUE_RESTS: u64 = 3;
 const SEARCHED_MS: u64 = 15 * DAY_MS;
 const STEP_MS: u64 = 2 * HOUR_MS;
 
-/// Rests that take less of a sensor's time than one part in so many are outages.
-const RESTING_SHARE: u64 = 8;
+/// Rests are outages unless they take one part in so many of a sensor's time, without the longest.
+const RESTING_SHARE: u64 = 16;
+
+/// The longest batch that is a habit. A longer one is the backlog of an outage.
+const BATCH_MAX_MS: u64 = OVERDUE_DAILY_MS;
 
 /// Time for which a page uses a result, and the number of results that are kept.
 const KEPT_TIME: Duration = Duration::from_secs(600);
@@ -127,6 +130,11 @@ pub(crate) async fn usual_limit_ms(
     Ok(Some(with_rests(limit_ms, &times)))
 }
 
+/// Raises the limit of a logger that uploads a batch every few hours. Its stored times have no gap.
+pub(crate) fn with_batch(limit_ms: u64, batch_ms: Option<u64>) -> u64 {
+    limit_ms.max(batch_ms.unwrap_or(0).min(BATCH_MAX_MS) * 2)
+}
+
 /// `newest`, and then the time of each last reading that is a step older than the one before.
 async fn step_back(
     site: &Site,
@@ -160,11 +168,9 @@ fn with_rests(limit_ms: u64, times: &[u64]) -> u64 {
     }
     rests.sort_by_key(|rest| rest.length_ms);
     let total_ms: u64 = rests.iter().map(|rest| rest.length_ms).sum();
-    if total_ms < newest.saturating_sub(*oldest) / RESTING_SHARE {
-        return limit_ms;
-    }
+    let habit_ms = newest.saturating_sub(*oldest) / RESTING_SHARE;
     let rested_ms = match rests.as_slice() {
-        [.., second, longest] => {
+        [.., second, longest] if total_ms - longest.length_ms >= habit_ms => {
             (second.length_ms * OVERDUE_RESTS).max(longest.length_ms + longest.length_ms / 4)
         }
         // One rest is an outage, unless it began at this time yesterday.
@@ -310,6 +316,8 @@ mod tests {
     fn earlier_outages_do_not_delay_the_alarm_of_a_steady_sensor() {
         let mut minutes = shifts(0..14, 0..24);
         minutes.retain(|it| !(3_000..3_600).contains(it) && !(9_000..9_600).contains(it));
+        assert_eq!(limit_h(&["-18"], &minutes), Some(2));
+        minutes.retain(|it| !(9_000..12_000).contains(it));
         assert_eq!(limit_h(&["-18"], &minutes), Some(2));
         assert_eq!(limit_h(&["-18"], &shifts([0, 5], 0..24)), Some(2));
     }

@@ -46,6 +46,9 @@ struct AddArgs {
     /// Replace the receiver with this name; it keeps its rules and its waiting reports
     #[arg(long)]
     replace: bool,
+    /// Send it no alarms, also before a schedule of reports uses it, as for an auditor
+    #[arg(long, requires = "email")]
+    reports_only: bool,
     #[command(flatten)]
     receiver: ReceiverArgs,
 }
@@ -58,18 +61,23 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         Action::Test(ReceiverName { name }) => test(&site, &name, output).await,
         Action::Remove(ReceiverName { name }) => {
             let removed: NamedReceiver = site.delete(&["receivers", &name], &[]).await?;
-            output.show(&removed, || format!("removed the receiver {name}"))
+            output.show(&removed, || format!("removed the receiver {name}"))?;
+            let others: Vec<NamedReceiver> = site.get(&["receivers"]).await?;
+            if removed.gets_alarms && !others.iter().any(|it| it.gets_alarms) {
+                output.note("warning: no named receiver is left to get alarms");
+            }
+            Ok(())
         }
     }
 }
 
 async fn add(site: &SiteClient, args: AddArgs, output: Output) -> Result<(), Failure> {
-    let AddArgs { name, replace, receiver } = args;
+    let AddArgs { name, replace, reports_only, receiver } = args;
     let Ok([receiver]) = <[_; 1]>::try_from(receiver.into_receivers(output)?) else {
         return Err(Failure::usage("a receiver has exactly one address or URL")
             .next("pass one of --email, --ntfy, --slack, --discord and --post, once"));
     };
-    let new = NewReceiver { name, receiver, replace, test: false };
+    let new = NewReceiver { name, receiver, replace, reports_only, test: false };
     let added: NamedReceiver = site.post(&["receivers"], &new).await?;
     output.show(&added, || describe(&added))?;
     output.note(&format!("note: check the delivery with `weft receiver test {}`", new.name));

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use proptest::prelude::*;
 
 use super::*;
-use crate::backup::BackupHealth;
+use crate::{alarms::awaited::Expected, backup::BackupHealth};
 
 const MINUTE: u64 = 60_000;
 
@@ -16,6 +16,10 @@ fn bare_rule(name: &str, stream: &str) -> NewRule {
 
 fn named(name: &str) -> Receiver {
     Receiver::Named { name: name.to_owned() }
+}
+
+fn silent(devices: impl IntoIterator<Item = String>) -> BTreeMap<String, Expected> {
+    devices.into_iter().map(|name| (name.clone(), Expected::device(&name, 100_000))).collect()
 }
 
 impl VirtualSite {
@@ -168,17 +172,16 @@ fn an_upgrade_is_one_message_however_many_sensors_are_dead() {
 #[test]
 fn a_device_that_never_sends_is_one_alarm_across_restarts() {
     let mut site = VirtualSite::with_receivers();
-    let awaited = BTreeMap::from([("fridge".to_owned(), 100_000)]);
     let mut counts = Vec::new();
     for _ in 0..4 {
-        site.state.await_devices(&awaited);
+        site.state.await_first_readings(silent(["fridge".to_owned()]));
         counts.push(site.receive("@phone", &["subject"]).len());
         site.restart();
         site.pass(60);
     }
     assert_eq!(counts, [0, 0, 1, 0]);
     assert!(site.state.warnings().concat().contains("fridge has not sent"));
-    site.state.await_devices(&BTreeMap::new());
+    site.state.await_first_readings(BTreeMap::new());
     assert_eq!(site.receive("@phone", &["event"]), ["recovery"]);
 }
 
@@ -194,4 +197,61 @@ fn the_end_of_a_login_ends_only_its_own_pauses() {
     assert_eq!(site.state.end_pauses(&["laptop".to_owned()].into()), ["a"]);
     site.pass(1);
     assert_eq!(site.receive("@phone", &["rule"]), ["a"]);
+}
+
+#[test]
+fn a_roll_out_of_many_devices_is_a_few_messages() {
+    let mut site = VirtualSite::with_receivers();
+    for installed in [0, 0].into_iter().chain(0..=300) {
+        site.state.await_first_readings(silent((installed..300).map(|it| format!("d{it:03}"))));
+        site.pass(60);
+    }
+    assert_eq!(site.receive("@phone", &["event"]).len(), 2 * 17);
+}
+
+#[test]
+fn a_rule_that_never_sees_its_sensor_behind_a_bridge_says_so() {
+    let mut site = VirtualSite::with_receivers();
+    site.add(bare_rule("thaw", "hall/freezer"));
+    for rule in site.state.unstarted() {
+        site.state.start(&rule, Vec::new());
+    }
+    for _ in 0..2 {
+        site.state.await_first_readings(BTreeMap::new());
+        site.pass(3 * 3_600);
+    }
+    let expected = ["no_match", "site first reading of rule thaw"];
+    assert_eq!(site.receive("@phone", &["kind", "subject"]), expected);
+}
+
+#[test]
+fn only_a_batch_that_reaches_the_present_counts_and_only_until_readings_come_at_once() {
+    let mut site = VirtualSite::with_receivers();
+    site.add(bare_rule("thaw", "#"));
+    let upload = |site: &mut VirtualSite, ages_h: &[u64]| {
+        site.pass(3_600);
+        for age_h in ages_h {
+            let rows = decode("logger/t", ContentType::TEXT, b"-1", site.now - age_h * HOUR);
+            site.state.handle_message("logger/t", Some(site.now), || rows);
+        }
+        site.state.quiet().next().unwrap().1.batch_ms.map(|ms| ms / HOUR)
+    };
+    assert_eq!(upload(&mut site, &[20, 19]), None);
+    assert_eq!(upload(&mut site, &[6, 3, 0]), Some(6));
+    assert_eq!(upload(&mut site, &[0, 3, 5]), Some(5));
+    assert_eq!(upload(&mut site, &[0]), None);
+}
+
+#[test]
+fn a_pause_keeps_its_length_when_a_wrong_clock_is_set_back() {
+    let mut site = VirtualSite::with_receivers();
+    site.add(bare_rule("thaw", "#"));
+    site.state.now = START + 1_000 * HOUR;
+    site.state.pause("thaw", Some(site.state.now + MINUTE), None).unwrap();
+    site.pass(1);
+    site.send("freezer/t", "1");
+    site.pass(50);
+    assert_eq!(site.receive("@phone", &["kind"]), [""; 0]);
+    site.pass(20);
+    assert_eq!(site.receive("@phone", &["kind"]), ["limit"]);
 }
