@@ -7,10 +7,14 @@ use crate::{
     Choices, Report, ReportError,
     figures::GAP_LIMIT_MS,
     settings::{Method, TOLERANCE_MAX_MS},
-    text::duration,
+    text::{HOUR_MS, duration},
 };
 
-/// The limits of an auditor. The author's apply where there is none, except for the gap.
+/// A gap up to this length only warns, unless somebody has stated a shorter one. Most months have a
+/// few lost readings.
+const GAP_EXCUSED_MS: u64 = HOUR_MS;
+
+/// The limits of an auditor. The report's apply where there is none, but no gap of days.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct RequiredLimits {
     pub min: Option<f64>,
@@ -36,10 +40,12 @@ impl Report {
     /// The report of the same proof and series under `required`.
     pub fn under(&self, required: RequiredLimits) -> Result<Self, ReportError> {
         let stated = &self.settings.choices;
+        let own_gap_ms = self.figures.continuity.max_gap_ms.max(GAP_EXCUSED_MS);
+        let own_gap_ms = stated.max_gap_ms.unwrap_or(own_gap_ms).min(GAP_LIMIT_MS);
         let mut choices = Choices {
             min: required.min.or(stated.min),
             max: required.max.or(stated.max),
-            max_gap_ms: Some(required.max_gap_ms.unwrap_or(GAP_LIMIT_MS)),
+            max_gap_ms: Some(required.max_gap_ms.unwrap_or(own_gap_ms)),
             ..stated.clone()
         };
         if let Some(ms) = required.tolerance_ms

@@ -57,6 +57,7 @@ fn weeks_without_a_reading_are_a_gap_in_a_file_of_any_age() {
 fn the_limits_of_the_auditor_decide() {
     let report = december(freezer(), at_most(-20.0)).unwrap();
     let shortfall = |required| report.under(required).unwrap().shortfall();
+    let required = |max| RequiredLimits { max_gap_ms: Some(DAY_MS), ..required(max) };
     assert_eq!(shortfall(required(-6.5)), None);
     assert_eq!(shortfall(required(-7.0)), Some(Shortfall::Exceeded("at most -7".to_owned())));
     let tolerant = |ms| RequiredLimits { tolerance_ms: Some(ms), ..required(-15.0) };
@@ -66,6 +67,17 @@ fn the_limits_of_the_auditor_decide() {
     assert_matches!(shortfall(hourly), Some(Shortfall::Exceeded(_)));
     let hourly = RequiredLimits { max: Some(0.0), ..hourly };
     assert_eq!(shortfall(hourly), Some(Shortfall::Gap(6 * HOUR_MS)));
+}
+
+#[test]
+fn without_a_required_gap_that_of_the_report_counts() {
+    for (lost, max_gap_ms, is_kept) in [(5, None, true), (6, None, false), (3, Some(30), false)] {
+        let steps = (0..31 * 144).filter(|step| !(1..=lost).contains(step));
+        let proof = imported(steps.map(|step| (START + step * 10 * MINUTE_MS, -18)));
+        let max_gap_ms = max_gap_ms.map(|minutes| minutes * MINUTE_MS);
+        let report = december(proof, Choices { max_gap_ms, ..at_most(-15.0) }).unwrap();
+        assert_eq!(report.under(required(-15.0)).unwrap().shortfall().is_none(), is_kept, "{lost}");
+    }
 }
 
 #[test]

@@ -23,7 +23,8 @@ pub(super) struct Requirements {
     /// Excuse excursions up to this span, such as 15m [default with --min or --max: none]
     #[arg(long, value_name = "SPAN", value_parser = parse_span)]
     tolerance: Option<u64>,
-    /// Require that no time without a reading is longer [default with --min or --max: 25h]
+    /// Require that no time without a reading is longer [default with --min or --max: the
+    /// report's own gap, up to 25h]
     #[arg(long, value_name = "SPAN", value_parser = parse_span)]
     max_gap: Option<u64>,
     /// Require that the report is of this field
