@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use weft_client::host::StreamFilter;
 use weft_sdk::{Error, ErrorKind, Tags};
 
-use super::state::{BoundValue, Destination, ReportedValue, Schedule};
+use super::state::{BoundValue, ReportedValue, Schedule};
 
 /// Maximum number of values in one schedule. A request with more is refused, and a further sensor
 /// is left out.
@@ -49,11 +49,8 @@ impl Match {
         Some(BoundValue { device: self.device.clone(), value })
     }
 
-    fn is_sensor_of(&self, BoundValue { device, value }: &BoundValue) -> bool {
-        // A device without an owner stays the same one when it gets an owner.
-        (device.is_none() || *device == self.device)
-            && value.stream == self.stream
-            && value.tags == self.tags
+    fn is_sensor_of(&self, value: &BoundValue) -> bool {
+        value.is_of(self.device.as_deref(), &self.stream, &self.tags)
     }
 
     fn is_covered_by(&self, other: &BoundValue) -> bool {
@@ -102,8 +99,7 @@ impl Schedule {
                 new.push(value);
             }
         }
-        let sends_mail = self.deliveries.iter().any(|it| matches!(it.to, Destination::Receiver(_)));
-        if !is_guess && !sends_mail {
+        if !is_guess && !self.sends_mail() {
             let room = VALUES_MAX.saturating_sub(self.values.len());
             self.values.extend(new.drain(..room.min(new.len())));
         }
@@ -140,6 +136,30 @@ impl Schedule {
         require_each(streams, &self.excluded)
     }
 
+    /// Rules out the tags of the other sensors in the stream of `bound`. Without that, a sensor
+    /// without tags would have their readings in its report.
+    pub(super) fn narrow(&self, bound: &BoundValue) -> BoundValue {
+        let mut narrow = bound.clone();
+        for other in self.values.iter().chain(&self.left_out).chain(&self.excluded) {
+            if other.value.stream == bound.value.stream && has_tags_of(&other.value.tags, bound) {
+                for (name, _) in other.value.tags.iter() {
+                    narrow.value.tags.insert(name, bound.value.tags.get(name).unwrap_or_default());
+                }
+            }
+        }
+        narrow
+    }
+
+    /// A stream whose proofs reveal a sensor that has no report.
+    pub(super) fn revealing_stream(&self) -> Option<&str> {
+        let is_revealed = |other: &&BoundValue| {
+            let mut values = self.values.iter();
+            values.any(|it| it.value.stream == other.value.stream && it.device == other.device)
+        };
+        let other = self.left_out.iter().chain(&self.excluded).find(is_revealed)?;
+        Some(&other.value.stream)
+    }
+
     /// Drops values whose sensor is `gone`, once each destination has had the same summaries. The
     /// last value stays, or a summary would say that nothing needs attention.
     pub(super) fn retire(&mut self, gone: &[BoundValue]) {
@@ -154,11 +174,14 @@ impl Schedule {
 
 /// Whether the sensor of `value` has turned into several with further tags, as probes do.
 pub(super) fn is_split(value: &BoundValue, matches: &[Match]) -> bool {
-    let has_tags = |found: &Match| {
-        value.value.tags.iter().all(|(name, own)| found.tags.get(name) == Some(own))
-    };
     !matches.iter().any(|found| found.is_sensor_of(value))
-        && matches.iter().any(|found| found.stream == value.value.stream && has_tags(found))
+        && matches
+            .iter()
+            .any(|found| found.stream == value.value.stream && has_tags_of(&found.tags, value))
+}
+
+fn has_tags_of(tags: &Tags, BoundValue { value, .. }: &BoundValue) -> bool {
+    value.tags.iter().all(|(name, own)| tags.get(name) == Some(own))
 }
 
 pub(super) fn too_many() -> Error {
@@ -188,7 +211,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::{
-        super::state::{Delivery, Progress},
+        super::state::{Delivery, Destination, Progress},
         *,
     };
     use crate::schedule::Interval;
@@ -270,6 +293,19 @@ mod tests {
             (schedule.values.len(), streams(&schedule.left_out)),
             (1, vec!["freezer-1/temp"])
         );
+    }
+
+    #[test]
+    fn a_left_out_sensor_stays_out_of_the_report_of_its_neighbour() {
+        let mut schedule = schedule(true);
+        schedule.follow(&[freezer(0), freezer(1)]);
+        assert_eq!(schedule.narrow(&schedule.values[0]), schedule.values[0]);
+        assert_eq!(schedule.revealing_stream(), None);
+        let office = Match { tags: "room=office".parse().unwrap(), ..freezer(0) };
+        schedule.follow(&[freezer(0), office.clone()]);
+        let selector = schedule.narrow(&schedule.values[0]).value.selector();
+        assert!(selector.matches_tags(&Tags::default()) && !selector.matches_tags(&office.tags));
+        assert_eq!(schedule.revealing_stream(), Some("freezer-0/temp"));
     }
 
     #[test]
