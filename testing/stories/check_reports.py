@@ -18,6 +18,8 @@ LIMIT = -15
 NOT_KEPT = 7
 # A longer time without a reading is a gap, unless somebody permits it.
 GAP_MS = 25 * HOUR_MS
+# A gap up to this length fails no verification, whatever the rhythm of the sensor.
+EXCUSED_GAP_MS = 3_600_000
 
 
 def likely_time(reading: Reading) -> int:
@@ -53,7 +55,8 @@ def compare_exit_code(report: Any, code: int, readings: list[Reading]) -> Iterat
     """Compares a verification with limits. `compare_report` checks the verdict itself."""
     figures = report["figures"]
     longest = figures["longest_gap"]
-    has_gap = longest["to"] - longest["from"] > GAP_MS or _has_gap(report, readings)
+    permitted = min(max(figures["max_gap_ms"], EXCUSED_GAP_MS), GAP_MS)
+    has_gap = longest["to"] - longest["from"] > permitted or _has_gap(report, readings)
     is_broken = "Limits exceeded" in report["verdict"] or report["tone"] == "bad"
     is_kept = bool(figures["series"]) and not is_broken and not has_gap
     if is_kept != (code == 0):
