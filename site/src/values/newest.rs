@@ -13,8 +13,8 @@ use crate::{
 /// Sets of tags of one stream.
 const SERIES_MAX: usize = 100;
 
-/// The newest reading of each stream, and for a private one of each set of tags. Reads no further
-/// stream once it has `count` readings.
+/// The newest reading of each stream; for a private one or numbered probes, of each set of tags.
+/// Reads no further stream once it has `count` readings.
 pub(crate) async fn load(
     site: &Site,
     streams: &[SiteStream],
@@ -28,8 +28,9 @@ pub(crate) async fn load(
             break;
         }
         let mut rows = newest(site, stream, &of_stream.clone().into()).await?;
+        let has_probes = rows.iter().any(|row| row.decoded.has_declared_probe());
         // Beyond the limits of such a query, the stream keeps its one newest reading.
-        if (stream.has_private || stream.is_shared)
+        if (stream.has_private || stream.is_shared || has_probes)
             && rows.iter().any(|row| !row.decoded.series().tags.is_empty())
             && let Ok(all) = newest(site, stream, &of_series.clone().into()).await
         {

@@ -25,6 +25,7 @@ use std::pin::Pin;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
+use weft_client::host::content::series::drop_outdated_probes;
 use weft_client::host::content::signed::Mark;
 use weft_client::host::content::table::{CellStyle, parse_columns};
 use weft_client::host::content::{Decoded, foreign};
@@ -345,6 +346,9 @@ impl Query {
         self.is_complete = !page.more || self.received >= wanted;
         self.selection.after = Some(page.next.clone());
         self.selector.pin(&page);
+        if filter.per_series && self.selection.last == Some(1) {
+            drop_outdated_probes(&mut page.readings, |reading| &reading.decoded);
+        }
         Ok((page, false))
     }
 
