@@ -44,6 +44,7 @@ pub use crate::ingest::history::{
 };
 pub use crate::tick::next_tick;
 use crate::{
+    clock::Clock,
     device::{Claims, DeviceName, DeviceProblem, DeviceProblems, Registry, RetainMode},
     lock::lock,
     private::{ChunkStore, DeletionRules, chunk_stream, purge_erased},
@@ -219,6 +220,7 @@ pub struct QueueHandle {
     pub(crate) wakeup: Arc<Notify>,
     pub(crate) chunks: Arc<ChunkStore>,
     problems: Arc<DeviceProblems>,
+    clock: Clock,
     scans: Arc<Semaphore>,
 }
 
@@ -243,6 +245,7 @@ impl QueueHandle {
         wakeup: &Arc<Notify>,
         chunks: &Arc<ChunkStore>,
         problems: &Arc<DeviceProblems>,
+        clock: &Clock,
     ) -> Self {
         Self {
             current: current.clone(),
@@ -250,6 +253,7 @@ impl QueueHandle {
             wakeup: wakeup.clone(),
             chunks: chunks.clone(),
             problems: problems.clone(),
+            clock: clock.clone(),
             scans: Arc::new(Semaphore::new(1)),
         }
     }
@@ -264,6 +268,13 @@ impl QueueHandle {
     pub fn waiting(&self) -> usize {
         let backlog = lock(&self.backlog);
         backlog.stats().count.saturating_sub(backlog.journal_count())
+    }
+
+    /// The time that a reading gets now, which is the network's if the system clock is wrong.
+    /// `None` if neither is known.
+    pub fn now(&self) -> Option<weft_core::time::Time> {
+        let dated = self.clock.date(self.clock.now());
+        (dated != weft_core::time::Time::ZERO).then_some(dated)
     }
 
     /// Returns why the queue refuses messages, if it does.

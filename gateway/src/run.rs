@@ -182,13 +182,13 @@ impl Gateway {
         let live = shared.live.clone();
         let commands = CommandHandle(Arc::downgrade(&shared.control.commands));
         let Shared { ingest, metrics, logins, current, backlog, clock, incoming, .. } = shared;
+        let problems = ingest.problems.clone();
         let queue =
-            QueueHandle::new(&current, &backlog, &engine.wakeup, &engine.chunks, &ingest.problems);
+            QueueHandle::new(&current, &backlog, &engine.wakeup, &engine.chunks, &problems, &clock);
         let handles = SiteHandles::new(&engine, &ingest, &queue, &live);
         let checks = CheckSchedule::new(backlog.clone(), host.opens_private);
         let files = files.watch(checks.clone(), metrics.clone(), stuck.clone());
         let ledger = NodeHost::new(node.clone(), engine.chunks.clone(), clock.clone(), &host);
-        let problems = ingest.problems.clone();
         let keep = config.queue.fleet_keep.span();
         let private = PrivateService::new(account, ledger, ingest, metrics, keep);
         listeners.spawn(private.run(epcis.clone(), current.clone(), stopping.clone()).boxed());

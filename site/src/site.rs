@@ -353,6 +353,7 @@ impl Site {
                 buyers: None,
             },
         };
+        self.alarms.queue.get_or_init(|| gateway.queue());
         self.parts.get_or_init(|| GatewayParts {
             live: gateway.live(),
             queue: gateway.queue(),

@@ -8,7 +8,7 @@ use weft_registry::DeviceRecord;
 use weft_sdk::Error;
 use weft_watch::{Event, Finding, Report, SERIES_MAX, Sample, selectors_per_field};
 
-use super::{AlarmStore, definition::Definition, now};
+use super::{AlarmStore, definition::Definition};
 use crate::{
     readings::{
         self, RowQuery, Scope, StreamSearch,
@@ -40,20 +40,22 @@ impl Consumer for AlarmStore {
                     let decode = || message.decode();
                     match (message, message.origin()) {
                         (Message::Public(_), _) => state.handle_message(stream, None, decode),
-                        (_, StreamOrigin::Own) => state.handle_message(stream, Some(now()), decode),
+                        (_, StreamOrigin::Own) => {
+                            state.handle_message(stream, Some(self.now()), decode)
+                        }
                         (_, StreamOrigin::Shared) => {
-                            state.handle_shared_message(stream, now(), decode)
+                            state.handle_shared_message(stream, self.now(), decode)
                         }
                     }
                 }
                 state.positions.advance(after);
                 if let Place::Ledger(_) = after {
-                    state.health.handle_commit(now());
+                    state.health.handle_commit(self.now());
                 }
             }
             Followed::Gap { after } => {
                 let finding = Finding::Gap { since: state.health.last_commit };
-                state.report_to_all(Report { event: Event::Notice, time: now(), finding });
+                state.report_to_all(Report { event: Event::Notice, time: self.now(), finding });
                 state.positions.advance(after);
             }
             Followed::PrivateFailure(error) => state.health.handle_feed_failure(error.cause()),
@@ -138,7 +140,7 @@ pub(super) async fn newest(
                 let time = row.decoded.time;
                 let sample = Sample::new(&row.stream, time, &series, &selector, &definition.when);
                 let Some(mut sample) = sample else { continue };
-                sample.arrived = if row.private { Some(now()) } else { None };
+                sample.arrived = if row.private { Some(site.alarms.now()) } else { None };
                 // The rows of a stream come oldest first.
                 if samples.len() <= SERIES_MAX || samples.contains_key(&sample.sensor) {
                     samples.insert(sample.sensor.clone(), sample);

@@ -102,7 +102,7 @@ pub(crate) async fn pause(
     pause: Option<Pause>,
     by: Option<String>,
 ) -> Result<ListedRule, Error> {
-    let until = pause.map(|pause| pause.end(now())).transpose()?;
+    let until = pause.map(|pause| pause.end(site.alarms.now())).transpose()?;
     let change = site.alarms.change(move |state| {
         state.pause(&name, until, by)?;
         Ok(state.listed(state.rule(&name)?))

@@ -6,14 +6,14 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     path::PathBuf,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError},
 };
 
 use tokio::{
     sync::{Mutex as AsyncMutex, OwnedMutexGuard, watch},
     task::spawn_blocking,
 };
-use weft_gateway::device::DeviceProblem;
+use weft_gateway::{device::DeviceProblem, hosted::QueueHandle};
 use weft_sdk::Error;
 
 use super::{erasures::Applied, now, state::State};
@@ -37,6 +37,8 @@ pub(crate) struct AlarmStore {
     /// Held from the count of the acknowledgements until the state has a further one.
     pub(super) acknowledging: AsyncMutex<()>,
     pub(super) erasures: AsyncMutex<Applied>,
+    /// Has the clock of the readings, once the gateway runs.
+    pub(crate) queue: OnceLock<QueueHandle>,
 }
 
 impl AlarmStore {
@@ -66,7 +68,17 @@ impl AlarmStore {
             moving: Arc::default(),
             acknowledging: AsyncMutex::default(),
             erasures: AsyncMutex::default(),
+            queue: OnceLock::new(),
         }))
+    }
+
+    /// The time by which the gateway dates readings. Under a wrong system clock, a rule would
+    /// otherwise take a live thaw for a backlog, and blame the clock of its sensor.
+    pub(super) fn now(&self) -> u64 {
+        match self.queue.get().and_then(QueueHandle::now) {
+            Some(time) => time.as_millis(),
+            None => now(),
+        }
     }
 
     pub(crate) fn has_rules(&self) -> bool {
@@ -102,18 +114,18 @@ impl AlarmStore {
     }
 
     pub(crate) fn report_backups(&self, backups: BackupHealth) {
-        self.state().handle_backups(now(), backups);
+        self.state().handle_backups(self.now(), backups);
     }
 
     /// Tells all receivers of a problem of the site, and of its end. `subject` follows the words
     /// "the warning about the", and enters the journal. A repeated call reports nothing.
     pub(crate) fn report_problem(&self, subject: &str, health: BackupHealth) {
-        self.state().handle_problem(now(), subject, health);
+        self.state().handle_problem(self.now(), subject, health);
     }
 
     /// The same for all subjects that begin with `prefix`. The problem of a missing one has ended.
     pub(crate) fn report_problems(&self, prefix: &str, subjects: BTreeMap<String, BackupHealth>) {
-        self.state().handle_problems(now(), prefix, subjects);
+        self.state().handle_problems(self.now(), prefix, subjects);
     }
 
     pub(super) fn state(&self) -> MutexGuard<'_, State> {
@@ -128,7 +140,7 @@ impl AlarmStore {
         self.write_with(move |store| {
             let mut state = store.state();
             let mut changed = state.clone();
-            changed.now = now();
+            changed.now = store.now();
             let result = change(&mut changed)?;
             write_secret(&store.path, &to_json(&changed))?;
             *state = changed;

@@ -11,7 +11,7 @@ use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 use weft_gateway::hosted::next_tick;
 
-use super::{absences, erasures, feed, incidents, now, problems, receiver::Receiver, receivers};
+use super::{absences, erasures, feed, incidents, problems, receiver::Receiver, receivers};
 use crate::{
     backup::BackupHealth,
     disk::DiskWatch,
@@ -41,7 +41,7 @@ const NOT_STORED: &str = "alarms are not stored, so a restart can repeat reports
 /// Runs until the future is dropped.
 pub(crate) async fn run(site: &Site) -> ! {
     // The clock passes the time of a stop before the first reading arrives.
-    site.alarms.state().handle_tick(now(), None);
+    site.alarms.state().handle_tick(site.alarms.now(), None);
     tokio::select! {
         never = keep_time(site) => never,
         never = apply_rules(site) => never,
@@ -113,12 +113,14 @@ async fn translate_rules(site: &Site) -> ! {
 /// Warns of a disk that fills, and of each deletion that the site makes by itself.
 async fn watch_storage(site: &Site) -> ! {
     let Ok(settings) = site.settings() else { std::future::pending().await };
-    site.alarms.state().handle_pruning(now(), warnings::pruning(&site.plan.folder, settings));
+    site.alarms
+        .state()
+        .handle_pruning(site.alarms.now(), warnings::pruning(&site.plan.folder, settings));
     let mut disk = DiskWatch::default();
     loop {
         disk.report(site).await;
         if let Some(notice) = disk.lost_history(site).await {
-            site.alarms.state().handle_pruning(now(), Some(notice));
+            site.alarms.state().handle_pruning(site.alarms.now(), Some(notice));
         }
         let copies = site.received.room_warning().map_or(BackupHealth::Fine, BackupHealth::Problem);
         site.alarms.report_problem("copies of shared devices", copies);
@@ -147,14 +149,14 @@ async fn keep_time(site: &Site) -> ! {
         receivers::announce(site);
         // Without a rule, no feed brings the commits.
         if !site.alarms.has_rules() && stalled_since(&site.node).is_none() {
-            site.alarms.state().health.handle_commit(now());
+            site.alarms.state().health.handle_commit(site.alarms.now());
         }
         let queue_problem = warnings::queue_warning(site);
-        site.alarms.state().handle_tick(now(), queue_problem);
+        site.alarms.state().handle_tick(site.alarms.now(), queue_problem);
         let device_problems = warnings::device_problems(site);
-        site.alarms.state().handle_devices(now(), device_problems);
+        site.alarms.state().handle_devices(site.alarms.now(), device_problems);
         let has_second = site.history.second().is_some() || site.history.is_rejoining();
-        site.alarms.state().handle_history(now(), has_second);
+        site.alarms.state().handle_history(site.alarms.now(), has_second);
         site.alarms.report_backups(site.backups.health());
         if has_delivered || is_save_due(site, saved_at) {
             let saved = site.alarms.save().await;
