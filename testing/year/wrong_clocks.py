@@ -189,6 +189,8 @@ def start_with_a_member(farm: Farm, carrier: Machine) -> None:
     farm.restart(halt=7 * DAY)
     farm.require_readings()
     carrier.require_readings()
+    # The farm would wait for its member at each further start.
+    farm.weft.run("invite", "carrier", "--end").ok()
     carrier.site.service.kill()
 
 
@@ -239,6 +241,8 @@ def run_for_a_day_in_doubt(farm: Farm) -> None:
     require(farm.is_in_doubt() and farm.backups() > backups, "the doubt has ended")
     farm.restart()
     farm.require_readings()
+    farm.restart(error=YEAR)
+    require(farm.is_in_doubt(), "the ledger has vouched for the same wrong clock")
 
 
 def run(program: Path, folder: Path) -> None:
