@@ -66,8 +66,8 @@ async fn post_near_the_limit(exempts: Exempt) {
     if exempts == Exempt::All {
         assert_eq!(post_all(2, 0..1).await, None);
         // A changed figure shows that the node has measured after the funded reading.
-        for (is_short, gib) in [(true, 9_u64), (false, 30)] {
-            store.short.store(is_short, Ordering::Relaxed);
+        for gib in [9_u64, 30] {
+            *store.free_bytes.lock().unwrap() = Some(gib << 30);
             let line = format!("weft_disk_free_bytes {}\n", gib << 30);
             WAIT.every_ms(20).until_async(async || metrics().await.contains(&line)).await;
         }

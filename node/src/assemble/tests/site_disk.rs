@@ -23,7 +23,7 @@ struct SiteNode {
     handle: NodeHandle,
     http: reqwest::Client,
     stop: StopSender,
-    supervisor: tokio::task::JoinHandle<()>,
+    supervisor: JoinHandle<()>,
     _dir: tempfile::TempDir,
 }
 
