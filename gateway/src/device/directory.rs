@@ -315,13 +315,13 @@ impl DeviceDirectory {
         is_right && self.is_enabled(name)
     }
 
-    /// As [`Self::accepts`], for a login: notes the refusal of a known device.
+    /// As [`Self::accepts`], for a login: notes a refusal.
     pub(crate) fn admits(&self, name: &DeviceName, token: &TokenHash) -> bool {
         let is_accepted = self.accepts(name, token);
         if is_accepted {
             self.refused.end(name);
-        } else if self.device(name).is_some() || self.claim_entry(name).is_some() {
-            self.refused.note(name.clone(), self.clock.now());
+        } else {
+            self.refused.note(name.clone(), self.device(name).is_some(), self.clock.now());
         }
         is_accepted
     }

@@ -1,10 +1,13 @@
-//! Refused logins: the known devices whose token the gateway does not accept.
+//! Refused logins: the devices whose token the gateway does not accept.
 //!
 //! A sensor with a mistyped or replaced token looks healthy from outside, and all its readings are
 //! lost. Anybody can present a wrong token, though, so a refusal counts only while nothing of that
 //! device gets through.
 
-use std::{collections::BTreeMap, sync::Mutex};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    sync::Mutex,
+};
 
 use weft_core::time::{Span, Time};
 
@@ -17,9 +20,19 @@ const PATIENCE: Span = Span::from_secs(30);
 /// Time after which a refusal is forgotten. A sensor on a battery tries once a day.
 const MEMORY: Span = Span::from_secs(25 * 3_600);
 
-/// Has only the names of known devices, so it is no larger than the registry.
+/// Names without a device that are remembered. A further one displaces the oldest.
+const STRANGERS_MAX: usize = 256;
+
+/// Also has names that the gateway does not know, because a restore can have lost their devices.
 #[derive(Default)]
-pub(crate) struct RefusedLogins(Mutex<BTreeMap<DeviceName, Run>>);
+pub(crate) struct RefusedLogins(Mutex<Runs>);
+
+#[derive(Default)]
+struct Runs {
+    by_name: BTreeMap<DeviceName, Run>,
+    /// The names without a device, the oldest first. Some can have left `by_name`.
+    strangers: VecDeque<DeviceName>,
+}
 
 /// Refusals without a success between them.
 struct Run {
@@ -29,15 +42,23 @@ struct Run {
 }
 
 impl RefusedLogins {
-    pub(crate) fn note(&self, device: DeviceName, now: Time) {
-        let mut runs = lock(&self.0);
-        let run = runs.entry(device).or_insert(Run { first: now, last: now, count: 0 });
+    pub(crate) fn note(&self, device: DeviceName, is_known: bool, now: Time) {
+        let Runs { by_name, strangers } = &mut *lock(&self.0);
+        if !is_known && !by_name.contains_key(&device) {
+            strangers.push_back(device.clone());
+            if strangers.len() > STRANGERS_MAX
+                && let Some(oldest) = strangers.pop_front()
+            {
+                by_name.remove(&oldest);
+            }
+        }
+        let run = by_name.entry(device).or_insert(Run { first: now, last: now, count: 0 });
         run.last = now;
         run.count = run.count.saturating_add(1);
     }
 
     pub(crate) fn end(&self, device: &DeviceName) {
-        lock(&self.0).remove(device);
+        lock(&self.0).by_name.remove(device);
     }
 
     /// The number of refusals of each device that has sent nothing since the first one.
@@ -47,13 +68,14 @@ impl RefusedLogins {
         last_message: impl Fn(&DeviceName) -> Option<Time>,
     ) -> BTreeMap<DeviceName, u32> {
         // Without the lock, because the store can be slow and each login takes it.
-        let firsts = Vec::from_iter(lock(&self.0).iter().map(|(it, run)| (it.clone(), run.first)));
+        let firsts =
+            Vec::from_iter(lock(&self.0).by_name.iter().map(|(it, run)| (it.clone(), run.first)));
         for (device, first) in firsts {
             if last_message(&device) >= Some(first) {
                 self.end(&device);
             }
         }
-        let mut runs = lock(&self.0);
+        let runs = &mut lock(&self.0).by_name;
         runs.retain(|_, run| now < run.last + MEMORY);
         let lasting = runs.iter().filter(|(_, run)| now >= run.first + PATIENCE);
         lasting.map(|(device, run)| (device.clone(), run.count)).collect()
@@ -70,8 +92,12 @@ mod tests {
         let name = |name: &str| name.parse::<DeviceName>().unwrap();
         let refused = RefusedLogins::default();
         for device in ["typo", "typo", "corrected", "connected"] {
-            refused.note(name(device), at(100));
+            refused.note(name(device), true, at(100));
         }
+        for number in 0..10 * STRANGERS_MAX {
+            refused.note(name(&format!("scan{number}")), false, at(125));
+        }
+        assert_eq!(lock(&refused.0).by_name.len(), 3 + STRANGERS_MAX);
         refused.end(&name("corrected"));
         let last_message = |device: &DeviceName| match device.as_str() {
             "connected" => Some(at(110)),
@@ -79,6 +105,6 @@ mod tests {
         };
         assert!(refused.lasting(at(120), last_message).is_empty());
         assert_eq!(refused.lasting(at(130), last_message), [(name("typo"), 2)].into());
-        assert!(refused.lasting(at(100) + MEMORY, last_message).is_empty());
+        assert!(refused.lasting(at(125) + MEMORY, last_message).is_empty());
     }
 }

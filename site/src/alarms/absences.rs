@@ -23,6 +23,7 @@ use weft_watch::{Quiet, Sensor};
 use super::{awaited::Expected, definition::Definition};
 use crate::{
     api::devices::load_files,
+    rights::reaches,
     site::Site,
     values::{
         Descriptions, is_housekeeping,
@@ -96,7 +97,7 @@ async fn look(site: &Site, limits: &mut Limits) -> Result<(), Error> {
         return Ok(());
     }
     let files = load_files(site).await?;
-    report_refused(site, &files, refused);
+    report_refused(site, &files, refused).await;
     report_overdue(site, &files, limits).await;
     let expected = unarrived(site, &files).await?;
     let mut state = site.alarms.state();
@@ -105,27 +106,37 @@ async fn look(site: &Site, limits: &mut Limits) -> Result<(), Error> {
     Ok(())
 }
 
-fn report_refused(site: &Site, files: &DeviceFiles, refused: BTreeMap<DeviceName, u32>) {
+async fn report_refused(site: &Site, files: &DeviceFiles, refused: BTreeMap<DeviceName, u32>) {
+    // A restore can have lost a device that the ledger still has.
+    let mut published = Vec::new();
+    if refused.keys().any(|device| files.record(device).is_none()) {
+        published = site.node_client().names_by(&site.owner).await.unwrap_or_default();
+    }
     let mut state = site.alarms.state();
     let mut problems = Vec::new();
     for (device, count) in refused {
-        let is_watched = state.arrival_limit_ms(device.as_str()).is_some();
-        let Some(record) = files.record(&device).filter(is_in_use) else { continue };
-        if !is_watched && count < REFUSALS_MIN {
-            continue;
-        }
-        let remedy = match record.entry {
-            Some(_) => {
-                format!("correct its token, or give it a new one with `weft device token {device}`")
+        let name = device.as_str();
+        let fitting = || state.rules().iter().filter(|it| reaches(&it.definition.stream, name));
+        let record = files.record(&device);
+        let remedy = match &record {
+            Some(record) if !is_in_use(record) => continue,
+            _ if count < REFUSALS_MIN && fitting().next().is_none() => continue,
+            Some(DeviceRecord { entry: Some(_), .. }) => {
+                format!("correct its token, or give it a new one with `weft device token {name}`")
             }
-            None => format!(
+            _ if record.is_some() || published.iter().any(|it| it.name == name) => format!(
                 "the site has no token for it, as after a restore, so run `weft device name \
-                 {device}` and `weft device token {device}`"
+                 {name}` and `weft device token {name}`"
             ),
+            // A wildcard alone would also fit each name that a scanner tries.
+            _ if fitting().any(|rule| !rule.definition.stream.starts_with(['+', '#', '*'])) => {
+                format!("correct that name, or add such a device with `weft device new {name}`")
+            }
+            _ => continue,
         };
         let text =
-            format!("{device} is refused, so its readings are lost and raise no alarm; {remedy}");
-        problems.push(DeviceProblem { device: device.into(), subject: "token", text });
+            format!("{name} is refused, so its readings are lost and raise no alarm; {remedy}");
+        problems.push(DeviceProblem { device: name.to_owned(), subject: "token", text });
     }
     state.refused = problems;
 }

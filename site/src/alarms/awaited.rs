@@ -34,9 +34,9 @@ pub(super) enum Awaited {
     /// Nothing yet. It is expected since this time.
     Since(u64),
     Reported,
-    /// It is part of one alarm about further ones.
+    /// Named in one alarm about further ones.
     Grouped,
-    /// It is part of the summary of the upgrade.
+    /// Named in the summary of the upgrade.
     Excused,
 }
 
