@@ -235,6 +235,11 @@ def repeat_by_http(site: Site, visitor: str) -> Any:
     return None if code in ("stalled", "behind") else code or answer
 
 
+def is_first_with_sites(old: Weft) -> bool:
+    """Tells whether the released program is 0.3.0."""
+    return old.run("--version").ok().out.split()[1] == b"0.3.0"
+
+
 def check_released_ids(old: Weft, new: Weft) -> None:
     """An id of the released program pays once for other logins, also after its machine is lost."""
     with ExitStack() as stack:
@@ -253,7 +258,7 @@ def check_released_ids(old: Weft, new: Weft) -> None:
         site.start()
         answer = poll("a repeat after the restore", lambda: repeat_by_http(site, visitor))
         # Version 0.3.0 kept its ids in the home, which no backup has.
-        if site.old.run("--version").ok().out.split()[1] == b"0.3.0":
+        if is_first_with_sites(old):
             if answer != "unconfirmed":
                 raise StepError(f"the restored site does not ask about the released id: {answer}")
         elif not isinstance(answer, dict) or not answer["repeat"]:
@@ -277,7 +282,9 @@ def check(old: Weft, new: Weft) -> None:
         last_commit = max(site.commit() for site in sites.values() if site.server)
         try:
             upgrade_one_by_one(sites)
-            require_members(sites, set(MEMBERS) - {"eshop"})
+            # Only its inviter knows a site of 0.3.0.
+            unknown = {"eshop"} if is_first_with_sites(old) else set()
+            require_members(sites, set(MEMBERS) - unknown)
             add_validators(sites)
             pay_without_founder(sites)
         finally:
