@@ -32,7 +32,7 @@ RULE = "thaw"
 # Longer than any imported history, and shorter than the larger errors of the clock.
 RETENTION = "120d"
 ERRORS_S = {"-1d": -DAY, "-2h": -2 * HOUR, "+2h": 2 * HOUR, "+2d": 2 * DAY, "+400d": 400 * DAY}
-# A site cannot tell a clock that is up to a day ahead from a right one.
+# A site cannot tell a clock that is behind, or up to a day ahead, from a right one.
 TRUSTED_S = DAY
 # The promised time from the acknowledgement of a thaw, or from a later start, to its alarm.
 THAW_S = 60
@@ -69,11 +69,14 @@ class Fault:
     ends_at_start: bool = False
     # The monotonic time from which the site could last run.
     running_since: float = 0
+    # By the right clock, in ms.
+    began_at: int = 0
 
     def begin(self) -> None:
         """Strikes at once. The site is frozen while the fault is being set up."""
         host = self.story.host(self.company)
         with host.frozen():
+            self.began_at = self.story.lab.now_ms()
             if self.kind == "disk":
                 self.story.lab.shell("fill", host.name, "0")
             elif self.kind == "clock":
@@ -98,18 +101,19 @@ class Fault:
         elif self.kind == "clock":
             host.set_clock(0)
 
-    def moves_ledger(self) -> bool:
-        """Whether the ledger's time follows the wrong clock, and is ahead afterwards."""
+    def followed_error_s(self) -> int:
+        """Returns the error that the site cannot notice, because its ledger has the same clock."""
         is_validator = self.company.name in self.story.world.ledger.validators
-        return is_validator and 0 < self.error_s <= TRUSTED_S
+        return self.error_s if is_validator and self.error_s <= TRUSTED_S else 0
 
-    def redated(self, reading: Reading, since: int, until: int) -> Reading:
-        """Returns a reading with the times that it can get under a fault of that span."""
-        if self.kind != "clock":
+    def redated(self, reading: Reading, until: int) -> Reading:
+        """Returns a reading with the times that it can get under a fault that is over by then."""
+        if self.kind != "clock" or reading.latest < self.began_at:
             return reading
-        ahead = self.error_s * 1000 if self.moves_ledger() else 0
+        error = self.followed_error_s() * 1000
         # The ledger's time lags a little.
-        return replace(reading, earliest=since - MINUTE * 1000, latest=until + ahead + 1000)
+        earliest = self.began_at + min(error, 0) - MINUTE * 1000
+        return replace(reading, earliest=earliest, latest=until + max(error, 0) + 1000)
 
 
 def _pick_fault(story: Story, company: Company) -> Fault:
@@ -165,7 +169,7 @@ def fault(story: Story) -> None:
         _await_thaw(chosen, thaw)
         _await_recovery(story, company, thaw)
     first = finish(command)
-    if chosen.moves_ledger():
+    if chosen.followed_error_s() > 0:
         story.lab.skip(chosen.error_s)
     for sensor in sensors.values():
         check_query(story, company, sensor.stream)
@@ -202,7 +206,6 @@ def _steady(chosen: Fault) -> Iterator[dict[str, Sensor]]:
     company = chosen.company
     device = company.folder.devices[PROBE]
     sensors = {form: Sensor(story, story.host(company), device, form) for form in LINKS}
-    since = story.lab.now_ms()
     story.lab.transcript.lines.append(f"# {PROBE}/{TOPIC}/+ gets steady readings from here on")
     for sensor in sensors.values():
         sensor.start()
@@ -214,7 +217,7 @@ def _steady(chosen: Fault) -> Iterator[dict[str, Sensor]]:
     story.lab.transcript.lines.append("# the steady readings end")
     until = story.lab.now_ms()
     for sensor in sensors.values():
-        readings = [chosen.redated(it, since, until) for it in sensor.readings]
+        readings = [chosen.redated(it, until) for it in sensor.readings]
         company.folder.add(readings)
         story.world.sent |= {it.value: it for it in readings}
 

@@ -24,6 +24,8 @@ if TYPE_CHECKING:
 
 # The rounds of readings in which a site must tell two probes apart.
 ROUNDS = 12
+# A site reports a device without a rule from its third refused login on.
+ATTEMPTS = 3
 
 
 def _pick_heard(story: Story) -> Company:
@@ -87,8 +89,9 @@ def lose_token(story: Story) -> None:
         path = f"up/{device.name}/air"
         post(story, company, device.token, path, "-18").ok()
         story.host(company).weft("device", "token", device.name).ok()
-        if post(story, company, device.token, path, "-18").code == 0:
-            story.report(Violation(Rule.ENDED, f"the old token of {device.name} works"))
+        for _ in range(ATTEMPTS):
+            if post(story, company, device.token, path, "-18").code == 0:
+                story.report(Violation(Rule.ENDED, f"the old token of {device.name} works"))
         require_report(story, company, kind="device", device=device.name, subject="token")
 
 
