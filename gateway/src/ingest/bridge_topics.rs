@@ -135,7 +135,8 @@ fn withheld_root<'a>(
         }
     }
     let without_user = topic.trim_end_matches(|it: char| !it.is_alphabetic());
-    (is_pin(topic) && !has_only_measurements(payload)).then_some(without_user)
+    let has_pin = is_part_of_pin(topic) || (is_pin(topic) && !has_only_measurements(payload));
+    has_pin.then_some(without_user)
 }
 
 /// Whether the level above `bridge` is the default base, or a usual variant of it.
@@ -170,12 +171,15 @@ fn is_pin(topic: &str) -> bool {
     let topic = topic.trim_end_matches("/set");
     let mut last_levels = topic.rsplit('/');
     let last_level = last_levels.next().unwrap_or(topic);
-    // Zigbee2MQTT joins nested names with dashes, so these are the parts of a PIN.
     names_pin(topic.as_bytes())
-        || last_level.starts_with("pin_code-")
-        || last_level.contains("-pin_code-")
         || (last_level == "code" && last_levels.take(3).any(|level| level == "keypad"))
         || ["/set/code", "/set/state/code", "/set/state-code"].iter().any(|it| topic.ends_with(it))
+}
+
+/// Zigbee2MQTT joins nested names with dashes, and can publish each digit of a PIN by itself.
+fn is_part_of_pin(topic: &str) -> bool {
+    let last_level = topic.trim_end_matches("/set").rsplit('/').next().unwrap_or(topic);
+    last_level.starts_with("pin_code-") || last_level.contains("-pin_code-")
 }
 
 /// Whether the payload is a number that cannot be a PIN, or an object of such numbers.
@@ -226,6 +230,7 @@ mod tests {
         ("door/users-0-pin_code", "1234"),
         ("door/users-0-pin_code", r#"{"0":49,"1":50,"2":51,"3":52}"#),
         ("door/users-0-pin_code-data", "49,50,51,52"),
+        ("door/users-0-pin_code-0", "49"),
         ("door/set/code", "0012"),
         ("keypad/action_code", "\"1234\""),
         ("door/99/0/userCode/12/set", r#"{"value":1234}"#),

@@ -11,6 +11,7 @@ pub(crate) mod history;
 mod privacy;
 mod probes;
 mod records;
+mod retained_copy;
 pub(crate) mod secrets;
 mod signed;
 mod submission;
@@ -43,7 +44,7 @@ use crate::lock::lock;
 use crate::metrics::Metrics;
 use crate::private::ChunkStore;
 use crate::queue::{
-    Backlog, ConfirmedAcks, Content, DeviceUsage, Forwarded, Incoming, Packing, Store, SyncPacer,
+    Backlog, ConfirmedAcks, Content, DeviceUsage, Incoming, Packing, Store, SyncPacer,
 };
 use crate::repeats::KnownTimes;
 use crate::signed::{Finding, Lookup};
@@ -111,6 +112,8 @@ pub(crate) struct Submission {
     pending: Pending,
     /// Lookup for a body that the device signed, until it has ended.
     lookup: Option<JoinHandle<Finding>>,
+    /// Search for the stored copy of a broker's message, until it has ended.
+    copy_search: Option<JoinHandle<Option<MessageId>>>,
 }
 
 /// Pending result of the writer.
@@ -136,12 +139,6 @@ impl Submission {
         self
     }
 
-    /// Marks a message with RETAIN that comes from the bridge of a broker.
-    pub(crate) fn with_forwarded(mut self, forwarded: Option<Forwarded>) -> Self {
-        self.incoming.forwarded = forwarded.map(Box::new);
-        self
-    }
-
     /// States how long the connection was silent before the message.
     pub(crate) fn after_silence(mut self, silence: Duration) -> Self {
         let Incoming { packing, content, .. } = &self.incoming;
@@ -156,6 +153,12 @@ impl Submission {
 
     /// Ready once the message can go to the writer. Fails if the gateway is stopping.
     pub(crate) fn poll_examined(&mut self, context: &mut Context<'_>) -> Poll<Result<(), Refusal>> {
+        if let (Some(search), Some(forwarded)) =
+            (&mut self.copy_search, &mut self.incoming.forwarded)
+        {
+            forwarded.retained_copy = ready!(search.poll_unpin(context)).ok().flatten();
+            self.copy_search = None;
+        }
         let Some(lookup) = &mut self.lookup else { return Poll::Ready(Ok(())) };
         let finding = ready!(lookup.poll_unpin(context));
         self.lookup = None;

@@ -136,7 +136,7 @@ impl Ingest {
             answer,
         };
         let lookup = sealed.map(|sealed| self.lookup.spawn(sealed));
-        Ok(Some(Submission { incoming, pending: Pending(pending), lookup }))
+        Ok(Some(Submission { incoming, pending: Pending(pending), lookup, copy_search: None }))
     }
 
     /// Returns the records of a list of timed records; none for any other message.

@@ -1,7 +1,7 @@
 //! Replays: finds the retained messages that a broker sends again when its bridge connects.
 //!
 //! ```text
-//! F | device | / | hash of the topic 16 -> message 8 | hash of the payload 8
+//! F | device | / | hash of the topic 16 -> message 8 | hash of the masked payload 8
 //! ```
 //!
 //! The record outlasts the delivery keys and the reading itself, because a broker keeps the last
@@ -26,6 +26,8 @@ pub(crate) struct Forwarded {
     content: [u8; 8],
     /// Whether the broker had the message before the bridge connected.
     is_backlog: bool,
+    /// The equal message that its stream retains, which stands in for a missing record.
+    pub(crate) retained_copy: Option<MessageId>,
 }
 
 /// The records that one group of messages changes, which later messages of the group must see.
@@ -37,7 +39,13 @@ impl Forwarded {
         let mut key = [&[LAST], device.as_str().as_bytes(), b"/"].concat();
         key.extend(delivery_key(&[topic.as_bytes()]).iter().take(16));
         let hash = delivery_key(&[topic.as_bytes(), payload]);
-        Self { key, content: *hash.first_chunk().expect("the hash is longer"), is_backlog }
+        let content = *hash.first_chunk().expect("the hash is longer");
+        Self { key, content, is_backlog, retained_copy: None }
+    }
+
+    /// Whether the message can be a replay, and its topic has no record that would show it.
+    pub(crate) fn lacks_record(&self, store: &Store) -> bool {
+        self.is_backlog && !store.records.contains_key(&self.key).unwrap_or(true)
     }
 }
 
@@ -53,12 +61,13 @@ impl Replays {
         }
         let stored = store.records.get(&message.key)?;
         let last = self.0.get(&message.key).map(Vec::as_slice).or(stored.as_deref());
-        Ok(last.and_then(|last| little(last.strip_suffix(&message.content)?)).map(MessageId))
+        let Some(last) = last else { return Ok(message.retained_copy) };
+        Ok(last.strip_suffix(&message.content).and_then(little).map(MessageId))
     }
 
     /// Records that `message` is stored with the number `id`.
-    pub(super) fn add(&mut self, message: Forwarded, id: MessageId) {
-        self.0.insert(message.key, [id.0.to_le_bytes(), message.content].concat());
+    pub(super) fn add(&mut self, message: &Forwarded, id: MessageId) {
+        self.0.insert(message.key.clone(), [id.0.to_le_bytes(), message.content].concat());
     }
 
     pub(super) fn write(self, writes: &mut WriteBatch<'_>) {

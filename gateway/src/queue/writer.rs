@@ -376,6 +376,7 @@ impl Writer {
             && let Some(id) =
                 group.replays.find(&self.store, forwarded).map_err(|_| Refusal::Storage)?
         {
+            group.replays.add(forwarded, id);
             return Ok(Accepted { id, is_repeat: true, at, remarks });
         }
         let count = 1 + admission.earlier.len();
@@ -413,8 +414,8 @@ impl Writer {
             self.keep_private(&entry.device, settings.token, finding, id..=entry.id, group, writes);
         }
         self.dedup.add(delivery, id, at, writes);
-        if let Some(forwarded) = admission.forwarded {
-            group.replays.add(*forwarded, id);
+        if let Some(forwarded) = &admission.forwarded {
+            group.replays.add(forwarded, id);
         }
         if let Some(DeviceUsage { usage, work }) = charged {
             let usage = Usage { last: self.clock.date(at), ..usage };

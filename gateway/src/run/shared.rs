@@ -155,7 +155,14 @@ impl Shared {
             Arc::new(Control::new(commands, devices.clone(), metrics.clone(), clock.clone()));
         let readers = readers.with_rights(host.rights.clone()).with_shared(host.shared.clone());
         let rules = host.rules();
-        let mqtt = Mqtt::new(ingest.clone(), control.clone(), connections.clone(), readers, rules);
+        let mqtt = Mqtt::new(
+            ingest.clone(),
+            live.clone(),
+            control.clone(),
+            connections.clone(),
+            readers,
+            rules,
+        );
         let context = LoginContext {
             key: key.clone(),
             node: node.clone(),

@@ -10,7 +10,7 @@ use crate::{
     private::private_device,
     support::{TestNetwork, post},
     transports::{read, text},
-    wire::{link, packet, puback},
+    wire::{accepted, link, packet, puback},
 };
 
 /// Encodes messages with RETAIN.
@@ -71,6 +71,21 @@ async fn the_replay_of_a_broker_is_no_reading_and_its_later_messages_are() {
     assert_eq!(texts(&gateway, "dead").await, ["-18"; 2]);
     assert_eq!(texts(&gateway, "live").await, ["5", "6", "5", "5", "5"]);
     gateway.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_first_backlog_of_a_broker_is_compared_with_the_retained_readings() {
+    for is_private in [true, false] {
+        let network = TestNetwork::new();
+        let token = if is_private { private_device(&network) } else { network.device("hall") };
+        let gateway = site(&network, None).await;
+        let mut sensor = link(&gateway, "hall", &token).await;
+        publish(&mut sensor, &[("dead", r#"{"t": -18}"#), ("live", "5")]).await;
+        let backlog = [("dead", r#"{"t": -18}"#), ("live", "6"), ("live", "5"), ("new", "5")];
+        connect_broker(&gateway, &token, &backlog).await;
+        assert_eq!(accepted(&gateway).await, "5", "all but the replay of the dead sensor");
+        gateway.shutdown().await;
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

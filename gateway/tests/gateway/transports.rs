@@ -132,6 +132,13 @@ async fn websocket_frames_need_no_alignment_with_packets() {
     assert_eq!(read::<6>(&mut stream).await, [&[0x82, 4][..], &PUBACK].concat()[..]);
     let (_, metrics) = get(&gateway, "/metrics", "").await;
     assert!(metrics.contains("weft_gateway_accepted_total 1\n"), "{metrics}");
+    for length in [65_536, 200_000] {
+        let long = crate::wire::publish("up/a/t", 1, &vec![b'1'; length]);
+        let head = [&[0x82, 0xff][..], &(long.len() as u64).to_be_bytes(), &[0; 4]].concat();
+        stream.write_all(&[head, long].concat()).await.unwrap();
+        assert_eq!(read::<6>(&mut stream).await, [&[0x82, 4][..], &PUBACK].concat()[..]);
+    }
+    assert!(gateway.queue().device_problems()[0].text.contains("too long"));
     // The other routes still work.
     assert_eq!(post(&gateway, "/up/a/t", &token, &[], "2").await.0, 201);
     drop(stream);

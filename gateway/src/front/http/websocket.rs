@@ -17,8 +17,9 @@ use weft_tls::{Accepted, Client, ConnectionHandler as _, admit_device};
 
 use super::{Http, no_connection};
 
-/// Maximum length of a WebSocket message, in bytes.
-const MESSAGE_BYTES_MAX: usize = 64 * 1024;
+/// Maximum length of a WebSocket message, in bytes. A longer one ends the connection. It is far
+/// above the limit of a reading, so that MQTT refuses a long reading, and the owner learns of it.
+const MESSAGE_BYTES_MAX: usize = 4 << 20;
 
 pub(super) async fn upgrade(
     State(http): State<Arc<Http>>,
@@ -33,6 +34,7 @@ pub(super) async fn upgrade(
         return no_connection(&OpenFiles::of_process().shortage_text());
     };
     let upgrade = upgrade.protocols(["mqtt"]).max_message_size(MESSAGE_BYTES_MAX);
+    let upgrade = upgrade.max_frame_size(MESSAGE_BYTES_MAX);
     upgrade.on_upgrade(async move |socket| {
         let (sink, stream) = socket.split();
         let aborted = || io::Error::from(io::ErrorKind::ConnectionAborted);

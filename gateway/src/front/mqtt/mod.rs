@@ -57,6 +57,7 @@ use crate::{
     device::DeviceName,
     hosted::{RewindTest, access::HostRules},
     ingest::Ingest,
+    live::LiveReadings,
     lock::lock,
     metrics::Metrics,
     queue::CurrentStore,
@@ -112,6 +113,7 @@ pub(crate) struct Connections {
 /// MQTT broker.
 pub(crate) struct Mqtt {
     ingest: Arc<Ingest>,
+    live: LiveReadings,
     control: Arc<Control>,
     connections: Arc<Connections>,
     readers: Readers,
@@ -123,13 +125,23 @@ pub(crate) struct Mqtt {
 impl Mqtt {
     pub(crate) fn new(
         ingest: Arc<Ingest>,
+        live: LiveReadings,
         control: Arc<Control>,
         connections: Arc<Connections>,
         readers: Readers,
         rules: HostRules,
     ) -> Self {
         let wills = Arc::new(Wills::new(ingest.clone()));
-        Self { ingest, control, connections, readers, wills, login_log: LoginLog::default(), rules }
+        Self {
+            ingest,
+            live,
+            control,
+            connections,
+            readers,
+            wills,
+            login_log: LoginLog::default(),
+            rules,
+        }
     }
 }
 

@@ -40,6 +40,7 @@ use crate::{
     device::{DeviceName, TokenHash},
     hosted::access::{MQTT_DEVICE, MQTT_READER, MQTT_SENDER},
     ingest::Ingest,
+    live::LiveReadings,
     upload::{Refusal, UploadKind},
 };
 
@@ -52,6 +53,7 @@ const FINISH_TIME: Duration = Duration::from_secs(10);
 /// State of a connection.
 struct Session<'a> {
     ingest: &'a Ingest,
+    live: &'a LiveReadings,
     connections: &'a Connections,
     control: &'a Control,
     inbox: Inbox<'a>,
@@ -124,6 +126,7 @@ pub(super) async fn run<Io: AsyncRead + AsyncWrite + Unpin + Send>(
     Box::pin(mqtt.wills.handle_connect(state.client(), is_present)).await;
     let mut session = Session {
         ingest: &mqtt.ingest,
+        live: &mqtt.live,
         connections: &mqtt.connections,
         control: &mqtt.control,
         inbox: mqtt.control.inbox(device.clone()),

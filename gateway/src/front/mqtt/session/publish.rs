@@ -20,7 +20,7 @@ use crate::{
         topics,
         window::{PublishHead, PublishResult, Step},
     },
-    ingest::Submission,
+    ingest::{Submission, secrets::mask_answer},
     queue::Forwarded,
     receipt::Downlink as _,
     upload::{
@@ -45,7 +45,11 @@ impl Session<'_> {
         let now = Instant::now();
         let silence = now - mem::replace(&mut self.last_published, now);
         let forwarded = self.forwarded(&message);
-        let complete = |it: Submission| it.after_silence(silence).with_forwarded(forwarded);
+        let complete = |submission: Submission| {
+            let submission = submission.after_silence(silence);
+            let Some(forwarded) = forwarded else { return submission };
+            submission.with_forwarded(forwarded, &self.connections.current, self.live)
+        };
         let submission = submission.map(|step| step.map(complete));
         self.window.push(PublishHead { id, is_exact, topic: message.topic }, submission);
     }
@@ -56,7 +60,9 @@ impl Session<'_> {
         if !self.broker.handle_publish(topic) || !is_retained {
             return None;
         }
-        Some(Forwarded::new(&self.device, topic, payload, self.broker.is_backlog()))
+        // The hash of a PIN would be as good as the PIN.
+        let masked = mask_answer(topic, payload);
+        Some(Forwarded::new(&self.device, topic, &masked, self.broker.is_backlog()))
     }
 
     pub(super) fn submission(&self, message: &Publish, kind: UploadKind) -> Step<Submission> {
