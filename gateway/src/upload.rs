@@ -228,7 +228,7 @@ pub(crate) enum Refusal {
     Control(#[from] ControlError),
 }
 
-/// What a refusal means for the sender of the message.
+/// The meaning of a refusal for the sender of the message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Outlook {
     /// The message was not examined. The sender must keep it, and log in again.

@@ -13,7 +13,7 @@ const SIGHTINGS_MAX: usize = 64;
 /// Characters of a topic that tell sightings apart.
 const TOPIC_CHARS_MAX: usize = 256;
 
-/// What a device has shown, with a topic or stream.
+/// A fact about a topic or stream of a device.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Sighting {
     /// Zigbee2MQTT has its management topics below this one.

@@ -99,17 +99,15 @@ impl Shared {
             Arc::new(DeviceDirectory::open(registry, clock.clone(), host.rights.clone())?);
         let chunks = ChunkStore::new(config, DeletionRules::open(registry)?, &metrics, stuck);
         let chunks = Arc::new(chunks);
+        let refuses_public = host.refuses_public.clone();
+        let link =
+            WriterLink { queue, backlog: backlog.clone(), chunks: chunks.clone(), refuses_public };
         let ingest = Ingest::new(
             devices.clone(),
             reported.clone(),
             config.queue.seal,
             Lookup::new(node.clone()),
-            WriterLink {
-                queue,
-                backlog: backlog.clone(),
-                chunks: chunks.clone(),
-                refuses_public: host.refuses_public.clone(),
-            },
+            link,
             metrics.clone(),
             clock.clone(),
         );
@@ -131,17 +129,16 @@ impl Shared {
         let retain = RetainPolicy::new(devices.clone(), host.retain, &current);
         let admitted = config.mqtt.anonymous_readers;
         let readers = Readers::new(anonymous, own, opened, retain, admitted, metrics.clone());
-        let issuer = key.signs_for();
         let management = Management::new(
             registry,
-            issuer,
+            key.signs_for(),
             node.clone(),
             devices.clone(),
             reported.clone(),
             chunks,
         );
         let commands = Commands::open(
-            issuer,
+            key.signs_for(),
             node.clone(),
             devices.clone(),
             management.chunks.clone(),
@@ -154,15 +151,7 @@ impl Shared {
         let control =
             Arc::new(Control::new(commands, devices.clone(), metrics.clone(), clock.clone()));
         let readers = readers.with_rights(host.rights.clone()).with_shared(host.shared.clone());
-        let rules = host.rules();
-        let mqtt = Mqtt::new(
-            ingest.clone(),
-            live.clone(),
-            control.clone(),
-            connections.clone(),
-            readers,
-            rules,
-        );
+        let mqtt = Mqtt::new(&ingest, &live, &control, &connections, readers, host.rules());
         let context = LoginContext {
             key: key.clone(),
             node: node.clone(),

@@ -33,7 +33,7 @@ enum Front {
 const FRONTS: [Front; 6] =
     [Front::Mqtt3, Front::Mqtt5, Front::Http, Front::Influx1, Front::Influx2, Front::Coap];
 
-/// What a usual client makes of an answer.
+/// The meaning of an answer for a usual client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Answer {
     Acknowledged,
@@ -85,7 +85,7 @@ impl Front {
         let _closed = timeout(DEADLINE, link.read_to_end(&mut answer)).await.unwrap();
         let reason = match answer.as_slice() {
             [0x40, 2, _, _] => 0,
-            [0x40, 0..128, _, _, reason, ..] | [0x40, 128.., _, _, _, reason, ..] => *reason,
+            [0x40, 0..=127, _, _, reason, ..] | [0x40, 128..=255, _, _, _, reason, ..] => *reason,
             _ => return Answer::Retry,
         };
         match reason {

@@ -30,7 +30,7 @@ const ROUND_TRIP_MAX: Duration = Duration::from_secs(1);
 /// Maximum size of the remembered filters, in bytes. Further ones are no sign of a broker.
 const FILTER_BYTES_MAX: usize = 8 << 10;
 
-/// What one connection has shown of a broker.
+/// The signs of a broker on one connection.
 pub(super) struct BrokerLink {
     /// The topics that a broker forwards.
     filters: Vec<String>,

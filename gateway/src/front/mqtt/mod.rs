@@ -124,19 +124,19 @@ pub(crate) struct Mqtt {
 
 impl Mqtt {
     pub(crate) fn new(
-        ingest: Arc<Ingest>,
-        live: LiveReadings,
-        control: Arc<Control>,
-        connections: Arc<Connections>,
+        ingest: &Arc<Ingest>,
+        live: &LiveReadings,
+        control: &Arc<Control>,
+        connections: &Arc<Connections>,
         readers: Readers,
         rules: HostRules,
     ) -> Self {
         let wills = Arc::new(Wills::new(ingest.clone()));
         Self {
-            ingest,
-            live,
-            control,
-            connections,
+            ingest: ingest.clone(),
+            live: live.clone(),
+            control: control.clone(),
+            connections: connections.clone(),
             readers,
             wills,
             login_log: LoginLog::default(),
