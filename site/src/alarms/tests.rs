@@ -364,7 +364,7 @@ fn the_open_alarms_of_a_release_become_incidents_without_a_message_and_can_end()
 
 #[test]
 fn the_samples_with_incidents_and_with_words_open_whole() {
-    for name in ["alarms-incidents.json", "alarms-words.json"] {
+    for name in ["alarms-incidents.json", "alarms-words.json", "alarms-defaults.json"] {
         let sample = std::fs::read_to_string(format!("../testing/compat/files/{name}")).unwrap();
         let mut state: State = serde_json::from_str(&sample).unwrap();
         state.resume(START);

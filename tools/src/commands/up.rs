@@ -174,7 +174,7 @@ async fn await_retry(
     output: Output,
 ) -> Result<(), Failure> {
     let Some(outage) = Outage::open(folder) else { return Err(failure) };
-    // Whoever starts a site learns at once of an obstacle other than the disk. A site that has
+    // A person at the start learns at once of an obstacle other than the disk. A site that has
     // restarted itself has nobody to start it again.
     let is_retried = (is_restarted && failure.exit() == Exit::Failed)
         || (failure.code() != Some(CANNOT_LISTEN) && is_disk_at_fault(folder));
