@@ -188,7 +188,8 @@ def _download_lines(host: Machine, stream: str) -> list[Row]:
     return sent_rows((line["time"], line["content"]) for line in objects(text))
 
 
-def _query(host: Machine, stream: str) -> list[Row]:
+def query(host: Machine, stream: str) -> list[Row]:
+    """Reads a stream as a dashboard does."""
     return query_rows(output(host.ask_own_site("GET", query_path(stream))))
 
 
@@ -224,7 +225,7 @@ class Reader(NamedTuple):
 
 READERS = (
     Reader("weft read --live", _read_live),
-    Reader("/query", _query),
+    Reader("/query", query),
     Reader("/v1/readings.csv", _download),
     Reader("/v1/readings.csv for any device", _download_of_any_device),
     Reader("the export as CSV", _download_sent, needs_device=True),
@@ -293,7 +294,7 @@ def check_query(story: Story, company: Company, stream: str) -> None:
     expected = Expectation(f"/query of {stream} at {company.name}", visible(story, company, stream))
 
     def probe() -> Iterator[Violation]:
-        for found in expected.compare_rows(_query(story.host(company), stream)):
+        for found in expected.compare_rows(query(story.host(company), stream)):
             yield Violation(Rule.REDATED, found.text) if found.rule == Rule.TIME else found
 
     story.check(probe)

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 from changes import pick_change, replacements
 from check_phone import DISK_SUBJECTS, reports_with, require_problem
-from check_readings import check_query
+from check_readings import check_query, query
 from check_reports import LIMIT
 from clock import DAY, HOUR, MINUTE
 from lab import finish
@@ -165,6 +165,8 @@ def fault(story: Story) -> None:
         _endure(chosen, list(sensors.values()), thaw, is_long=is_long)
         chosen.end()
         _await_readings(story, company, list(sensors.values()))
+        if chosen.kind == "clock":
+            _await_true_time(story, company, sensors["http"])
     if form:
         _await_thaw(chosen, thaw)
         _await_recovery(story, company, thaw)
@@ -240,6 +242,20 @@ def _await_readings(story: Story, company: Company, sensors: list[Sensor], count
                 yield Violation(Rule.RECOVERS, f"{company.name} takes nothing of {sensor.stream}")
 
     # Skipped time would shorten the delay of a thaw.
+    story.check(probe, is_fast=False)
+
+
+def _await_true_time(story: Story, company: Company, sensor: Sensor) -> None:
+    """The fault is over once the site has noticed the correction of its clock."""
+
+    def probe() -> Iterator[Violation]:
+        newest = next(it for it in reversed(sensor.readings) if it.is_certain)
+        times = dict(query(story.host(company), sensor.stream))
+        dated = times.get(newest.value) or 0
+        if not newest.touches(dated, dated + 1):
+            text = f"{newest.value} is {dated - newest.earliest:+} ms off, under the right clock"
+            yield Violation(Rule.REDATED, text)
+
     story.check(probe, is_fast=False)
 
 

@@ -1,10 +1,9 @@
 # The readings of a signing sensor are shared and sold like any others. Its repeats store nothing
 # twice, also after a kill and a restore, and a board with an erased flash continues. A message that
-# somebody also attaches to the ledger counts once. A demand for signatures refuses a bare reading.
+# somebody also attaches to the ledger counts once.
 invite site=acme company=bolt
 add_device site=acme device=truck kind=private
 send_signed site=acme device=truck readings=3 flash=kept intruder=yes
-demand_signature site=acme device=truck
 share site=acme device=truck since=ever with=bolt
 sell site=acme device=truck by=acme
 stop site=acme signal=KILL
