@@ -57,10 +57,12 @@ def _addition(
 
     def complete(first: Ended) -> None:
         host = story.host(company)
-        if first.code != 0:
-            # It fails if the first attempt has taken effect. The removal then shows that.
-            host.weft(*command)
-        host.weft(*removal).ok()
+        # A repeat fails if the first attempt has taken effect. The removal then shows that.
+        last = first if first.code == 0 else host.weft(*command)
+        removed = host.weft(*removal)
+        if removed.code != 0:
+            text = f"{last.command} ends with {last.code}: {last.err}Its removal: {removed.err}"
+            story.report(Violation(Rule.RECOVERS, text))
         if removal[0] in ("device", "token", "receiver"):
             company.folder.note_temporary(removal[0], removal[2])
 

@@ -44,6 +44,18 @@ def settle(story: Story) -> None:
             _await_vote(story, company)
 
 
+def await_commit(story: Story, company: Company) -> None:
+    """Waits for a new commit at a site that may be starting again by itself."""
+    seen = []
+
+    def probe() -> Iterator[Violation]:
+        seen.append(latest(story, company))
+        if seen[-1] <= seen[0]:
+            yield Violation(Rule.RECOVERS, f"{company.name} stays at commit {seen[-1]}")
+
+    story.check(probe)
+
+
 def _await_vote(story: Story, company: Company) -> None:
     """A restored validator counts as faulty until it signs again, which the model leaves out."""
 

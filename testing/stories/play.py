@@ -132,6 +132,7 @@ def serve() -> None:
         plan.logs.mkdir(parents=True, exist_ok=True)
         for name in story.world.companies:
             shutil.copy(FOLDER / name / "logs/site.err", plan.logs / f"{plan.name} {name}.log")
+        (plan.logs / f"{plan.name}.story").write_text("\n".join([*outcome.steps, ""]))
         for file in FOLDER.glob("*.phone"):
             shutil.copy(file, plan.logs / f"{plan.name} {file.name}")
     outcome.seconds = time.monotonic() - start

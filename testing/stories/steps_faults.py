@@ -9,8 +9,9 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any
 
 from changes import pick_change, replacements
+from check_network import await_commit
 from check_phone import DISK_SUBJECTS, reports_with, require_problem
-from check_readings import check_query, query
+from check_readings import check_query, prove, query
 from check_reports import LIMIT
 from clock import DAY, HOUR, MINUTE
 from lab import finish
@@ -101,6 +102,10 @@ class Fault:
         elif self.kind == "clock":
             host.set_clock(0)
 
+    def is_in_doubt(self) -> bool:
+        """Whether the site must doubt its clock."""
+        return self.is_at_start and self.error_s > TRUSTED_S
+
     def followed_error_s(self) -> int:
         """Returns the error that the site cannot notice, because its ledger has the same clock."""
         is_validator = self.company.name in self.story.world.ledger.validators
@@ -108,11 +113,15 @@ class Fault:
 
     def redated(self, reading: Reading, until: int) -> Reading:
         """Returns a reading with the times that it can get under a fault that is over by then."""
-        if self.kind != "clock" or reading.latest < self.began_at:
-            return reading
         error = self.followed_error_s() * 1000
+        if not reading.is_certain:
+            # A site can take a reading after its sensor has given up.
+            reading = replace(reading, latest=until)
+        # A site that takes an error for a correction also redates the readings that wait.
+        if self.kind != "clock" or (reading.latest < self.began_at and not error):
+            return reading
         # The ledger's time lags a little.
-        earliest = self.began_at + min(error, 0) - MINUTE * 1000
+        earliest = min(reading.earliest, self.began_at) + min(error, 0) - MINUTE * 1000
         return replace(reading, earliest=earliest, latest=until + max(error, 0) + 1000)
 
 
@@ -149,6 +158,9 @@ def fault(story: Story) -> None:
         host.down("TERM")
         host.set_clock(0)
         host.up()
+    if chosen.followed_error_s():
+        # The model lets only the readings of this step move.
+        prove(story, company)
     change = prepare()
 
     thaw = Thaw()
@@ -169,7 +181,9 @@ def fault(story: Story) -> None:
             _await_true_time(story, company, sensors["http"])
     if form:
         _await_thaw(chosen, thaw)
-        _await_recovery(story, company, thaw)
+        _await_recovery(chosen, thaw)
+    if chosen.kind == "disk":
+        await_commit(story, company)
     first = finish(command)
     if chosen.followed_error_s() > 0:
         story.lab.skip(chosen.error_s)
@@ -196,7 +210,7 @@ def _endure(chosen: Fault, sensors: list[Sensor], thaw: Thaw, *, is_long: bool) 
     if chosen.kind == "disk":
         require_problem(story, company, DISK_SUBJECTS)
         return
-    if chosen.is_at_start and chosen.error_s > TRUSTED_S:
+    if chosen.is_in_doubt():
         require_problem(story, company, ("clock",))
     _await_readings(story, company, sensors)
 
@@ -259,9 +273,15 @@ def _await_true_time(story: Story, company: Company, sensor: Sensor) -> None:
     story.check(probe, is_fast=False)
 
 
-def _alarms(story: Story, company: Company, thaw: Thaw) -> list[Any]:
-    reports = reports_with(story, company, rule=RULE, kind="limit", event="alarm")
-    return [it for it in reports if it["value"] in thaw.values]
+def _alarms(chosen: Fault, thaw: Thaw) -> list[Any]:
+    """A site that starts days ahead takes an unreported thaw for an old one, and sends a notice."""
+    reports = reports_with(chosen.story, chosen.company, rule=RULE)
+    alarms = [it for it in reports if (it["kind"], it["event"]) == ("limit", "alarm")]
+    alarms = [it for it in alarms if it["value"] in thaw.values]
+    if alarms or not chosen.is_in_doubt() or thaw.since > chosen.began_at:
+        return alarms
+    summaries = [it for it in reports if it["kind"] == "backlog"]
+    return [it for it in summaries if it["since"] <= thaw.until and thaw.since <= it["until"]]
 
 
 def _await_thaw(chosen: Fault, thaw: Thaw) -> None:
@@ -271,7 +291,7 @@ def _await_thaw(chosen: Fault, thaw: Thaw) -> None:
 
     def probe() -> Iterator[Violation]:
         _require_process(story, chosen.company)
-        alarms = _alarms(story, chosen.company, thaw)
+        alarms = _alarms(chosen, thaw)
         delay = alarms[0]["arrival"] - since if alarms else math.inf
         if delay <= THAW_S:
             story.tally.thaws.setdefault(thaw.values[0], max(0, delay))
@@ -283,14 +303,15 @@ def _await_thaw(chosen: Fault, thaw: Thaw) -> None:
     story.check(probe, is_fast=False)
 
 
-def _await_recovery(story: Story, company: Company, thaw: Thaw) -> None:
+def _await_recovery(chosen: Fault, thaw: Thaw) -> None:
     """An alarm that stayed open would hide the next thaw."""
+    story = chosen.story
 
     def probe() -> Iterator[Violation]:
         # After a kill, a site can report an excursion again.
-        incidents = {it["incident"] for it in _alarms(story, company, thaw)}
-        recoveries = reports_with(story, company, rule=RULE, event="recovery")
-        if incidents.isdisjoint(it.get("incident") for it in recoveries):
+        incidents = {it["incident"] for it in _alarms(chosen, thaw) if it["event"] == "alarm"}
+        recoveries = reports_with(story, chosen.company, rule=RULE, event="recovery")
+        if incidents and incidents.isdisjoint(it.get("incident") for it in recoveries):
             yield Violation(Rule.THAW, f"the alarm of the thaw {thaw.values[-1]} does not end")
 
     story.check(probe)
