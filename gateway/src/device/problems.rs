@@ -189,7 +189,8 @@ impl DeviceProblems {
             return;
         }
         let lasting = earlier.filter(|earlier| self.lasts(&key, earlier, at));
-        if lasting.is_none() {
+        // A drop or a mask is noted once for each topic, and the log names them all.
+        if lasting.is_none() || matches!(mishap, Mishap::Withheld | Mishap::Masked) {
             tracing::warn!("{}", self.describe(device, &record));
         }
         match lasting.filter(|earlier| at < earlier.stored_at + STORE_PAUSE) {

@@ -215,7 +215,7 @@ async fn a_forgery_and_a_second_signer_are_refused_and_changed_readings_lose_the
     }
     let problems = site.gateway.queue().device_problems();
     let subjects = Vec::from_iter(problems.iter().map(|problem| problem.subject));
-    assert_eq!(subjects, ["signer", "time", "signature"]);
+    assert_eq!(subjects, ["signer", "time", "signature", "secret"]);
     let (texts, marks): (Vec<_>, Vec<_>) = site.stop().await.into_iter().unzip();
     assert_eq!(texts[..3], ["21.4", "1", "2"]);
     assert!(!texts[3].contains("hunter22"), "{texts:?}");

@@ -245,7 +245,7 @@ fn masked_values_cause_one_warning_per_stream_up_to_a_limit_per_device() {
         let (status, answer) = http(&address, method, &format!("/up/{path}"), token, body).unwrap();
         assert_eq!(status / 100, 2, "{path}: {answer}");
     };
-    for number in 0..34 {
+    for number in 0..66 {
         send("POST", &format!("flood/{number}"), &flood, r#"{"pincode":907856341}"#);
     }
     for _ in 0..2 {
@@ -261,7 +261,7 @@ fn masked_values_cause_one_warning_per_stream_up_to_a_limit_per_device() {
     let log = std::fs::read_to_string(nodes.dir().join("gateway.log")).unwrap();
     let warnings = Vec::from_iter(log.lines().filter(|line| line.contains("rename its field")));
     let count = |stream: &str| warnings.iter().filter(|line| line.contains(stream)).count();
-    assert_eq!(count("flood/"), 32, "{log}");
+    assert_eq!(count("flood/"), 64, "{log}");
     assert_eq!(["door/json", "door/form", "door/query", "door/get"].map(count), [1; 4], "{log}");
     assert_eq!(count("door/"), 4, "{log}");
     assert!(!log.contains("907856341") && !log.contains(&door), "{log}");
