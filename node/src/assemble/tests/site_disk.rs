@@ -2,6 +2,8 @@
 
 use weft_core::{
     committee::Committee,
+    market::batch::{SealLevel, SealedBatch},
+    time::Time,
     tx::{Output, Transfer},
     units::Amount,
 };
@@ -83,9 +85,20 @@ fn address(account: u8) -> Address {
     registration(account).body.issuer
 }
 
+/// Each content type gets the bytes of a sealed batch, because that type must have them.
 fn reading(content_type: ContentType) -> Payload {
     let stream = StreamName::parse("s").unwrap();
-    Payload::Data(Data { stream, content_type, bytes: Bytes::new() })
+    let batch = SealedBatch {
+        level: SealLevel::Gateway,
+        chunk: 0,
+        first: Time::ZERO,
+        last: Time::ZERO,
+        count: 1,
+        plain_root: [1; 32],
+        ciphertext: [2; 32],
+        key_commitment: [3; 32],
+    };
+    Payload::Data(Data { stream, content_type, bytes: batch.to_bytes().into() })
 }
 
 fn payment() -> Payload {
