@@ -101,6 +101,13 @@ impl Health {
         self.waited_ms > STALLED_MS
     }
 
+    /// Keeps a standstill from becoming an alarm while another alarm names its cause.
+    pub(super) fn explain_standstill(&mut self) {
+        if !self.has_standstill {
+            self.waited_ms = self.waited_ms.min(STANDSTILL_ALARM_MS / 2);
+        }
+    }
+
     pub(super) fn check_ledger(&mut self, passed_ms: u64) -> Option<Report> {
         self.waited_ms += passed_ms;
         let has_standstill = self.waited_ms > STANDSTILL_ALARM_MS;

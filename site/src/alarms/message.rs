@@ -170,7 +170,10 @@ impl Writer {
         }
         facts.extend(report.ended.map(|end| format!("ended {}", self.time(end))));
         facts.extend(entry.rule.as_ref().map(|rule| format!("rule {rule}")));
-        let line = format!("{} {} ({})", label(entry), self.sentence(entry), facts.join(", "));
+        let mut line = format!("{} {}", label(entry), self.sentence(entry));
+        if !facts.is_empty() {
+            line += &format!(" ({})", facts.join(", "));
+        }
         foreign::line(&line).into_owned()
     }
 
@@ -222,14 +225,16 @@ impl Writer {
         }
     }
 
-    /// The parts of a site state their problems as texts, with times in UTC.
+    /// The parts of a site state their problems as texts, with times in UTC. The year stays,
+    /// because it can be all that is wrong with a clock.
     fn with_local_times(&self, text: &str) -> String {
         let localize = |part: &str| {
             let start = part.len().checked_sub("2000-01-01 00:00:00.000 UTC".len())?;
             let (before, stated) = part.split_at_checked(start)?;
             let stated = DateTime::strptime("%Y-%m-%d %H:%M:%S%.f UTC", stated).ok()?;
             let time_ms = TimeZone::UTC.to_timestamp(stated).ok()?.as_millisecond();
-            Some(format!("{before}{}", self.time(u64::try_from(time_ms).ok()?)))
+            let local = self.format(u64::try_from(time_ms).ok()?, "%a %-d %b %Y %H:%M %Z");
+            Some(format!("{before}{local}"))
         };
         let parts = text.split_inclusive(" UTC");
         parts.map(|part| localize(part).unwrap_or_else(|| part.to_owned())).collect()
@@ -362,6 +367,7 @@ mod tests {
             console_url: None,
         };
         let text = format!("refused at {}; send UTC", date(1_800_000_000_000));
-        assert_eq!(writer.with_local_times(&text), "refused at Fri 15 Jan 09:00 CET; send UTC");
+        let local = writer.with_local_times(&text);
+        assert_eq!(local, "refused at Fri 15 Jan 2027 09:00 CET; send UTC");
     }
 }

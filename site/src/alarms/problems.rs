@@ -103,14 +103,18 @@ async fn report_guardians(site: &Site) -> Result<(), Error> {
 
 async fn report_backup(site: &Site) -> Result<(), Error> {
     let began = site.alarms.state().began.unwrap_or_default();
-    // A demo keeps nothing, and a schedule reports its own failures.
+    // A demo keeps nothing, a schedule reports its own failures, and a clock in doubt knows no age.
     if site.settings().is_err()
-        || now().abs_diff(began) < FIRST_BACKUP_MS
+        || site.node.clock_doubt().is_some()
         || !matches!(site.backups.health(), BackupHealth::Fine)
     {
         return Ok(());
     }
-    let health = missing_backup(site).await?.map_or(BackupHealth::Fine, BackupHealth::Problem);
+    let health = match missing_backup(site).await? {
+        None => BackupHealth::Fine,
+        Some(_) if now().abs_diff(began) < FIRST_BACKUP_MS => BackupHealth::Pending,
+        Some(warning) => BackupHealth::Problem(warning),
+    };
     site.alarms.report_problem("backups", health);
     Ok(())
 }

@@ -151,6 +151,9 @@ async fn keep_time(site: &Site) -> ! {
         if !site.alarms.has_rules() && stalled_since(&site.node).is_none() {
             site.alarms.state().health.handle_commit(site.alarms.now());
         }
+        if site.node.is_held_by_clock() {
+            site.alarms.state().health.explain_standstill();
+        }
         let queue_problem = warnings::queue_warning(site);
         site.alarms.state().handle_tick(site.alarms.now(), queue_problem);
         let device_problems = warnings::device_problems(site);

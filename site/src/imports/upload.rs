@@ -137,12 +137,15 @@ mod tests {
         let mut member = GzEncoder::new(Vec::new(), Compression::best());
         member.write_all(&vec![0; 1 << 20]).unwrap();
         let member = member.finish().unwrap();
-        let unpack_mib = |count| {
-            let mut file = tempfile::tempfile().unwrap();
-            file.write_all(&member.repeat(count)).unwrap();
-            unpack(&new_import(0).unwrap(), file)
-        };
-        assert_eq!(unpack_mib(9).unwrap().metadata().unwrap().len(), 9 << 20);
-        assert_eq!(unpack_mib(1_000).unwrap_err().kind(), ErrorKind::Usage);
+        let mut file = tempfile::tempfile().unwrap();
+        file.write_all(&member.repeat(9)).unwrap();
+        let unpacked = unpack(&new_import(0).unwrap(), file).unwrap();
+        assert_eq!(unpacked.metadata().unwrap().len(), 9 << 20);
+
+        for (packed_mib, unpacked_mib, is_taken) in
+            [(1, 256, true), (1, 257, false), (10, 2_000, true), (10, 2_001, false)]
+        {
+            assert_eq!(check_ratio(packed_mib << 20, unpacked_mib << 20).is_ok(), is_taken);
+        }
     }
 }

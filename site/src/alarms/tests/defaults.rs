@@ -124,6 +124,7 @@ fn an_overdue_sensor_is_one_alarm_until_it_sends_or_gets_more_time() {
     for _ in 0..2 {
         site.look(Some(MINUTE));
         site.restart();
+        site.set_receivers(&["phone"]);
         site.add(NewRule { replace: true, ..bare_rule("thaw", "#") });
     }
     site.send("freezer/t", "-1");
