@@ -20,7 +20,7 @@ from shrink import shrink
 
 HERE = Path(__file__).parent
 # Stories with different themes, and without a long import. Choose again when the steps change.
-FIXED_SEEDS = (2, 19, 24)
+FIXED_SEEDS = (15, 19, 24)
 # A site takes at most that many faults, so that a failure can be shortened.
 FAULTS_PER_SITE = 50
 # The link must outlast each wrong clock, and the report needs the proof of each reading.
