@@ -211,7 +211,7 @@ impl Monitor {
         let time = clock.ledger.time;
         let notice = |finding| Report { event: Event::Notice, time, finding };
         let mut reports = Vec::new();
-        let had_match = !self.has_no_match && !self.sensors.is_empty();
+        let had_match = !self.has_no_match && !self.sensors.is_empty(rules);
         let has_no_match = !had_match && !samples.iter().any(|sample| sample.is_usable);
         if self.has_no_match != has_no_match {
             self.has_no_match = has_no_match;

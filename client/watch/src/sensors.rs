@@ -74,8 +74,9 @@ struct Timing {
 }
 
 impl Sensors {
-    pub(crate) fn is_empty(&self) -> bool {
-        self.presence.is_empty() && self.triggers.is_empty()
+    /// Whether no reading supports a check. A presence outlasts the erasure of its reading.
+    pub(crate) fn is_empty(&self, rules: &Rules) -> bool {
+        (self.presence.is_empty() || rules.silence_ms.is_none()) && self.triggers.is_empty()
     }
 
     pub(crate) fn checks(&self) -> usize {
