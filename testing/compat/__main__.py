@@ -26,6 +26,7 @@ import proof_files
 import sample
 import sessions
 import site_check
+import site_rules
 import site_sample
 import site_upgrade
 import site_users
@@ -151,6 +152,15 @@ def record_sites(program: Path, name: str) -> None:
     write_answers(archive.with_name(SITE_ANSWERS), runs, set())
 
 
+def record_rules(program: Path, name: str) -> None:
+    """Adds the site with 100 rules to a sample."""
+    archive = SAMPLES / name / site_rules.ARCHIVE
+    if archive.exists():
+        raise StepError(f"{archive} exists, and a sample never changes")
+    with site_users.reserve_ports(), in_new_folder(program) as weft:
+        site_rules.record(weft, archive)
+
+
 def differences(recorded: dict[str, Any], found: dict[str, Any]) -> list[str]:
     """Names each difference from the recorded answers that was not made on purpose."""
     corrections: dict[str, str] = json.loads(CORRECTIONS.read_text())
@@ -192,8 +202,12 @@ def check_sites(program: Path, path: Path) -> Result:
     recorded = json.loads(answers.read_text()) if answers.exists() else {}
     broken = []
     try:
-        with site_users.reserve_ports(), in_new_folder(program) as weft:
-            broken += differences(recorded, site_check.check(weft, path / site_sample.ARCHIVE))
+        with site_users.reserve_ports():
+            with in_new_folder(program) as weft:
+                broken += differences(recorded, site_check.check(weft, path / site_sample.ARCHIVE))
+            if (path / site_rules.ARCHIVE).exists():
+                with in_new_folder(program) as weft:
+                    site_rules.check(weft, path / site_rules.ARCHIVE)
     except StepError as error:
         broken.append(f"sites: {error}")
     return Result(path, len(recorded), broken)
@@ -241,7 +255,13 @@ def main() -> int:
     other = verbs.add_parser("record", help="make a sample of a released version")
     other.add_argument("--program", type=Path, required=True, help="the program `weft` of it")
     other.add_argument("commit", help="the commit, for the name of the sample")
-    other.add_argument("--sites", action="store_true", help="add two sites to that sample")
+    for flag, recorder, content in (
+        ("--sites", record_sites, "two sites"),
+        ("--rules", record_rules, "a site with 100 rules"),
+    ):
+        text = f"add {content} to that sample"
+        other.add_argument(flag, dest="recorder", action="store_const", const=recorder, help=text)
+    other.set_defaults(recorder=record)
     rolling = verbs.add_parser("upgrade", help="upgrade a running network of a released version")
     rolling.add_argument("--released", type=Path, required=True, help="the released `weft`")
     rolling.add_argument("--program", type=Path, required=True, help="the program `weft`")
@@ -250,8 +270,7 @@ def main() -> int:
     start = time.monotonic()
     try:
         if args.verb == "record":
-            recorder = record_sites if args.sites else record
-            recorder(args.program, args.commit)
+            args.recorder(args.program, args.commit)
             return 0
         if args.verb == "upgrade":
             for part in [site_upgrade] if args.sites else [upgrade, site_upgrade]:
