@@ -40,6 +40,7 @@ impl VirtualSite {
         self.state = serde_json::from_value(json!(self.state)).unwrap();
         self.state.resume(self.now);
         self.state.upgrade();
+        self.state.outboxes.run = self.state.log.recorded().to_string();
     }
 
     /// Looks for overdue sensors, each of which has this patience.
