@@ -59,7 +59,7 @@ fn a_private_stream_is_shared_audited_and_erased() {
     let story = Story { dev, address, token, endpoint };
     let (gateway, dev) = (story.start_gateway(), &story.dev);
     let (status, error) = story.send("secret 0");
-    assert!(status == 400 && error.contains("weft device claim"), "{status} {error}");
+    assert!(status == 503 && error.contains("weft device claim"), "{status} {error}");
     dev.local("key new sensor.key").ok();
     dev.run(&format!("device claim --device-key sensor.key --name hall-2 {ANN}")).ok();
     // The account of the reader has never posted.
