@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import json
+import os
 import sys
 import tempfile
 import time
@@ -240,6 +241,18 @@ new one. If the old answer was wrong, add its place to testing/compat/correction
 reason, and a line to CHANGELOG.md. See testing/compat/README.md."""
 
 
+def enter_namespace() -> None:
+    """Starts this command again with only loopback, as the sites of a sample were recorded.
+
+    A site announces the addresses of its machine, so others would change its offers.
+    """
+    if "WEFT_COMPAT_ISOLATED" not in os.environ:
+        os.environ["WEFT_COMPAT_ISOLATED"] = "1"
+        script = 'PATH="$PATH:/usr/sbin" ip link set lo up && exec "$@"'
+        unshare = ["unshare", "--map-root-user", "--net", "sh", "-c", script, "sh"]
+        os.execvp(unshare[0], [*unshare, *sys.orig_argv])
+
+
 def main() -> int:
     """Reads the command line."""
     parser = argparse.ArgumentParser(prog="python3 testing/compat", description=__doc__)
@@ -267,6 +280,8 @@ def main() -> int:
     rolling.add_argument("--program", type=Path, required=True, help="the program `weft`")
     rolling.add_argument("--sites", action="store_true", help="upgrade only a network of sites")
     args = parser.parse_args()
+    if args.verb in {"check", "sample"}:
+        enter_namespace()
     start = time.monotonic()
     try:
         if args.verb == "record":
