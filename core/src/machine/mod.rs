@@ -177,7 +177,8 @@ impl Machine {
         self.shared.holds_checkpoints = holds;
     }
 
-    /// Pauses or resumes the pruning by age. [`Self::prune_below`] still applies.
+    /// Pauses or resumes the pruning by age, and the step to a snapshot after a stalled replay.
+    /// [`Self::prune_below`] still applies.
     #[doc(hidden)]
     pub const fn hold_history(&mut self, holds: bool) {
         self.shared.holds_history = holds;

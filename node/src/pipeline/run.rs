@@ -192,9 +192,10 @@ impl Driver<'_, '_> {
         let ClockState { time: at, is_held, .. } = self.wall.read();
         self.machine.set_wall_time(at);
         self.machine.hold_checkpoints(is_held);
-        self.machine.hold_history(self.wall.holds_history(at));
+        let disk = self.disk.usage();
+        self.machine.hold_history(disk.policy.keeps_all() || self.wall.holds_history(at));
         self.machine.hurry(self.activity.is_hurried(now));
-        self.machine.prune_below(self.disk.usage().prune_below);
+        self.machine.prune_below(disk.prune_below);
         // Counted before the loads, so that an output that leaves meanwhile is not missed.
         let unsent_groups = self.writer.unfinished();
         self.machine.observe_links_behind(&self.net.machine_loads(), unsent_groups);

@@ -48,7 +48,7 @@ pub(crate) struct Shared {
     pub(crate) wall_time: Option<Time>,
     /// Whether the validator signs nothing, because its clock can be wrong.
     pub(crate) holds_checkpoints: bool,
-    /// Whether no history is pruned for its age, because the ledger time can be wrong.
+    /// Whether no history is pruned for its age, or given up because peers lack the next commit.
     pub(crate) holds_history: bool,
     /// Whether rounds follow each other without the idle pause, because a client needs them.
     pub(crate) hurries: bool,

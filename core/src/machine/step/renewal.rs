@@ -116,7 +116,7 @@ impl Components {
         let is_pruned = self.sync.offer().is_some_and(|offer| {
             offer.lowest > next
                 && self.has_gap_before(offer)
-                && (!self.join.peers.has_members || self.may_abandon_replay_soon(cx))
+                && (!self.join.peers.has_members || self.may_abandon_replay(cx))
         });
         // A node outside the configured peers has sent a later checkpoint, and has its ancestors.
         let has_other_peer = !self.join.peers.has_members

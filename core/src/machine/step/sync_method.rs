@@ -3,8 +3,9 @@
 //! A snapshot discards the history before it. A returning node without an age limit therefore
 //! replays, even across a long gap.
 //!
-//! Invariant: such a replay cannot block the node. It ends in favour of a snapshot if no peer
-//! supplies the next commit, or if the disk is short of space: a replay does not prune.
+//! Such a replay ends in favour of a snapshot if the disk is short of space, because a replay does
+//! not prune. It also ends if no peer supplies the next commit, unless the node holds its history:
+//! then it waits for a peer that does, or for its operator.
 
 use super::super::{
     components::Components,
@@ -32,13 +33,15 @@ impl Components {
             return false;
         }
         let is_stalled = since + REPLAY_TIMEOUT <= cx.now && offer.lowest.0 > at.0 + 1;
-        self.has_gap_before(offer) && (is_stalled || is_short_of_space(cx))
+        let gives_up = is_stalled && !cx.shared.holds_history;
+        self.has_gap_before(offer) && (gives_up || is_short_of_space(cx))
     }
 
-    /// Whether the next offers can still end the running replay in favour of a snapshot.
-    pub(super) fn may_abandon_replay_soon(&self, cx: &Context<'_>) -> bool {
-        let end = |since| since + REPLAY_TIMEOUT + REPLAY_TIMEOUT;
-        self.sync.replayed.is_some_and(|(_, since)| cx.now < end(since))
+    /// Whether the running replay can still end in favour of a snapshot: by the next offers, or
+    /// once the operator releases the history.
+    pub(super) fn may_abandon_replay(&self, cx: &Context<'_>) -> bool {
+        let Some((_, since)) = self.sync.replayed else { return false };
+        cx.shared.holds_history || cx.now < since + REPLAY_TIMEOUT + REPLAY_TIMEOUT
     }
 
     /// Notes the progress of a replay that preserves history. Forgets the offers that cannot

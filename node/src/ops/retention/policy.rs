@@ -46,6 +46,11 @@ impl Policy {
         }
     }
 
+    /// Whether this is a site whose owner has set no limit.
+    pub(crate) const fn keeps_all(&self) -> bool {
+        self.is_site && self.max_age.is_none() && self.disk_max_bytes.is_none()
+    }
+
     /// Size above which the node prunes, or an archive refuses readings, in bytes.
     pub(super) fn limit_bytes(&self, space: &Space) -> u64 {
         if self.is_site {
