@@ -35,6 +35,17 @@ const STEP_MIN_MS: u64 = 1_000;
 pub struct Clock {
     state: Arc<Mutex<State>>,
     certain_time: Option<Arc<CertainTime>>,
+    is_synchronised: Option<fn() -> bool>,
+}
+
+/// The time for new messages, with the state of the clock at that instant.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Stamp {
+    pub(crate) time: Time,
+    /// Sum of the steps that the clock has followed.
+    pub(crate) followed_ms: i64,
+    /// Whether a time service vouches for the time, and the network does not contradict it.
+    pub(crate) is_vouched: bool,
 }
 
 /// The time at which the queue was loaded.
@@ -54,6 +65,12 @@ pub(crate) struct Arrival {
     pub(crate) latest: Time,
     /// The same for the times inside of the payload.
     pub(crate) payload_latest: Time,
+}
+
+impl Arrival {
+    pub(crate) const fn at(time: Time) -> Self {
+        Self { time, latest: time, payload_latest: time }
+    }
 }
 
 impl fmt::Debug for Clock {
@@ -130,7 +147,8 @@ fn is_large(offset_ms: i64) -> bool {
 impl Clock {
     /// Lets a site say which time is certain.
     pub(crate) fn hosted_by(self, host: &Host) -> Self {
-        Self { certain_time: host.certain_time.clone(), ..self }
+        let certain_time = host.certain_time.clone();
+        Self { certain_time, is_synchronised: host.is_synchronised, ..self }
     }
 
     /// Limits `now` to the time that has certainly passed. Each deletion by age measures to this.
@@ -146,6 +164,17 @@ impl Clock {
     /// Returns the system time without its ignored steps; 0 before 1970.
     pub(crate) fn now(&self) -> Time {
         self.state().read(machine_time(), machine_uptime())
+    }
+
+    /// As [`Self::now`], for messages that enter the queue.
+    pub(crate) fn stamp(&self) -> Stamp {
+        // Asked first, so that the reading below notices a step that comes in between.
+        let is_synchronised = self.is_synchronised.is_some_and(|ask| ask());
+        let mut state = self.state();
+        let time = state.read(machine_time(), machine_uptime());
+        let is_compared = state.offset.is_some() && !state.has_stepped && !state.is_comparing;
+        let is_vouched = is_synchronised && is_compared && state.system_offset() == 0;
+        Stamp { time, followed_ms: state.followed, is_vouched }
     }
 
     /// Returns the system time with all its steps, for comparisons.
@@ -196,13 +225,13 @@ impl Clock {
     /// that offset invalid.
     pub(crate) fn end_comparison(&self, offset_ms: Option<i64>, is_witnessed: bool) -> bool {
         // Without a commit, the node of a site only repeats the clock that is in doubt.
-        let offset_ms = offset_ms.filter(|_| is_witnessed || !self.is_in_doubt());
+        let is_measurement = is_witnessed || !self.is_in_doubt();
         self.now();
         let mut state = self.state();
         if state.has_stepped {
             return false;
         }
-        if let Some(offset_ms) = offset_ms {
+        if is_measurement && let Some(offset_ms) = offset_ms {
             state.set_offset(offset_ms);
             state.is_witnessed |= is_witnessed;
         }
@@ -237,11 +266,10 @@ impl Clock {
         if dated < SET_SINCE { Time::ZERO } else { dated }
     }
 
-    /// Dates a waiting message, which has `stamp` in the store and `received` in the backlog.
-    /// `start` is `None` for a message that has arrived since the start.
+    /// Dates a waiting message for which no time service vouches. It has `stamp` in the store and
+    /// `received` in the backlog. `start` is `None` for a message that has arrived since the start.
     pub(crate) fn arrival(&self, stamp: Time, received: Time, start: Option<Start>) -> Arrival {
         let latest = self.date(received);
-        let at = |time| Arrival { time, latest: time, payload_latest: time };
         match start {
             Some(start) if stamp > start.shown => {
                 let time = Self::date_earlier(stamp, start.shown, latest);
@@ -254,9 +282,9 @@ impl Clock {
             Some(start) if stamp >= SET_SINCE => {
                 let network = self.date(start.corrected);
                 let fits = stamp.since(network) < start.shown.since(stamp).min(OFFSET_ERROR_MAX);
-                at(if fits { latest.max(stamp) } else { latest })
+                Arrival::at(if fits { latest.max(stamp) } else { latest })
             }
-            _ => at(latest),
+            _ => Arrival::at(latest),
         }
     }
 

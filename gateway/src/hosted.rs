@@ -84,6 +84,8 @@ pub struct Host {
     pub refuses_public: Option<Arc<dyn Fn() -> bool + Send + Sync>>,
     /// The latest time that has certainly passed; zero while the clock is in doubt.
     pub certain_time: Option<Arc<CertainTime>>,
+    /// Whether a time service vouches for the system clock.
+    pub is_synchronised: Option<fn() -> bool>,
     /// The present addresses of other gateways, which precede those of trace sources.
     pub find_endpoint: Option<Arc<EndpointLookup>>,
     /// Whether a place in the ledger that was stored at this time is still valid.
@@ -275,6 +277,16 @@ impl QueueHandle {
     pub fn now(&self) -> Option<weft_core::time::Time> {
         let dated = self.clock.date(self.clock.now());
         (dated != weft_core::time::Time::ZERO).then_some(dated)
+    }
+
+    /// Whether [`Self::now`] is a time in doubt. Readings stay unsealed meanwhile.
+    pub fn is_time_in_doubt(&self) -> bool {
+        !self.clock.is_measured() && self.clock.is_in_doubt()
+    }
+
+    /// The number of the first message since the queue was opened; 0 while it is closed.
+    pub fn first_new_message(&self) -> u64 {
+        self.current.store().map_or(0, |store| store.first_new_id)
     }
 
     /// Returns why the queue refuses messages, if it does.

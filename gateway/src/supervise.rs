@@ -212,6 +212,7 @@ impl QueueSupervisor {
             backlog.add(&entry, packing.unwrap_or(Packing::Single));
         }
         backlog.end_loading(now);
+        backlog.corrections = store.corrections()?;
         // From now on, clock steps are detected.
         backlog.follow_clock(&self.clock);
         backlog.set_disk_allowance(self.current.allowance(backlog.stats().bytes));

@@ -13,7 +13,7 @@ use std::time::Instant;
 use weft_client::host::{machine_time, machine_uptime};
 use weft_core::time::{Span, Time};
 
-pub use self::doubt::ClockDoubt;
+pub use self::doubt::{ClockDoubt, is_clock_synchronised};
 use self::step_rule::Sample;
 pub(crate) use self::wall::{ClockState, WallClock};
 
@@ -45,7 +45,7 @@ impl Clock {
 
     /// Whether the system reports a synchronised clock.
     fn is_synchronised(&self) -> bool {
-        !self.is_simulated && doubt::is_synchronised()
+        !self.is_simulated && is_clock_synchronised()
     }
 
     /// Reads the system clock and the uptime at one instant.

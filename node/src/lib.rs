@@ -36,7 +36,7 @@ pub mod assets {
     pub use crate::api::routes::explorer::{Asset, HTML, SCRIPT, STYLES, routes_of};
 }
 pub use api::services::market::FaucetRequest;
-pub use clock::{Clock, ClockDoubt};
+pub use clock::{Clock, ClockDoubt, is_clock_synchronised};
 #[doc(hidden)]
 pub use handle::{
     AlpnConnection, AlpnListener, Connection, ForeignRequest, NodeHandle, TokenReach, Visitor,

@@ -321,6 +321,7 @@ impl Site {
             host.is_node_behind = Some(Arc::new(is_behind));
             let node = self.node.clone();
             host.certain_time = Some(Arc::new(move || node.certain_time()));
+            host.is_synchronised = Some(weft_node::is_clock_synchronised);
             let site = self.clone();
             host.find_endpoint = Some(Arc::new(move |id| {
                 let roster = site.members.roster();

@@ -62,7 +62,7 @@ pub(crate) use self::{
 };
 pub use crate::private::series::FinalBatch;
 use crate::{
-    clock::Clock,
+    clock::{Arrival, Clock},
     decode::replace_wrong_times,
     device::{DeviceDirectory, DeviceName},
     lock::lock,
@@ -336,13 +336,16 @@ impl LiveReadings {
     fn unproved(&self, mut entry: Entry, first_new: u64) -> Option<(AccountRef, LiveReading)> {
         let LiveContext { backlog, clock, .. } = &self.0.context;
         let stamp = entry.received;
-        let start = {
-            let backlog = lock(backlog);
-            backlog.correct(&mut entry);
-            (entry.id.0 < first_new).then_some(backlog.start)
+        let mut backlog = lock(backlog);
+        backlog.follow_clock(clock);
+        backlog.correct(&mut entry);
+        let start = (entry.id.0 < first_new).then_some(backlog.start);
+        let arrival = match backlog.corrections.time_of(entry.id, stamp) {
+            Some(time) => Arrival::at(time),
+            None => clock.arrival(stamp, entry.received, start),
         };
+        drop(backlog);
         let Content::Private { device, stream, mut reading } = entry.content else { return None };
-        let arrival = clock.arrival(stamp, entry.received, start);
         replace_wrong_times(&mut reading, arrival.payload_latest);
         if reading.time == Time::ZERO || Clock::is_wrong(reading.time, arrival.latest) {
             reading.time = arrival.time;

@@ -27,7 +27,7 @@ use weft_sealed::access::FLEET_READINGS_MAX;
 
 use self::bundles::Traffic;
 use self::interval::Gathered;
-use super::{Content, Entry, has_derived_name, member_of};
+use super::{Content, Entry, corrections::Corrections, has_derived_name, member_of};
 use crate::clock::{Clock, Start};
 use crate::device::{DeviceName, EventStream};
 use crate::upload::MessageId;
@@ -174,6 +174,7 @@ pub(crate) struct Backlog {
     changed: BTreeSet<DeviceName>,
     /// Bytes that may still be added before the disk is measured again.
     disk_allowance: u64,
+    pub(crate) corrections: Corrections,
     /// Time at which the waiting messages were loaded. It limits their times of arrival.
     pub(crate) start: Start,
 }
@@ -204,6 +205,7 @@ impl Backlog {
             gathered: Gathered::new(),
             changed: BTreeSet::new(),
             disk_allowance: u64::MAX,
+            corrections: Corrections::NONE,
             start: Start { shown: Time::ZERO, corrected: Time::ZERO },
         }
     }

@@ -15,6 +15,7 @@ mod backlog;
 mod batch;
 mod blocked;
 mod commands;
+mod corrections;
 mod current;
 mod dedup;
 mod deliveries;

@@ -24,7 +24,7 @@
 //! a, j                     -> retained MQTT messages (`retained`)
 //! g, i                     -> RETAIN flags of recent messages (`retain_flags`)
 //! P, Q, R, S, T            -> signers and signed messages of private devices (`signers`)
-//! m | name                 -> counters, the format number (`migrate`), rights (`commands`)
+//! m | name                 -> counters, the format (`migrate`), rights (`commands`), `corrections`
 //! ```
 //!
 //! Invariant: nothing is written after the first failed write or sync. The content of the disk is

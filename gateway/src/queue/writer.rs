@@ -32,7 +32,7 @@ use super::{
 };
 use crate::{
     agreements::Deriver,
-    clock::Clock,
+    clock::{Clock, Stamp},
     decode::FormatError,
     device::{Device, DeviceName, DeviceProblems, Mishap, Quota, TokenHash},
     lock::lock,
@@ -209,7 +209,10 @@ impl Writer {
             let first = match next {
                 Some(Some(first)) => first,
                 Some(None) => break,
-                None => continue,
+                None => {
+                    self.read_clock();
+                    continue;
+                }
             };
             let mut group = vec![first];
             while group.len() < GROUP_MAX
@@ -230,14 +233,28 @@ impl Writer {
         }
     }
 
+    /// Reads the clock for the next messages, and stores what it reveals about those that wait.
+    fn read_clock(&self) -> Stamp {
+        let stamp = self.clock.stamp();
+        let mut backlog = self.backlog();
+        if backlog.corrections.note(self.next_id, stamp) {
+            let corrections = backlog.corrections.clone();
+            drop(backlog);
+            // The next write fails too, and ends `run`.
+            if let Err(error) = self.store.set_corrections(&corrections) {
+                tracing::warn!(%error, "cannot store the state of the clock");
+            }
+        }
+        stamp
+    }
+
     fn write(&mut self, incoming: Vec<Incoming>, arrivals: &Arrivals, problems: &DeviceProblems) {
         let store = self.store.clone();
         let mut writes = store.write_batch();
         let mut group = Group::default();
-        let followed_ms = self.clock.followed_ms();
-        let now = self.clock.now();
         // The write reports a failure of the disk.
         self.next_id = self.next_id.max(store.id_floor().unwrap_or(0));
+        let Stamp { time: now, followed_ms, .. } = self.read_clock();
         self.dedup.begin(&mut writes);
         for message in incoming {
             let Incoming { device, settings, content, packing, payload_bytes, delivery, .. } =

@@ -38,7 +38,7 @@ use weft_sealed::access::FleetReading;
 
 use crate::account::{AccountProblem, GatewayAccount};
 use crate::agreements::ReportedStreams;
-use crate::clock::Clock;
+use crate::clock::{Arrival, Clock};
 use crate::decode::replace_wrong_times;
 use crate::device::DeviceName;
 use crate::hosted::StreamCounter;
@@ -277,7 +277,10 @@ impl Sender {
 
     /// Sets the time of each message; `taken` contains the times of arrival.
     fn date(&self, entries: &mut [Entry], taken: &[(MessageId, Time)]) {
-        let start = lock(&self.backlog).start;
+        let backlog = lock(&self.backlog);
+        let start = backlog.start;
+        let corrections = backlog.corrections.clone();
+        drop(backlog);
         for entry in entries {
             let stamp = entry.received;
             let found = taken.binary_search_by_key(&entry.id, |(id, _)| *id).ok();
@@ -285,7 +288,10 @@ impl Sender {
                 entry.received = *received;
             }
             let start = (entry.id.0 < self.store.first_new_id).then_some(start);
-            let arrival = self.clock.arrival(stamp, entry.received, start);
+            let arrival = match corrections.time_of(entry.id, stamp) {
+                Some(time) => Arrival::at(time),
+                None => self.clock.arrival(stamp, entry.received, start),
+            };
             let time = match &mut entry.content {
                 Content::Reading { time, .. } => time,
                 Content::Private { reading, .. } | Content::Fleet(FleetReading { reading, .. }) => {

@@ -133,7 +133,7 @@ impl OpenDoubt {
 /// is synchronised. The kernel withdraws that when somebody sets the clock.
 #[cfg(target_os = "linux")]
 #[expect(unsafe_code, reason = "no library wraps this system call")]
-pub(super) fn is_synchronised() -> bool {
+pub fn is_clock_synchronised() -> bool {
     let mut request = std::mem::MaybeUninit::<libc::timex>::zeroed();
     // SAFETY: the pointer is valid for a whole `timex`, and its `modes` of 0 change nothing.
     let state = unsafe { libc::adjtimex(request.as_mut_ptr()) };
@@ -142,7 +142,7 @@ pub(super) fn is_synchronised() -> bool {
 
 /// Other systems do not tell.
 #[cfg(not(target_os = "linux"))]
-pub(super) const fn is_synchronised() -> bool {
+pub const fn is_clock_synchronised() -> bool {
     false
 }
 

@@ -53,17 +53,16 @@ pub(crate) async fn of(site: &Site) -> Result<SiteStatus, Error> {
     // A second history or a clock in doubt explains a standstill, and needs another step.
     let mut warnings = Vec::from_iter(site.history.warning());
     let is_explained = site.history.require_one().is_err() || site.node.is_held_by_clock();
-    let unexplained = stalled_since.filter(|_| !is_explained);
     warnings.extend(clock::warning(&site.node));
     warnings.extend(queue_warning(site));
     warnings.extend(restore_warnings(site).await);
-    warnings.extend(unexplained.map(|since| {
-        format!(
+    if !is_explained && let Some(since) = stalled_since {
+        warnings.push(format!(
             "the ledger stands still since {}: readings are stored, but not proved or shared; \
              check that the validators run, and that this site reaches their UDP ports",
             date(since)
-        )
-    }));
+        ));
+    }
     warnings.extend(device_problems(site).into_iter().map(|problem| problem.text));
     warnings.extend(owner_key_warning(site).await);
     warnings.extend(site.renewal.warning());

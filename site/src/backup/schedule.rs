@@ -144,8 +144,10 @@ impl Backups {
             }))
         })?;
         // A file for an earlier key or folder is no reason to delete another backup.
-        let Some(keep) = keep.filter(|_| *may_rotate) else { return Ok(()) };
-        self.rotate(folder, keep)
+        match keep {
+            Some(keep) if *may_rotate => self.rotate(folder, keep),
+            _ => Ok(()),
+        }
     }
 
     fn rotate(&self, folder: &Path, keep: u16) -> Result<(), Error> {

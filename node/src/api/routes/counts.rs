@@ -210,9 +210,11 @@ async fn range(
         is_running |= has_news;
         // During a standstill, a span without an end ends at the last certified root.
         if !has_news && (is_running || wanted.take().is_none()) {
-            return Err(match clocks.problem().filter(|_| clocks.is_held) {
-                Some(detail) => Problem::new(StatusCode::CONFLICT, codes::NOT_PROVEN, detail),
-                None => not_proven("no certified state covers the span yet"),
+            return Err(match clocks.problem() {
+                Some(detail) if clocks.is_held => {
+                    Problem::new(StatusCode::CONFLICT, codes::NOT_PROVEN, detail)
+                }
+                _ => not_proven("no certified state covers the span yet"),
             });
         }
     }
