@@ -14,7 +14,6 @@ from typing import TYPE_CHECKING
 
 from check_readings import FIELD
 from lab import HTTP_PORT, LOOPBACK, MQTT_PORT
-from model import NEVER
 from steps_devices import new_reading
 
 if TYPE_CHECKING:
@@ -104,9 +103,6 @@ class Thaw:
     values: list[float] = field(default_factory=list)
     # By the monotonic clock of this process.
     acknowledged_at: float | None = None
-    # The times between which the sensor has sent them, in ms.
-    since: int = NEVER
-    until: int = 0
 
 
 class Sensor(Thread):
@@ -147,7 +143,6 @@ class Sensor(Thread):
         reading = new_reading(self._story, self._device, f"{TOPIC}/{self._form}", degrees)
         if thaw:
             thaw.values.append(reading.value)
-            thaw.since = min(thaw.since, reading.earliest)
         is_taken = False
         try:
             is_taken = link.send(self.stream, json.dumps({FIELD: reading.value}).encode())
@@ -155,7 +150,6 @@ class Sensor(Thread):
             now = self._story.lab.now_ms()
             self.readings.append(replace(reading, latest=now, is_certain=is_taken))
         if is_taken and thaw:
-            thaw.until = now
             thaw.acknowledged_at = time.monotonic()
         self.acknowledged += is_taken
         return is_taken

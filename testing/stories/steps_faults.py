@@ -117,8 +117,7 @@ class Fault:
         if not reading.is_certain:
             # A site can take a reading after its sensor has given up.
             reading = replace(reading, latest=until)
-        # A site that takes an error for a correction also redates the readings that wait.
-        if self.kind != "clock" or (reading.latest < self.began_at and not error):
+        if self.kind != "clock" or reading.latest < self.began_at:
             return reading
         # The ledger's time lags a little.
         earliest = min(reading.earliest, self.began_at) + min(error, 0) - MINUTE * 1000
@@ -159,7 +158,7 @@ def fault(story: Story) -> None:
         host.set_clock(0)
         host.up()
     if chosen.followed_error_s():
-        # The model lets only the readings of this step move.
+        # A site trusts its time service only after a comparison with the ledger.
         prove(story, company)
     change = prepare()
 
@@ -274,14 +273,9 @@ def _await_true_time(story: Story, company: Company, sensor: Sensor) -> None:
 
 
 def _alarms(chosen: Fault, thaw: Thaw) -> list[Any]:
-    """A site that starts days ahead takes an unreported thaw for an old one, and sends a notice."""
     reports = reports_with(chosen.story, chosen.company, rule=RULE)
     alarms = [it for it in reports if (it["kind"], it["event"]) == ("limit", "alarm")]
-    alarms = [it for it in alarms if it["value"] in thaw.values]
-    if alarms or not chosen.is_in_doubt() or thaw.since > chosen.began_at:
-        return alarms
-    summaries = [it for it in reports if it["kind"] == "backlog"]
-    return [it for it in summaries if it["since"] <= thaw.until and thaw.since <= it["until"]]
+    return [it for it in alarms if it["value"] in thaw.values]
 
 
 def _await_thaw(chosen: Fault, thaw: Thaw) -> None:
@@ -309,7 +303,7 @@ def _await_recovery(chosen: Fault, thaw: Thaw) -> None:
 
     def probe() -> Iterator[Violation]:
         # After a kill, a site can report an excursion again.
-        incidents = {it["incident"] for it in _alarms(chosen, thaw) if it["event"] == "alarm"}
+        incidents = {it["incident"] for it in _alarms(chosen, thaw)}
         recoveries = reports_with(story, chosen.company, rule=RULE, event="recovery")
         if incidents and incidents.isdisjoint(it.get("incident") for it in recoveries):
             yield Violation(Rule.THAW, f"the alarm of the thaw {thaw.values[-1]} does not end")

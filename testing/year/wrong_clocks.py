@@ -138,6 +138,9 @@ def start_a_year_ahead(farm: Farm) -> None:
     farm.set_error(0)
     farm.require_readings()
     farm.require_link()
+    starts = [it["start"] / 1000 for it in farm.site.call("GET", "/site/v1/incidents")["incidents"]]
+    require(bool(starts), "the doubt is no incident")
+    require(all(abs(it - farm.clock.now()) < HOUR for it in starts), f"misdated: {starts}")
     require(farm.weft.run("login", code).code == REFUSED, "a code of the wrong clock works")
     require(farm.weft.run("doctor").out.count(b"differ by") == 0, "the site shows a wrong date")
 
@@ -160,13 +163,15 @@ def start_after_a_halt(farm: Farm) -> None:
     require(farm.is_in_doubt(), "a halt has caused no doubt")
     farm.clock.report(is_synchronised=True)
     farm.require_readings()
-    farm.clock.report(is_synchronised=False)
 
     # A machine without a battery starts with the time of its shutdown.
+    farm.send()
+    farm.clock.report(is_synchronised=False)
     farm.restart(halt=3 * DAY, error=-3 * DAY)
     farm.set_error(0)
     farm.clock.report(is_synchronised=True)
     farm.site.settle(farm.clock)
+    farm.require_readings()
     farm.clock.report(is_synchronised=False)
     farm.require_link()
 

@@ -43,6 +43,11 @@ impl Clock {
         Self { ledger, observed: ledger.time, waited_ms: 0, excused_ms: 0 }
     }
 
+    /// The time of the last commit or tick.
+    pub const fn time(&self) -> u64 {
+        self.ledger.time
+    }
+
     /// Advances to the `time` of this machine, about once per second. A stop of the process and a
     /// step of the time are omitted. Returns the observed time that has passed, in ms.
     pub fn tick(&mut self, time: u64) -> u64 {

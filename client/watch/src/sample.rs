@@ -19,6 +19,8 @@ pub struct Sample {
     pub(crate) is_usable: bool,
     /// The time of this machine, for a reading that did not come through the ledger.
     pub arrived: Option<u64>,
+    /// The last time before a restart, for a reading that was stored by then.
+    pub stored_by: Option<u64>,
     /// The tags that the reading would have if its `id` were known to name a probe.
     pub(crate) probe: Option<Tags>,
 }
@@ -67,6 +69,7 @@ impl Sample {
             named,
             is_usable,
             arrived: None,
+            stored_by: None,
             probe: series.probe_tags(),
         })
     }

@@ -93,14 +93,16 @@ impl Sensors {
     ) -> Vec<Report> {
         let arrived = clock.arrival(sample);
         let mut reports = Vec::new();
-        if source == Source::Arrived && sample.is_usable {
+        // Neither a halt nor a wrong clock at the next start makes a reading late.
+        let delay_ms = sample.stored_by.unwrap_or(arrived).saturating_sub(sample.time);
+        if source == Source::Arrived && sample.is_usable && sample.stored_by.is_none() {
             let stamp = Stamp { stated: sample.time, arrived };
             reports.extend(self.check_clock(&sample.sensor, stamp));
         }
         let mut timing = Timing {
             rank: clock.rank(sample),
             rank_max: clock.rank_max(sample),
-            is_old: source == Source::Arrived && arrived.saturating_sub(sample.time) > OLD_MS,
+            is_old: source == Source::Arrived && delay_ms > OLD_MS,
             source,
         };
         if !self.has_wrong_clock(&sample.sensor) {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use weft_client::host::StreamOrigin;
-use weft_gateway::live::LiveQuery;
+use weft_gateway::{hosted::QueueHandle, live::LiveQuery};
 use weft_registry::DeviceRecord;
 use weft_sdk::Error;
 use weft_watch::{Event, Finding, Report, SERIES_MAX, Sample, selectors_per_field};
@@ -26,6 +26,13 @@ pub(super) async fn follow(site: &Site) -> ! {
     follow::follow(site, &*site.alarms).await
 }
 
+impl AlarmStore {
+    fn is_from_earlier_run(&self, after: Place) -> bool {
+        let first_new = self.queue.get().map_or(0, QueueHandle::first_new_message);
+        matches!(after, Place::Local(StreamOrigin::Own, next) if next <= first_new)
+    }
+}
+
 impl Consumer for AlarmStore {
     fn positions(&self) -> Positions {
         self.state().positions
@@ -40,6 +47,9 @@ impl Consumer for AlarmStore {
                     let decode = || message.decode();
                     match (message, message.origin()) {
                         (Message::Public(_), _) => state.handle_message(stream, None, decode),
+                        (_, StreamOrigin::Own) if self.is_from_earlier_run(after) => {
+                            state.handle_earlier_message(stream, self.now(), decode)
+                        }
                         (_, StreamOrigin::Own) => {
                             state.handle_message(stream, Some(self.now()), decode)
                         }

@@ -12,7 +12,9 @@ use weft_sdk::{Decoded, Error, ErrorKind, SeriesSelector, Tags};
 use weft_watch::{
     Clock, Erasures, Event, Finding, LedgerTime, Monitor, OpenAlarm, Overdue, Quiet, Report,
     Sample, Sensor,
-    incidents::{Acknowledgement, Context, Ending, Evidence, Facts, Incident, Incidents, Log},
+    incidents::{
+        Acknowledgement, Context, Correction, Ending, Evidence, Facts, Incident, Incidents, Log,
+    },
 };
 
 use super::{
@@ -70,6 +72,12 @@ pub(super) struct State {
     /// The devices that have never sent, and the rules that have never seen their sensor.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(super) awaited: BTreeMap<String, Awaited>,
+    /// The latest time of a clock that is in doubt.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    doubted: Option<u64>,
+    /// The last stored time before this start.
+    #[serde(skip)]
+    stopped: u64,
     /// Whether the file lacks a change that has no report and no incident.
     #[serde(skip)]
     pub(super) is_unsaved: bool,
@@ -114,6 +122,8 @@ impl State {
             began: Some(now),
             is_upgrading: false,
             awaited: BTreeMap::new(),
+            doubted: None,
+            stopped: now,
             is_unsaved: true,
             named: None,
             refused: Vec::new(),
@@ -125,8 +135,25 @@ impl State {
     /// Prepares a state from the file. The open alarms of a release become incidents.
     pub(super) fn resume(&mut self, now: u64) {
         self.now = now;
+        self.stopped = self.clock.time();
         let (rules, mut common) = self.split();
         rules.iter_mut().for_each(|rule| rule.adopt(&mut common));
+    }
+
+    /// Notes whether `now` is in doubt. If the doubt ends by a correction, the incidents follow it.
+    pub(super) fn follow_doubt(&mut self, now: u64, is_in_doubt: bool) {
+        if is_in_doubt {
+            self.is_unsaved |= self.doubted.is_none();
+            self.doubted = self.doubted.max(Some(now));
+        } else if let Some(wrong) = self.doubted.take() {
+            let correction = Correction { wrong, now };
+            self.log.redate(correction);
+            self.incidents.redate(correction);
+            for rule in &mut self.rules {
+                rule.incidents.redate(correction);
+            }
+            self.is_unsaved = true;
+        }
     }
 
     /// Migrates a file of 0.4.0 or earlier, whose rules knew their sensors only with a silence.
@@ -445,7 +472,17 @@ impl State {
         arrived: Option<u64>,
         decode: impl FnOnce() -> Vec<Decoded>,
     ) {
-        self.route(stream, arrived, decode, |_| true);
+        self.route(stream, arrived, None, decode, |_| true);
+    }
+
+    /// Takes a private message that was stored before this start.
+    pub(super) fn handle_earlier_message(
+        &mut self,
+        stream: &str,
+        now: u64,
+        decode: impl FnOnce() -> Vec<Decoded>,
+    ) {
+        self.route(stream, Some(now), Some(self.stopped), decode, |_| true);
     }
 
     /// Takes one message of a shared device, for the rules that name its partner.
@@ -455,7 +492,7 @@ impl State {
         arrived: u64,
         decode: impl FnOnce() -> Vec<Decoded>,
     ) {
-        self.route(stream, Some(arrived), decode, |rule| {
+        self.route(stream, Some(arrived), None, decode, |rule| {
             StreamOrigin::Shared.is_selectable_by(&rule.stream, stream)
         });
     }
@@ -464,6 +501,7 @@ impl State {
         &mut self,
         stream: &str,
         arrived: Option<u64>,
+        stored_by: Option<u64>,
         decode: impl FnOnce() -> Vec<Decoded>,
         covers: impl Fn(&Definition) -> bool,
     ) {
@@ -485,6 +523,7 @@ impl State {
                 let sample = Sample::new(stream, decoded.time, &series, &selection.selector, when);
                 if let Some(mut sample) = sample {
                     sample.arrived = arrived;
+                    sample.stored_by = stored_by;
                     rule.take(sample, &mut common);
                 }
             }

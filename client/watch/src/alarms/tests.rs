@@ -38,7 +38,16 @@ fn sample(room: &str, second: i64, value: f64) -> Sample {
     let sensor = Sensor { stream: "air".into(), tags: [("room", room)].into_iter().collect() };
     let values = vec![("t".into(), NamedValue { value: Some(value), ..NamedValue::default() })];
     let time = at(second).time;
-    Sample { sensor, time, values, named: Vec::new(), is_usable: true, arrived: None, probe: None }
+    Sample {
+        sensor,
+        time,
+        values,
+        named: Vec::new(),
+        is_usable: true,
+        arrived: None,
+        stored_by: None,
+        probe: None,
+    }
 }
 
 /// Watches `fields` in payloads that arrive 400 s apart. Returns each event with the first part of

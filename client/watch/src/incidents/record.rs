@@ -13,6 +13,9 @@ use crate::monitor::Erasures;
 /// Maximum number of records that wait. Beyond it, the oldest one is dropped.
 const WAITING_MAX: usize = 50_000;
 
+/// Lead over the present from which a time cannot be right.
+const WRONG_LEAD_MS: u64 = 60_000;
+
 /// The lasting description of an incident. Times are in ms since the Unix epoch.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Facts {
@@ -110,6 +113,33 @@ pub struct Log {
     waiting: VecDeque<Record>,
 }
 
+/// The correction of a clock that was days ahead.
+#[derive(Clone, Copy, Debug)]
+pub struct Correction {
+    /// The last time of the wrong clock.
+    pub wrong: u64,
+    pub now: u64,
+}
+
+impl Correction {
+    /// Corrects `time` if it comes from the wrong clock, and so lies far in the future.
+    pub(super) fn apply(self, time: &mut u64) {
+        if time.saturating_sub(self.now) > WRONG_LEAD_MS {
+            *time = self.now.saturating_sub(self.wrong.saturating_sub(*time));
+        }
+    }
+}
+
+impl Facts {
+    /// The id stays, because receivers have it.
+    pub(super) fn redate(&mut self, correction: Correction) {
+        for time in [&mut self.start].into_iter().chain(&mut self.repeated).chain(&mut self.end) {
+            correction.apply(time);
+        }
+        self.end = self.end.map(|end| end.max(self.start));
+    }
+}
+
 impl Action {
     pub const fn name(self) -> &'static str {
         match self {
@@ -153,6 +183,20 @@ impl Log {
                 Some(time) => erased.contains(stream, time),
                 None => erased.can_contain(stream),
             });
+        }
+    }
+
+    /// Corrects the times of the records that wait.
+    pub fn redate(&mut self, correction: Correction) {
+        for Record { time, facts, evidence, acknowledgement, .. } in &mut self.waiting {
+            correction.apply(time);
+            facts.redate(correction);
+            if let Some(Evidence { time: Some(time), .. }) = evidence {
+                correction.apply(time);
+            }
+            if let Some(acknowledgement) = acknowledgement {
+                correction.apply(&mut acknowledgement.time);
+            }
         }
     }
 

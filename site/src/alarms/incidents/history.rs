@@ -30,6 +30,9 @@ const BATCH: usize = 250;
 
 const RETRY_PAUSE: Duration = Duration::from_secs(5);
 
+/// Pause between two looks at a clock in doubt.
+const DOUBT_PAUSE: Duration = Duration::from_millis(250);
+
 /// Failures in a row after which a step is written without its reading.
 const FAILURES_MAX: u32 = 12;
 
@@ -84,6 +87,7 @@ struct Gathering<'a> {
 pub(in crate::alarms) async fn write(site: &Site) -> ! {
     let mut stored = site.alarms.stored_records.subscribe();
     let mut failures = 0;
+    await_certain_time(site).await;
     loop {
         let last = *stored.borrow_and_update();
         let records = {
@@ -104,6 +108,23 @@ pub(in crate::alarms) async fn write(site: &Site) -> ! {
         } else {
             failures = 0;
         }
+    }
+}
+
+/// Keeps the steps in the state while their times are in doubt, because no correction reaches the
+/// journal. A doubt only begins at a start.
+async fn await_certain_time(site: &Site) {
+    loop {
+        if let Some(queue) = site.alarms.queue.get() {
+            // Asked first, so that a time from before the correction cannot end the doubt.
+            let is_in_doubt = queue.is_time_in_doubt();
+            let now = site.alarms.now();
+            site.alarms.state().follow_doubt(now, is_in_doubt);
+            if !is_in_doubt {
+                return;
+            }
+        }
+        sleep(DOUBT_PAUSE).await;
     }
 }
 

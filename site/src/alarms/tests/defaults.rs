@@ -257,3 +257,30 @@ fn a_pause_keeps_its_length_when_a_wrong_clock_is_set_back() {
     site.pass(20);
     assert_eq!(site.receive("@phone", &["kind"]), ["limit"]);
 }
+
+#[test]
+fn a_thaw_before_a_start_far_ahead_is_an_alarm_and_its_incident_follows_the_correction() {
+    let mut site = VirtualSite::with_receivers();
+    site.add(bare_rule("thaw", "#"));
+    site.pass(5);
+    let thawed = site.now;
+    let error = 400 * 24 * HOUR;
+    site.now += error;
+    site.state.resume(site.now);
+    site.pass(1);
+    let rows = decode("freezer/t", ContentType::TEXT, b"1", thawed);
+    site.state.handle_earlier_message("freezer/t", site.now, || rows);
+    site.pass(600);
+    site.send("cellar/t", "1");
+    site.pass(60);
+    site.state.follow_doubt(site.now, true);
+    assert_eq!(site.receive("@phone", &["event", "kind"]), ["alarm limit"; 2]);
+
+    site.state.follow_doubt(site.now - error, false);
+    let waiting = Vec::from_iter(site.state.log.waiting().map(|it| it.facts.start));
+    assert_eq!(waiting, [thawed, thawed + 601_000]);
+    let mut open = Vec::from_iter(site.state.open_incidents().map(|it| it.incident.facts.start));
+    open.sort_unstable();
+    assert_eq!(open, waiting);
+    assert!(site.state.log.waiting().all(|it| it.time <= site.now - error));
+}
