@@ -336,7 +336,9 @@ impl Components {
         let wall = WallClock::open(clock, data_dir, ledger_time);
         wall.follow_committee(&status.epoch.current.config.committee, &self.id);
         if self.config.added.p2p.site.is_some() {
-            wall.guard_start(data_dir, (status.anchor.index.0 > 0).then_some(ledger_time));
+            // The steady clock has measured an outage, so that time needs no witness.
+            let expected = ledger_time + self.config.added.node.outage;
+            wall.guard_start(data_dir, (status.anchor.index.0 > 0).then_some(expected));
         }
         wall
     }

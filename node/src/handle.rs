@@ -18,7 +18,7 @@ use weft_core::{
     count::CountedStream,
     device::Grant,
     digest::{BodyId, NodeId, StreamId},
-    machine::{Archive, Status},
+    machine::{Archive, Status, SyncStatus},
     message::PeerAddress,
     time::{Span, Time},
 };
@@ -74,6 +74,12 @@ impl NodeHandle {
         let api = self.api.get()?.upgrade()?;
         let time = api.status.borrow().committed.1;
         Some((time, api.clock.now().since(api.activity.committed_at())))
+    }
+
+    /// The progress of state sync, while the node is far behind.
+    pub fn sync_status(&self) -> Option<SyncStatus> {
+        let api = self.api.get()?.upgrade()?;
+        api.status.borrow().sync
     }
 
     /// Lets the bodies of the site's `gateway` pass while the disk has no room for public posts.

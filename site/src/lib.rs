@@ -40,6 +40,7 @@ pub mod journal;
 mod later_payments;
 mod members;
 pub mod memory;
+mod missed_commits;
 mod owner;
 mod pages;
 mod public_url;

@@ -57,6 +57,10 @@ pub(crate) fn queue_warning(site: &Site) -> Option<String> {
     queue.problem().or(filling)
 }
 
+pub(crate) fn refuses_readings(site: &Site) -> bool {
+    site.parts().is_ok_and(|parts| parts.queue.problem().is_some())
+}
+
 /// The devices whose readings were lately refused, or got another time.
 pub(crate) fn device_problems(site: &Site) -> Vec<DeviceProblem> {
     let mut problems = site.parts().map(|it| it.queue.device_problems()).unwrap_or_default();

@@ -13,9 +13,6 @@ if TYPE_CHECKING:
     from model import Company
     from story import Story
 
-# The subjects under which a site reports a lack of space.
-DISK_SUBJECTS = ("disk", "full disk", "outage")
-
 
 def reports_with(story: Story, company: Company, **fields: object) -> list[Any]:
     """Returns the reports with these fields that the phone has got. The oldest is first."""
@@ -34,13 +31,14 @@ def require_report(story: Story, company: Company, **fields: object) -> None:
         story.check(probe)
 
 
-def require_problem(story: Story, company: Company, subjects: tuple[str, ...]) -> None:
-    """If the site knows the phone, its last word on one of these problems is an alarm."""
+def require_problem(story: Story, company: Company, subject: str) -> None:
+    """If the site knows the phone, an alarm about this problem is open there."""
 
     def probe() -> Iterator[Violation]:
-        events = {it["subject"]: it["event"] for it in reports_with(story, company, kind="site")}
-        if all(events.get(subject) != "alarm" for subject in subjects):
-            text = f"the phone of {company.name} has no open alarm about {subjects}, but {events}"
+        reports = reports_with(story, company, kind="site", subject=subject)
+        events = [it["event"] for it in reports if it["event"] != "notice"]
+        if events[-1:] != ["alarm"]:
+            text = f"the phone of {company.name} has no open alarm about {subject}, but {events}"
             yield Violation(Rule.HEARD, text)
 
     if PHONE in company.folder.receivers:

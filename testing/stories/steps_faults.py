@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 from changes import pick_change, replacements
 from check_network import await_commit
-from check_phone import DISK_SUBJECTS, reports_with, require_problem
+from check_phone import reports_with, require_problem
 from check_readings import check_query, prove, query
 from check_reports import LIMIT
 from clock import DAY, HOUR, MINUTE
@@ -207,10 +207,10 @@ def _endure(chosen: Fault, sensors: list[Sensor], thaw: Thaw, *, is_long: bool) 
     # Each periodic job of the site, such as a deletion by age, meets the fault.
     story.lab.skip(HOUR)
     if chosen.kind == "disk":
-        require_problem(story, company, DISK_SUBJECTS)
+        require_problem(story, company, "disk")
         return
     if chosen.is_in_doubt():
-        require_problem(story, company, ("clock",))
+        require_problem(story, company, "clock")
     _await_readings(story, company, sensors)
 
 

@@ -6,7 +6,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from check_network import latest, settle
-from check_phone import DISK_SUBJECTS, require_problem
+from check_phone import require_problem
 from check_readings import FIELD, prove
 from clock import DAY, HOUR
 from model import VISITOR
@@ -46,7 +46,7 @@ def crowd_disk(story: Story) -> None:
     rows = f"time,{FIELD}\\n{story.lab.start_s - HOUR},1\\n"
     host.run("sh", "-c", f"printf '{rows}' > row.csv").ok()
     story.lab.shell("fill", company.name, str(FREE_PERCENT))
-    require_problem(story, company, DISK_SUBJECTS)
+    require_problem(story, company, "disk")
 
     def refuses_import() -> Iterator[Violation]:
         ended = host.weft("import", "row.csv", "--to", f"{device.name}/air", "--dry-run")
@@ -98,7 +98,7 @@ def start_days_later(story: Story) -> None:
     host.up()
     held = latest(story, company)
     require_warning(story, company, "the clock is in doubt")
-    require_problem(story, company, ("clock",))
+    require_problem(story, company, "clock")
     send_now(story, company, new_reading(story, device, "air", -18), "mqtt")
     story.lab.idle(HELD_S)
     if latest(story, company) != held:

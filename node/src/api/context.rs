@@ -243,8 +243,20 @@ impl Api {
         let done = spawn_blocking(move || read_for_client(&*store, read));
         let answer = done.await.map_err(|_| Problem::stopping())?;
         answer.map_err(|error| {
-            Problem::new(StatusCode::SERVICE_UNAVAILABLE, "store", error.to_string())
+            let detail = self.describe_failure(error.to_string());
+            Problem::new(StatusCode::SERVICE_UNAVAILABLE, "store", detail)
         })
+    }
+
+    /// Corrects the next step in the `text` of a failure: after a full disk, a site needs nobody to
+    /// start it again.
+    pub(crate) fn describe_failure(&self, text: String) -> String {
+        match text.strip_suffix(", and start again") {
+            Some(text) if self.disk.usage().policy.is_site => {
+                format!("{text}, and the site continues by itself")
+            }
+            _ => text,
+        }
     }
 }
 

@@ -86,7 +86,7 @@ impl From<StoreError> for StopCause {
 
 /// State of a node that the checks read.
 pub(crate) struct HealthSnapshot<'a> {
-    pub(crate) stopped: Option<StopCause>,
+    pub(crate) stopped: Option<String>,
     pub(crate) store: Result<Stats, String>,
     pub(crate) busy_since: Option<Time>,
     pub(crate) now: Time,

@@ -1,12 +1,16 @@
 //! Health of a site: the alarms about its ledger, queue, devices, feed, backups and disk.
 
-use std::collections::BTreeMap;
+use std::{cmp::Ordering, collections::BTreeMap};
 
 use serde::{Deserialize, Serialize};
 use weft_gateway::device::DeviceProblem;
 use weft_watch::{Event, Finding, Report};
 
-use crate::{backup::BackupHealth, site::STALLED_MS};
+use crate::{
+    backup::BackupHealth,
+    disk::{self, Shortage},
+    site::STALLED_MS,
+};
 
 /// Length of a standstill that is an alarm. The restart of a validator takes less.
 const STANDSTILL_ALARM_MS: u64 = 300_000;
@@ -42,6 +46,9 @@ pub(super) struct Health {
     /// The other reported problems, by their subject.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     problems: BTreeMap<String, String>,
+    /// The reported lack of space. Its text is among the problems.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) shortage: Option<Shortage>,
     /// The reported setting by which the node prunes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pruning: Option<String>,
@@ -88,6 +95,7 @@ impl Health {
             backup: None,
             devices: Vec::new(),
             problems: BTreeMap::new(),
+            shortage: None,
             pruning: None,
         }
     }
@@ -110,6 +118,9 @@ impl Health {
 
     pub(super) fn check_ledger(&mut self, passed_ms: u64) -> Option<Report> {
         self.waited_ms += passed_ms;
+        if self.is_disk_full() {
+            self.explain_standstill();
+        }
         let has_standstill = self.waited_ms > STANDSTILL_ALARM_MS;
         if self.has_standstill == has_standstill {
             return None;
@@ -159,6 +170,33 @@ impl Health {
         Some(Report { event, time: now, finding })
     }
 
+    /// A worse shortage repeats the alarm, and a milder one is a notice.
+    pub(super) fn check_disk(
+        &mut self,
+        now: u64,
+        found: Option<(Shortage, String)>,
+    ) -> Option<Report> {
+        let Some((shortage, cause)) = found else {
+            self.shortage = None;
+            return self.check_problem(now, disk::SUBJECT, BackupHealth::Fine);
+        };
+        // A site of 0.4.0 has stored the problem alone.
+        let before = self.shortage.replace(shortage).unwrap_or(Shortage::Filling);
+        let is_new = self.problems.insert(disk::SUBJECT.to_owned(), cause.clone()).is_none();
+        let event = match shortage.cmp(&before) {
+            Ordering::Less => Event::Notice,
+            Ordering::Equal if !is_new => return None,
+            Ordering::Equal | Ordering::Greater => Event::Alarm,
+        };
+        let finding = Finding::Site { subject: disk::SUBJECT.to_owned(), cause };
+        Some(Report { event, time: now, finding })
+    }
+
+    /// Whether the alarm of the disk explains each failure of ledger, queue and feed.
+    fn is_disk_full(&self) -> bool {
+        self.shortage == Some(Shortage::NotRecording)
+    }
+
     /// The subjects of the reported problems that begin with `prefix`.
     pub(super) fn subjects(&self, prefix: &str) -> Vec<String> {
         self.problems.keys().filter(|subject| subject.starts_with(prefix)).cloned().collect()
@@ -199,6 +237,9 @@ impl Health {
     }
 
     pub(super) fn handle_feed_failure(&mut self, cause: &str) {
+        if self.is_disk_full() && self.feed.is_none() {
+            return;
+        }
         let failure = self.feed.get_or_insert_default();
         cause.clone_into(&mut failure.cause);
         failure.failing_ms += std::mem::take(&mut failure.healthy_ms);
@@ -228,6 +269,9 @@ impl Health {
         problem: Option<String>,
     ) -> Option<Report> {
         let report = |event, cause| Report { event, time: now, finding: Finding::Queue { cause } };
+        if self.is_disk_full() && self.queue.is_none() {
+            return None;
+        }
         if let Some(cause) = problem {
             let earlier = self.queue.replace(QueueAlarm { cause: cause.clone(), healthy_ms: 0 });
             return earlier.is_none().then(|| report(Event::Alarm, cause));

@@ -4,13 +4,18 @@
 //! Invariant: the site starts again only after its alarms are stored. So the receivers hear of an
 //! outage once, however many starts it takes.
 
-use std::{io::Write as _, sync::Arc, time::Duration};
+use std::{
+    fs::File,
+    io::{self, Write as _},
+    sync::Arc,
+    time::{Duration, UNIX_EPOCH},
+};
 
 use futures_util::future::join_all;
 use jiff::tz::TimeZone;
 use tokio::time::{Instant, sleep, timeout};
 use weft_client::host::webhook::FailedAttempt;
-use weft_durable::{DiskSpace, FREE_BYTES_MIN};
+use weft_durable::DiskSpace;
 use weft_node::DiskLevel;
 
 use super::{
@@ -18,6 +23,7 @@ use super::{
 };
 use crate::{
     backup::BackupHealth,
+    disk,
     folder::Folder,
     settings::SiteSettings,
     site::Site,
@@ -34,6 +40,10 @@ const RESTART_PAUSE: Duration = Duration::from_secs(10);
 
 /// Time of running after which an outage has ended. A site that fails at each start is in one.
 const RECOVERY: Duration = Duration::from_secs(30);
+
+/// Wait before reports that an earlier start has sent, but could not note. A service that ends at
+/// each start never runs so long.
+const REPEAT_PAUSE: Duration = Duration::from_secs(45);
 
 /// Longest wait for the receivers before the program ends. The next start sends what is left.
 const LAST_WORDS_TIME: Duration = Duration::from_secs(10);
@@ -86,7 +96,9 @@ impl Outage {
 
     /// Returns once no report waits. That includes those from before the outage, such as a thaw.
     async fn deliver(&self) {
-        self.save().await;
+        if !self.save().await && self.is_marked_as_sent() {
+            sleep(REPEAT_PAUSE).await;
+        }
         join_all(self.waiting().iter().map(|receiver| self.deliver_to(receiver))).await;
     }
 
@@ -98,10 +110,25 @@ impl Outage {
         loop {
             delivery.run().await;
             if !self.waiting().contains(receiver) {
-                return;
+                break;
             }
             sleep(POLL).await;
         }
+        if !self.save().await
+            && let Err(error) = self.mark_as_sent()
+        {
+            tracing::debug!(%error, "the next start repeats the reports");
+        }
+    }
+
+    /// A full disk still takes a new time for the file of the alarms. The next save ends the mark.
+    fn mark_as_sent(&self) -> io::Result<()> {
+        File::options().write(true).open(self.folder.alarms())?.set_modified(UNIX_EPOCH)
+    }
+
+    fn is_marked_as_sent(&self) -> bool {
+        let modified = self.folder.alarms().metadata().and_then(|file| file.modified());
+        modified.is_ok_and(|time| time == UNIX_EPOCH)
     }
 
     async fn send(&self, receiver: &Receiver, entries: Vec<Entry>) -> Result<(), FailedAttempt> {
@@ -112,11 +139,10 @@ impl Outage {
         self.store.state().outboxes.waiting().cloned().collect()
     }
 
-    /// Releases the new reports, also on a full disk.
-    async fn save(&self) {
-        if let Err(error) = self.store.save().await {
-            tracing::debug!(%error, "the alarms are not stored yet");
-        }
+    /// Releases the new reports, also on a full disk. Returns whether they are stored.
+    async fn save(&self) -> bool {
+        let saved = self.store.save().await;
+        saved.inspect_err(|error| tracing::debug!(%error, "the alarms are not stored yet")).is_ok()
     }
 }
 
@@ -133,7 +159,7 @@ pub fn is_disk_at_fault(folder: &Folder) -> bool {
         file.write_all(b"probe")?;
         file.sync_all()
     };
-    is_full(folder) || write().is_err()
+    DiskSpace::of(folder.path()).is_some_and(disk::is_full) || write().is_err()
 }
 
 /// Ends the alarm of an earlier outage. Runs until the future is dropped.
@@ -144,21 +170,13 @@ pub(crate) async fn report_end(site: &Site) -> ! {
 }
 
 fn raise(store: &AlarmStore, folder: &Folder, cause: &str) {
-    let text = if is_full(folder) {
-        "the site has stopped recording, because its disk is full; free space or enlarge the disk, \
-         and the site continues by itself"
-            .to_owned()
-    } else {
-        // The next step of a part names the commands of a plain node.
-        let cause = cause.split_once("; ").map_or(cause, |(cause, _)| cause);
-        format!("the site has stopped recording: {cause}; see its log")
-    };
+    if disk::report_if_full(store, folder) {
+        return;
+    }
+    // The next step of a part names the commands of a plain node.
+    let cause = cause.split_once("; ").map_or(cause, |(cause, _)| cause);
+    let text = format!("the site has stopped recording: {cause}; see its log");
     store.report_problem(SUBJECT, BackupHealth::Problem(text));
-}
-
-fn is_full(folder: &Folder) -> bool {
-    let Some(DiskSpace { free, total, .. }) = DiskSpace::of(folder.path()) else { return false };
-    free < FREE_BYTES_MIN && DiskLevel::of(free, total) >= DiskLevel::NoPublicPosts
 }
 
 /// Returns once the disk has room and has taken the alarms. A disk that was fine all along has not

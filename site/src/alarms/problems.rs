@@ -18,7 +18,9 @@ use weft_watch::{Event, Finding, Report};
 use super::now;
 use crate::{
     backup::BackupHealth,
-    committee, members,
+    committee,
+    disk::Shortage,
+    members,
     site::Site,
     warnings::{missing_backup, only_copy, owner_key_warning, readers_port, restore_warnings},
 };
@@ -130,8 +132,13 @@ async fn report_warnings(site: &Site, seen: &mut Seen) -> Result<(), Error> {
     report("renewal", Vec::from_iter(site.renewal.warning()));
     report("certificate", Vec::from_iter(crate::tls::warning(&site.plan.folder, settings)));
     report("port for readers", Vec::from_iter(readers_port(site)));
-    report("counts of readings", Vec::from_iter(site.counter.warning()));
-    report("sales", site.sales.warnings());
+    // The alarm of the disk has said that these wait.
+    if site.alarms.shortage() < Some(Shortage::NotRecording) {
+        report("counts of readings", Vec::from_iter(site.counter.warning()));
+    }
+    if site.alarms.shortage() < Some(Shortage::NoPublicPosts) {
+        report("sales", site.sales.warnings());
+    }
     let mut shared = site.received.warnings();
     let room = site.received.room_warning();
     shared.retain(|warning| Some(warning) != room.as_ref());

@@ -19,6 +19,7 @@ use weft_sdk::Error;
 use super::{erasures::Applied, now, state::State};
 use crate::{
     backup::BackupHealth,
+    disk::Shortage,
     folder::{Folder, read_optional, write_secret},
     site::new_secret,
 };
@@ -126,6 +127,25 @@ impl AlarmStore {
     /// The same for all subjects that begin with `prefix`. The problem of a missing one has ended.
     pub(crate) fn report_problems(&self, prefix: &str, subjects: BTreeMap<String, BackupHealth>) {
         self.state().handle_problems(self.now(), prefix, subjects);
+    }
+
+    /// The cause and the next step of the reported problem with `subject`.
+    pub(crate) fn problem(&self, subject: &str) -> Option<String> {
+        self.state().health.causes(subject).next()
+    }
+
+    /// Tells all receivers of each change of the shortage, with its warning, and of its end.
+    pub(crate) fn report_disk(&self, found: Option<(Shortage, String)>) {
+        let now = self.now();
+        let mut state = self.state();
+        if let Some(report) = state.health.check_disk(now, found) {
+            state.report_to_all(report);
+        }
+    }
+
+    /// The lack of space that the receivers know of.
+    pub(crate) fn shortage(&self) -> Option<Shortage> {
+        self.state().health.shortage
     }
 
     pub(super) fn state(&self) -> MutexGuard<'_, State> {

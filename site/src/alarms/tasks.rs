@@ -14,7 +14,8 @@ use weft_gateway::hosted::next_tick;
 use super::{absences, erasures, feed, incidents, problems, receiver::Receiver, receivers};
 use crate::{
     backup::BackupHealth,
-    disk::DiskWatch,
+    disk::{self, DiskWatch},
+    missed_commits::{self, SyncWatch},
     site::{Site, stalled_since},
     warnings,
 };
@@ -110,16 +111,18 @@ async fn translate_rules(site: &Site) -> ! {
     }
 }
 
-/// Warns of a disk that fills, and of each deletion that the site makes by itself.
+/// Warns of a disk that fills, and of each deletion that the site makes or needs.
 async fn watch_storage(site: &Site) -> ! {
     let Ok(settings) = site.settings() else { std::future::pending().await };
     site.alarms
         .state()
         .handle_pruning(site.alarms.now(), warnings::pruning(&site.plan.folder, settings));
     let mut disk = DiskWatch::default();
+    let mut sync = SyncWatch::default();
     loop {
         disk.report(site).await;
-        if let Some(notice) = disk.lost_history(site).await {
+        sync.report(site);
+        if let Some(notice) = sync.lost_history(site).await {
             site.alarms.state().handle_pruning(site.alarms.now(), Some(notice));
         }
         let copies = site.received.room_warning().map_or(BackupHealth::Fine, BackupHealth::Problem);
@@ -151,10 +154,13 @@ async fn keep_time(site: &Site) -> ! {
         if !site.alarms.has_rules() && stalled_since(&site.node).is_none() {
             site.alarms.state().health.handle_commit(site.alarms.now());
         }
-        if site.node.is_held_by_clock() {
+        if site.node.is_held_by_clock() || missed_commits::warning(site).is_some() {
             site.alarms.state().health.explain_standstill();
         }
         let queue_problem = warnings::queue_warning(site);
+        if site.settings().is_ok() && warnings::refuses_readings(site) {
+            disk::report_if_full(&site.alarms, &site.plan.folder);
+        }
         site.alarms.state().handle_tick(site.alarms.now(), queue_problem);
         let device_problems = warnings::device_problems(site);
         site.alarms.state().handle_devices(site.alarms.now(), device_problems);

@@ -325,6 +325,29 @@ fn a_failed_backup_is_one_alarm_until_a_backup_succeeds() {
 }
 
 #[test]
+fn a_full_disk_is_one_incident_whatever_it_stops() {
+    use crate::disk::Shortage::{Filling, NotRecording};
+
+    let mut site = VirtualSite::new(&json!({ "above": 8 }));
+    let mut now = START;
+    for found in [Some(Filling), Some(Filling), Some(NotRecording), Some(Filling), None] {
+        if let Some(report) = site.state.health.check_disk(now, found.map(|it| (it, "x".into()))) {
+            site.state.report_to_all(report);
+        }
+        if found != Some(NotRecording) {
+            continue;
+        }
+        for _ in 0..600 {
+            now += 1_000;
+            site.state.health.handle_feed_failure("the store stopped");
+            site.state.handle_tick(now, Some("disk full".to_owned()));
+        }
+    }
+    let reports = site.receive("b", &["event", "subject"]);
+    assert_eq!(reports, ["alarm disk", "alarm disk", "notice disk", "recovery disk"]);
+}
+
+#[test]
 fn each_problem_of_a_device_is_reported_once_and_ends() {
     let mut site = VirtualSite::new(&json!({ "above": 8 }));
     let problem = |device: &str, subject| {

@@ -13,7 +13,7 @@ use weft_text::format::date;
 
 use super::Answer;
 use crate::{
-    backup, clock,
+    backup, clock, missed_commits,
     reach::{self, ReachReport},
     sales,
     site::{Role, Site, stalled_since},
@@ -50,10 +50,13 @@ pub(crate) async fn of(site: &Site) -> Result<SiteStatus, Error> {
     let stalled_since = stalled_since(&site.node);
     let waiting = parts.queue.waiting();
 
-    // A second history or a clock in doubt explains a standstill, and needs another step.
+    // Each of these three explains a standstill, and needs another step.
     let mut warnings = Vec::from_iter(site.history.warning());
-    let is_explained = site.history.require_one().is_err() || site.node.is_held_by_clock();
+    let missed = missed_commits::warning(site);
+    let is_explained =
+        site.history.require_one().is_err() || site.node.is_held_by_clock() || missed.is_some();
     warnings.extend(clock::warning(&site.node));
+    warnings.extend(missed);
     warnings.extend(queue_warning(site));
     warnings.extend(restore_warnings(site).await);
     if !is_explained && let Some(since) = stalled_since {

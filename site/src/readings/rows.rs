@@ -32,7 +32,7 @@ use weft_sdk::{
 };
 
 use super::{Order, RowQuery, SiteStream, failure, local, local_row, newest};
-use crate::site::Site;
+use crate::{disk, site::Site};
 
 /// Number of reads that are open at the same time, because each one has a sorter.
 pub(crate) const READS_MAX: usize = 32;
@@ -92,7 +92,8 @@ impl Rows {
         streams: Vec<SiteStream>,
         query: RowQuery,
     ) -> Result<Self, Error> {
-        let sorter = Sorter::new(site.plan.folder.path().to_owned());
+        let sorter =
+            Sorter::new(site.plan.folder.path().to_owned()).leaving_free(disk::kept_bytes(site));
         let sorter = SharedSorter {
             rows: Arc::new(Mutex::new(sorter)),
             count: Arc::default(),

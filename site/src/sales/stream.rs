@@ -10,6 +10,7 @@ use tokio::{
 };
 use weft_client::host::market::SaleDetails;
 use weft_core::{outcome::Outcome, time::Backoff, tx::StreamName};
+use weft_gateway::hosted::next_tick;
 use weft_sdk::{
     Error, ErrorKind, Sale, SellOptions, Seller,
     market::{OFFER_EXPIRED, pattern_sale::PatternSource},
@@ -17,6 +18,7 @@ use weft_sdk::{
 
 use super::{StreamProgress, await_set, notes::NOTES, stored::StoredSale};
 use crate::{
+    disk,
     site::Site,
     values::{self, api::Description, offer, sensors::NewestReading},
 };
@@ -30,6 +32,9 @@ const COLLISIONS_MAX: u32 = 4;
 
 /// Pause between two looks for connected buyers.
 const BUYERS_POLL: Duration = Duration::from_secs(1);
+
+/// Pause between two looks at the disk.
+const DISK_POLL: Duration = Duration::from_secs(5);
 
 /// A place among the changes in flight, if the stream has one.
 type ChangePermit<'a> = Option<SemaphorePermit<'a>>;
@@ -67,6 +72,11 @@ impl StreamTasks<'_> {
                     self.await_change(stream, revision).await;
                     continue;
                 }
+                Some(sale) if disk::is_crowded(self.site) => {
+                    drop(permit);
+                    self.await_room(stream, sale.revision).await;
+                    continue;
+                }
                 Some(sale) => {
                     self.sell(stream, &sale, &mut seen, permit).await.map(|next| next_permit = next)
                 }
@@ -101,6 +111,27 @@ impl StreamTasks<'_> {
         }
     }
 
+    /// The seller's store copies each reading, so a sale waits while the rest of the disk is for
+    /// private readings. It serves no buyer either, because it would miss the erasures.
+    async fn await_room(&self, stream: &str, revision: u64) {
+        let error = Error::new(ErrorKind::Refused, "it is paused, because the disk is nearly full")
+            .with_code("disk_full")
+            .next("free space or enlarge the disk, and the sale continues by itself");
+        let paused = StreamProgress { revision, failure: Some(error), ..StreamProgress::default() };
+        self.site.sales.report(stream, |progress| *progress = paused);
+        tokio::select! {
+            () = self.await_change(stream, Some(revision)) => {}
+            () = self.await_disk(false) => {}
+        }
+        self.site.sales.report(stream, |progress| *progress = StreamProgress::default());
+    }
+
+    async fn await_disk(&self, is_crowded: bool) {
+        while disk::is_crowded(self.site) != is_crowded {
+            next_tick(DISK_POLL).await;
+        }
+    }
+
     /// Waits until a running sale has to stop. New terms wait for their turn, because a fleet that
     /// stopped at once would leave most of its offers listed and unserved for minutes.
     async fn await_stop(
@@ -112,6 +143,7 @@ impl StreamTasks<'_> {
     ) -> ChangePermit<'_> {
         tokio::select! {
             () = self.await_change(stream, Some(revision)) => {}
+            () = self.await_disk(true) => {}
             () = offer::await_change(self.site, stream, stated) => {}
             () = Box::pin(offer::await_field(self.site, stream, stated, seen)) => {}
         }

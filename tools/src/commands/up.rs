@@ -13,7 +13,8 @@ use std::{
 };
 
 use clap::value_parser;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
+use weft_core::time::Span;
 use weft_node::{Setting, config::LogConfig};
 use weft_site::{
     Folder, Site, StartOptions,
@@ -38,6 +39,9 @@ use crate::{
 /// Longest wait for the network at the first start, and at a later one.
 const FIRST_START_TIME: Duration = Duration::from_secs(120);
 const LATER_START_TIME: Duration = Duration::from_secs(20);
+
+/// Passes the length of an outage on to the next start, whose clock would otherwise be in doubt.
+const OUTAGE_VARIABLE: &str = "WEFT_OUTAGE_MS";
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
@@ -81,12 +85,16 @@ pub(crate) struct Args {
     /// The unit of the system service starts the site, so no person has named the folder
     #[arg(long, hide = true, env = "WEFT_UNATTENDED")]
     unattended: bool,
+    /// The time for which this process has waited for the start, in ms
+    #[arg(long, hide = true, env = OUTAGE_VARIABLE, default_value_t = 0)]
+    outage_ms: u64,
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let is_restarted = args.restarted;
     let mut has_banner = is_restarted;
     let is_unattended = args.unattended;
+    let outage_ms = args.outage_ms;
     let Args { dir, name, join, port, host, set, accept_rollback, rejoin, service, log, .. } = args;
     let ticket = join.filter(|ticket| !ticket.is_empty());
     let options = StartOptions {
@@ -118,7 +126,8 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     };
     let is_prepared = prepared.is_ok();
     let served = match prepared {
-        Ok(prepared) => {
+        Ok(mut prepared) => {
+            prepared.node.added.node.outage = Span::from_millis(outage_ms);
             prepared.notes.iter().for_each(|note| output.note(note));
             let is_new = prepared.is_new;
             let on_start = async |site: &Site| -> Result<(), Failure> {
@@ -137,14 +146,18 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         }
         Err(error) => Err(error.into()),
     };
-    match served {
+    let ended = Instant::now();
+    let outage = match served {
         Ok(End::Asked) => return Ok(()),
-        Ok(End::Restart) => {}
-        Err(failure) => tokio::select! {
-            asked = &mut asked => return asked,
-            retry = await_retry(&folder, failure, is_restarted, output) => retry?,
-        },
-    }
+        Ok(End::Restart { outage }) => outage,
+        Err(failure) => {
+            tokio::select! {
+                asked = &mut asked => return asked,
+                retry = await_retry(&folder, failure, is_restarted, output) => retry?,
+            }
+            Duration::from_millis(outage_ms) + ended.elapsed()
+        }
+    };
     // The signal can have come during the shutdown.
     if timeout(Duration::ZERO, asked).await.is_ok() {
         return Ok(());
@@ -160,9 +173,13 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     } else {
         command.args(env::args_os().skip(1));
     }
-    // The new start keeps the process id, for a service manager.
-    let error = program::replace(&mut command);
-    Err(Failure::failed(format!("cannot restart the site: {error}")).next("start the site again"))
+    Err(restart(&mut command, outage))
+}
+
+/// Returns only on failure. The new start keeps the process id, for a service manager.
+fn restart(command: &mut Command, outage: Duration) -> Failure {
+    let error = program::replace(command.env(OUTAGE_VARIABLE, outage.as_millis().to_string()));
+    Failure::failed(format!("cannot restart the site: {error}")).next("start the site again")
 }
 
 /// Tells the receivers of a site that does not run. Returns when the next start is due, or with the

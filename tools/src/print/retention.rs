@@ -31,7 +31,7 @@ impl RetentionStatus {
         let age =
             self.max_age_ms.and_then(|ms| format!("{}s", ms / 1_000).parse::<Retention>().ok());
         let policy = match (self.state.as_str(), age) {
-            ("refusing", _) => "limit reached: refuses new readings".to_owned(),
+            ("refusing", _) => "limit reached: refuses new public readings".to_owned(),
             ("pruning", _) => "limit reached: deletes the oldest readings".to_owned(),
             _ if self.archive => {
                 "archive: deletes nothing, refuses readings at the limit".to_owned()

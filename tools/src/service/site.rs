@@ -11,7 +11,7 @@ use std::{
     time::Duration,
 };
 
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 use weft_gateway::Gateway;
 use weft_node::Node;
 use weft_site::{Folder, Prepared, Site, SitePlan, alarms::outage};
@@ -32,7 +32,10 @@ const CLAIM_TIME: Duration = Duration::from_secs(5);
 pub(crate) enum End {
     Asked,
     /// The site or one of its members has new keys, or a part has failed and can start again.
-    Restart,
+    Restart {
+        /// The time since that failure.
+        outage: Duration,
+    },
 }
 
 /// Runs a site until `asked` is ready. `on_start` runs beside the site, once its ports are open.
@@ -101,7 +104,7 @@ async fn work(
     output: Output,
 ) -> Result<End, Failure> {
     let failure = tokio::select! {
-        () = site.await_restart() => return Ok(End::Restart),
+        () = site.await_restart() => return Ok(End::Restart { outage: Duration::ZERO }),
         never = site.maintain() => match never {},
         cause = node.stopped() => gone(&cause),
         failure = index_failed(node, folder) => failure,
@@ -112,8 +115,9 @@ async fn work(
         return Err(failure);
     }
     note_outage(&failure, output);
+    let failed = Instant::now();
     outage::sit_out(site, failure.cause()).await;
-    Ok(End::Restart)
+    Ok(End::Restart { outage: failed.elapsed() })
 }
 
 /// Completes once the disk has stopped an index. Damaged data would stop it again at each start,

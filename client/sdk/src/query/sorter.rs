@@ -15,6 +15,7 @@ use std::{
 
 use serde::{Serialize, de::DeserializeOwned};
 use weft_client::host::content::Decoded;
+use weft_durable::DiskSpace;
 
 /// Size of the rows in memory from which they move to a file, in bytes.
 const HELD_BYTES_MAX: usize = 16 << 20;
@@ -31,6 +32,7 @@ type Rank<K> = (K, u64);
 /// A priority queue of rows. Each method can block.
 pub struct Sorter<K, T> {
     folder: PathBuf,
+    free_bytes_min: u64,
     bytes_max: usize,
     /// The rows in memory, each with its size.
     held: BTreeMap<Rank<K>, (T, usize)>,
@@ -60,12 +62,20 @@ impl<K: Ord + Serialize + DeserializeOwned, T: Serialize + DeserializeOwned> Sor
     pub const fn new(folder: PathBuf) -> Self {
         Self {
             folder,
+            free_bytes_min: 0,
             bytes_max: HELD_BYTES_MAX,
             held: BTreeMap::new(),
             held_bytes: 0,
             runs: Runs(BTreeMap::new()),
             added: 0,
         }
+    }
+
+    /// Makes each method fail that needs a new file while the disk has less than `bytes` free.
+    #[must_use]
+    pub const fn leaving_free(mut self, bytes: u64) -> Self {
+        self.free_bytes_min = bytes;
+        self
     }
 
     /// Adds a row that takes about `bytes` of memory.
@@ -129,6 +139,9 @@ impl<K: Ord + Serialize + DeserializeOwned, T: Serialize + DeserializeOwned> Sor
     }
 
     fn add_run(&mut self, rows: impl Iterator<Item = io::Result<(Rank<K>, T)>>) -> io::Result<()> {
+        if DiskSpace::of(&self.folder).is_some_and(|space| space.free < self.free_bytes_min) {
+            return Err(io::Error::new(io::ErrorKind::StorageFull, "the disk is nearly full"));
+        }
         let mut writer = BufWriter::new(tempfile::tempfile_in(&self.folder)?);
         let mut unread = 0;
         for row in rows {
@@ -202,5 +215,12 @@ mod tests {
                 prop_assert!(sorter.held.len() <= bytes_max && sorter.runs.0.len() < RUNS_MAX);
             }
         }
+    }
+
+    #[test]
+    fn a_nearly_full_disk_takes_no_run() {
+        let mut sorter = Sorter::new(std::env::temp_dir()).leaving_free(u64::MAX);
+        sorter.push(1, 1, HELD_BYTES_MAX).unwrap();
+        assert_eq!(sorter.push(2, 2, 1).unwrap_err().kind(), io::ErrorKind::StorageFull);
     }
 }

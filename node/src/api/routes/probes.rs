@@ -83,10 +83,10 @@ impl Api {
 
     fn readiness(&self) -> Readiness {
         let store = &self.checks.store;
-        let health = store.health().map_err(|error| error.to_string());
+        let health = store.health().map_err(|error| self.describe_failure(error.to_string()));
         let status = self.status.borrow().clone();
         HealthSnapshot {
-            stopped: self.cause.borrow().clone(),
+            stopped: self.cause.borrow().as_ref().map(|it| self.describe_failure(it.to_string())),
             store: health.map(|()| store.stats()),
             busy_since: self.activity.busy_since(),
             now: self.clock.now(),

@@ -1,16 +1,19 @@
-//! The node of a site on a disk that other files have filled.
+//! The node of a site, which keeps its ledger on a full disk and after a long absence.
+
+use std::time::Duration;
 
 use weft_core::{
     committee::Committee,
+    machine::WaitsFor,
     market::batch::{SealLevel, SealedBatch},
     time::Time,
     tx::{Output, Transfer},
     units::Amount,
 };
-use weft_testing::WAIT;
+use weft_testing::{WAIT, Wait};
 
 use super::*;
-use crate::{DiskLevel, NodeHandle, SitePeers};
+use crate::{DiskLevel, NodeHandle, SitePeers, ops::config::ByteSize};
 
 /// The seeds of three accounts.
 const GATEWAY: u8 = 2;
@@ -33,15 +36,19 @@ impl SiteNode {
     /// Starts a node with the key of `number`, on a disk that has just reached `level`. The node
     /// with the number 1 is the only validator.
     async fn start(number: u8, level: DiskLevel, peers: Vec<FixedPeer>) -> Self {
+        let free_bytes = Some(level.threshold(100 << 30) - 1).into();
+        let store = Arc::new(Failing { free_bytes, ..Failing::default() });
+        Self::start_with(number, store, |config| config.p2p.peers = peers).await
+    }
+
+    async fn start_with(number: u8, store: Arc<Failing>, set: impl FnOnce(&mut Config)) -> Self {
         let committee = Committee::of([seed(1).key().unwrap().public_key().clone()]).unwrap();
         let genesis = Genesis { committee, ..genesis() };
         let dir = tempfile::tempdir().unwrap();
         let mut config = NodeSettings::from(config(&dir));
         config.added.p2p.site = Some(SitePeers::default());
-        config.p2p.peers = peers;
+        set(&mut config);
         let mut parts = Components::open(config, genesis.clone(), key(number)).await.unwrap();
-        let free_bytes = Some(level.threshold(100 << 30) - 1).into();
-        let store = Arc::new(Failing { free_bytes, ..Failing::default() });
         parts.store = store.clone();
         parts.site_owner.set(address(OWNER)).unwrap();
         let url = format!("http://{}", parts.api.plain);
@@ -159,5 +166,56 @@ async fn slow_a_site_on_a_full_disk_keeps_its_ledger_and_another_joins_from_a_sn
     WAIT.until_async(async || member.committed().await >= 2_400).await;
     assert!(member.handle.oldest_commit().await.unwrap() > 1, "it has replayed all commits");
     member.stop().await;
+    founder.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
+async fn slow_a_returning_site_gives_up_its_ledger_only_under_a_limit() {
+    const PATIENT: Wait = Wait::new(Duration::from_secs(300), Duration::from_millis(200));
+    let prunes = |config: &mut Config| config.node.retention = "10s".parse().unwrap();
+    let founder = SiteNode::start_with(1, Arc::default(), prunes).await;
+    let start = async |number, store: &Arc<Failing>, disk_max| {
+        let set = |config: &mut Config| {
+            config.p2p.peers = vec![founder.peer.clone()];
+            config.node.disk_max = disk_max;
+        };
+        SiteNode::start_with(number, store.clone(), set).await
+    };
+    let limit = Some(ByteSize(100 << 30));
+    let [unlimited_store, limited_store] = [(); 2].map(|()| Arc::<Failing>::default());
+    for (number, store) in [(5, &unlimited_store), (6, &limited_store)] {
+        let member = start(number, store, None).await;
+        WAIT.until_async(async || member.committed().await >= 2).await;
+        member.stop().await;
+    }
+    let missed = founder.committed().await + 1;
+    let mut sequence = 0;
+    while founder.handle.oldest_commit().await.unwrap() <= missed {
+        let answer = founder.post(GATEWAY, sequence, reading(ContentType::TEXT)).await;
+        assert!(answer["commit"].is_u64(), "{answer}");
+        sequence += 1;
+    }
+    let has_continued = async |node: &SiteNode| {
+        node.handle.sync_status().is_none() && node.handle.oldest_commit().await > Some(missed)
+    };
+    let is_waiting = |node: &SiteNode| {
+        node.handle.sync_status().is_some_and(|sync| matches!(sync.waits_for, WaitsFor::Commits(_)))
+    };
+
+    // The site with a limit begins later, so its snapshot shows that the other has had the time.
+    let unlimited = start(5, &unlimited_store, None).await;
+    WAIT.until_async(async || is_waiting(&unlimited)).await;
+    let limited = start(6, &limited_store, limit).await;
+    PATIENT.until_async(async || has_continued(&limited).await).await;
+    limited.stop().await;
+    WAIT.until_async(async || is_waiting(&unlimited)).await;
+    assert!(unlimited.handle.oldest_commit().await.unwrap() <= 1);
+    assert!(unlimited.committed().await < missed);
+    unlimited.stop().await;
+
+    let released = start(5, &unlimited_store, limit).await;
+    PATIENT.until_async(async || has_continued(&released).await).await;
+    released.stop().await;
     founder.stop().await;
 }

@@ -16,6 +16,7 @@ use weft_core::{
     address::{Address, AddressError, NetworkKind},
     digest::NodeId,
     machine::WindowBudget,
+    time::Span,
 };
 
 use super::Config;
@@ -165,6 +166,9 @@ pub struct AddedNodeConfig {
     /// Addresses that count as funded near the disk limit, in addition to those in the file
     /// `exempt-accounts` of the data directory. Default none.
     pub exempt_accounts: Vec<AccountAddress>,
+    /// Time for which the process of a site has waited for this start. No file or flag sets this.
+    #[serde(skip)]
+    pub outage: Span,
 }
 
 /// Address of an account, as text with a valid checksum.

@@ -103,7 +103,7 @@ fn each_fault_fails_its_own_check() {
     let stats = Stats { disk_bytes: 0, journals: 100 };
     assert_eq!(failing(&HealthSnapshot { store: Ok(stats), ..fine() }), ["store"]);
     let cause = "no space left".to_owned();
-    let stopped = Some(StopCause::Store { cause: cause.clone() });
+    let stopped = Some(StopCause::Store { cause: cause.clone() }.to_string());
     let snapshot = HealthSnapshot { stopped, store: Err(cause), ..fine() };
     assert_eq!(failing(&snapshot), ["store", "machine"]);
 }

@@ -82,10 +82,12 @@ fn fill_disk() {
     await_mail(&server, "-3.5 is above");
     await_mail(&server, "stopped recording");
     assert_eq!(site.http("POST", "/up/freezer/temp", &freezer.token, "1").unwrap().0 / 100, 5);
-    leave_free(&folder, DISK_BYTES / 2);
-    await_mail(&server, "the outage has ended");
+    WAIT.until(|| site.run("status").err.contains("the site continues by itself"));
+    leave_free(&folder, DISK_BYTES);
+    await_mail(&server, "the disk has ended");
     site.publish(&freezer, "-20.5");
     assert_eq!(count("stopped recording"), 1);
+    assert_eq!(count("KiB are required"), 0, "the queue has raised an alarm of its own");
 
     // The same for a start on a disk that is full already.
     assert!(site.process.take().unwrap().terminate().success());
