@@ -1,7 +1,8 @@
 //! Gateway lifecycle: opens queue and listeners, starts the tasks, and shuts them down in order.
 //!
-//! Invariant: all listeners are open when [`Gateway::open`] returns. They are closed, and all
-//! acknowledged messages are stored durably, when [`Gateway::shutdown`] returns.
+//! Invariant: all listeners are open when [`Gateway::open`] returns. They are closed, all
+//! acknowledged messages are stored durably, and each store is unlocked, when
+//! [`Gateway::shutdown`] returns.
 
 mod shared;
 
@@ -32,7 +33,7 @@ use crate::{
     tick::CheckSchedule,
 };
 
-/// Timeout for closing the queue.
+/// Timeout for closing the stores.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(40);
 
 /// The parts of a gateway that only a site uses.
@@ -55,6 +56,7 @@ pub struct Gateway {
     listeners: JoinSet<()>,
     watcher: tokio::task::JoinHandle<()>,
     engine: thread::JoinHandle<()>,
+    trace_stores: watch::Sender<()>,
     stuck: watch::Receiver<Option<String>>,
 }
 
@@ -195,6 +197,7 @@ impl Gateway {
         if host.opens_private {
             listeners.spawn(maintain_index(engine.chunks.clone(), stopping.clone()).boxed());
         }
+        let trace_stores = epcis.open_stores.clone();
         listeners.spawn(epcis.run(stopping).boxed());
         let engine = spawn_queue_thread(move |runtime| engine.run(incoming, runtime))?;
         let watcher = tokio::spawn(async move {
@@ -220,6 +223,7 @@ impl Gateway {
             listeners,
             watcher,
             engine,
+            trace_stores,
             stuck: is_stuck,
         })
     }
@@ -294,9 +298,14 @@ impl Gateway {
         self.watcher.abort();
         let _ = self.watcher.await;
         // The queue closes after the last listener.
-        let engine = tokio::task::spawn_blocking(move || self.engine.join());
-        if tokio::time::timeout(SHUTDOWN_TIMEOUT, engine).await.is_err() {
-            tracing::error!("timeout: the queue did not close; acknowledged messages are stored");
+        let chunks = self.queue.chunks.clone();
+        let stopped = tokio::task::spawn_blocking(move || {
+            let _ = self.engine.join();
+            chunks.close();
+        });
+        let closed = async { tokio::join!(stopped, self.trace_stores.closed()) };
+        if tokio::time::timeout(SHUTDOWN_TIMEOUT, closed).await.is_err() {
+            tracing::error!("timeout: a store did not close; acknowledged messages are stored");
         }
     }
 }

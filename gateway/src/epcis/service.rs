@@ -34,6 +34,8 @@ pub(crate) struct Epcis {
     dir: PathBuf,
     /// By address and generation of the device.
     slots: Mutex<BTreeMap<(Address, u32), Arc<Slot>>>,
+    /// Each trace store has a receiver, from before its opening until it is closed.
+    pub(crate) open_stores: watch::Sender<()>,
 }
 
 /// A company whose store opens at its first use.
@@ -47,7 +49,12 @@ impl Epcis {
     /// Finds the trace stores in `data_dir`.
     pub(crate) fn open(data_dir: &Path, context: Context) -> io::Result<Arc<Self>> {
         let dir = data_dir.join("trace");
-        let epcis = Arc::new(Self { context: Arc::new(context), dir, slots: Mutex::default() });
+        let epcis = Arc::new(Self {
+            context: Arc::new(context),
+            dir,
+            slots: Mutex::default(),
+            open_stores: watch::Sender::default(),
+        });
         let folders = match fs::read_dir(&epcis.dir) {
             Err(error) if error.kind() == ErrorKind::NotFound => return Ok(epcis),
             folders => folders?,
@@ -170,7 +177,12 @@ impl Epcis {
         let Slot { device, kind, .. } = *slot;
         let open = async || {
             let dir = self.dir.join(slot.folder());
-            let store = blocking(move || TraceStore::open(&dir, device.address, kind));
+            let in_use = self.open_stores.subscribe();
+            let store = blocking(move || {
+                let mut store = TraceStore::open(&dir, device.address, kind)?;
+                store.in_use = Some(in_use);
+                Ok(store)
+            });
             Ok(Arc::new(Company::start(self.context.clone(), store.await?, device)))
         };
         slot.company.get_or_try_init(open).await.cloned()

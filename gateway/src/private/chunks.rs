@@ -25,7 +25,6 @@ use weft_core::{
     time::Time,
     tx::{ContentType, StreamName},
 };
-use weft_market::store::FjallStore;
 use weft_sealed::{
     access::{
         AccessService, FLEET_BYTES_MAX, PendingChunk, PrivateStore, PrivateStream, RescuedChunk,
@@ -34,7 +33,7 @@ use weft_sealed::{
 };
 use weft_tls::wait_until_set;
 
-use super::{DeletionRules, signatures::ChunkContent};
+use super::{DeletionRules, files::StoreFiles, signatures::ChunkContent};
 use crate::{
     Config,
     device::DeviceName,
@@ -64,6 +63,7 @@ pub(crate) struct PostedChunk {
 /// The private store in the folder `private` of the queue. Created at its first use.
 pub(crate) struct ChunkStore {
     dir: PathBuf,
+    files: Arc<StoreFiles>,
     store: OnceCell<PrivateStore>,
     /// Set to the cause when the gateway must stop.
     stuck: watch::Sender<Option<String>>,
@@ -93,6 +93,7 @@ impl ChunkStore {
     ) -> Self {
         Self {
             dir: config.gateway.data_dir.join("private"),
+            files: Arc::default(),
             store: OnceCell::new(),
             stuck: stuck.clone(),
             is_checked: watch::Sender::default(),
@@ -257,15 +258,21 @@ impl ChunkStore {
     }
 
     pub(crate) async fn open(&self) -> Result<&PrivateStore, ChunkError> {
-        let dir = self.dir.clone();
         let open = async || {
-            let opened = spawn_blocking(move || FjallStore::open_without_bill(&dir)).await;
-            let store = opened.map_err(|error| ChunkError::Stopped { cause: error.to_string() })?;
-            let store = PrivateStore::open(Arc::new(store?));
+            let dir = self.dir.clone();
+            let files = self.files.clone();
+            let opened = spawn_blocking(move || files.open(&dir)).await;
+            opened.map_err(|error| ChunkError::Stopped { cause: error.to_string() })??;
+            let store = PrivateStore::open(self.files.clone());
             // Before the first read, because a restored store lacks the later erasures.
             self.rules.apply(&store).await.map(|()| store)
         };
         self.store.get_or_try_init(open).await
+    }
+
+    /// Unlocks the directory. Each later use of the store fails. Blocks.
+    pub(crate) fn close(&self) {
+        self.files.close();
     }
 
     /// Reads the deletion rules. After the return, no read begins that has an erased reading.

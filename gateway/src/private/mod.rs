@@ -12,6 +12,7 @@
 //! file publishes it.
 
 mod chunks;
+mod files;
 mod purge;
 mod rules;
 pub(crate) mod series;

@@ -6,7 +6,7 @@ use weft_gateway::{Gateway, GatewayFiles, PrivateDevices, device::Registrar};
 use weft_testing::WAIT;
 
 use crate::{
-    private::{closed_store, private_device},
+    private::private_device,
     support::{TestNetwork, get, post, unreachable_node},
 };
 
@@ -55,7 +55,6 @@ async fn each_missing_file_is_named_until_it_is_forgotten() {
     let network = TestNetwork::new();
     let (gateway, files, _) = start(&network).await;
     gateway.shutdown().await;
-    drop(closed_store(&network).await);
     let is_named = |path: PathBuf| {
         let error = files.check().unwrap_err().to_string();
         assert!(error.contains(&format!("--forget {}", path.display())), "{error}");

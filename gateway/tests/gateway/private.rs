@@ -182,7 +182,24 @@ async fn a_chunk_from_before_a_crash_is_posted_in_place_of_a_new_one() {
     node.shutdown().await;
 }
 
-/// Opens the private store as soon as the tasks of its last user have ended.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_shutdown_unlocks_the_private_store_whoever_has_a_handle() {
+    let network = TestNetwork::new();
+    private_device(&network);
+    for is_read in [false, true] {
+        let gateway = crate::live::site(&network, None).await;
+        let queue = gateway.queue();
+        // Without a read, the shutdown meets a store that is still being opened.
+        if is_read {
+            gateway.live().streams("").await.unwrap();
+        }
+        gateway.shutdown().await;
+        drop(FjallStore::open_without_bill(&network.path("gateway/private")).unwrap());
+        assert!(queue.purge_erased().await.is_err());
+    }
+}
+
+/// Opens the private store, once the tasks of a [`PrivateStore`] that the test dropped have ended.
 pub(crate) async fn closed_store(network: &TestNetwork) -> FjallStore {
     let open = async {
         loop {

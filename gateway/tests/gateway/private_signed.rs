@@ -115,7 +115,6 @@ impl Site {
 
     async fn restart(self) -> Self {
         self.gateway.shutdown().await;
-        drop(closed_store(&self.network).await);
         Self { gateway: self.network.gateway(self.api.url()).await, ..self }
     }
 

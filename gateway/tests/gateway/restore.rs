@@ -23,7 +23,6 @@ use crate::{
 /// Stops the gateway, and replaces the folder `to` by a copy of `from`.
 pub(crate) async fn copy(network: &TestNetwork, gateway: Gateway, from: &str, to: &str) {
     gateway.shutdown().await;
-    drop(closed_store(network).await);
     let _ = fs::remove_dir_all(network.path(to));
     copy_folder(&network.path(from), &network.path(to)).unwrap();
 }
@@ -86,7 +85,6 @@ async fn a_copy_that_starts_without_a_node_repeats_no_number_and_no_reading() {
         let new = queue_both(&gateway).await;
         assert!(new.iter().all(|one| !lost.contains(one)), "{new:?}");
         gateway.shutdown().await;
-        drop(closed_store(&network).await);
         let gateway = start(api.url()).await;
         assert_eq!(finish(&gateway, &waiting).await, bodies);
         finish(&gateway, &new).await;

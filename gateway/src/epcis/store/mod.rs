@@ -17,6 +17,7 @@ use std::{
 };
 
 use fjall::{Keyspace, KeyspaceCreateOptions, OwnedWriteBatch};
+use tokio::sync::watch;
 use weft_core::{
     address::{Address, NetworkKind},
     codec::{Decode, Encode as _},
@@ -68,8 +69,10 @@ pub(crate) struct TraceStore {
     next_position: Mutex<u64>,
     /// Time of the first failed write. The store then only reads, until it is opened again.
     failed: OnceLock<Instant>,
-    /// The last field, because the lock must outlive the database.
+    /// After the database, because the lock must outlive it.
     directory: LockedDirectory,
+    /// The last field, because its drop tells a shutdown that the directory is unlocked.
+    pub(super) in_use: Option<watch::Receiver<()>>,
 }
 
 /// A chunk whose batch is final.
@@ -101,6 +104,7 @@ impl TraceStore {
             next_position,
             failed: OnceLock::new(),
             directory,
+            in_use: None,
         };
         store.load()?;
         store.restore_index()?;

@@ -7,7 +7,7 @@ use weft_node::{
 };
 
 use super::*;
-use crate::{private::closed_store, support::unreachable_node};
+use crate::support::unreachable_node;
 
 fn counts(job: &Value) -> [u64; 3] {
     ["stored", "repeated", "shared"].map(|name| job[name].as_u64().unwrap())
@@ -88,7 +88,6 @@ async fn events_of_an_outage_are_stored_once_and_proved_when_the_node_allows() {
         }
     }
     gateway.shutdown().await;
-    drop(closed_store(&network).await);
 
     let closed = |config: &mut weft_node::Config| config.api.readers = Readers::Tokens;
     let (node, api) = network.node_with(Clock::start(), closed).await;

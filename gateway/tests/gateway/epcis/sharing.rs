@@ -152,7 +152,6 @@ async fn an_unreachable_source_is_named_and_followed_across_a_loss_of_its_chunks
         wait_for_source(&shop, &there, "following").await;
         assert_eq!(shop.query(&there, "/events").await, expected);
         here.shutdown().await;
-        drop(closed_store(&fleet.network).await);
     };
     publish("a", "a").await;
     let (events, warnings) = shop.trace(&there).await;
