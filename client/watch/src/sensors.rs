@@ -97,7 +97,9 @@ impl Sensors {
         let delay_ms = sample.stored_by.unwrap_or(arrived).saturating_sub(sample.time);
         if source == Source::Arrived && sample.is_usable && sample.stored_by.is_none() {
             let stamp = Stamp { stated: sample.time, arrived };
-            reports.extend(self.check_clock(&sample.sensor, stamp));
+            if !self.is_replay(sample, rules) {
+                reports.extend(self.check_clock(&sample.sensor, stamp));
+            }
         }
         let mut timing = Timing {
             rank: clock.rank(sample),
@@ -273,6 +275,20 @@ impl Sensors {
         });
         let skewed = self.skews.iter().filter(|(_, skew)| skew.is_raised);
         raised.chain(silent).chain(skewed.map(|(sensor, _)| OpenAlarm::new(sensor, None, CLOCK)))
+    }
+
+    /// Whether a reading has the time of the newest one, as a broker's replay has. A clock that has
+    /// stopped looks alike, so a value that needs an alarm is taken for that.
+    fn is_replay(&self, sample: &Sample, rules: &Rules) -> bool {
+        let is_beyond = |number| rules.limits().any(|(side, limit)| side.is_beyond(number, limit));
+        let is_restated =
+            self.presence.get(&sample.sensor).map(Presence::newest) == Some(sample.time);
+        is_restated
+            && !self.skews.contains_key(&sample.sensor)
+            && !sample.values.iter().any(|(_, value)| {
+                value.value.is_some_and(is_beyond)
+                    || (rules.has_states() && rules.is_bad_state(value))
+            })
     }
 
     fn check_clock(&mut self, sensor: &Sensor, stamp: Stamp) -> Option<Report> {

@@ -79,6 +79,10 @@ pub(crate) enum Mishap {
     Disclosed(Address, NetworkKind),
     /// Stored with its `id` as a tag, which earlier readings lack.
     Probes,
+    /// Stored with the time of the reading that it repeats, because it can be a broker's replay.
+    Backdated,
+    /// Stored, although it can be a broker's replay of a deleted reading.
+    MaybeDeleted,
 }
 
 /// Why a stated time is unusable.
@@ -122,6 +126,8 @@ enum Subject {
     Format,
     Time,
     Signature,
+    Erasure,
+    Replay,
     Series,
     Volume,
     Topic,
@@ -277,9 +283,12 @@ impl DeviceProblems {
             Subject::Quota | Subject::Volume => {
                 day(now) == day(record.at) && settings.quota == record.quota
             }
-            Subject::Privacy | Subject::Signer | Subject::Signature | Subject::Secret => {
-                now < record.at + DAY
-            }
+            Subject::Privacy
+            | Subject::Signer
+            | Subject::Signature
+            | Subject::Erasure
+            | Subject::Replay
+            | Subject::Secret => now < record.at + DAY,
             Subject::Format | Subject::Time | Subject::Series | Subject::Topic => {
                 now < record.at + DAY && self.devices.input(device) == record.input
             }
@@ -338,6 +347,16 @@ impl DeviceProblems {
                  them with `weft read '{device}/#' --issuer {}`. If the device has been public, \
                  queries can count them twice",
                 issuer.text(kind)
+            ),
+            Mishap::Backdated => format!(
+                "the broker of {device} has sent repeats of retained values after an outage, such \
+                 as at \"{topic}\", which can be replays and so keep the time of the earlier \
+                 reading; that needs no action, but publish events without RETAIN"
+            ),
+            Mishap::MaybeDeleted => format!(
+                "the retained message that the broker of {device} sent to \"{topic}\" at {last} is \
+                 stored, but can be a reading that was deleted here; if it is, clear it at the \
+                 broker with an empty retained message, and erase it again"
             ),
             Mishap::Probes => describe_probes(device, &last),
             Mishap::TimeRefused(fault) => describe_time(device, "was refused", &last, fault),
@@ -424,6 +443,8 @@ impl Mishap {
             Self::Unsigned => Subject::Signature,
             Self::Disclosed(..) => Subject::Privacy,
             Self::Probes => Subject::Series,
+            Self::Backdated => Subject::Replay,
+            Self::MaybeDeleted => Subject::Erasure,
             Self::TimeRefused(_) | Self::TimeReplaced(_) | Self::TimeGuessed => Subject::Time,
         }
     }
@@ -443,6 +464,8 @@ impl Subject {
             Self::Signer => "signer",
             Self::Signature => "signature",
             Self::Series => "series",
+            Self::Replay => "replay",
+            Self::Erasure => "erasure",
         }
     }
 }

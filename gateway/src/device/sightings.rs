@@ -22,6 +22,8 @@ pub(crate) enum Sighting {
     Dropped,
     /// A value of this stream was masked.
     Masked,
+    /// A repeat in the backlog of a broker got the time of an earlier reading.
+    Backdated,
 }
 
 /// The sightings of all devices, each as `DEVICE/KIND/TOPIC`.
@@ -69,6 +71,7 @@ impl Sighting {
             Self::Bridge => "bridge",
             Self::Dropped => "dropped",
             Self::Masked => "masked",
+            Self::Backdated => "backdated",
         };
         format!("{device}/{kind}/{topic:.TOPIC_CHARS_MAX$}")
     }

@@ -33,6 +33,7 @@ use weft_formats::series::DeclarationError;
 
 use self::privacy::PrivacyFilter;
 use self::probes::Probes;
+pub(crate) use self::retained_copy::RetainedCopy;
 pub(crate) use self::signed::shows_readings;
 use crate::agreements::ReportedStreams;
 use crate::clock::Clock;
@@ -112,8 +113,6 @@ pub(crate) struct Submission {
     pending: Pending,
     /// Lookup for a body that the device signed, until it has ended.
     lookup: Option<JoinHandle<Finding>>,
-    /// Search for the stored copy of a broker's message, until it has ended.
-    copy_search: Option<JoinHandle<Option<MessageId>>>,
 }
 
 /// Pending result of the writer.
@@ -153,12 +152,6 @@ impl Submission {
 
     /// Ready once the message can go to the writer. Fails if the gateway is stopping.
     pub(crate) fn poll_examined(&mut self, context: &mut Context<'_>) -> Poll<Result<(), Refusal>> {
-        if let (Some(search), Some(forwarded)) =
-            (&mut self.copy_search, &mut self.incoming.forwarded)
-        {
-            forwarded.retained_copy = ready!(search.poll_unpin(context)).ok().flatten();
-            self.copy_search = None;
-        }
         let Some(lookup) = &mut self.lookup else { return Poll::Ready(Ok(())) };
         let finding = ready!(lookup.poll_unpin(context));
         self.lookup = None;

@@ -1,60 +1,91 @@
-//! Retained copy: compares the first message of a broker at a topic with what its stream retains.
+//! Retained copy: compares a message with the last one that its stream retains.
 //!
-//! The queue has no record of a broker's topic after an upgrade, or when a sensor has moved behind
-//! a broker. The replay of a dead sensor must not count then either.
+//! Invariant: the comparison uses the reading itself and no hash, so an erasure leaves nothing from
+//! which the value could be guessed.
 
-use std::sync::Arc;
+use weft_core::time::Time;
 
 use super::Submission;
 use crate::{
     live::LiveReadings,
-    queue::{Content, CurrentStore, Forwarded},
-    upload::MessageId,
+    queue::{Content, CurrentStore, RetainedRow},
 };
 
+/// The relation of a message to the last retained one of its stream.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum RetainedCopy {
+    /// Both are equal. Has the time of the stored reading.
+    Equal(Time),
+    /// They differ, or the stream retains nothing that can be read.
+    Different,
+    /// An erasure or a retention has deleted the stored reading.
+    Deleted,
+}
+
 impl Submission {
-    /// Marks a message with RETAIN that comes from the bridge of a broker.
-    pub(crate) fn with_forwarded(
-        mut self,
-        forwarded: Forwarded,
-        current: &Arc<CurrentStore>,
-        live: &LiveReadings,
-    ) -> Self {
-        if current.store().is_ok_and(|store| forwarded.lacks_record(&store)) {
-            let search = find(current.clone(), live.clone(), self.incoming.content.clone());
-            self.copy_search = Some(tokio::spawn(search));
+    /// Whether the device has signed the message, whose id then shows each repeat.
+    pub(crate) const fn is_signed(&self) -> bool {
+        self.lookup.is_some()
+    }
+
+    /// Gives a reading that states no time this one, in place of the time of its arrival.
+    pub(crate) fn set_default_time(&mut self, default: Time) {
+        let time = match &mut self.incoming.content {
+            Content::Reading { time, .. } => time,
+            Content::Private { reading, .. } => &mut reading.time,
+            Content::Sealed(_) | Content::Fleet(_) | Content::History { .. } => return,
+        };
+        if *time == Time::ZERO {
+            *time = default;
         }
-        self.incoming.forwarded = Some(Box::new(forwarded));
-        self
+    }
+
+    pub(crate) async fn retained_copy(
+        &self,
+        current: &CurrentStore,
+        live: &LiveReadings,
+    ) -> RetainedCopy {
+        match &self.incoming.content {
+            Content::Private { stream, reading, .. } => {
+                let Some(row) = last_retained(current, stream.as_str()).pop() else {
+                    return RetainedCopy::Different;
+                };
+                match live.message(stream.as_str(), row.message).await {
+                    Ok(Some(stored)) if stored.reading.bytes == reading.bytes => {
+                        RetainedCopy::Equal(stored.reading.time)
+                    }
+                    Ok(None) if row.public.is_none() => RetainedCopy::Deleted,
+                    Ok(_) | Err(_) => RetainedCopy::Different,
+                }
+            }
+            Content::Reading { stream, content_type, bytes, .. } => {
+                let rows = last_retained(current, stream);
+                let stored = Vec::from_iter(rows.into_iter().filter_map(|row| row.public));
+                let Some(last) = stored.last() else { return RetainedCopy::Different };
+                let sent = weft_formats::decode(stream, *content_type, bytes, last.time);
+                let is_equal = stored.iter().all(|row| {
+                    let found = sent.iter().find(|it| it.part == row.part);
+                    found.is_some_and(|it| it.text == row.text && it.data == row.data)
+                });
+                if is_equal && sent.last().is_some_and(|it| it.part == last.part) {
+                    RetainedCopy::Equal(Time::from_millis(last.time))
+                } else {
+                    RetainedCopy::Different
+                }
+            }
+            Content::Sealed(_) | Content::Fleet(_) | Content::History { .. } => {
+                RetainedCopy::Different
+            }
+        }
     }
 }
 
-/// Returns the last retained message of the stream, if it equals `content`. After a failure the
-/// message counts as new, so that no reading is lost.
-async fn find(
-    current: Arc<CurrentStore>,
-    live: LiveReadings,
-    content: Content,
-) -> Option<MessageId> {
-    let last_retained = |stream: &str| {
-        let store = current.store().ok()?;
-        store.next_retained(stream, None, |name| name == stream).ok()??.rows.pop()
-    };
-    match content {
-        Content::Private { stream, reading, .. } => {
-            let number = last_retained(stream.as_str())?.message;
-            let stored = live.message(stream.as_str(), number).await.ok()??;
-            (stored.reading.bytes == reading.bytes).then_some(MessageId(number))
-        }
-        Content::Reading { stream, content_type, bytes, .. } => {
-            let row = last_retained(&stream)?;
-            let stored = row.public?;
-            // Of a message with several readings, the row has only one.
-            let [sent] = &*weft_formats::decode(&stream, content_type, &bytes, stored.time) else {
-                return None;
-            };
-            (sent.text == stored.text && sent.data == stored.data).then_some(MessageId(row.message))
-        }
-        Content::Sealed(_) | Content::Fleet(_) | Content::History { .. } => None,
-    }
+/// Returns the rows of the last retained message, one for each of its series. After a failure there
+/// are none, so that the new message counts.
+fn last_retained(current: &CurrentStore, stream: &str) -> Vec<RetainedRow> {
+    let read = current.store().and_then(|it| it.next_retained(stream, None, |name| name == stream));
+    let Ok(Some(mut retained)) = read else { return Vec::new() };
+    let last = retained.rows.last().map(|row| row.message);
+    retained.rows.retain(|row| Some(row.message) == last);
+    retained.rows
 }

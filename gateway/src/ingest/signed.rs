@@ -84,7 +84,7 @@ impl Ingest {
             ..incoming
         };
         let lookup = Some(self.lookup.spawn_private(sealed, device, is_unchanged));
-        Ok(Submission { incoming, pending: Pending(pending), lookup, copy_search: None })
+        Ok(Submission { incoming, pending: Pending(pending), lookup })
     }
 }
 

@@ -131,12 +131,11 @@ impl Ingest {
             is_admitted,
             has_soft_quota: self.has_soft_quota && !is_public && !is_harmless,
             is_retained: false,
-            forwarded: None,
             can_wait: false,
             answer,
         };
         let lookup = sealed.map(|sealed| self.lookup.spawn(sealed));
-        Ok(Some(Submission { incoming, pending: Pending(pending), lookup, copy_search: None }))
+        Ok(Some(Submission { incoming, pending: Pending(pending), lookup }))
     }
 
     /// Returns the records of a list of timed records; none for any other message.

@@ -4,9 +4,7 @@
 
 use weft_core::{codec::Decode as _, time::Time};
 
-use super::{
-    MqttSession, Store, StoreError, policies, problems, quotas, replays, retained, store::key,
-};
+use super::{MqttSession, Store, StoreError, policies, problems, quotas, retained, store::key};
 use crate::device::DeviceName;
 
 /// Most records of one write. Further ones wait for the next run.
@@ -21,14 +19,7 @@ impl Store {
     ) -> Result<(), StoreError> {
         let mut writes = self.write_batch();
         let mut count = 0;
-        let kinds = [
-            retained::ROWS,
-            retained::SIZES,
-            replays::LAST,
-            problems::SIGHTING,
-            b's',
-            quotas::USAGE,
-        ];
+        let kinds = [retained::ROWS, retained::SIZES, problems::SIGHTING, b's', quotas::USAGE];
         for item in kinds.into_iter().flat_map(|kind| self.database.prefix([kind])) {
             let (record, value) = item.into_inner()?;
             let Some(name) = device_of(&record).filter(|name| !is_known(name)) else { continue };

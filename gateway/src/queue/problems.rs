@@ -63,4 +63,16 @@ mod tests {
         let [problem] = &*store.problems().unwrap() else { panic!("the store has one problem") };
         assert_eq!(serde_json::to_string(problem).unwrap(), sample);
     }
+
+    #[test]
+    fn the_sample_of_a_sighting_is_read_and_expires_with_its_device() {
+        let dir = tempfile::tempdir().unwrap();
+        let store = Store::open(dir.path()).unwrap();
+        let mut writes = store.write_batch();
+        writes.insert(include_str!("../../../testing/compat/files/sighting.txt").trim_end(), []);
+        writes.commit(None).unwrap();
+        assert_eq!(store.sightings().unwrap(), ["a/bridge/home/bridge"]);
+        store.expire_devices(weft_core::time::Time::from_millis(1), |_| false).unwrap();
+        assert_eq!(store.sightings().unwrap(), [""; 0]);
+    }
 }

@@ -20,7 +20,6 @@
 //! z | device / subject     -> JSON       of a problem with its readings (`problems`)
 //! N | sender 32            -> nothing    its `id` names probes (`probes`)
 //! K | device / kind / topic -> nothing   a sighting (`problems`)
-//! F | device / topic 16    -> message 8 | content 8   last retained by a broker (`replays`)
 //! a, j                     -> retained MQTT messages (`retained`)
 //! g, i                     -> RETAIN flags of recent messages (`retain_flags`)
 //! P, Q, R, S, T            -> signers and signed messages of private devices (`signers`)

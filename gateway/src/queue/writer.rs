@@ -26,9 +26,8 @@ use weft_core::time::Time;
 
 use self::private::PrivateBodies;
 use super::{
-    Arrivals, Backlog, ConfirmedAcks, Content, Entry, Forwarded, Packing, Store, StoreError,
-    SyncPacer, WriteBatch, dedup::Deduplicator, replays::Replays, retained::RetainedChanges,
-    store::Usage,
+    Arrivals, Backlog, ConfirmedAcks, Content, Entry, Packing, Store, StoreError, SyncPacer,
+    WriteBatch, dedup::Deduplicator, retained::RetainedChanges, store::Usage,
 };
 use crate::{
     agreements::Deriver,
@@ -84,7 +83,6 @@ pub(crate) struct Incoming {
     pub(crate) is_admitted: bool,
     /// Whether an MQTT client has set RETAIN.
     pub(crate) is_retained: bool,
-    pub(crate) forwarded: Option<Box<Forwarded>>,
     /// Whether the message can wait for others that share its sync.
     pub(crate) can_wait: bool,
     pub(crate) answer: oneshot::Sender<SubmitResult>,
@@ -111,7 +109,6 @@ impl Incoming {
             is_admitted: false,
             has_soft_quota: false,
             is_retained: false,
-            forwarded: None,
             can_wait: false,
             answer,
         };
@@ -130,7 +127,6 @@ struct Admission<'a> {
     has_soft_quota: bool,
     is_admitted: bool,
     is_retained: bool,
-    forwarded: Option<Box<Forwarded>>,
 }
 
 /// Writer of the queue.
@@ -158,7 +154,6 @@ struct Group {
     /// The part of its soft quota that a device has exceeded.
     above_quota: HashMap<DeviceName, &'static str>,
     retained: RetainedChanges,
-    replays: Replays,
     private: PrivateBodies,
     answers: Vec<(oneshot::Sender<SubmitResult>, SubmitResult)>,
 }
@@ -275,7 +270,6 @@ impl Writer {
                 is_admitted,
                 is_retained,
                 has_soft_quota: message.has_soft_quota,
-                forwarded: message.forwarded,
             };
             let result = self.admit(entry, admission, &mut group, &mut writes);
             if result.as_ref().is_ok_and(|accepted| !accepted.is_repeat) {
@@ -295,7 +289,6 @@ impl Writer {
             problems.note(device, Mishap::AboveQuota(what));
         }
         mem::take(&mut group.retained).write(&mut writes);
-        mem::take(&mut group.replays).write(&mut writes);
         let written = writes.commit(None);
         if let Err(error) = &written {
             tracing::error!(%error, "cannot write to the queue; messages are refused");
@@ -389,13 +382,6 @@ impl Writer {
             self.dedup.add_repeat(delivery, id, at, writes);
             return Ok(Accepted { id, is_repeat: true, at, remarks });
         }
-        if let Some(forwarded) = &admission.forwarded
-            && let Some(id) =
-                group.replays.find(&self.store, forwarded).map_err(|_| Refusal::Storage)?
-        {
-            group.replays.add(forwarded, id);
-            return Ok(Accepted { id, is_repeat: true, at, remarks });
-        }
         let count = 1 + admission.earlier.len();
         // An import is no message of the device, and leaves the quota to live readings.
         let charged = match entry.content {
@@ -431,9 +417,6 @@ impl Writer {
             self.keep_private(&entry.device, settings.token, finding, id..=entry.id, group, writes);
         }
         self.dedup.add(delivery, id, at, writes);
-        if let Some(forwarded) = &admission.forwarded {
-            group.replays.add(forwarded, id);
-        }
         if let Some(DeviceUsage { usage, work }) = charged {
             let usage = Usage { last: self.clock.date(at), ..usage };
             group.devices.insert(entry.device.clone(), DeviceUsage { usage, work });

@@ -2,15 +2,20 @@
 
 use std::{fs, time::Duration};
 
-use tokio::{io::AsyncWriteExt as _, net::TcpStream, time::sleep};
+use tokio::{
+    io::{AsyncReadExt as _, AsyncWriteExt as _},
+    net::TcpStream,
+    time::{sleep, timeout},
+};
+use weft_client::host::machine_time;
 use weft_gateway::{Gateway, live::LiveQuery};
 
 use crate::{
-    live::site,
+    live::{erase, site},
     private::private_device,
-    support::{TestNetwork, post},
-    transports::{read, text},
-    wire::{accepted, link, packet, puback},
+    support::{DEADLINE, TestNetwork, post},
+    transports::{CONNACK, read, text},
+    wire::{DISCONNECT, accepted, dial, link, packet, puback},
 };
 
 /// Encodes messages with RETAIN.
@@ -41,6 +46,17 @@ async fn connect_broker(gateway: &Gateway, token: &str, backlog: &[(&str, &str)]
     broker
 }
 
+/// Ends a connection, and with it the backlog. Returns once its messages are stored.
+async fn disconnect(mut link: TcpStream) {
+    link.write_all(&DISCONNECT).await.unwrap();
+    timeout(DEADLINE, link.read_to_end(&mut Vec::new())).await.unwrap().unwrap();
+}
+
+async fn times(gateway: &Gateway, topic: &str) -> Vec<u64> {
+    let page = gateway.live().read(&format!("hall/{topic}"), LiveQuery::default()).await.unwrap();
+    page.rows.into_iter().map(|row| row.decoded.time).collect()
+}
+
 async fn texts(gateway: &Gateway, topic: &str) -> Vec<String> {
     let page = gateway.live().read(&format!("hall/{topic}"), LiveQuery::default()).await.unwrap();
     page.rows.into_iter().map(|row| row.decoded.text.unwrap()).collect()
@@ -51,41 +67,101 @@ fn subjects(gateway: &Gateway) -> Vec<&'static str> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_replay_of_a_broker_is_no_reading_and_its_later_messages_are() {
+async fn a_backlog_keeps_each_reading_and_revives_no_sensor() {
+    let dead = ("dead", "-18");
+    let [five, six] = [("live", "5"), ("live", "6")];
+    // A backlog, the texts that it adds to the live sensor, and the copies of the dead one.
+    let cases: [(&[(&str, &str)], &[&str], usize); 7] = [
+        // Most builds of mosquitto replay each topic once.
+        (&[dead, five], &[], 0),
+        (&[five, dead, five], &["5"], 0),
+        (&[five, five, five, dead, five], &["5", "5", "5"], 0),
+        (&[five, six, six, dead, six], &["5", "6", "6"], 0),
+        // That of Debian does so twice, and once more for each failed attempt.
+        (&[dead, five, dead, five], &[], 0),
+        (&[five, six, dead, six, dead, six], &["5", "6"], 0),
+        (&[dead, five, five, dead, five, dead, five], &["5", "5"], 1),
+    ];
+    for (backlog, added, copies) in cases {
+        let network = TestNetwork::new();
+        let token = private_device(&network);
+        let gateway = site(&network, None).await;
+        publish(&mut link(&gateway, "hall", &token).await, &[dead, five]).await;
+        let last_heard = times(&gateway, "dead").await;
+        gateway.shutdown().await;
+
+        let gateway = site(&network, None).await;
+        disconnect(connect_broker(&gateway, &token, backlog).await).await;
+        assert_eq!(texts(&gateway, "live").await[1..], *added, "{backlog:?}");
+        assert_eq!(times(&gateway, "dead").await, last_heard.repeat(1 + copies), "{backlog:?}");
+        gateway.shutdown().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn each_message_after_a_backlog_is_a_sign_of_life() {
     let network = TestNetwork::new();
     let token = private_device(&network);
     let gateway = site(&network, None).await;
-    connect_broker(&gateway, &token, &[("dead", "-18"), ("live", "5"), ("dead", "-18")]).await;
-    gateway.shutdown().await;
-
-    // Each attempt to connect has added the retained messages of its time.
-    let gateway = site(&network, None).await;
-    let attempts = ["5", "6", "6", "5", "5"].map(|value| [("dead", "-18"), ("live", value)]);
-    let mut broker = connect_broker(&gateway, &token, attempts.as_flattened()).await;
-    assert_eq!(texts(&gateway, "dead").await, ["-18"]);
-    assert_eq!(texts(&gateway, "live").await, ["5", "6", "5"]);
-
+    let mut broker = connect_broker(&gateway, &token, &[("temp", "5"); 2]).await;
     // A pause is what ends a backlog. This one does so after the longest round trip too.
     sleep(Duration::from_millis(2_500)).await;
-    publish(&mut broker, &[("live", "5"), ("live", "5"), ("dead", "-18")]).await;
-    assert_eq!(texts(&gateway, "dead").await, ["-18"; 2]);
-    assert_eq!(texts(&gateway, "live").await, ["5", "6", "5", "5", "5"]);
+    publish(&mut broker, &[("temp", "5"); 2]).await;
+    let times = times(&gateway, "temp").await;
+    assert!(times.len() == 3 && times[0] < times[1], "{times:?}");
+    assert!(subjects(&gateway).is_empty());
     gateway.shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_first_backlog_of_a_broker_is_compared_with_the_retained_readings() {
-    for is_private in [true, false] {
-        let network = TestNetwork::new();
-        let token = if is_private { private_device(&network) } else { network.device("hall") };
-        let gateway = site(&network, None).await;
-        let mut sensor = link(&gateway, "hall", &token).await;
-        publish(&mut sensor, &[("dead", r#"{"t": -18}"#), ("live", "5")]).await;
-        let backlog = [("dead", r#"{"t": -18}"#), ("live", "6"), ("live", "5"), ("new", "5")];
-        connect_broker(&gateway, &token, &backlog).await;
-        assert_eq!(accepted(&gateway).await, "5", "all but the replay of the dead sensor");
-        gateway.shutdown().await;
-    }
+async fn the_backlog_of_a_public_device_is_compared_with_its_retained_readings() {
+    let network = TestNetwork::new();
+    let token = network.device("hall");
+    let gateway = site(&network, None).await;
+    let dead = [("json", r#"{"t": -18}"#), ("points", "t,room=a v=1\nt,room=b v=2")];
+    publish(&mut link(&gateway, "hall", &token).await, &dead).await;
+    disconnect(connect_broker(&gateway, &token, &dead).await).await;
+    assert_eq!(accepted(&gateway).await, "2");
+    let changed = [("json", r#"{"t": -2}"#), ("points", "t,room=a v=9\nt,room=b v=2")];
+    disconnect(connect_broker(&gateway, &token, &changed).await).await;
+    assert_eq!(accepted(&gateway).await, "4");
+    gateway.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_repeats_of_another_broker_are_all_stored_and_the_owner_hears_of_their_time() {
+    let network = TestNetwork::new();
+    let token = private_device(&network);
+    let gateway = site(&network, None).await;
+    publish(&mut link(&gateway, "hall", &token).await, &[("temp", "5")]).await;
+    let last_heard = times(&gateway, "temp").await;
+    gateway.shutdown().await;
+
+    let gateway = site(&network, None).await;
+    let head = [text("MQTT"), vec![0x84, 0xc2, 0, 60], text("c"), text("hall"), text(&token)];
+    let mut broker = dial(&gateway).await;
+    let backlog = retained(&[("temp", "5")]);
+    broker.write_all(&[packet(0x10, &head.concat()), backlog].concat()).await.unwrap();
+    assert_eq!(read::<8>(&mut broker).await, [CONNACK, puback(1)].concat()[..]);
+    assert_eq!(times(&gateway, "temp").await, last_heard.repeat(2));
+    assert_eq!(subjects(&gateway), ["replay"]);
+    gateway.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn nothing_tells_an_erased_value_from_another_one_and_the_owner_hears_of_that() {
+    let network = TestNetwork::new();
+    let token = private_device(&network);
+    let gateway = site(&network, None).await;
+    disconnect(connect_broker(&gateway, &token, &[("a", "dry"), ("b", "dry")]).await).await;
+    gateway.shutdown().await;
+
+    erase(&network, 0, machine_time().as_millis());
+    let gateway = site(&network, None).await;
+    disconnect(connect_broker(&gateway, &token, &[("a", "dry"), ("b", "leak")]).await).await;
+    assert_eq!([texts(&gateway, "a").await, texts(&gateway, "b").await], [["dry"], ["leak"]]);
+    assert_eq!(subjects(&gateway), ["erasure"]);
+    gateway.shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

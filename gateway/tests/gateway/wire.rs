@@ -174,9 +174,9 @@ async fn a_refused_connect_gets_its_return_code() {
     let network = TestNetwork::new();
     let token = network.device("a");
     let gateway = network.gateway(&unreachable_node()).await;
-    // Protocol level, flags (user, password, clean session), return code. A bridge of mosquitto
-    // first sets the highest bit of the level, and omits it after code 1.
-    for (level, flags, code) in [(0x84, 0xc0, 1), (4, 0xc0, 2), (4, 0xc2, 0)] {
+    // Protocol level, flags (user, password, clean session), return code. A bridge can set the
+    // highest bit of the level.
+    for (level, flags, code) in [(6, 0xc0, 1), (0x84, 0xc2, 0), (4, 0xc0, 2), (4, 0xc2, 0)] {
         let head = [&text("MQTT")[..], &[level, flags, 0, 60], &text("")].concat();
         let login = [text("a"), text(&token)].concat();
         let mut device = dial(&gateway).await;

@@ -213,7 +213,11 @@ impl Recent {
         });
         let mut pauses = Vec::new();
         for [(before, earlier), (time, value)] in values.array_windows() {
-            pauses.push((time.abs_diff(*before), earlier.to_string() == value.to_string()));
+            let is_repeat = earlier.to_string() == value.to_string();
+            // A broker's replay has the time of its reading, and is no heartbeat.
+            if time != before || !is_repeat {
+                pauses.push((time.abs_diff(*before), is_repeat));
+            }
         }
         Some(Self { pauses, is_state, has_battery })
     }

@@ -172,6 +172,19 @@ fn a_time_in_the_future_hides_no_later_value_and_no_silence() {
 }
 
 #[test]
+fn a_restated_reading_ends_no_silence_and_a_stopped_clock_hides_no_thaw() {
+    let findings = |value| {
+        let mut inputs = vec![Input::Start(at(0), vec![sample("a", 0, -18.0)])];
+        inputs.extend((1..3_600).map(|second| Input::Progress(at(second))));
+        inputs.extend((3_600..3_630).map(|second| late(second, 0, value)));
+        Vec::from_iter(run(&RULES, &inputs).into_iter().map(|report| report.finding))
+    };
+    assert!(matches!(findings(-18.0).as_slice(), [Finding::Silence { .. }]));
+    assert!(findings(-2.0).iter().any(|it| matches!(it, Finding::Limit { .. })));
+    assert!(findings(-2.0).iter().any(|it| matches!(it, Finding::Clock { .. })));
+}
+
+#[test]
 fn outages_and_standstills_do_not_count_as_silence() {
     let hour = [start(), Input::Wait(600_000), Input::Wait(3_000_000), Input::Progress(at(0))];
     assert_eq!(told(&RULES, &hour), ["3600 Alarm Outage"]);

@@ -1,10 +1,10 @@
 //! Broker link: recognises the bridge of a broker, and the backlog that it sends first.
 //!
-//! At each attempt to connect, mosquitto adds all its retained messages to the backlog of a bridge,
-//! with nothing that tells them from new ones. A sensor that wakes up, publishes equal retained
-//! values and sleeps again sends the same packets. So no pattern of messages counts as a sign of a
-//! broker, only two things that no sensor does: to unsubscribe from the topics to which it then
-//! publishes, and to state its connection below `$SYS`.
+//! A broker sends its retained messages again when its bridge connects, with nothing that tells
+//! them from new ones. A sensor that wakes up, publishes equal retained values and sleeps again
+//! sends the same packets. So no pattern of messages counts as a sign of a broker, only things that
+//! no sensor does: to mark its CONNECT as that of a bridge, to unsubscribe from the topics to which
+//! it then publishes, and to state its connection below `$SYS`. Only mosquitto does the last two.
 //!
 //! A backlog arrives as fast as it is acknowledged. So it ends once the gateway has to wait for the
 //! broker, and each later message is a reading.
@@ -32,7 +32,9 @@ const FILTER_BYTES_MAX: usize = 8 << 10;
 
 /// The signs of a broker on one connection.
 pub(super) struct BrokerLink {
-    /// The topics that a broker forwards.
+    /// Whether the CONNECT had the mark of a bridge.
+    is_marked: bool,
+    /// The topics that mosquitto forwards.
     filters: Vec<String>,
     connected: Instant,
     /// Time of the last packet in either direction.
@@ -44,8 +46,9 @@ pub(super) struct BrokerLink {
 }
 
 impl BrokerLink {
-    pub(super) const fn new(connected: Instant) -> Self {
+    pub(super) const fn new(connected: Instant, is_marked: bool) -> Self {
         Self {
+            is_marked,
             filters: Vec::new(),
             connected,
             active: connected,
@@ -55,7 +58,7 @@ impl BrokerLink {
         }
     }
 
-    /// Handles the arrival of a packet. `is_idle`: whether each earlier message has its answer.
+    /// Handles the arrival of a packet. `is_idle`: whether the gateway had only this to wait for.
     pub(super) fn handle_packet(&mut self, now: Instant, is_idle: bool) {
         let pause = now - std::mem::replace(&mut self.active, now);
         let round_trip = *self.round_trip.get_or_insert(pause.min(ROUND_TRIP_MAX));
@@ -76,11 +79,16 @@ impl BrokerLink {
         }
     }
 
-    /// Returns whether a broker has forwarded the message at `topic`.
+    /// Returns whether the message at `topic` is part of a broker's backlog.
     pub(super) fn handle_publish(&mut self, topic: &str) -> bool {
         if topic.starts_with("$SYS/broker/connection/") {
             self.filters = vec!["#".to_owned()];
         }
+        self.is_backlog && (self.is_marked || self.is_mosquitto(topic))
+    }
+
+    /// Whether mosquitto forwards `topic`. Other brokers need not replay anything.
+    pub(super) fn is_mosquitto(&self, topic: &str) -> bool {
         self.filters.iter().any(|filter| topics::matches(filter, topic))
     }
 
@@ -98,7 +106,7 @@ mod tests {
     /// last answer after a pause, and waits `busy_ms` for its own.
     fn backlog_ms(round_trip_ms: u64, pause_ms: u64, busy_ms: u64) -> u128 {
         let start = Instant::now();
-        let mut link = BrokerLink::new(start);
+        let mut link = BrokerLink::new(start, false);
         let mut now = start + Duration::from_millis(round_trip_ms);
         link.handle_packet(now, true);
         while link.is_backlog() {
@@ -119,8 +127,10 @@ mod tests {
     }
 
     #[test]
-    fn only_a_client_that_leaves_its_own_topics_or_states_its_connection_is_a_broker() {
-        let mut link = BrokerLink::new(Instant::now());
+    fn a_broker_has_a_mark_or_leaves_its_own_topics_or_states_its_connection() {
+        let mut marked = BrokerLink::new(Instant::now(), true);
+        assert!(marked.handle_publish("up/a/t") && !marked.is_mosquitto("up/a/t"));
+        let mut link = BrokerLink::new(Instant::now(), false);
         assert!(!link.handle_publish("up/a/t"));
         link.handle_unsubscribe(&["cmnd/a/#".to_owned(), "up/a/hall/#".to_owned()]);
         assert!(link.handle_publish("up/a/hall/t") && !link.handle_publish("up/a/t"));

@@ -121,6 +121,16 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> Link<Io> {
         Err("closed by the gateway")
     }
 
+    /// Whether the CONNECT had the mark of a bridge.
+    pub(super) fn is_bridge(&self) -> bool {
+        self.io.codec().is_bridge
+    }
+
+    /// Whether no part of the next packet has been read.
+    pub(super) fn is_drained(&self) -> bool {
+        self.io.read_buffer().is_empty()
+    }
+
     /// Whether refusals have reason codes: with MQTT 5 and QoS 1 or 2.
     pub(super) const fn is_v5(&self) -> bool {
         self.is_v5

@@ -23,6 +23,7 @@ mod login_log;
 mod packets;
 mod readers;
 mod refusal_log;
+mod replays;
 mod sender;
 mod session;
 mod state;

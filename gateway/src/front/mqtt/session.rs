@@ -29,6 +29,7 @@ use super::{
     packets::{ClientDisconnect, Connect, DisconnectReason, Inbound, Outbound, Publish},
     readers,
     refusal_log::RefusalLog,
+    replays::Replays,
     sender,
     state::ClientState,
     wills::{Will, Wills},
@@ -67,6 +68,7 @@ struct Session<'a> {
     state: ClientState<'a>,
     acks: AckTracker,
     broker: BrokerLink,
+    replays: Replays,
     /// Time of the last PUBLISH, or of CONNECT.
     last_published: Instant,
     /// Identifiers of the messages with QoS 2 whose PUBREL has not arrived.
@@ -139,7 +141,8 @@ pub(super) async fn run<Io: AsyncRead + AsyncWrite + Unpin + Send>(
         state,
         unreleased: BTreeSet::new(),
         acks: AckTracker::default(),
-        broker: BrokerLink::new(Instant::now()),
+        broker: BrokerLink::new(Instant::now(), link.is_bridge()),
+        replays: Replays::default(),
         last_published: Instant::now(),
         window: ReceiveWindow::new(&mqtt.ingest),
         registration,
@@ -181,6 +184,7 @@ impl Session<'_> {
         let mut revoked = pin!(revocation(self.ingest, self.device.clone(), self.token, changes));
         loop {
             let is_reading = !self.window.is_full();
+            let was_drained = link.is_drained();
             let idle = keep_alive_expired(keep_alive, last_received);
             let reason = tokio::select! {
                 Some(results) = self.window.next() => {
@@ -194,10 +198,15 @@ impl Session<'_> {
                 }
                 received = link.next(), if is_reading => {
                     last_received = Instant::now();
+                    self.broker.handle_packet(last_received, was_drained && self.window.is_empty());
                     match self.receive(link, received?, last_received)? {
                         None => continue,
                         Some(Inbound::Disconnect(disconnect)) => return Ok(disconnect),
                         Some(Inbound::Acknowledged(id)) if self.commands.acknowledge(id) => {
+                            continue;
+                        }
+                        Some(Inbound::Publish(message)) => {
+                            Box::pin(self.submit_backlog(message, link.is_v5())).await;
                             continue;
                         }
                         Some(Inbound::Alias) => DisconnectReason::TopicAlias,
@@ -238,17 +247,22 @@ impl Session<'_> {
     }
 
     /// Adds a PUBLISH to the window, with those that have already arrived after it. Returns the
-    /// first packet of another kind.
+    /// first packet of another kind, or the first retained message of a broker's backlog.
     fn receive<Io: AsyncRead + AsyncWrite + Unpin>(
         &mut self,
         link: &mut Link<Io>,
         mut received: Inbound,
         now: Instant,
     ) -> Result<Option<Inbound>, CloseReason> {
+        if !self.broker.is_backlog() {
+            self.finish_backlog();
+        }
         loop {
             self.record_confirmed_acks(&received, now);
-            self.broker.handle_packet(now, self.window.is_empty());
             let Inbound::Publish(message) = received else { return Ok(Some(received)) };
+            if self.broker.handle_publish(&message.topic) && message.is_retained {
+                return Ok(Some(Inbound::Publish(message)));
+            }
             self.submit(message, link.is_v5());
             if self.window.is_full() {
                 return Ok(None);
@@ -274,6 +288,7 @@ impl Session<'_> {
         ended: Result<ClientDisconnect, CloseReason>,
     ) -> u32 {
         self.commands.close();
+        self.finish_backlog();
         // After a DISCONNECT, the device can still receive responses.
         let mut is_listening = ended.is_ok();
         let submitted = async {

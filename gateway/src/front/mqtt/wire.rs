@@ -1,5 +1,4 @@
-//! MQTT framing: extends `rmqtt-codec` by three cases that the standard allows and the codec
-//! refuses.
+//! MQTT framing: extends `rmqtt-codec` by cases that the codec refuses.
 //!
 //! - A PUBLISH above [`PACKET_BYTES_MAX`] is skipped without buffering it, and reported without
 //!   its payload. So only this message is refused, and later ones arrive.
@@ -7,6 +6,7 @@
 //!   (MQTT-3.1.3-6). The codec refuses such a CONNECT.
 //! - An unknown protocol level and an invalid client identifier are separate errors, because
 //!   MQTT 3.1.1 has responses for them (MQTT-3.1.2-2, MQTT-3.1.3-8).
+//! - The bridge of a broker can set the highest bit of the levels 3 and 4.
 
 use std::{io, mem, num::NonZeroU16};
 
@@ -34,6 +34,9 @@ const CONNECT: u8 = 0x10;
 
 /// Packet type of PUBLISH, in the upper half of the first byte.
 const PUBLISH: u8 = 3;
+
+/// The bit of the protocol level that marks a bridge.
+const BRIDGE: u8 = 0x80;
 
 /// Clean Start flag of CONNECT in MQTT 5.
 const CLEAN_START: u8 = 0x02;
@@ -109,6 +112,8 @@ pub(super) struct ConnectionCodec {
     /// Set once CONNECT has stated the protocol version.
     codec: Option<MqttCodec>,
     position: Position,
+    /// Whether the CONNECT had the mark of a bridge.
+    pub(super) is_bridge: bool,
 }
 
 impl ConnectionCodec {
@@ -138,6 +143,7 @@ impl Decoder for ConnectionCodec {
 impl ConnectionCodec {
     fn decode_frame(&mut self, bytes: &mut BytesMut) -> Result<Option<Frame>, CodecError> {
         if self.codec.is_none() {
+            self.is_bridge |= take_bridge_mark(bytes).is_some();
             self.codec = codec(bytes)?;
         }
         let Some(codec) = &mut self.codec else { return Ok(None) };
@@ -203,6 +209,19 @@ fn variable_length(bytes: &[u8]) -> Option<(usize, usize)> {
 fn field(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
     let (length, rest) = bytes.split_first_chunk()?;
     rest.split_at_checked(u16::from_be_bytes(*length).into())
+}
+
+/// Removes the mark of a bridge from the CONNECT at the beginning of `bytes`; `None` without one.
+fn take_bridge_mark(bytes: &mut [u8]) -> Option<()> {
+    let (_, head, _) = header(bytes)?;
+    let (name, _) = field(bytes.get(head..)?)?;
+    let level_at = head + 2 + name.len();
+    let level = bytes.get_mut(level_at)?;
+    if !matches!(*level ^ BRIDGE, 3 | 4) {
+        return None;
+    }
+    *level ^= BRIDGE;
+    Some(())
 }
 
 /// Selects the codec for the CONNECT at the beginning of `bytes`; `None` until the packet is
@@ -301,11 +320,11 @@ mod tests {
 
     #[test]
     fn connect_is_decoded_in_all_versions_and_unknown_levels_are_reported() {
-        for (name, level) in [("MQIsdp", 3), ("MQTT", 4)] {
+        for (name, level) in [("MQIsdp", 3), ("MQTT", 4), ("MQIsdp", 0x83), ("MQTT", 0x84)] {
             let read = first(&connect(name, level, CLEAN_START, &[], "c")).unwrap();
             assert_matches!(read, Some(Frame::Packet(MqttPacket::V3(_))), "{name}: {read:?}");
         }
-        for level in [0, 6, 0x83, 0x84] {
+        for level in [0, 6, 0x85] {
             let read = first(&connect("MQTT", level, CLEAN_START, &[], "c"));
             assert_matches!(read, Err(CodecError::Version), "{level}: {read:?}");
         }

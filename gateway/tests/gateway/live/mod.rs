@@ -97,7 +97,7 @@ async fn with_store(network: &TestNetwork, change: impl AsyncFnOnce(&PrivateStor
 }
 
 /// Erases a span of all streams of the device, from the next start on.
-fn erase(network: &TestNetwork, since: u64, until: u64) {
+pub(crate) fn erase(network: &TestNetwork, since: u64, until: u64) {
     let address = DEVICE.address.text(NetworkKind::Test);
     let rules = format!(
         "[devices.hall]\nclaim = {{ address = '{address}', generation = 1 }}\n\

@@ -13,15 +13,14 @@ use weft_core::tx::ContentType;
 use super::Session;
 use crate::{
     decode::{Declared, FormatError},
-    device::Mishap,
+    device::{Mishap, Sighting},
     front::mqtt::{
         link::{CloseReason, Link},
         packets::{DisconnectReason, Outbound, Publish},
         topics,
         window::{PublishHead, PublishResult, Step},
     },
-    ingest::{Submission, secrets::mask_answer},
-    queue::Forwarded,
+    ingest::{RetainedCopy, Submission, secrets::mask_text},
     receipt::Downlink as _,
     upload::{
         ControlError, Defect, Delivery, Outlook, PacketDelivery, Refusal, Upload, UploadKind,
@@ -32,6 +31,64 @@ use crate::{
 impl Session<'_> {
     /// Decodes a message and adds it to the window.
     pub(super) fn submit(&mut self, mut message: Publish, is_v5: bool) {
+        let submission = self.decode(&mut message, is_v5);
+        self.push(message, submission);
+    }
+
+    /// As [`Self::submit`], for a retained message in the backlog of a broker.
+    pub(super) async fn submit_backlog(&mut self, mut message: Publish, is_v5: bool) {
+        let submission = match self.decode(&mut message, is_v5) {
+            Ok(Some(submission)) if !submission.is_signed() => submission,
+            other => return self.push(message, other),
+        };
+        let mut copy = RetainedCopy::Different;
+        if !self.replays.knows(&message.topic) {
+            copy = submission.retained_copy(&self.connections.current, self.live).await;
+            self.broker.handle_answers(Instant::now());
+        }
+        let is_replayed = self.broker.is_mosquitto(&message.topic);
+        let sorted = self.replays.sort(&message, submission, copy, is_replayed);
+        if let RetainedCopy::Deleted = copy {
+            let topic = mask_text(&message.topic, &self.password);
+            self.ingest.problems.note_at(&self.device, &topic, Mishap::MaybeDeleted);
+        }
+        if sorted.is_backdated {
+            self.note_backdated(&message.topic);
+        }
+        self.release(sorted.released);
+        self.push(message, Ok(sorted.stored));
+    }
+
+    /// Stores the repeats that the whole backlog shows to be readings.
+    pub(super) fn finish_backlog(&mut self) {
+        let released = self.replays.finish();
+        if let Some((topic, _)) = released.first() {
+            self.note_backdated(topic);
+        }
+        self.release(released);
+    }
+
+    /// Adds messages to the window that have their acknowledgement already.
+    fn release(&mut self, messages: Vec<(String, Submission)>) {
+        for (topic, submission) in messages {
+            let head = PublishHead { id: None, is_exact: false, topic };
+            self.window.push(head, Ok(Some(submission)));
+        }
+    }
+
+    /// Tells the owner once, because each long outage has such messages.
+    fn note_backdated(&self, topic: &str) {
+        let problems = &self.ingest.problems;
+        if problems.remember(&self.device, Sighting::Backdated, "") {
+            problems.note_at(&self.device, &mask_text(topic, &self.password), Mishap::Backdated);
+        }
+    }
+
+    fn push(&mut self, Publish { id, qos, topic, .. }: Publish, submission: Step<Submission>) {
+        self.window.push(PublishHead { id, is_exact: qos == QoS::ExactlyOnce, topic }, submission);
+    }
+
+    fn decode(&mut self, message: &mut Publish, is_v5: bool) -> Step<Submission> {
         let id = message.id;
         let is_exact = message.qos == QoS::ExactlyOnce;
         // MQTT-4.3.3-10: until PUBREL, the identifier marks a repeat even without DUP.
@@ -41,28 +98,10 @@ impl Session<'_> {
         if !message.is_resent && !message.topic.starts_with("ctl/") {
             self.control.commands.handle_answer(&self.device, &message.topic, &message.payload);
         }
-        let submission = self.submission(&message, kind);
+        let submission = self.submission(message, kind);
         let now = Instant::now();
         let silence = now - mem::replace(&mut self.last_published, now);
-        let forwarded = self.forwarded(&message);
-        let complete = |submission: Submission| {
-            let submission = submission.after_silence(silence);
-            let Some(forwarded) = forwarded else { return submission };
-            submission.with_forwarded(forwarded, &self.connections.current, self.live)
-        };
-        let submission = submission.map(|step| step.map(complete));
-        self.window.push(PublishHead { id, is_exact, topic: message.topic }, submission);
-    }
-
-    /// Identifies a retained message of a broker, which its bridge sends again at each connection.
-    fn forwarded(&mut self, message: &Publish) -> Option<Forwarded> {
-        let Publish { topic, payload, is_retained, .. } = message;
-        if !self.broker.handle_publish(topic) || !is_retained {
-            return None;
-        }
-        // The hash of a PIN would be as good as the PIN.
-        let masked = mask_answer(topic, payload);
-        Some(Forwarded::new(&self.device, topic, &masked, self.broker.is_backlog()))
+        Ok(submission?.map(|it| it.after_silence(silence)))
     }
 
     pub(super) fn submission(&self, message: &Publish, kind: UploadKind) -> Step<Submission> {
