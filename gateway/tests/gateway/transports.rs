@@ -146,6 +146,23 @@ async fn websocket_frames_need_no_alignment_with_packets() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_owner_learns_of_a_message_that_is_too_long_for_websocket() {
+    let network = TestNetwork::new();
+    let token = network.device("a");
+    let gateway = network.gateway(&unreachable_node()).await;
+    let mut stream = open_websocket(&gateway).await;
+    stream.write_all(&frame(&connect("a", &token))).await.unwrap();
+    assert_eq!(read::<6>(&mut stream).await, [&[0x82, 4][..], &CONNACK].concat()[..]);
+    let head = [&[0x82, 0xff][..], &(5_u64 << 20).to_be_bytes(), &[0; 4]].concat();
+    stream.write_all(&head).await.unwrap();
+    let _closed =
+        tokio::time::timeout(DEADLINE, stream.read_to_end(&mut Vec::new())).await.unwrap();
+    let problems = gateway.queue().device_problems();
+    assert!(problems[0].subject == "format" && problems[0].text.contains("too long"));
+    gateway.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 #[ignore = "long"]
 async fn websocket_clients_occupy_mqtt_slots() {
     let network = TestNetwork::new();

@@ -17,8 +17,8 @@ use weft_tls::{Accepted, Client, ConnectionHandler as _, admit_device};
 
 use super::{Http, no_connection};
 
-/// Maximum length of a WebSocket message, in bytes. A longer one ends the connection. It is far
-/// above the limit of a reading, so that MQTT refuses a long reading, and the owner learns of it.
+/// Maximum length of a WebSocket message, in bytes. A longer one ends the connection, and the owner
+/// learns of it. It is far above the limit of a reading, so that a long reading blocks no others.
 const MESSAGE_BYTES_MAX: usize = 4 << 20;
 
 pub(super) async fn upgrade(
@@ -37,11 +37,11 @@ pub(super) async fn upgrade(
     let upgrade = upgrade.max_frame_size(MESSAGE_BYTES_MAX);
     upgrade.on_upgrade(async move |socket| {
         let (sink, stream) = socket.split();
-        let aborted = || io::Error::from(io::ErrorKind::ConnectionAborted);
-        let stream = stream.filter_map(move |message| {
+        let stream = stream.filter_map(|message| {
             ready(match message {
                 Ok(Message::Binary(bytes)) => Some(Ok::<_, io::Error>(bytes)),
-                Ok(Message::Close(_)) | Err(_) => Some(Err(aborted())),
+                Ok(Message::Close(_)) => Some(Err(io::ErrorKind::ConnectionAborted.into())),
+                Err(error) => Some(Err(read_error(error))),
                 // The library answers pings. MQTT uses only binary frames.
                 Ok(_) => None,
             })
@@ -58,4 +58,11 @@ pub(super) async fn upgrade(
             .await;
         drop((slot, file));
     })
+}
+
+fn read_error(error: axum::Error) -> io::Error {
+    match error.into_inner().downcast_ref::<tungstenite::Error>() {
+        Some(tungstenite::Error::Capacity(_)) => io::ErrorKind::FileTooLarge.into(),
+        _ => io::ErrorKind::ConnectionAborted.into(),
+    }
 }

@@ -31,6 +31,8 @@ pub(super) type CloseReason = &'static str;
 pub(super) struct Link<Io> {
     io: Framed<Io, ConnectionCodec>,
     is_v5: bool,
+    /// Whether the connection has ended at a message that is too long for its transport.
+    pub(super) has_overrun: bool,
 }
 
 impl<Io: AsyncRead + AsyncWrite + Unpin> Link<Io> {
@@ -51,7 +53,9 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> Link<Io> {
                 io.codec_mut().limit_sent(limit);
                 // MQTT-4.12.0-1.
                 if first.auth_method.is_some() {
-                    Self { io, is_v5: true }.send(Outbound::BadAuthenticationMethod).await?;
+                    Self { io, is_v5: true, has_overrun: false }
+                        .send(Outbound::BadAuthenticationMethod)
+                        .await?;
                     return Err("unsupported authentication method");
                 }
                 (v5::connect(*first), true)
@@ -64,7 +68,7 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> Link<Io> {
             }
             _ => return Err("the first packet is not CONNECT"),
         };
-        Ok((Self { io, is_v5 }, connect))
+        Ok((Self { io, is_v5, has_overrun: false }, connect))
     }
 
     /// Returns the next packet. Cancel safe.
@@ -72,6 +76,10 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> Link<Io> {
         match self.io.next().await {
             None => Err("closed by the device"),
             Some(Err(CodecError::Io)) => Err("connection lost"),
+            Some(Err(CodecError::Overrun)) => {
+                self.has_overrun = true;
+                Err("message too long")
+            }
             Some(Err(_)) => Ok(Inbound::Malformed),
             Some(Ok(Frame::Packet(MqttPacket::V3(packet)))) => Ok(v3::received(packet)),
             Some(Ok(Frame::Packet(MqttPacket::V5(packet)))) => Ok(v5::received(packet)),

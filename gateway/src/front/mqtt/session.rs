@@ -38,11 +38,11 @@ use super::{
 use crate::{
     commands::TOKEN_PREFIX,
     control::{Control, ControlMessage, Inbox},
-    device::{DeviceName, TokenHash},
+    device::{DeviceName, Mishap, TokenHash},
     hosted::access::{MQTT_DEVICE, MQTT_READER, MQTT_SENDER},
     ingest::Ingest,
     live::LiveReadings,
-    upload::{Refusal, UploadKind},
+    upload::{Defect, Refusal, UploadKind},
 };
 
 /// Timeout for CONNECT.
@@ -289,6 +289,10 @@ impl Session<'_> {
     ) -> u32 {
         self.commands.close();
         self.finish_backlog();
+        if link.has_overrun {
+            let defect = Defect::TooLong(self.ingest.size_limit(&self.device).payload);
+            self.ingest.problems.note(&self.device, Mishap::Refused(defect));
+        }
         // After a DISCONNECT, the device can still receive responses.
         let mut is_listening = ended.is_ok();
         let submitted = async {

@@ -72,6 +72,8 @@ pub(super) struct LongPublish {
 pub(super) enum CodecError {
     /// The connection was lost.
     Io,
+    /// A message of the transport is too long to be read or skipped.
+    Overrun,
     /// CONNECT with an unsupported protocol level.
     Version,
     /// CONNECT of MQTT 3.1.1 without a client identifier and with Clean Session 0.
@@ -80,8 +82,8 @@ pub(super) enum CodecError {
 }
 
 impl From<io::Error> for CodecError {
-    fn from(_: io::Error) -> Self {
-        Self::Io
+    fn from(error: io::Error) -> Self {
+        if error.kind() == io::ErrorKind::FileTooLarge { Self::Overrun } else { Self::Io }
     }
 }
 
