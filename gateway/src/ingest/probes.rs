@@ -1,6 +1,7 @@
 //! Numbered probes: notices the sensors that share a topic, so that their `id` becomes a tag.
 //!
-//! Invariant: a restart changes no series, because the queue store keeps each finding.
+//! Invariant: a restart changes no series, because the queue store keeps each finding. After a
+//! purge, a sender with tags needs one reading before the restart.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -14,7 +15,7 @@ use super::Ingest;
 use crate::{
     device::{InputSettings, Mishap},
     lock::lock,
-    queue::{CurrentStore, StoreError},
+    queue::{CurrentStore, Store, StoreError},
     upload::{Upload, UploadKind, delivery_key},
 };
 
@@ -22,7 +23,7 @@ use crate::{
 /// stays a field.
 const SENDERS_MAX: usize = 10_000;
 
-/// The digest of a stream and a set of tags. It has no part of a reading that an erasure must end.
+/// The digest of a stream and a set of tags.
 type Sender = [u8; 32];
 
 #[derive(Default)]
@@ -63,26 +64,33 @@ impl Probes {
         let begin = if was_numbered { ProbeSearch::found } else { ProbeSearch::default };
         let search = searches.entry(sender).or_insert_with(begin);
         search.add(reading);
+        let add = |store: &Store| store.add_numbered(&sender, !reading.tags.is_empty());
         match (was_numbered, search.is_found()) {
-            (true, true) => Finding::Probes,
+            (true, true) => {
+                // A purge can have removed the record.
+                self.store(add);
+                Finding::Probes
+            }
             (false, true) if numbered.len() < SENDERS_MAX => {
                 numbered.insert(sender);
-                self.store(&sender, true);
+                self.store(add);
                 Finding::NewProbes
             }
             (true, false) => {
                 numbered.remove(&sender);
-                self.store(&sender, false);
+                self.store(|store| store.remove_numbered(&sender));
                 Finding::OneSensor
             }
             (false, _) => Finding::OneSensor,
         }
     }
 
-    /// Blocks, once in the life of a stream. After a failure, the next start searches again.
-    fn store(&self, sender: &Sender, is_numbered: bool) {
+    /// Blocks if the record changes, which is rare. After a failure, the next start searches again.
+    fn store(&self, change: impl FnOnce(&Store) -> Result<(), StoreError>) {
         let Some(queue) = self.queue.get().and_then(Weak::upgrade) else { return };
-        if let Err(error) = queue.store().and_then(|it| it.set_numbered(sender, is_numbered)) {
+        // A closed queue refuses the reading anyway.
+        let Ok(store) = queue.store() else { return };
+        if let Err(error) = change(&store) {
             tracing::warn!(%error, "after a restart, probes can share a series for a while");
         }
     }

@@ -18,7 +18,7 @@
 //! d | stream               -> origin 8 | last 8   progress of a derived stream (`derived`)
 //! y | device               -> policy     that keeps its earlier streams (`policies`)
 //! z | device / subject     -> JSON       of a problem with its readings (`problems`)
-//! N | sender 32            -> nothing    its `id` names probes (`probes`)
+//! N | sender 32            -> has tags   its `id` names probes (`probes`)
 //! K | device / kind / topic -> nothing   a sighting (`problems`)
 //! a, j                     -> retained MQTT messages (`retained`)
 //! g, i                     -> RETAIN flags of recent messages (`retain_flags`)
@@ -264,6 +264,7 @@ impl Store {
     /// Removes the messages that have left the queue from its files. Returns false if the disk
     /// lacks the room for that. Blocks.
     pub(crate) fn purge(&self) -> Result<bool, StoreError> {
+        self.remove_tagged_senders()?;
         Ok(self.database.purge()?)
     }
 
