@@ -76,10 +76,10 @@ async fn a_backlog_keeps_each_reading_and_revives_no_sensor() {
         (&[dead, five], &[], 0),
         (&[five, dead, five], &["5"], 0),
         (&[five, five, five, dead, five], &["5", "5", "5"], 0),
-        (&[five, six, six, dead, six], &["5", "6", "6"], 0),
+        (&[five, six, six, dead, six], &["5", "6", "6", "6"], 0),
         // That of Debian does so twice, and once more for each failed attempt.
         (&[dead, five, dead, five], &[], 0),
-        (&[five, six, dead, six, dead, six], &["5", "6"], 0),
+        (&[five, six, dead, six, dead, six], &["5", "6", "6", "6"], 0),
         (&[dead, five, five, dead, five, dead, five], &["5", "5"], 1),
     ];
     for (backlog, added, copies) in cases {
@@ -103,7 +103,7 @@ async fn each_message_after_a_backlog_is_a_sign_of_life() {
     let network = TestNetwork::new();
     let token = private_device(&network);
     let gateway = site(&network, None).await;
-    let mut broker = connect_broker(&gateway, &token, &[("temp", "5"); 2]).await;
+    let mut broker = connect_broker(&gateway, &token, &[("temp", "5")]).await;
     // A pause is what ends a backlog. This one does so after the longest round trip too.
     sleep(Duration::from_millis(2_500)).await;
     publish(&mut broker, &[("temp", "5"); 2]).await;

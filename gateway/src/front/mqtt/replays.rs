@@ -5,8 +5,8 @@
 //! sends that once, or twice if it was built with asynchronous DNS, as in Debian. Such a build also
 //! queues one more at each failed attempt to connect.
 //!
-//! Invariants: only those last repeats are dropped. Each other one is stored with the time of the
-//! reading that it repeats, so it is no sign of life.
+//! Invariants: only those last repeats are dropped, and only if their topic has not changed. Each
+//! other repeat of an earlier reading is stored with the time of that one, so it is no sign of life.
 
 use std::{collections::BTreeMap, mem};
 
@@ -42,6 +42,7 @@ struct Run {
     /// Time of the reading that they repeat; `None` if that is in this backlog too.
     time: Option<Time>,
     repeats: usize,
+    is_acknowledged: bool,
     /// Acknowledged repeats that are replays, unless the rest of the backlog shows otherwise.
     held: Vec<(String, Submission)>,
 }
@@ -74,7 +75,8 @@ impl Replays {
     ) -> Sorted {
         let topic = delivery_key(&[message.topic.as_bytes()]);
         let payload = delivery_key(&[&message.payload]);
-        let begin = |time| Run { payload, time, repeats: 0, held: Vec::new() };
+        let is_acknowledged = message.id.is_some();
+        let begin = |time| Run { payload, time, repeats: 0, is_acknowledged, held: Vec::new() };
         let mut sorted = Sorted::default();
         let (mut run, is_repeat) = match (self.runs.remove(&topic), copy) {
             (Some(run), _) if run.payload == payload => (run, true),
@@ -98,7 +100,8 @@ impl Replays {
             && !message.payload.is_empty();
         run.repeats += usize::from(can_be_replay);
         let held_bytes = self.held_bytes + MESSAGE_BYTES + submission.bytes();
-        match (can_be_replay, message.id, run.repeats) {
+        // A new value shows a living sensor, which can also have repeated it after the replays.
+        match (can_be_replay && run.time.is_some(), message.id, run.repeats) {
             // An outage queues nothing with QoS 0, so the first repeat is the replay.
             (true, None, 1) => {}
             (true, Some(_), 1 | 2) if held_bytes <= HELD_BYTES_MAX => {
@@ -120,7 +123,7 @@ impl Replays {
     pub(super) fn finish(&mut self) -> Vec<(String, Submission)> {
         let runs = mem::take(self).runs;
         // A broker replays all its topics equally often.
-        let replays_once = runs.values().any(|run| run.held.len() == 1);
+        let replays_once = runs.values().any(|run| run.is_acknowledged && run.repeats == 1);
         let mut released = Vec::new();
         for mut run in runs.into_values() {
             if replays_once && run.held.len() == 2 {
