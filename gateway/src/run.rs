@@ -146,7 +146,7 @@ impl Gateway {
         let shared = Shared::open(&hosted, &key, &node, &reported, clock, &stuck, &stopping)?;
         let node = shared.node.clone();
         let devices = shared.ingest.devices.clone();
-        let claims = shared.ingest.devices.claims();
+        let claims = devices.claims();
         let blocks = Blocks::restore(devices.clone(), shared.current.clone(), &claims);
         let blocks = blocks.map_err(|error| not_opened(&config, &error))?;
         bind_network(&config, &shared.current, &node).await?;
@@ -180,10 +180,9 @@ impl Gateway {
         let epcis = epcis.map_err(|error| not_opened(&config, &error.into()))?;
         let mut listeners = JoinSet::new();
         let addresses = shared.open_listeners(hosted, tls, &epcis, &stopping, &mut listeners)?;
-        let downlink = shared.connections.clone();
-        let live = shared.live.clone();
         let commands = CommandHandle(Arc::downgrade(&shared.control.commands));
         let Shared { ingest, metrics, logins, current, backlog, clock, incoming, .. } = shared;
+        let Shared { connections: downlink, live, .. } = shared;
         let problems = ingest.problems.clone();
         let queue =
             QueueHandle::new(&current, &backlog, &engine.wakeup, &engine.chunks, &problems, &clock);
@@ -197,8 +196,7 @@ impl Gateway {
         if host.opens_private {
             listeners.spawn(maintain_index(engine.chunks.clone(), stopping.clone()).boxed());
         }
-        let trace_stores = epcis.open_stores.clone();
-        listeners.spawn(epcis.run(stopping).boxed());
+        listeners.spawn(epcis.clone().run(stopping).boxed());
         let engine = spawn_queue_thread(move |runtime| engine.run(incoming, runtime))?;
         let watcher = tokio::spawn(async move {
             tokio::join!(
@@ -223,7 +221,7 @@ impl Gateway {
             listeners,
             watcher,
             engine,
-            trace_stores,
+            trace_stores: epcis.open_stores.clone(),
             stuck: is_stuck,
         })
     }

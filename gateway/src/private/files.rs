@@ -1,4 +1,4 @@
-//! Files of the private store, which close at shutdown whoever still has a handle.
+//! Files of the private store, which close at shutdown although handles remain.
 //!
 //! The handles of a site outlive their gateway, and the tasks of the store end some time after the
 //! last handle. The next gateway in this process must not depend on either.

@@ -71,7 +71,7 @@ async fn a_backlog_keeps_each_reading_and_revives_no_sensor() {
     let dead = ("dead", "-18");
     let [five, six] = [("live", "5"), ("live", "6")];
     // A backlog, the texts that it adds to the live sensor, and the copies of the dead one.
-    let cases: [(&[(&str, &str)], &[&str], usize); 7] = [
+    let cases: [(&[_], &[&str], usize); 7] = [
         // Most builds of mosquitto replay each topic once.
         (&[dead, five], &[], 0),
         (&[five, dead, five], &["5"], 0),

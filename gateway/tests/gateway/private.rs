@@ -183,7 +183,7 @@ async fn a_chunk_from_before_a_crash_is_posted_in_place_of_a_new_one() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_shutdown_unlocks_the_private_store_whoever_has_a_handle() {
+async fn a_shutdown_unlocks_the_private_store_although_a_handle_remains() {
     let network = TestNetwork::new();
     private_device(&network);
     for is_read in [false, true] {

@@ -6,7 +6,7 @@
 //! queues one more at each failed attempt to connect.
 //!
 //! Invariants: only those last repeats are dropped, and only if their topic has not changed. Each
-//! other repeat of an earlier reading is stored with the time of that one, so it is no sign of life.
+//! other repeat of an earlier reading is stored with the time of that one, and is no sign of life.
 
 use std::{collections::BTreeMap, mem};
 
