@@ -284,6 +284,11 @@ impl QueueHandle {
         !self.clock.is_measured() && self.clock.is_in_doubt()
     }
 
+    /// The sum of the steps and corrections of [`Self::now`] since the start, in milliseconds.
+    pub fn clock_shift_ms(&self) -> i64 {
+        self.clock.followed_ms().saturating_add(self.clock.offset_ms())
+    }
+
     /// The number of the first message since the queue was opened; 0 while it is closed.
     pub fn first_new_message(&self) -> u64 {
         self.current.store().map_or(0, |store| store.first_new_id)

@@ -1,5 +1,8 @@
 //! Warnings about the loss of data or of the network. Each is a cause, a semicolon and a next step.
 
+use std::time::Duration;
+
+use tokio::time::timeout;
 use weft_client::host::machine_time;
 use weft_core::{genesis::Genesis, keys::Sign as _};
 use weft_gateway::device::DeviceProblem;
@@ -20,6 +23,9 @@ use crate::{
 
 /// Age from which a backup is old, in ms.
 const BACKUP_AGE_MAX_MS: u64 = 7 * 86_400_000;
+
+/// Longest wait of a warning for the readings.
+const READ_TIME: Duration = Duration::from_secs(3);
 
 /// Waiting messages from which the queue counts as filling: a tenth of its default limit.
 const FILLING_MESSAGES: usize = 100_000;
@@ -155,8 +161,13 @@ pub(crate) async fn running_warnings(site: &Site) -> Result<Vec<String>, Error> 
 /// The warning about private readings without a recent backup.
 pub(crate) async fn missing_backup(site: &Site) -> Result<Option<String>, Error> {
     let Some(warning) = old_backup(&site.plan.folder) else { return Ok(None) };
-    let streams = site.parts()?.live.streams("").await;
-    Ok(streams.is_ok_and(|streams| !streams.is_empty()).then_some(warning))
+    // Long reads can take all turns, which must not delay the status. They also show that there are
+    // readings.
+    let has_readings = match timeout(READ_TIME, site.parts()?.live.streams("")).await {
+        Ok(streams) => streams.is_ok_and(|streams| !streams.is_empty()),
+        Err(_) => true,
+    };
+    Ok(has_readings.then_some(warning))
 }
 
 pub(crate) fn readers_port(site: &Site) -> Option<String> {

@@ -72,7 +72,7 @@ pub(super) struct State {
     /// The devices that have never sent, and the rules that have never seen their sensor.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(super) awaited: BTreeMap<String, Awaited>,
-    /// The latest time of a clock that is in doubt.
+    /// The last time that a clock in doubt has shown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     doubted: Option<u64>,
     /// The last stored time before this start.
@@ -135,7 +135,7 @@ impl State {
     /// Prepares a state from the file. The open alarms of a release become incidents.
     pub(super) fn resume(&mut self, now: u64) {
         self.now = now;
-        self.stopped = self.clock.time();
+        self.stopped = self.clock.time().min(now);
         let (rules, mut common) = self.split();
         rules.iter_mut().for_each(|rule| rule.adopt(&mut common));
     }
@@ -144,7 +144,7 @@ impl State {
     pub(super) fn follow_doubt(&mut self, now: u64, is_in_doubt: bool) {
         if is_in_doubt {
             self.is_unsaved |= self.doubted.is_none();
-            self.doubted = self.doubted.max(Some(now));
+            self.doubted = Some(now);
         } else if let Some(wrong) = self.doubted.take() {
             let correction = Correction { wrong, now };
             self.log.redate(correction);

@@ -5,6 +5,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use weft_core::time::Time;
+
 use super::{GROUP_MAX, Group, Writer};
 use crate::{
     device::DeviceName,
@@ -50,11 +52,22 @@ impl Writer {
         while messages.peek().is_some() {
             let mut writes = store.write_batch();
             let mut group = Group::default();
-            let followed_ms = self.clock.followed_ms();
+            let clock = self.read_clock();
             for entry in messages.by_ref().take(GROUP_MAX) {
                 let mut entry = entry?;
+                let vouched = self.backlog().corrections.time_of(entry.id, entry.received);
                 let packing = self.backlog().correct(&mut entry);
-                let mut derived = self.deriver.derive(&entry, self.clock.date(entry.received));
+                let arrival = vouched.unwrap_or_else(|| self.clock.date(entry.received));
+                let mut derived = self.deriver.derive(&entry, arrival);
+                // A correction of the present clock must not move the copies of a right reading.
+                if vouched.is_some() && !clock.is_vouched {
+                    entry.received = clock.time;
+                    for content in &mut derived {
+                        if let Content::Reading { time: time @ Time::ZERO, .. } = content {
+                            *time = arrival;
+                        }
+                    }
+                }
                 derived.retain(|content| {
                     let Content::Reading { stream, .. } = content else { return false };
                     first_new.get(stream.as_str()).is_some_and(|first| entry.id >= *first)
@@ -64,7 +77,7 @@ impl Writer {
             if !group.entries.is_empty() {
                 writes.commit(None)?;
                 self.publish_accepted(&group);
-                self.schedule(&mut group, followed_ms);
+                self.schedule(&mut group, clock.followed_ms);
             }
         }
         Ok(())

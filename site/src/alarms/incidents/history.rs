@@ -114,17 +114,31 @@ pub(in crate::alarms) async fn write(site: &Site) -> ! {
 /// Keeps the steps in the state while their times are in doubt, because no correction reaches the
 /// journal. A doubt only begins at a start.
 async fn await_certain_time(site: &Site) {
-    loop {
-        if let Some(queue) = site.alarms.queue.get() {
-            // Asked first, so that a time from before the correction cannot end the doubt.
-            let is_in_doubt = queue.is_time_in_doubt();
-            let now = site.alarms.now();
-            site.alarms.state().follow_doubt(now, is_in_doubt);
-            if !is_in_doubt {
-                return;
+    let alarms = &site.alarms;
+    let mut doubted_shift_ms = None;
+    let queue = loop {
+        if let Some(queue) = alarms.queue.get() {
+            // Asked last, so that the values before it are those of the clock in doubt.
+            let now = alarms.now();
+            let shift_ms = queue.clock_shift_ms();
+            if !queue.is_time_in_doubt() {
+                break queue;
             }
+            doubted_shift_ms = Some(shift_ms);
+            alarms.state().follow_doubt(now, true);
         }
         sleep(DOUBT_PAUSE).await;
+    };
+    let now = alarms.now();
+    // A step finds its reading by the millisecond, so both must move by exactly the same time.
+    if let Some(before_ms) = doubted_shift_ms {
+        let step_ms = queue.clock_shift_ms().saturating_sub(before_ms);
+        alarms.state().follow_doubt(now.saturating_sub_signed(step_ms), true);
+    }
+    alarms.state().follow_doubt(now, false);
+    // A repeat after a kill must have the same times, or the journal would take it as a new entry.
+    while alarms.save().await.is_err() {
+        sleep(RETRY_PAUSE).await;
     }
 }
 
