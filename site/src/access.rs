@@ -6,6 +6,7 @@ pub(crate) mod caller;
 pub(crate) mod last_use;
 pub(crate) mod local;
 mod origins;
+pub(crate) mod pending;
 pub(crate) mod readers;
 pub(crate) mod table;
 #[cfg(test)]
@@ -47,6 +48,9 @@ pub(crate) const LOGIN_CODE_MS: u64 = 15 * 60_000;
 pub(crate) struct Access {
     /// Grants that count as ended at this site, and that the ledger may still have.
     pub(crate) ending: BTreeSet<String>,
+    /// Signed Grants whose share is not stored, each with the expiry of its body, in ms.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) pending: BTreeMap<String, u64>,
     /// Whether the node's store is a copy that has not seen a new commit yet.
     pub(crate) is_behind: bool,
     /// Hosts that codes have named. The certificate keeps them.
@@ -143,6 +147,8 @@ pub(crate) struct AccessStore {
     /// The Grants that have ended since the start. A reader's view of the ledger can still have a
     /// Grant that has left [`Access::ending`].
     ended: Mutex<BTreeSet<String>>,
+    /// The pending Grants whose request still runs.
+    held: Mutex<BTreeSet<String>>,
     /// Tells what has certainly expired. A site that does not run deletes nothing by age.
     node: Option<NodeHandle>,
 }
@@ -151,16 +157,18 @@ impl State for Access {}
 
 impl AccessStore {
     pub(crate) fn open(folder: &Folder) -> Result<Self, Error> {
-        Ok(Self { file: StateFile::open(folder.access())?, ended: Mutex::default(), node: None })
+        let file = StateFile::open(folder.access())?;
+        Ok(Self { file, ended: Mutex::default(), held: Mutex::default(), node: None })
     }
 
     pub(crate) fn with_clock(self, node: NodeHandle) -> Self {
         Self { node: Some(node), ..self }
     }
 
-    /// Whether the owner has ended the Grant with this id.
+    /// Whether the owner has ended the Grant with this id, or has never completed its share.
     pub(crate) fn has_ended(&self, grant: &str) -> bool {
-        self.get().ending.contains(grant)
+        self.is_abandoned(grant)
+            || self.get().ending.contains(grant)
             || self.ended.lock().unwrap_or_else(PoisonError::into_inner).contains(grant)
     }
 
@@ -220,11 +228,6 @@ impl Access {
 
     pub(crate) fn is_suspended(&self, grant: &str) -> bool {
         self.suspension.as_ref().is_some_and(|suspension| !suspension.except.contains(grant))
-    }
-
-    /// Keeps new Grants out of a suspension.
-    pub(crate) fn exempt(&mut self, grants: &[String]) {
-        self.suspension.iter_mut().for_each(|it| it.except.extend(grants.iter().cloned()));
     }
 
     pub(crate) fn add_link(&mut self, link: Link, guest: Guest) {

@@ -182,6 +182,7 @@ fn end_access(folder: &Folder, time: u64) -> Result<Vec<String>, Error> {
         // Names what stays, so that a further kind of secret ends by default.
         *access = Access {
             ending: access.ending.iter().chain(access.grants_of_links()).cloned().collect(),
+            pending: access.pending.clone(),
             guests: access.guests.clone(),
             hosts: access.hosts.clone(),
             partners: access.partners.clone(),

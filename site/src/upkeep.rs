@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use tokio::time::timeout;
+use weft_client::host::codes;
 use weft_sdk::{
     ChangeResult, Error, ErrorKind, Transfer, confirm_unpaid, session::owner::UNCONFIRMED,
 };
@@ -31,21 +32,49 @@ pub(crate) async fn run(site: &Site) -> ! {
 /// Returns whether nothing is left. One failure does not hold up the other changes.
 async fn catch_up(site: &Site, access: &Access) -> bool {
     let unpaid = Vec::from_iter(access.partners.iter().filter(|(_, partner)| !partner.is_paid));
-    if access.ending.is_empty() && unpaid.is_empty() {
+    if access.ending.is_empty() && access.pending.is_empty() && unpaid.is_empty() {
         return true;
     }
     if site.require_progress().is_err() {
         return false;
     }
     let mut results = Vec::new();
+    for (grant, expires) in &access.pending {
+        if site.access.is_abandoned(grant) {
+            results.push(end_abandoned(site, grant, *expires).await);
+        }
+    }
     for grant in &access.ending {
         results.push(revoke(site, grant).await);
     }
     for (name, partner) in unpaid {
         results.push(pay(site, name, partner).await);
     }
-    let errors = results.iter().filter_map(|result| result.as_ref().err());
-    errors.inspect(|error| tracing::debug!(%error, "a change of the site waits")).count() == 0
+    for error in results.iter().filter_map(|result| result.as_ref().err()) {
+        tracing::debug!(%error, "a change of the site waits");
+    }
+    // A request that abandons its Grants changes no file, so only a further run notices that.
+    access.pending.is_empty() && results.iter().all(Result::is_ok)
+}
+
+/// Ends a Grant once the ledger has it, and forgets one whose body can no longer take effect.
+async fn end_abandoned(site: &Site, grant: &str, expires: u64) -> Result<(), Error> {
+    // Before the lookup, because the Grant can arrive between the two.
+    let has_expired = site.node.last_commit().is_some_and(|(time, _)| time.as_millis() > expires);
+    let exists = match site.node_client().grant(grant.parse().map_err(Error::failed)?).await {
+        Ok(_) => true,
+        Err(error) if error.has_code(codes::NOT_FOUND) => false,
+        Err(error) => return Err(error.into()),
+    };
+    site.access.update(|access| {
+        if exists {
+            access.ending.insert(grant.to_owned());
+        }
+        if exists || has_expired {
+            access.pending.remove(grant);
+        }
+        Ok(())
+    })
 }
 
 async fn revoke(site: &Site, grant: &str) -> Result<(), Error> {

@@ -6,13 +6,12 @@ use weft_core::{
     device::{AccountRef, Actions, Receiver, Rights, Scope},
     market::terms::may_expire,
     time::Time,
-    tx::{GrantIssuance, Payload},
+    tx::{Body, GrantIssuance, Payload},
 };
 use weft_sdk::{Error, argument::parse_optional, grants::limit_scope};
 use weft_text::parse::parse_pattern;
 
-use super::shares::end_grants;
-use crate::{owner, site::Site};
+use crate::{access::pending::PendingGrants, owner, site::Site};
 
 /// The checked terms of a share, for any receiver.
 pub(super) struct ShareTerms {
@@ -43,38 +42,29 @@ impl ShareTerms {
     }
 
     /// Gives the Grant to read the device at the address `device`, and one for the commands.
-    /// Returns their ids in this order.
+    /// Returns their ids in this order. They last only if the caller keeps them in `pending`.
     pub(super) async fn give(
         self,
         site: &Site,
         device: &str,
         receiver: Address,
+        pending: &mut PendingGrants<'_>,
     ) -> Result<Vec<String>, Error> {
         let device = site.node_client().device(device).await?.reference();
         let receiver = Receiver::Account(in_its_generation(site, receiver).await?);
-        let give = async |actions, scope| {
+        let mut wanted = vec![(Actions::READ, self.reading)];
+        wanted.extend(self.commands.map(|commands| (Actions::COMMAND, commands)));
+        let mut grants = Vec::new();
+        // The Grant to read comes last, so that no partner copies readings of a share that fails.
+        for (actions, scope) in wanted.into_iter().rev() {
             let mut rights = Rights::new(receiver, actions, scope);
             rights.device = Some(device);
             let issuance = GrantIssuance::New { rights, expiry: self.expiry };
-            let body = owner::change(site, Payload::GrantIssuance(issuance.into())).await?;
-            Ok::<_, Error>(body.to_string())
-        };
-        // First the Grant whose pattern the user wrote, so that a refusal leaves no half share.
-        let mut grants = Vec::new();
-        if let Some(commands) = self.commands {
-            grants.push(give(Actions::COMMAND, commands).await?);
+            let record = |body: &Body| pending.add(body.id().to_string(), body.expires.as_millis());
+            let body = owner::change(site, Payload::GrantIssuance(issuance.into()), record).await?;
+            grants.insert(0, body.to_string());
         }
-        match give(Actions::READ, self.reading).await {
-            Ok(given) => grants.insert(0, given),
-            Err(error) => {
-                end_grants(site, &grants)?;
-                return Err(error);
-            }
-        }
-        site.access.update(|access| {
-            access.exempt(&grants);
-            Ok(grants)
-        })
+        Ok(grants)
     }
 }
 

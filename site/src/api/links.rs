@@ -14,14 +14,9 @@ use weft_sdk::{
     },
 };
 
-use super::{
-    Answer, JsonBody,
-    grants::ShareTerms,
-    readings::prove_waiting,
-    shares::{end_grants, find_device},
-};
+use super::{Answer, JsonBody, grants::ShareTerms, readings::prove_waiting, shares::find_device};
 use crate::{
-    access::{Access, Guest, Link, caller::LoggedIn},
+    access::{Access, Guest, Link, caller::LoggedIn, pending::PendingGrants},
     site::{Site, new_secret},
 };
 
@@ -52,21 +47,18 @@ pub(super) async fn give(
     // No chunk then has readings from both sides of the start.
     prove_waiting(&site).await?;
 
-    let grants = terms.give(&site, &address, site.guests.present).await?;
+    let url = site.guest_link(secret.as_str())?;
+    let mut pending = PendingGrants::new(&site.access);
+    let grants = terms.give(&site, &address, site.guests.present, &mut pending).await?;
     let reading = grants.first().cloned().unwrap_or_default();
     let partner = name_of(&site.access.get(), &reading);
     let guest = Guest { name: request.guest.clone(), reading, commands: grants.get(1).cloned() };
-    let stored = site.access.update(|access| {
+    pending.keep(&grants, |access| {
         access.record(&login, CredentialKind::Link, &guest.reading, machine_time().as_millis())?;
         access.add_link(Link { secret: secret.hash(), until }, guest);
         Ok(())
-    });
-    if let Err(error) = stored {
-        end_grants(&site, &grants)?;
-        return Err(error.into());
-    }
+    })?;
 
-    let url = site.guest_link(secret.as_str())?;
     let share = ListedShare {
         device,
         address,
@@ -84,7 +76,7 @@ pub(super) async fn give(
     Ok(Json(NewLink { share, url }))
 }
 
-/// A link has a name also if a crash has lost the hash of its secret.
+/// A link has a name also if it is newer than the backup from which the site was restored.
 pub(super) fn name_of(access: &Access, grant: &str) -> String {
     format!("{NAME_PREFIX}{}", short_id(access.guest(grant).map_or(grant, |guest| &guest.reading)))
 }

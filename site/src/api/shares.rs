@@ -28,7 +28,10 @@ use weft_sdk::{
 
 use super::{Answer, JsonBody, grants::ShareTerms, links, partners, readings::prove_waiting};
 use crate::{
-    access::caller::LoggedIn, credentials, members::Member, restore::await_caught_up, site::Site,
+    access::{caller::LoggedIn, pending::PendingGrants},
+    members::Member,
+    restore::await_caught_up,
+    site::Site,
 };
 
 /// Name and address of the device in a Grant for all devices, which `weft grant create` can give.
@@ -98,14 +101,17 @@ pub(super) async fn give(
     prove_waiting(&site).await?;
 
     let receiver = parse_address(&partner.card.owner).map_err(Error::failed)?;
-    let grants = terms.give(&site, &address, receiver).await?;
-    let mut recorded =
-        grants.iter().map(|id| credentials::record(&site, &login, CredentialKind::Share, id));
-    if let Some(error) = recorded.find_map(Result::err) {
-        end_grants(&site, &grants)?;
-        return Err(error.into());
-    }
-    notes.extend(end_all(&site, earlier).await?.notes);
+    let mut pending = PendingGrants::new(&site.access);
+    let grants = terms.give(&site, &address, receiver, &mut pending).await?;
+    pending.keep(&grants, |access| {
+        for id in &grants {
+            access.record(&login, CredentialKind::Share, id, now)?;
+        }
+        // In the same write, or a kill could leave the earlier share beside its replacement.
+        access.ending.extend(earlier.iter().flat_map(|share| share.grants.clone()));
+        Ok(())
+    })?;
+    notes.extend(await_revocation(&site, &earlier).await);
 
     let ShareRequest { until, commands, .. } = request;
     let value = ListedShare {
@@ -208,15 +214,21 @@ pub(super) async fn end_all(
 ) -> Result<Changed<EndedShares>, Error> {
     let grants = Vec::from_iter(ended.iter().flat_map(|share| share.grants.clone()));
     end_grants(site, &grants)?;
+    let notes = Vec::from_iter(await_revocation(site, &ended).await);
+    Ok(Changed { value: EndedShares { ended }, notes })
+}
+
+/// Returns a note if the ledger still has one of the `ended` shares.
+async fn await_revocation(site: &Site, ended: &[ListedShare]) -> Option<String> {
+    let grants = Vec::from_iter(ended.iter().flat_map(|share| &share.grants));
     let is_stalled = site.require_progress().is_err();
     let limit = if is_stalled { Duration::ZERO } else { REVOCATION_TIME };
     let mut changes = site.access.changes();
-    let revoked = changes.wait_for(|access| grants.iter().all(|id| !access.ending.contains(id)));
-    let mut notes = Vec::new();
-    if timeout(limit, revoked).await.is_err() {
-        notes.push("note: the end applies at this site; the ledger gets it when it can".to_owned());
+    let revoked = changes.wait_for(|access| grants.iter().all(|id| !access.ending.contains(*id)));
+    if timeout(limit, revoked).await.is_ok() {
+        return None;
     }
-    Ok(Changed { value: EndedShares { ended }, notes })
+    Some("note: the end applies at this site; the ledger gets it when it can".to_owned())
 }
 
 /// Ends the share to which a Grant belongs.
@@ -316,14 +328,15 @@ pub(super) async fn given_grants(site: &Site) -> Result<Vec<Grant>, Error> {
     Ok(in_force(site, crate::signers::other_grants(site).await?))
 }
 
-/// Drops the requests, and the Grants that have expired or that the site has ended.
+/// Drops the requests, and the Grants that have expired or that the site has ended or abandoned.
 fn in_force(site: &Site, mut grants: Vec<Grant>) -> Vec<Grant> {
-    let access = site.access.get();
     // The copies of partners' readings are deleted with their Grants.
     let now = site.node.certain_time();
     grants.retain(|grant| {
         let has_expired = grant.expiry.is_some_and(|expiry| expiry <= now);
-        let has_ended = has_expired || access.ending.contains(&grant.id.to_string());
+        let id = grant.id.to_string();
+        let has_ended =
+            has_expired || site.access.is_abandoned(&id) || site.access.get().ending.contains(&id);
         grant.state != GrantState::Requested && !has_ended
     });
     grants

@@ -48,9 +48,12 @@ pub(super) async fn create(
             .next(format!("choose another name, or first run `weft token remove {name}`")),
         _ => failure(error),
     })?;
-    site.rights.note_token(&name)?;
     // The token first, so that the end of its login cannot miss it.
-    if let Err(error) = credentials::record(&site, &login, CredentialKind::Reader, &name) {
+    let record = || {
+        site.rights.note_token(&name)?;
+        credentials::record(&site, &login, CredentialKind::Reader, &name)
+    };
+    if let Err(error) = record() {
         remove_file(&site, &name)?;
         return Err(error.into());
     }

@@ -1,6 +1,10 @@
 //! Change of the site itself: signs and delivers a payload, without the session of a client.
 
-use weft_core::{digest::BodyId, outcome::Outcome, tx::Payload};
+use weft_core::{
+    digest::BodyId,
+    outcome::Outcome,
+    tx::{Body, Payload, SealedBody},
+};
 use weft_sdk::{
     ChangeResult, Error, ErrorKind, Notes,
     session::{
@@ -14,11 +18,18 @@ use weft_sdk::{
 use super::{close, poster, sign};
 use crate::site::Site;
 
-/// Posts a payload that pays nobody, and waits until it took effect.
-pub(crate) async fn change(site: &Site, payload: Payload) -> Result<BodyId, Error> {
+/// Posts a payload that pays nobody, and waits until it took effect. No body leaves the site before
+/// `record` has accepted it.
+pub(crate) async fn change(
+    site: &Site,
+    payload: Payload,
+    mut record: impl FnMut(&Body) -> Result<(), Error>,
+) -> Result<BodyId, Error> {
     let mut collisions = 0;
     let error = loop {
-        let error = match post(site, payload.clone()).await {
+        let sealed = sign(site, Order::new(payload.clone())).await?.sealed;
+        record(&sealed.body)?;
+        let error = match post(site, sealed).await {
             Ok(body) => return Ok(body),
             Err(error) => error,
         };
@@ -40,9 +51,8 @@ pub(crate) async fn change(site: &Site, payload: Payload) -> Result<BodyId, Erro
     Err(error)
 }
 
-async fn post(site: &Site, payload: Payload) -> Result<BodyId, Error> {
+async fn post(site: &Site, sealed: SealedBody) -> Result<BodyId, Error> {
     let poster = poster(site).await?;
-    let sealed = sign(site, Order::new(payload)).await?.sealed;
     let record = Record::new(sealed.clone(), None, None);
     let mut change = Change::of_delivery(Delivery { sealed, once: None, repeat: false, id: None })?;
     change.send(poster).await?;
