@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
-use weft_formats::series::{Selector, Tags};
+use weft_formats::series::{ProbeSearch, Selector, Tags};
 
 use crate::{
     clock::Clock,
@@ -27,10 +27,24 @@ pub struct Monitor {
     /// The sensor and the time of the last reading of those series. Releases did not store them.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     skipped_readings: BTreeMap<String, (Sensor, u64)>,
-    /// The sensors that can be several probes, each with the tags of the probe that has sent last.
+    /// The sensors that can be several probes.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[serde(serialize_with = "to_pairs", deserialize_with = "from_pairs")]
-    mixed: BTreeMap<Sensor, (Tags, u64)>,
+    mixed: BTreeMap<Sensor, Mixed>,
+}
+
+/// A sensor whose readings have an id that is no tag. No gateway can mark a signed reading or one
+/// of `weft post`, so the monitor searches for probes too.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+struct Mixed {
+    /// The tags of the probe that has sent last, and the time of that reading.
+    last: Tags,
+    time: u64,
+    /// Whether the id names probes.
+    is_numbered: bool,
+    /// Begins again after a restart, because a file must not have the values of older readings.
+    #[serde(skip)]
+    search: Option<ProbeSearch>,
 }
 
 /// The readings that their owner has erased.
@@ -102,7 +116,7 @@ impl Monitor {
             Some((sensor, time)) => !erased.contains(&sensor.stream, *time),
             None => !erased.can_contain(name),
         });
-        self.mixed.retain(|sensor, (_, time)| !erased.contains(&sensor.stream, *time));
+        self.mixed.retain(|sensor, mixed| !erased.contains(&sensor.stream, mixed.time));
         let before = self.checks();
         self.sensors.erase(erased);
         self.checks() < before
@@ -121,7 +135,7 @@ impl Monitor {
         let Sensor { stream, tags } = &sample.sensor;
         let first = Sensor { stream: stream.clone(), tags: Tags::default() };
         let mut own = self.mixed.range(first..).take_while(|(sensor, _)| sensor.stream == *stream);
-        let (sensor, _) = own.find(|(_, (probe, _))| probe == tags)?;
+        let (sensor, _) = own.find(|(_, mixed)| mixed.last == *tags)?;
         Some(sensor.clone())
     }
 
@@ -220,8 +234,9 @@ impl Monitor {
         }
         let had_overflow = self.sensors.has_overflow;
         for sample in samples {
-            reports.extend(self.sensors.handle(sample, source, clock, rules));
             self.note_probe(sample);
+            let probe = self.probe_of(sample);
+            reports.extend(self.sensors.handle(sample, probe.as_deref(), source, clock, rules));
             if sample.named.is_empty() {
                 reports.extend(self.note_use(sample, None, sample.is_usable).map(notice));
             }
@@ -240,9 +255,26 @@ impl Monitor {
         let Some(probe) = &sample.probe else { return };
         let sensor = &sample.sensor;
         let has_room = self.mixed.len() < SERIES_MAX && sensor.tag_bytes() <= NAME_BYTES_MAX;
-        if has_room || self.mixed.contains_key(sensor) {
-            self.mixed.insert(sensor.clone(), (probe.clone(), sample.time));
+        if !has_room && !self.mixed.contains_key(sensor) {
+            return;
         }
+        let mixed = self.mixed.entry(sensor.clone()).or_default();
+        mixed.last.clone_from(probe);
+        mixed.time = sample.time;
+        if let Some(reading) = &sample.evidence {
+            let begin = if mixed.is_numbered { ProbeSearch::found } else { ProbeSearch::default };
+            let search = mixed.search.get_or_insert_with(begin);
+            search.add(reading);
+            mixed.is_numbered = search.is_found();
+        }
+    }
+
+    /// The name of the probe, if the sensor has several. A probe without an id has the empty name.
+    fn probe_of(&self, sample: &Sample) -> Option<String> {
+        if !self.mixed.get(&sample.sensor)?.is_numbered {
+            return None;
+        }
+        Some(sample.probe.as_ref().map(Tags::to_string).unwrap_or_default())
     }
 
     /// Returns a finding for the first skipped reading of a series.

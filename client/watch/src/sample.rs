@@ -1,8 +1,8 @@
 //! Sample: the part of a reading that one set of rules examines.
 
 use weft_formats::{
-    NamedValue,
-    series::{Selector, SeriesValues, Tags},
+    Decoded, NamedValue,
+    series::{ProbeReading, Selector, SeriesValues, Tags},
 };
 
 use crate::{report::Sensor, rules::Rules};
@@ -23,6 +23,8 @@ pub struct Sample {
     pub stored_by: Option<u64>,
     /// The tags that the reading would have if its `id` were known to name a probe.
     pub(crate) probe: Option<Tags>,
+    /// Its evidence on whether the `id` does so.
+    pub(crate) evidence: Option<Box<ProbeReading>>,
 }
 
 #[derive(Clone, Debug)]
@@ -71,7 +73,17 @@ impl Sample {
             arrived: None,
             stored_by: None,
             probe: series.probe_tags(),
+            evidence: None,
         })
+    }
+
+    /// Lets a monitor search the arriving `reading` of this sample for probes.
+    #[must_use]
+    pub fn with_evidence(mut self, reading: &Decoded) -> Self {
+        if self.probe.is_some() {
+            self.evidence = ProbeReading::of(reading).map(Box::new);
+        }
+        self
     }
 
     /// Whether the reading has the field that the user has named `name`.

@@ -83,10 +83,11 @@ impl Sensors {
         self.presence.len() + self.triggers.len()
     }
 
-    /// Takes a reading at the present time of `clock`.
+    /// Takes a reading at the present time of `clock`. `probe` is as in [`Arrival::probe`].
     pub(crate) fn handle(
         &mut self,
         sample: &Sample,
+        probe: Option<&str>,
         source: Source,
         clock: &Clock,
         rules: &Rules,
@@ -122,7 +123,7 @@ impl Sensors {
             // The reading with the latest stated time is not the newest one.
             return reports;
         }
-        reports.extend(self.check_values(sample, timing, clock, rules));
+        reports.extend(self.check_values(sample, probe, timing, clock, rules));
         if timing.is_old
             && let Some(backlog) = &mut self.backlog
         {
@@ -340,6 +341,7 @@ impl Sensors {
     fn check_values(
         &mut self,
         sample: &Sample,
+        probe: Option<&str>,
         timing: Timing,
         clock: &Clock,
         rules: &Rules,
@@ -348,7 +350,8 @@ impl Sensors {
         let mut check = |field: &String, side, value, is_beyond| {
             let check = Check { sensor: sample.sensor.clone(), field: field.clone(), side };
             let point = Point { time: sample.time, rank: timing.rank, value, is_beyond };
-            let arrival = Arrival { now: clock.observed, rules, side, is_old: timing.is_old };
+            let arrival =
+                Arrival { now: clock.observed, rules, side, is_old: timing.is_old, probe };
             reports.extend(self.check(&check, point, timing, arrival));
         };
         for (side, limit) in rules.limits() {
@@ -386,7 +389,7 @@ impl Sensors {
         }
         let trigger = self.triggers.entry(check.clone()).or_default();
         let mut reports = Vec::new();
-        if !trigger.is_late(&point, timing.rank_max) {
+        if !trigger.is_late(&point, arrival.probe, timing.rank_max) {
             let outcomes = trigger.handle_newest(point, arrival);
             self.next_deadline = self.next_deadline.min(trigger.deadline().unwrap_or(u64::MAX));
             for outcome in outcomes {

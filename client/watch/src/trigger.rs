@@ -2,8 +2,10 @@
 //!
 //! A value holds until the next reading. So a change is confirmed by the time of a later reading,
 //! which serves a backlog, or by the clock, which serves a sensor that sends only changes.
+//!
+//! A series of several probes is beyond its limit while the newest value of one of them is.
 
-use std::ops::RangeInclusive;
+use std::{collections::BTreeMap, ops::RangeInclusive};
 
 use serde::{Deserialize, Serialize};
 
@@ -31,6 +33,16 @@ pub(crate) struct Trigger {
     /// The newest value, if it is beyond the limit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     last: Option<Point>,
+    /// The probes of the series, by name.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    probes: BTreeMap<String, Probe>,
+}
+
+/// The newest reading of one probe.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+struct Probe {
+    rank: u64,
+    is_beyond: bool,
 }
 
 /// A value of the series.
@@ -61,6 +73,8 @@ pub(crate) struct Arrival<'a> {
     pub(crate) side: Option<Side>,
     /// Whether the reading is one of long ago.
     pub(crate) is_old: bool,
+    /// The name of its probe, if the series has several.
+    pub(crate) probe: Option<&'a str>,
 }
 
 /// A result of a value.
@@ -87,8 +101,12 @@ struct Pending {
 
 impl Trigger {
     /// A newest reading above `rank_max` is from before the clock was set back, and does not count.
-    pub(crate) const fn is_late(&self, point: &Point, rank_max: u64) -> bool {
-        point.rank < self.newest && self.newest <= rank_max
+    pub(crate) fn is_late(&self, point: &Point, probe: Option<&str>, rank_max: u64) -> bool {
+        let newest = match probe {
+            Some(probe) => self.probes.get(probe).map_or(0, |probe| probe.rank),
+            None => self.newest,
+        };
+        point.rank < newest && newest <= rank_max
     }
 
     /// Whether a late value needs a notice, because no alarm shows that the limit was passed.
@@ -104,6 +122,15 @@ impl Trigger {
     /// Takes the newest value.
     pub(crate) fn handle_newest(&mut self, point: Point, arrival: Arrival<'_>) -> Vec<Outcome> {
         let rank = point.rank;
+        match arrival.probe {
+            Some(name) => {
+                self.probes.insert(name.to_owned(), Probe { rank, is_beyond: point.is_beyond });
+            }
+            None => self.probes.clear(),
+        }
+        if !point.is_beyond && self.probes.values().any(|probe| probe.is_beyond) {
+            return Vec::new();
+        }
         let mut outcomes = Vec::from_iter(self.confirm_at(&point, arrival));
         if self.is_recurrence(&point, arrival) {
             outcomes.push(match arrival.is_old {
@@ -140,6 +167,7 @@ impl Trigger {
     pub(crate) fn erase(&mut self, is_erased: impl Fn(u64) -> bool) {
         self.peak.take_if(|peak| is_erased(peak.time));
         self.last.take_if(|last| is_erased(last.time));
+        self.probes.retain(|_, probe| !is_erased(probe.rank));
     }
 
     /// Continues under other rules. The caller then passes the newest reading again.

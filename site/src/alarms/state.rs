@@ -524,7 +524,7 @@ impl State {
                 if let Some(mut sample) = sample {
                     sample.arrived = arrived;
                     sample.stored_by = stored_by;
-                    rule.take(sample, &mut common);
+                    rule.take(sample.with_evidence(&decoded), &mut common);
                 }
             }
         }

@@ -47,6 +47,7 @@ fn sample(room: &str, second: i64, value: f64) -> Sample {
         arrived: None,
         stored_by: None,
         probe: None,
+        evidence: None,
     }
 }
 
@@ -59,7 +60,7 @@ fn watch(rules: &Rules, fields: &[&str], payloads: &[&str]) -> Vec<String> {
         let decoded = weft_formats::decode("a/t", ContentType::TEXT, payload.as_bytes(), now.time);
         match Sample::new("a/t", now.time, &decoded[0].series(), &selector, rules) {
             sample if index == 0 => Input::Start(now, Vec::from_iter(sample)),
-            Some(sample) => Input::Reading(now, sample),
+            Some(sample) => Input::Reading(now, sample.with_evidence(&decoded[0])),
             None => Input::Progress(now),
         }
     });
@@ -151,6 +152,32 @@ fn probes_whose_id_becomes_a_tag_leave_no_silent_sensor_behind() {
     // A sensor without an id is no probe.
     let reports = watch(&rules, &["t"], &[r#"{"t":-19}"#, late[1], late[1], late[1]]);
     assert_eq!(reports.len(), 1, "{reports:?}");
+}
+
+#[test]
+fn an_unmarked_probe_stays_in_alarm_until_its_own_value_is_good() {
+    let round = |first: i32| [format!(r#"{{"id":1,"t":{first}}}"#), r#"{"id":2,"t":-19}"#.into()];
+    for raise_after_ms in [0, 500_000] {
+        let rules = Rules { silence_ms: None, raise_after_ms, ..RULES };
+        let events = |values: &[i32]| {
+            let payloads = Vec::from_iter(values.iter().flat_map(|value| round(*value)));
+            let payloads = Vec::from_iter(payloads.iter().map(String::as_str));
+            let reports = watch(&rules, &["t"], &payloads);
+            Vec::from_iter(reports.iter().map(|it| it.split(' ').next().unwrap().to_owned()))
+        };
+        let thaw = [[-22; 4], [-2; 4]].concat();
+        assert_eq!(events(&thaw), ["Alarm"]);
+        assert_eq!(events(&[&thaw[..], &[-22; 2]].concat()), ["Alarm", "Recovery"]);
+    }
+}
+
+#[test]
+fn an_id_that_counts_messages_holds_no_alarm() {
+    let value = |id| if id == 20 { -2 } else { -19 };
+    let payloads =
+        Vec::from_iter((0..23).map(|id| format!(r#"{{"id":{},"t":{}}}"#, id % 8, value(id))));
+    let reports = watch(&RULES, &["t"], &Vec::from_iter(payloads.iter().map(String::as_str)));
+    assert!(reports.len() == 2 && reports[1].starts_with("Recovery"), "{reports:?}");
 }
 
 #[test]

@@ -274,7 +274,8 @@ fn sample(
     selector: &SeriesSelector,
     rules: &Rules,
 ) -> Option<Sample> {
-    Sample::new(stream, decoded.time, &decoded.series(), selector, rules)
+    let sample = Sample::new(stream, decoded.time, &decoded.series(), selector, rules)?;
+    Some(sample.with_evidence(decoded))
 }
 
 /// The sample of a reading that comes from a site.
