@@ -107,6 +107,22 @@ impl Draft {
     }
 }
 
+/// Returns `report` with only its own series, and a page that has no attachment. That is no report
+/// file, because a proof opens whole chunks and so cannot leave a sensor out.
+pub fn without_proof(report: Report) -> (Report, String) {
+    let report = report.without_proof();
+    let title = format!("Measurement report without proof: {}", report.stream_name());
+    let html = format!(
+        "<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n\
+         <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n\
+         {}\n<style>\n{STYLE}{STYLE_OF_FORMAT_2}</style>\n</head>\n<body>\n\
+         <main>{}</main>\n</body>\n</html>\n",
+        element("title").text(&title),
+        report.document()
+    );
+    (report, html)
+}
+
 /// Whether `file` is HTML, as no other proof is. A changed or converted report counts too.
 pub fn is_html(file: &[u8]) -> bool {
     let is_padding =

@@ -10,6 +10,7 @@ use crate::{
     Signatures, Stamps, Tone,
     figures::{Series, others_of, unit_symbol},
     log::{Log, Row},
+    review::OtherSeries,
     settings::Method,
     stamp_list::StampList,
     text::{Clock, counted, duration, number},
@@ -119,6 +120,18 @@ impl Report {
         let Self { id, format, evidence, owner, journal, stamps, signatures, log, .. } = self;
         let report = Self { id, format, ..Self::by(method, evidence, log, settings)? };
         Ok(report.reviewed(Annexes { owner, journal, stamps: stamps.list, signatures }))
+    }
+
+    /// The report for a reader who must learn nothing of the other sensors in its stream.
+    pub(crate) fn without_proof(mut self) -> Self {
+        if let Some(review) = &mut self.review {
+            review.other_series = OtherSeries::default();
+        }
+        let mut report = Self { id: None, format: None, ..self }.assessed();
+        let text = "This file cannot be verified. Its proof stays with the author, because it \
+                    also has the readings of other sensors.";
+        report.findings.insert(0, Finding::remark("No proof", text.to_owned()));
+        report
     }
 
     /// Whether the page of the file follows earlier rules than these findings.

@@ -105,6 +105,7 @@ impl Schedule {
         }
         new.truncate(VALUES_MAX);
         self.left_out = new;
+        self.repeat_unproved();
     }
 
     /// Adds the left-out and the excluded values of `streams`; without any, all left-out values.
@@ -117,6 +118,7 @@ impl Schedule {
         if self.values.len() > VALUES_MAX {
             return Err(too_many());
         }
+        self.repeat_unproved();
         require_each(streams, &self.values)
     }
 
@@ -148,16 +150,6 @@ impl Schedule {
             }
         }
         narrow
-    }
-
-    /// A stream whose proofs reveal a sensor that has no report.
-    pub(super) fn revealing_stream(&self) -> Option<&str> {
-        let is_revealed = |other: &&BoundValue| {
-            let mut values = self.values.iter();
-            values.any(|it| it.value.stream == other.value.stream && it.device == other.device)
-        };
-        let other = self.left_out.iter().chain(&self.excluded).find(is_revealed)?;
-        Some(&other.value.stream)
     }
 
     /// Drops values whose sensor is `gone`, once each destination has had the same summaries. The
@@ -300,12 +292,32 @@ mod tests {
         let mut schedule = schedule(true);
         schedule.follow(&[freezer(0), freezer(1)]);
         assert_eq!(schedule.narrow(&schedule.values[0]), schedule.values[0]);
-        assert_eq!(schedule.revealing_stream(), None);
+        assert_eq!(schedule.note_on_proofs(&[freezer(0), freezer(1)]), None);
         let office = Match { tags: "room=office".parse().unwrap(), ..freezer(0) };
         schedule.follow(&[freezer(0), office.clone()]);
         let selector = schedule.narrow(&schedule.values[0]).value.selector();
         assert!(selector.matches_tags(&Tags::default()) && !selector.matches_tags(&office.tags));
-        assert_eq!(schedule.revealing_stream(), Some("freezer-0/temp"));
+        assert!(schedule.note_on_proofs(&[office]).unwrap().contains("freezer-0/temp"));
+    }
+
+    #[test]
+    fn only_an_inclusion_repeats_the_periods_that_went_without_a_proof() {
+        let office = Match { tags: "room=office".parse().unwrap(), ..freezer(0) };
+        let sensors = [freezer(0), office];
+        let mut waiting = schedule(true);
+        let progress = &mut waiting.deliveries[1].progress;
+        progress.next = 7;
+        progress.unproved.insert(freezer(0).stream, 5);
+        waiting.follow(&sensors);
+        assert_eq!(waiting.deliveries[1].progress.next, 7);
+
+        let mut excluded = waiting.clone();
+        excluded.exclude(&[]).unwrap();
+        excluded.follow(&sensors);
+        assert_eq!(excluded.deliveries[1].progress, Progress { next: 7, ..Progress::default() });
+        waiting.include(&[]).unwrap();
+        let again = Progress { next: 5, rewinds: Some(1), ..Progress::default() };
+        assert_eq!(waiting.deliveries[1].progress, again);
     }
 
     #[test]

@@ -60,9 +60,7 @@ fn rewind(state: &mut Schedules, now: u64, ledger: u64, lead_max_ms: u64, zone: 
         for progress in deliveries.iter_mut().map(|delivery| &mut delivery.progress) {
             let lead_ms = delivered_until(schedule, progress, zone).saturating_sub(now);
             if (1..=lead_max_ms).contains(&lead_ms) {
-                let next = present.min(progress.next);
-                let rewinds = Some(progress.rewinds.unwrap_or(0).saturating_add(1));
-                *progress = Progress { next, rewinds, ..Progress::default() };
+                progress.rewind(present.min(progress.next));
                 has_changed = true;
             }
         }
