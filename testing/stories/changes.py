@@ -140,7 +140,11 @@ def pick_change(story: Story, company: Company, device: Device) -> Callable[[], 
             ("alarm", "add", name, f"{device.name}/#", "--above=99"),
             ("alarm", "remove", name),
         ),
-        "link": (("share", device.name, "--link", *guest), ("share", device.name, *guest, "--end")),
+        # With commands, a link has two Grants, and so a file to replace after the first one.
+        "link": (
+            ("share", device.name, "--link", "--commands=*", *guest),
+            ("share", device.name, *guest, "--end"),
+        ),
     }
     others = {
         "payment": lambda: _payment(story, company, name),
