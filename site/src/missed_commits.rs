@@ -75,7 +75,7 @@ fn describe(next: CommitIndex) -> String {
         "the ledger waits, because the connected members have deleted commit {next}, which this \
          site has missed: it keeps its earlier proofs, and still records and alarms, but proves \
          and shares nothing new; start a member that has kept that commit, or else save the \
-         earlier proofs with `weft backup site FILE`, and restart with a limit such as \
+         earlier ledger with `weft backup site FILE`, and restart with a limit such as \
          `weft up --set node.node.disk_max=SIZE`, which replaces the ledger by a snapshot"
     )
 }
