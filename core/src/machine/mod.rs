@@ -249,7 +249,7 @@ impl Machine {
     /// the first input. For the node of a site, whose host calls [`Self::wake`] for its clients.
     #[doc(hidden)]
     pub fn allow_rest(&mut self) {
-        self.shared.may_rest = true;
+        self.shared.is_site = true;
         self.wake();
     }
 

@@ -98,7 +98,7 @@ impl Restored {
             hurries: false,
             transit: Span::default(),
             full_links: Vec::new(),
-            may_rest: false,
+            is_site: false,
         };
         let mut execution = read_execution(&shared, &mut tables);
         let engine = read_engine(&shared, &tables);

@@ -253,7 +253,7 @@ impl Execution {
         for certificate in counted.certificates {
             let index = certificate.vote.index;
             let every = cx.shared.horizon().round_time.scale(CERTIFICATE_EVERY);
-            let is_overdue = cx.shared.may_rest
+            let is_overdue = cx.shared.is_site
                 && self.stored_certificate < self.last_filled
                 && cx.now.since(self.certificate_stored_at) >= CERTIFICATE_PERIOD;
             let is_stored = is_overdue || index.0 / every > self.stored_certificate.0 / every;

@@ -58,7 +58,7 @@ pub(crate) struct Shared {
     /// Peers whose links have no room. They get no checkpoint that they may have already.
     pub(crate) full_links: Vec<NodeId>,
     /// Whether this node is that of a site, and so rests while the network is idle.
-    pub(crate) may_rest: bool,
+    pub(crate) is_site: bool,
 }
 
 impl Shared {

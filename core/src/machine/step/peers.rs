@@ -168,7 +168,7 @@ impl Components {
         }
         if let Message::GetObjects(request) = message
             && let Some(notice) = WakeNotice::parse(from, request)
-            && cx.shared.may_rest
+            && cx.shared.is_site
         {
             return self.handle_wake_notice(from, ticket, notice, cx);
         }
@@ -323,7 +323,7 @@ impl Components {
             return;
         }
         self.rest.forget(&peer);
-        if cx.shared.may_rest {
+        if cx.shared.is_site {
             cx.timers.set(Timer::Pace, cx.now);
         }
         self.send_frontier(&[peer], cx);

@@ -33,7 +33,7 @@ const RECOVERY_AFTER_MIN: Span = Span::from_millis(3 * REST_PAUSE.as_millis());
 impl Components {
     /// Decides whether this node rests, and until when.
     pub(super) fn review_rest(&mut self, cx: &mut Context<'_>) {
-        if !cx.shared.may_rest {
+        if !cx.shared.is_site {
             return;
         }
         self.rest.note_round(self.consensus.engine.quorum_round(), cx.now);
@@ -56,7 +56,7 @@ impl Components {
 
     /// Sets the timer for the next review, which a node needs also if it signs nothing.
     pub(super) fn schedule_rest_review(&self, cx: &mut Context<'_>) {
-        if !cx.shared.may_rest {
+        if !cx.shared.is_site {
             return;
         }
         let at = if self.rest.is_resting() && cx.now < self.rest.end() {

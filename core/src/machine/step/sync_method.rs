@@ -1,7 +1,7 @@
 //! State sync, method: whether a node replays missed commits, or starts from a snapshot.
 //!
 //! A snapshot discards the history before it. A returning node without an age limit therefore
-//! replays, even across a long gap.
+//! replays, even across a long gap. So does a site whose age limit covers its last commit.
 //!
 //! Such a replay ends in favour of a snapshot if the disk is short of space, because a replay does
 //! not prune. It also ends if no peer supplies the next commit, unless the node holds its history:
@@ -50,7 +50,7 @@ impl Components {
         let replays_gap = matches!(&self.sync.stage, Stage::Fetching(fetch)
             if fetch.by == By::Commits && fetch.target.offer.as_ref()
                 .is_some_and(|offer| self.has_gap_before(offer)));
-        if !replays_gap || !self.preserves_history(cx) {
+        if !replays_gap || (self.sync.replayed.is_none() && !self.preserves_history(cx)) {
             self.sync.replayed = None;
             return;
         }
@@ -62,8 +62,18 @@ impl Components {
     }
 
     fn preserves_history(&self, cx: &Context<'_>) -> bool {
-        cx.shared.limits.history == History::UNLIMITED
-            && self.execution.chain.last().index > CommitIndex::ZERO
+        let shared = cx.shared;
+        let chain = &self.execution.chain;
+        let is_wanted = match shared.limits.history {
+            History::UNLIMITED => true,
+            // A site can have the only copy of the commits that are within its age limit.
+            History::For(span) if shared.is_site => {
+                shared.holds_history
+                    || shared.wall_time.is_some_and(|now| now < chain.time() + span)
+            }
+            History::For(_) | History::All => false,
+        };
+        is_wanted && chain.last().index > CommitIndex::ZERO
     }
 
     /// Whether commits are missing between the last executed one and the window of `offer`.

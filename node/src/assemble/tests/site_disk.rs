@@ -206,7 +206,13 @@ async fn slow_a_returning_site_gives_up_its_ledger_only_under_a_limit() {
     // The site with a limit begins later, so its snapshot shows that the other has had the time.
     let unlimited = start(5, &unlimited_store, None).await;
     WAIT.until_async(async || is_waiting(&unlimited)).await;
-    let limited = start(6, &limited_store, limit).await;
+    let limited = SiteNode::start_with(6, limited_store, |config: &mut Config| {
+        config.p2p.peers = vec![founder.peer.clone()];
+        config.node.retention = "3650d".parse().unwrap();
+    })
+    .await;
+    // Its limit covers its ledger, so it first asks for the commits.
+    WAIT.until_async(async || is_waiting(&limited)).await;
     PATIENT.until_async(async || has_continued(&limited).await).await;
     limited.stop().await;
     WAIT.until_async(async || is_waiting(&unlimited)).await;
