@@ -19,6 +19,9 @@ use crate::{
 /// Observed time after a notice of a late value in which the series gives no further one.
 const LATE_PAUSE_MS: u64 = 3_600_000;
 
+/// Silence after which a probe hands its alarm over to another one that is beyond the limit.
+const PROBE_SILENCE_MS: u64 = 3_600_000;
+
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Trigger {
     pub(crate) is_raised: bool,
@@ -132,7 +135,7 @@ impl Trigger {
             return Vec::new();
         }
         let mut outcomes = Vec::from_iter(self.confirm_at(&point, arrival));
-        if self.is_recurrence(&point, arrival) {
+        if self.replaces_silent_probe(&point, arrival) || self.is_recurrence(&point, arrival) {
             outcomes.push(match arrival.is_old {
                 true => Outcome::Old(point.time..=point.time),
                 false => Outcome::Change(Change { first: point.clone(), peak: None }),
@@ -234,6 +237,20 @@ impl Trigger {
             }
             _ => point.is_beyond == self.is_raised,
         }
+    }
+
+    /// Whether the alarm has only rested on probes that are silent, and now rests on `point`. A probe
+    /// that has died while it was warm would otherwise hide each later thaw of the others.
+    fn replaces_silent_probe(&mut self, point: &Point, arrival: Arrival<'_>) -> bool {
+        let Some(own) = arrival.probe else { return false };
+        let is_silent = |probe: &Probe| point.rank.saturating_sub(probe.rank) > PROBE_SILENCE_MS;
+        let others = self.probes.iter().filter(|(name, probe)| *name != own && probe.is_beyond);
+        let silences = Vec::from_iter(others.map(|(_, probe)| is_silent(probe)));
+        if !self.is_raised || !point.is_beyond || silences.is_empty() || silences.contains(&false) {
+            return false;
+        }
+        self.probes.retain(|_, probe| !is_silent(probe));
+        true
     }
 
     /// Whether a sensor that sends no good state, such as a leak detector, has a further event.

@@ -172,6 +172,20 @@ fn an_unmarked_probe_stays_in_alarm_until_its_own_value_is_good() {
 }
 
 #[test]
+fn a_probe_that_has_died_warm_hides_no_later_thaw() {
+    let reading = |id: u8, value: i32| format!(r#"{{"id":{id},"t":{value}}}"#);
+    let mut payloads = Vec::new();
+    for first in [-22, -22, -22, -22, -2] {
+        payloads.extend([reading(1, first), reading(2, -19)]);
+    }
+    payloads.extend([[-19; 10], [-3; 10], [-19; 10]].concat().iter().map(|it| reading(2, *it)));
+    let rules = Rules { silence_ms: None, ..RULES };
+    let reports = watch(&rules, &["t"], &Vec::from_iter(payloads.iter().map(String::as_str)));
+    let events = Vec::from_iter(reports.iter().map(|it| it.split(' ').next().unwrap()));
+    assert_eq!(events, ["Alarm", "Alarm", "Recovery"]);
+}
+
+#[test]
 fn an_id_that_counts_messages_holds_no_alarm() {
     let value = |id| if id == 20 { -2 } else { -19 };
     let payloads =
