@@ -45,6 +45,10 @@ impl Submission {
         current: &CurrentStore,
         live: &LiveReadings,
     ) -> RetainedCopy {
+        // A stream retains only the last record of a list, and two lists can end alike.
+        if !self.incoming.earlier.is_empty() {
+            return RetainedCopy::Different;
+        }
         match &self.incoming.content {
             Content::Private { stream, reading, .. } => {
                 let Some(row) = last_retained(current, stream.as_str()).pop() else {
