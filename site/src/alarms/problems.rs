@@ -135,8 +135,6 @@ async fn report_warnings(site: &Site, seen: &mut Seen) -> Result<(), Error> {
     // The alarm of the disk has said that these wait.
     if site.alarms.shortage() < Some(Shortage::NotRecording) {
         report("counts of readings", Vec::from_iter(site.counter.warning()));
-    }
-    if site.alarms.shortage() < Some(Shortage::NoPublicPosts) {
         report("sales", site.sales.warnings());
     }
     let mut shared = site.received.warnings();

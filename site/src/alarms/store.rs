@@ -15,6 +15,7 @@ use tokio::{
 };
 use weft_gateway::{device::DeviceProblem, hosted::QueueHandle};
 use weft_sdk::Error;
+use weft_watch::{Event, Finding, Report};
 
 use super::{erasures::Applied, now, state::State};
 use crate::{
@@ -127,6 +128,13 @@ impl AlarmStore {
     /// The same for all subjects that begin with `prefix`. The problem of a missing one has ended.
     pub(crate) fn report_problems(&self, prefix: &str, subjects: BTreeMap<String, BackupHealth>) {
         self.state().handle_problems(self.now(), prefix, subjects);
+    }
+
+    /// Tells all receivers of something that has no end, and so is no incident.
+    pub(crate) fn report_notice(&self, subject: String, cause: String) {
+        let finding = Finding::Site { subject, cause };
+        let report = Report { event: Event::Notice, time: self.now(), finding };
+        self.state().report_to_all(report);
     }
 
     /// The cause and the next step of the reported problem with `subject`.

@@ -140,11 +140,13 @@ impl Schedule {
 
     /// Rules out the tags of the other sensors in the stream of `bound`. Without that, a sensor
     /// without tags would have their readings in its report.
-    pub(super) fn narrow(&self, bound: &BoundValue) -> BoundValue {
+    pub(super) fn narrow(&self, bound: &BoundValue, neighbours: &[Match]) -> BoundValue {
         let mut narrow = bound.clone();
-        for other in self.values.iter().chain(&self.left_out).chain(&self.excluded) {
-            if other.value.stream == bound.value.stream && has_tags_of(&other.value.tags, bound) {
-                for (name, _) in other.value.tags.iter() {
+        let known = self.values.iter().chain(&self.left_out).chain(&self.excluded);
+        let known = known.map(|it| (&it.value.stream, &it.value.tags));
+        for (stream, tags) in known.chain(neighbours.iter().map(|it| (&it.stream, &it.tags))) {
+            if *stream == bound.value.stream && has_tags_of(tags, bound) {
+                for (name, _) in tags.iter() {
                     narrow.value.tags.insert(name, bound.value.tags.get(name).unwrap_or_default());
                 }
             }
@@ -291,11 +293,11 @@ mod tests {
     fn a_left_out_sensor_stays_out_of_the_report_of_its_neighbour() {
         let mut schedule = schedule(true);
         schedule.follow(&[freezer(0), freezer(1)]);
-        assert_eq!(schedule.narrow(&schedule.values[0]), schedule.values[0]);
+        assert_eq!(schedule.narrow(&schedule.values[0], &[]), schedule.values[0]);
         assert_eq!(schedule.note_on_proofs(&[freezer(0), freezer(1)]), None);
         let office = Match { tags: "room=office".parse().unwrap(), ..freezer(0) };
         schedule.follow(&[freezer(0), office.clone()]);
-        let selector = schedule.narrow(&schedule.values[0]).value.selector();
+        let selector = schedule.narrow(&schedule.values[0], &[]).value.selector();
         assert!(selector.matches_tags(&Tags::default()) && !selector.matches_tags(&office.tags));
         assert!(schedule.note_on_proofs(&[office]).unwrap().contains("freezer-0/temp"));
     }

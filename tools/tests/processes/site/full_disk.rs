@@ -84,6 +84,7 @@ fn fill_disk() {
     assert_eq!(site.http("POST", "/up/freezer/temp", &freezer.token, "1").unwrap().0 / 100, 5);
     WAIT.until(|| site.run("status").err.contains("the site continues by itself"));
     leave_free(&folder, DISK_BYTES);
+    WAIT.until(|| !site.run("status").err.contains("the site continues by itself"));
     await_mail(&server, "the disk has ended");
     site.publish(&freezer, "-20.5");
     assert_eq!(count("stopped recording"), 1);
