@@ -12,6 +12,7 @@ use weft_core::{
     device::{AccountRef, Device},
     digest::BodyId,
     keys::Sign as _,
+    outcome::Outcome,
     tx::{DeviceClaim, GrantIssuance, GrantUpdate, Payload},
 };
 use weft_registry::{Claim, DeviceName};
@@ -225,7 +226,7 @@ async fn forget_claim(session: &Session, name: &DeviceName) {
 }
 
 /// Runs [`create`] with the id of the claim. An id stands for one body, so a claim that has lost
-/// its sequence frees the id before it is signed again.
+/// its sequence, or has expired during an outage, frees the id before it is signed again.
 async fn create_once(
     name: &DeviceName,
     gateway: Address,
@@ -233,14 +234,20 @@ async fn create_once(
 ) -> Result<(AccountRef, BodyId), Error> {
     let id = session.account.keeps_records().then(|| claim_id(name));
     let mut collisions = Collisions::default();
+    let mut may_renew = true;
     loop {
         let created = track(id.as_deref(), create(name, gateway, session)).await;
         match created {
             Ok(created) => return Ok(created),
+            Err(error) if may_renew && has_expired(&error) => may_renew = false,
             Err(error) => collisions.pass(error, &session.account, &session.poster).await?,
         }
         forget_claim(session, name).await;
     }
+}
+
+fn has_expired(error: &Error) -> bool {
+    error.result() == Some(ChangeResult::Refused) && error.code() == Some(Outcome::Expired.code())
 }
 
 /// Claims a new device, or the device of an earlier call with the same id.
