@@ -186,6 +186,7 @@ def fault(story: Story) -> None:
     first = finish(command)
     if chosen.followed_error_s() > 0:
         story.lab.skip(chosen.error_s)
+        await_commit(story, company)
     for sensor in sensors.values():
         check_query(story, company, sensor.stream)
     change.complete(first)

@@ -120,6 +120,8 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     }
     let lock = folder.lock()?;
     check_copies(&folder, output)?;
+    // The disk can have room again by the time that the start reports its failure.
+    let was_disk_at_fault = is_disk_at_fault(&folder);
     let prepared = tokio::select! {
         asked = &mut asked => return asked,
         prepared = weft_site::prepare(&folder, options, finder::remember) => prepared,
@@ -153,7 +155,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         Err(failure) => {
             tokio::select! {
                 asked = &mut asked => return asked,
-                retry = await_retry(&folder, failure, is_restarted, output) => retry?,
+                retry = await_retry(&folder, failure, is_restarted, was_disk_at_fault, output) => retry?,
             }
             Duration::from_millis(outage_ms) + ended.elapsed()
         }
@@ -188,13 +190,15 @@ async fn await_retry(
     folder: &Folder,
     failure: Failure,
     is_restarted: bool,
+    was_disk_at_fault: bool,
     output: Output,
 ) -> Result<(), Failure> {
     let Some(outage) = Outage::open(folder) else { return Err(failure) };
     // A person at the start learns at once of an obstacle other than the disk. A site that has
     // restarted itself has nobody to start it again.
+    let blames_disk = was_disk_at_fault || is_disk_at_fault(folder);
     let is_retried = (is_restarted && failure.exit() == Exit::Failed)
-        || (failure.code() != Some(CANNOT_LISTEN) && is_disk_at_fault(folder));
+        || (failure.code() != Some(CANNOT_LISTEN) && blames_disk);
     if is_retried {
         note_outage(&failure, output);
         // `systemctl start`, and with it an upgrade of the package, must not wait for the disk.
