@@ -47,7 +47,15 @@ impl Sample {
             return None;
         }
         let has_names = !selector.fields.is_empty();
-        let selected = series.fields.iter().filter(|field| selector.matches_field(&field.name));
+        let probe = series.probe_tags();
+        // A limit is not meant for the id beside a measured number, unless the rule names it.
+        let is_id = |name: &str| probe.as_ref().is_some_and(|tags| tags.get(name).is_some());
+        let skips_id = !has_names
+            && !rules.has_states()
+            && series.fields.iter().any(|it| it.value.value.is_some() && !is_id(&it.name));
+        let selected = series.fields.iter().filter(|field| {
+            selector.matches_field(&field.name) && !(skips_id && is_id(&field.name))
+        });
         let usable = selected.clone().filter(|field| rules.accepts(field.value));
         let values = Vec::from_iter(usable.map(|field| (field.name.clone(), field.value.clone())));
         let mut named = Vec::new();
@@ -72,7 +80,7 @@ impl Sample {
             is_usable,
             arrived: None,
             stored_by: None,
-            probe: series.probe_tags(),
+            probe,
             evidence: None,
         })
     }

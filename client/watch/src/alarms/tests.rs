@@ -186,6 +186,15 @@ fn a_probe_that_has_died_warm_hides_no_later_thaw() {
 }
 
 #[test]
+fn a_limit_applies_to_an_id_only_if_the_rule_can_mean_it() {
+    let count = |fields, payload| watch(&RULES, fields, &[payload, payload]).len();
+    assert_eq!(count(&[], r#"{"id":1,"t":-19}"#), 0);
+    assert_eq!(count(&[], r#"{"id":1,"t":-2}"#), 1);
+    assert_eq!(count(&["id"], r#"{"id":1,"t":-19}"#), 1);
+    assert_eq!(count(&[], r#"{"id":1}"#), 1);
+}
+
+#[test]
 fn an_id_that_counts_messages_holds_no_alarm() {
     let value = |id| if id == 20 { -2 } else { -19 };
     let payloads =
