@@ -111,8 +111,8 @@ pub(crate) fn is_crowded(site: &Site) -> bool {
 }
 
 /// The warning about a disk that fills, or is full.
-pub(crate) fn warning(folder: &Folder) -> Option<String> {
-    shortage(DiskSpace::of(folder.path())?, false).map(|(_, warning)| warning)
+pub(crate) fn warning(folder: &Folder, is_refusing: bool) -> Option<String> {
+    shortage(DiskSpace::of(folder.path())?, is_refusing).map(|(_, warning)| warning)
 }
 
 /// Says what the disk of `folder` lacks, if `bytes` more would bring it to the level `avoided`.

@@ -42,7 +42,7 @@ pub fn of_stopped(folder: &Folder) -> Result<Vec<String>, Error> {
     let backups = BackupState::open(folder)?.get();
     let missed = backups.schedule.as_ref().and_then(backup::schedule::missed_warning);
     let warnings = [
-        disk::warning(folder),
+        disk::warning(folder, false),
         missed.or_else(|| old_backup(folder)),
         pruning(folder, &settings),
         crate::tls::warning(folder, &settings),
@@ -134,7 +134,7 @@ pub(crate) async fn owner_key_warning(site: &Site) -> Option<String> {
 pub(crate) async fn running_warnings(site: &Site) -> Result<Vec<String>, Error> {
     let Ok(settings) = site.settings() else { return Ok(Vec::new()) };
     let folder = &site.plan.folder;
-    let mut warnings = Vec::from_iter(disk::warning(folder));
+    let mut warnings = Vec::from_iter(disk::warning(folder, refuses_readings(site)));
     if let BackupHealth::Problem(warning) = site.backups.health() {
         warnings.push(warning);
     } else {
