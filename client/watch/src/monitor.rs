@@ -7,6 +7,7 @@ use weft_formats::series::{ProbeSearch, Selector, Tags};
 
 use crate::{
     clock::Clock,
+    incidents::Correction,
     presence::{Overdue, Quiet},
     report::{Event, Finding, OpenAlarm, Peak, Report, Sensor},
     rules::Rules,
@@ -120,6 +121,11 @@ impl Monitor {
         let before = self.checks();
         self.sensors.erase(erased);
         self.checks() < before
+    }
+
+    /// Corrects the times of the excursions that have not ended.
+    pub fn redate(&mut self, correction: Correction) {
+        self.sensors.redate(correction);
     }
 
     /// Stops watching sensors until their next reading. Their alarms end without a recovery.

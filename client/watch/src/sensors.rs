@@ -8,6 +8,7 @@ use weft_formats::series::Selector;
 use crate::{
     backlog::{Backlog, OLD_MS},
     clock::Clock,
+    incidents::Correction,
     monitor::Erasures,
     presence::{Overdue, Presence, Quiet},
     report::{CLOCK, Event, Finding, OpenAlarm, Report, SILENCE, STATE, Sensor, Side},
@@ -159,6 +160,12 @@ impl Sensors {
         self.next_deadline = next.min(self.backlog.as_ref().map_or(u64::MAX, Backlog::deadline));
         due.sort_by_key(|(deadline, _)| *deadline);
         due.into_iter().map(|(_, report)| report).collect()
+    }
+
+    pub(crate) fn redate(&mut self, correction: Correction) {
+        for trigger in self.triggers.values_mut() {
+            trigger.redate(correction);
+        }
     }
 
     /// A series stays if its newest reading does, because that reading has the same tags.

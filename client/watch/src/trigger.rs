@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     backlog::QUIET_MS,
     clock::AHEAD_MAX_MS,
+    incidents::Correction,
     report::{Peak, Side},
     rules::Rules,
 };
@@ -171,6 +172,21 @@ impl Trigger {
         self.peak.take_if(|peak| is_erased(peak.time));
         self.last.take_if(|last| is_erased(last.time));
         self.probes.retain(|_, probe| !is_erased(probe.rank));
+    }
+
+    /// Corrects the times of the readings that the trigger remembers.
+    pub(crate) fn redate(&mut self, correction: Correction) {
+        correction.apply(&mut self.newest);
+        for point in self.pending.iter_mut().map(|it| &mut it.first).chain(&mut self.last) {
+            correction.apply(&mut point.time);
+            correction.apply(&mut point.rank);
+        }
+        if let Some(peak) = &mut self.peak {
+            correction.apply(&mut peak.time);
+        }
+        for probe in self.probes.values_mut() {
+            correction.apply(&mut probe.rank);
+        }
     }
 
     /// Continues under other rules. The caller then passes the newest reading again.

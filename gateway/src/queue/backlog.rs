@@ -430,11 +430,14 @@ impl Backlog {
         let queues = self.queues.iter();
         let firsts = queues.filter_map(|(device, queue)| Some((device, queue.waiting.front()?)));
         let firsts = Vec::from_iter(firsts.chain(self.gathered.oldest()));
+        // The correction of a clock that started ahead has also moved the messages from before.
+        let Start { shown, corrected } = self.start;
+        let earliest = if corrected < shown { corrected } else { Time::ZERO };
         QueueStats {
             count: self.count,
             bytes: self.bytes,
             devices: BTreeSet::from_iter(firsts.iter().map(|(device, _)| device)).len(),
-            oldest: firsts.iter().map(|(_, first)| first.received).min(),
+            oldest: firsts.iter().map(|(_, first)| first.received.max(earliest)).min(),
         }
     }
 

@@ -151,6 +151,7 @@ impl State {
             self.incidents.redate(correction);
             for rule in &mut self.rules {
                 rule.incidents.redate(correction);
+                rule.monitor.redate(correction);
             }
             self.is_unsaved = true;
         }

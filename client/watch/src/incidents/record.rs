@@ -123,7 +123,7 @@ pub struct Correction {
 
 impl Correction {
     /// Corrects `time` if it comes from the wrong clock, and so lies far in the future.
-    pub(super) fn apply(self, time: &mut u64) {
+    pub(crate) fn apply(self, time: &mut u64) {
         if time.saturating_sub(self.now) > WRONG_LEAD_MS {
             *time = self.now.saturating_sub(self.wrong.saturating_sub(*time));
         }

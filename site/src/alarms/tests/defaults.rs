@@ -283,4 +283,6 @@ fn a_thaw_before_a_start_far_ahead_is_an_alarm_and_its_incident_follows_the_corr
     open.sort_unstable();
     assert_eq!(open, waiting);
     assert!(site.state.log.waiting().all(|it| it.time <= site.now - error));
+    let peak = site.state.open_incidents().filter_map(|it| it.evidence()?.time).max();
+    assert_eq!(peak, Some(thawed + 601_000));
 }
