@@ -255,8 +255,8 @@ impl Trigger {
         }
     }
 
-    /// Whether the alarm has only rested on probes that are silent, and now rests on `point`. A probe
-    /// that has died while it was warm would otherwise hide each later thaw of the others.
+    /// Whether the alarm has only rested on probes that are silent, and now rests on `point`. A
+    /// probe that has died while it was warm would otherwise hide each later thaw of the others.
     fn replaces_silent_probe(&mut self, point: &Point, arrival: Arrival<'_>) -> bool {
         let Some(own) = arrival.probe else { return false };
         let is_silent = |probe: &Probe| point.rank.saturating_sub(probe.rank) > PROBE_SILENCE_MS;

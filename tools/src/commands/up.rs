@@ -153,9 +153,10 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         Ok(End::Asked) => return Ok(()),
         Ok(End::Restart { outage }) => outage,
         Err(failure) => {
+            let retry = await_retry(&folder, failure, is_restarted, was_disk_at_fault, output);
             tokio::select! {
                 asked = &mut asked => return asked,
-                retry = await_retry(&folder, failure, is_restarted, was_disk_at_fault, output) => retry?,
+                retry = retry => retry?,
             }
             Duration::from_millis(outage_ms) + ended.elapsed()
         }
