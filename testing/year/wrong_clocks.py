@@ -162,6 +162,8 @@ def start_after_a_halt(farm: Farm) -> None:
     farm.restart(halt=7 * DAY)
     require(farm.is_in_doubt(), "a halt has caused no doubt")
     farm.clock.report(is_synchronised=True)
+    # Its proof shows that the site has compared its clock, and so trusts its time service.
+    farm.send()
     farm.require_readings()
 
     # A machine without a battery starts with the time of its shutdown.
