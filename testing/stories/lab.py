@@ -32,6 +32,8 @@ UNSHARE = ("unshare", "--map-root-user", "--net", "--pid", "--mount-proc", "--ki
 FUNCTIONS = Path(__file__).with_name("lab.sh")
 FOLDER = Path("/run/lab")
 SITE = "home/.local/share/weft/site"
+# On a busy machine, the first query of a long stream can time out. A repeat continues its work.
+QUERY_ATTEMPTS = 5
 LOOPBACK = "127.0.0.1"
 HTTP_PORT = 4880
 HTTPS_PORT = 4883
@@ -236,9 +238,12 @@ class Machine:
         """Sends a request with the login in the site's folder."""
         file = f"{self.name}/{SITE}/local.token"
         token = (FOLDER / file).read_text().strip()
-        answer = self.ask(LOOPBACK, token, method, path, body)
         lines = self._transcript.lines
-        lines[-1] = lines[-1].replace(token, f"$(cat {file})")
+        for _ in range(QUERY_ATTEMPTS):
+            answer = self.ask(LOOPBACK, token, method, path, body)
+            lines[-1] = lines[-1].replace(token, f"$(cat {file})")
+            if b"timeout: the query has read for" not in answer.body:
+                break
         return answer
 
     def ask(self, host: str, token: str, method: str, path: str, body: str | None = None) -> Answer:
