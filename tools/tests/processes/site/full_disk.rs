@@ -81,7 +81,21 @@ fn fill_disk() {
     server.lock().unwrap().is_open = true;
     await_mail(&server, "-3.5 is above");
     await_mail(&server, "stopped recording");
-    assert_eq!(site.http("POST", "/up/freezer/temp", &freezer.token, "1").unwrap().0 / 100, 5);
+    // The gateway takes readings for as long as they fit into blocks that it has, or that the
+    // stopped node has freed.
+    let mut acknowledged = Vec::from(["-18.5", "-19.5", "-3.5", "-20.5"].map(str::to_owned));
+    loop {
+        leave_free(&folder, 0);
+        let value = format!("-2.{:04}5", acknowledged.len());
+        let (status, answer) =
+            site.http("POST", "/up/freezer/temp", &freezer.token, &value).unwrap();
+        if status != 201 {
+            assert_eq!(status / 100, 5, "{answer}");
+            break;
+        }
+        acknowledged.push(value);
+        assert!(acknowledged.len() < 1_000, "a full disk takes readings without an end");
+    }
     WAIT.until(|| site.run("status").err.contains("the site continues by itself"));
     leave_free(&folder, DISK_BYTES);
     WAIT.until(|| !site.run("status").err.contains("the site continues by itself"));
@@ -99,20 +113,25 @@ fn fill_disk() {
     let post = || site.http("POST", "/up/street/temp", &street.token, "8.25");
     WAIT.until(|| matches!(post(), Some((201, _))));
     site.await_output("read street/temp --last 100", "7.25");
-    let read = site.run("read freezer/temp --last 9").ok();
-    assert!(["-18.5", "-19.5", "-3.5", "-20.5"].iter().all(|value| read.contains(value)), "{read}");
+    let read = site.run("read freezer/temp --last 1000").ok();
+    assert!(acknowledged.iter().all(|value| read.contains(value)), "{read}");
     assert_eq!(count("stopped recording"), 2);
     site.kill();
     assert!(Command::new("umount").arg(&folder).status().unwrap().success());
 }
 
-/// Lets a file of another program take all of the disk but `bytes`.
+/// Lets a file of another program take all of the disk but `bytes`. The disk never has more room in
+/// between, because a site would use that moment.
 fn leave_free(folder: &Path, bytes: u64) {
     let path = folder.join("others");
-    let mut file = fs::File::create(path).unwrap();
-    let taken = DiskSpace::of(folder).unwrap().free.saturating_sub(bytes);
+    let mut file = fs::File::options().create(true).append(true).open(path).unwrap();
+    let free = DiskSpace::of(folder).unwrap().free;
+    if free < bytes {
+        let length = file.metadata().unwrap().len();
+        return file.set_len(length.saturating_sub(bytes - free)).unwrap();
+    }
     // The site writes meanwhile, so the last bytes may not fit.
-    let _ = std::io::copy(&mut std::io::Read::take(std::io::repeat(0), taken), &mut file);
+    let _ = std::io::copy(&mut std::io::Read::take(std::io::repeat(0), free - bytes), &mut file);
 }
 
 /// A reading of 15 kB that does not shrink in the store.
