@@ -262,3 +262,11 @@ class Abilities(unittest.TestCase):
             self.assertRegex(run("pay", site().address(seller), "7", "2041"), result)
         self.assertEqual(site().balance(site().address(seller)), FUNDS + 7)
         self.assertIn("the agreement is Active", run("agreement", buyer, seller))
+
+        # A program that selects no receiver of notes still tells its user.
+        newcomer = {**site().weft.environment, "HOME": str(site().weft.folder / "newcomer")}
+        command = [str(EXAMPLES / "readings")]
+        ended = subprocess.run(
+            command, env=newcomer, capture_output=True, text=True, timeout=PATIENCE, check=True
+        )
+        self.assertIn("created a key in", ended.stderr)

@@ -144,11 +144,15 @@ impl TryFrom<String> for HexBytes {
     }
 }
 
-/// Drops the note if the queue is full: its sender cannot wait.
+/// The sender of a note cannot wait for a full queue, and a task beside the call has no queue. Such
+/// a note goes to standard error.
 fn note(note: Note<'_>) {
-    if !note.is_progress {
-        let line = <Reply<'_>>::Note(&foreign::lines(note.text)).line();
-        let _ = REPLIES.try_with(|replies| replies.try_send(line));
+    if note.is_progress {
+        return;
+    }
+    let line = <Reply<'_>>::Note(&foreign::lines(note.text)).line();
+    if !REPLIES.try_with(|replies| replies.try_send(line).is_ok()).unwrap_or(false) {
+        Notes::STDERR.note(note.text);
     }
 }
 

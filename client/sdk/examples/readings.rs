@@ -2,15 +2,14 @@
 //!
 //! Beside `weft dev`: `cargo run -p weft-sdk --example readings`
 
-use weft_sdk::{Client, Error, FollowOptions, Notes, ReadOptions, Settings};
+use weft_sdk::{Client, Error, FollowOptions, ReadOptions, Settings};
 
 const STREAM: &str = "example/temp";
 
 #[tokio::main]
 async fn main() -> Result<(), Error> {
     // Node and key are those of the command line: `WEFT_NODE`, `WEFT_KEY`, or the context.
-    let notes = Notes::to(&|note| eprintln!("{}", note.text));
-    let client = Client::new(Settings::default())?.with_notes(notes);
+    let client = Client::new(Settings::default())?;
 
     // `post` returns when a node has stored the reading, and `flush` when all took effect.
     client.post(STREAM, 21.4).await?;

@@ -64,8 +64,8 @@
 //!
 //! # Notes
 //!
-//! The library prints nothing. Warnings that do not end a call, such as omitted readings of other
-//! accounts, go to the [`Notes`] of [`Client::with_notes`]. By default they are dropped.
+//! Warnings that do not end a call, such as a gap in a purchase or omitted readings, go to standard
+//! error. [`Client::with_notes`] selects another receiver, such as your log or [`Notes::NONE`].
 //!
 //! # Stability
 //!

@@ -1,9 +1,12 @@
-//! Notes: warnings and explanations that arise while a call runs. The library prints nothing.
+//! Notes: warnings and explanations that arise while a call runs.
 
-use std::fmt;
+use std::{
+    fmt,
+    io::{self, Write as _},
+};
 
 use serde_json::Value;
-use weft_client::host::NodeClient;
+use weft_client::host::{NodeClient, content::foreign};
 
 /// A warning or an explanation that does not end a call.
 #[derive(Clone, Copy, Debug)]
@@ -22,10 +25,13 @@ pub struct Note<'a> {
 pub struct Notes(&'static (dyn Fn(Note<'_>) + Sync));
 
 impl Notes {
-    /// Drops all notes. This is the default.
+    /// Drops all notes.
     pub const NONE: Self = Self(&|_| {});
 
-    /// Passes each note to `receiver`, such as `&|note| eprintln!("{}", note.text)`.
+    /// Prints each note to standard error, except those about progress. A new client does that.
+    pub const STDERR: Self = Self(&print);
+
+    /// Passes each note to `receiver`, such as `&|note| tracing::warn!("{:?}", note.text)`.
     pub const fn to(receiver: &'static (dyn Fn(Note<'_>) + Sync)) -> Self {
         Self(receiver)
     }
@@ -59,5 +65,12 @@ impl Default for Notes {
 impl fmt::Debug for Notes {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Notes").finish_non_exhaustive()
+    }
+}
+
+/// A closed standard error must not end the call.
+fn print(note: Note<'_>) {
+    if !note.is_progress {
+        let _ = writeln!(io::stderr(), "{}", foreign::lines(note.text));
     }
 }

@@ -60,11 +60,11 @@ pub struct Client {
 }
 
 impl Client {
-    /// Creates a client, which connects with its first call and drops all notes.
+    /// Creates a client, which connects with its first call and prints its notes to standard error.
     pub fn new(settings: Settings) -> Result<Self, Error> {
         let settings = settings.complete()?;
         let node = settings.node_client()?;
-        Ok(Self::with_node(settings, node))
+        Ok(Self::with_node(settings, node).with_notes(Notes::STDERR))
     }
 
     /// Passes warnings and explanations to `notes`.

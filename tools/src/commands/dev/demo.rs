@@ -91,7 +91,7 @@ impl Sensor {
         create_missing_file(&file)?;
         let mut settings = Settings::default().with_nodes(api_url(node)).with_key(file);
         settings.token = Some(node.reader_token().to_owned());
-        let client = Client::new(settings)?;
+        let client = Client::new(settings)?.with_notes(Notes::NONE);
         let address = client.address().await?;
         Ok(Self { client, address, has_posted: watch::Sender::new(false), gauges: Gauges::new() })
     }
