@@ -75,6 +75,26 @@ describe("client", { concurrency: true, timeout: 180_000 }, () => {
 
   test("sends a command with a token, once", () => checkCommands(node.api));
 
+  test("warns once of each stream that a pattern omits", async (context) => {
+    const warn = context.mock.method(console, "warn");
+    const warnings = () => warn.mock.calls.filter((call) =>
+      String(call.arguments[0]).startsWith('"twins/b" is omitted')).length;
+    const [one, other, reader] =
+      await Promise.all([1, 2, 3].map((number) => withKeyFile(`twin${number}.key`)));
+    for (const poster of [one, other]) await poster.wait((await poster.post("twins/b", 1)).body);
+    await one.wait((await one.post("twins/a", 2)).body);
+    await eventually(async () => (await reader.streams("twins/a"))[0]?.readings === 1);
+    const calls = [
+      () => reader.read("twins/*"),
+      () => reader.series("twins/*"),
+      () => take(reader.follow("twins/*", { after: "0" }), 1),
+    ];
+    for (const [earlier, call] of calls.entries()) {
+      assert.deepEqual((await call()).map(({ stream }) => stream), ["twins/a"]);
+      assert.equal(warnings(), earlier + 1);
+    }
+  });
+
   test("supplies its key to a node that lacks it", async () => {
     const key = await Key.generate();
     await new Client(node.api, { key }).post("supplied/n", 1);

@@ -94,6 +94,8 @@ export interface SeriesPage {
   }[];
   next: string | null;
   truncated: string[];
+  ambiguous: string[];
+  erased: { stream: string; since: number; until: number }[];
   pruned_before: number | null;
 }
 

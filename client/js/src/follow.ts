@@ -9,7 +9,9 @@ import {
 } from "./errors.js";
 import { parseEvents } from "./events.js";
 import { type Chunks, type Request, parse } from "./http.js";
-import { type NameOptions, type Selection, checkIssuers } from "./names.js";
+import {
+  type NameOptions, type Omission, type Selection, checkIssuers, warnOfOmission,
+} from "./names.js";
 import type { Endpoint, Nodes } from "./nodes.js";
 import { type FollowedReading, isSealed, sealedError, toReading } from "./reading.js";
 import { type SelectorOptions, toSelector } from "./selector.js";
@@ -102,11 +104,18 @@ interface KnownSigners { signers: Signer[]; answeredAt: number; askedFor: string
 function selector(nodes: Nodes, selection: Selection, isPattern: boolean, options: FollowOptions) {
   const { name: pattern, caller } = selection;
   const streams = new Map<string, KnownSigners>();
+  const warned = new Set<string>();
+  function warnOnce(omission: Omission): void {
+    if (warned.has(omission.stream) || warned.size === STREAMS_MAX) return;
+    warned.add(omission.stream);
+    warnOfOmission(omission);
+  }
+  const { onOtherIssuers = warnOnce } = options;
   async function lookUp(stream: string, issuer: string, earlier: Signer[]): Promise<Signer[]> {
     const query = { stream, caller, last: 1 };
     const request = { path: "/v1/readings", query, signal: options.signal };
     const page = await nodes.json<ReadingPage>(request);
-    checkIssuers(stream, page, isPattern || earlier.length > 0, options);
+    checkIssuers(stream, page, isPattern || earlier.length > 0, { onOtherIssuers });
     // No stranger interrupts a follower by making the name ambiguous.
     if (page.resolution?.by === "ambiguous") return earlier;
     const signers = page.resolution?.signers ?? [];

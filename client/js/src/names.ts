@@ -10,7 +10,7 @@ export interface NameOptions extends CallOptions {
    * the readings of the client's key, or else the oldest published name, or else the only issuer.
    */
   issuer?: string;
-  /** Reports a stream in which readings of other accounts are omitted. */
+  /** Reports a stream whose readings of other accounts are omitted. Default: `console.warn`. */
   onOtherIssuers?: (omission: Omission) => void;
 }
 
@@ -39,7 +39,8 @@ export function select(text: string, issuer?: string, caller?: string): Selectio
 
 /** Reports omitted issuers. Throws for an ambiguous name, unless a pattern has selected it. */
 export function checkIssuers(
-  stream: string, page: ReadingPage, isMatch: boolean, { onOtherIssuers }: NameOptions,
+  stream: string, page: ReadingPage, isMatch: boolean,
+  { onOtherIssuers = warnOfOmission }: NameOptions,
 ): void {
   if (!page.resolution?.other_issuers) return;
   const issuers = (page.issuers ?? []).map(({ issuer }) => issuer);
@@ -49,5 +50,13 @@ export function checkIssuers(
     const next = `set issuer to "all", or to one of ${issuers.join(", ")}`;
     throw new RefusedError("ambiguous", `${cause}; ${next}`, 409);
   }
-  onOtherIssuers?.({ stream, issuers, isAmbiguous });
+  onOtherIssuers({ stream, issuers, isAmbiguous });
+}
+
+export function warnOfOmission({ stream, isAmbiguous }: Omit<Omission, "issuers">): void {
+  const name = JSON.stringify(stream);
+  const cause = isAmbiguous
+    ? `${name} is omitted, because several accounts post to it`
+    : `readings that other accounts have posted to ${name} are omitted`;
+  console.warn(`${cause}; set issuer to an address, or to "all"`);
 }

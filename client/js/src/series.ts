@@ -2,7 +2,7 @@
 
 import type { SeriesPage } from "./api.js";
 import { NotFoundError, UsageError } from "./errors.js";
-import type { NameOptions, Selection } from "./names.js";
+import { type NameOptions, type Selection, warnOfOmission } from "./names.js";
 import type { Endpoint, Nodes } from "./nodes.js";
 import { type RangeLimits, checkNames, requireAll, toParameter } from "./query.js";
 import { type SelectorOptions, selectorQuery, withoutSeries } from "./selector.js";
@@ -47,6 +47,7 @@ export async function fetchSeries(
   nodes: Nodes, selection: Selection, options: SeriesOptions,
 ): Promise<Series[]> {
   const all: Series[] = [];
+  const ambiguous = new Set<string>();
   let intervals = 0;
   for await (const page of pages(nodes, selection, options)) {
     for (const series of page.series) {
@@ -60,8 +61,14 @@ export async function fetchSeries(
     for (const name of page.truncated) {
       console.warn(`${JSON.stringify(name)} exceeds a limit of series, so some are missing`);
     }
+    for (const { stream, since, until } of page.erased) {
+      const [from, to] = [since, until].map((time) => new Date(time).toJSON());
+      console.warn(`the owner erased ${JSON.stringify(stream)} from ${from} until ${to}`);
+    }
+    for (const stream of page.ambiguous) ambiguous.add(stream);
   }
   if (all.length === 0 || options.onOtherIssuers) await checkNames(nodes, selection, options);
+  else for (const stream of ambiguous) warnOfOmission({ stream, isAmbiguous: true });
   return all;
 }
 
