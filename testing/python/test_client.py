@@ -420,7 +420,10 @@ class ClientTest(unittest.TestCase):
         self.assertEqual(client.name_device(claimed.address, "fan"), claimed)
         [fan] = [one for one in asyncio.run(other.devices()) if one.name == "fan"]
         self.assertEqual((fan.enabled, fan.address, fan.input), (True, claimed.address, settings))
-        client.set_device_input("fan", weft.InputSettings(reply="ok"))
+        client.set_device_input("fan", weft.InputSettings(reply="done"))
+        [fan] = [one for one in client.devices() if one.name == "fan"]
+        self.assertEqual(fan.input, weft.InputSettings(ignore=["config/#"], reply="done"))
+        client.set_device_input("fan", weft.InputSettings(reply="ok"), reset=True)
         self.assertIsNotNone(client.disable_device("fan", reason="stolen"))
         self.assertRaisesRegex(weft.RefusedError, "stolen", client.enable_device, "fan")
         self.assertIsNotNone(client.replace_device("fan"))

@@ -18,7 +18,7 @@ pub(crate) enum Args {
     Replace { name: String, key: Option<PathBuf> },
     ReplaceToken { name: String },
     Retire { device: String },
-    SetInput { name: String, input: InputSettings },
+    SetInput { name: String, input: InputSettings, reset: bool },
 }
 
 #[derive(Deserialize)]
@@ -49,8 +49,12 @@ pub(crate) async fn run(client: &Client, args: Args) -> Result<Value, Error> {
         Args::Replace { name, key } => json!(client.replace_device(&name, key.as_deref()).await?),
         Args::ReplaceToken { name } => json!(client.replace_device_token(&name).await?),
         Args::Retire { device } => client.retire_device(&device).await?.value,
-        Args::SetInput { name, input } => {
-            client.set_device_input(&name, &input).await?;
+        Args::SetInput { name, input, reset } => {
+            if reset {
+                client.reset_device_input(&name, &input).await?;
+            } else {
+                client.set_device_input(&name, &input).await?;
+            }
             Value::Null
         }
     })

@@ -25,6 +25,7 @@ const COMMANDS = {
   replaceDevice: "device replace",
   replaceDeviceToken: "device token",
   report: "agree report",
+  resetDeviceInput: "device set",
   retireDevice: "device retire",
   revoke: "grant revoke",
   say: "agree say",

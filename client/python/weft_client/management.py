@@ -119,9 +119,9 @@ class DeviceCalls(Requests):
         """Enables new hardware under the name. A device that signs by itself needs a new `key`."""
         return _token(self._device("replace", name=name, key=expand_home(key)))
 
-    def set_device_input(self, name: str, settings: InputSettings) -> None:
-        """Replaces the time field, topic rules and reply of a device."""
-        self._device("set_input", name=name, input=asdict(settings))
+    def set_device_input(self, name: str, settings: InputSettings, *, reset: bool = False) -> None:
+        """Changes the input settings that have a value. Keeps the others, unless `reset`."""
+        self._device("set_input", name=name, input=asdict(settings), reset=reset)
 
     def claim_device(self, name: str) -> NamedDevice:
         """Makes the account the owner of a sensor without a key, and publishes its name."""
@@ -178,9 +178,11 @@ class AsyncDeviceCalls(AsyncRequests):
         """Enables new hardware under the name. A device that signs by itself needs a new `key`."""
         return _token(await self._device("replace", name=name, key=expand_home(key)))
 
-    async def set_device_input(self, name: str, settings: InputSettings) -> None:
-        """Replaces the time field, topic rules and reply of a device."""
-        await self._device("set_input", name=name, input=asdict(settings))
+    async def set_device_input(
+        self, name: str, settings: InputSettings, *, reset: bool = False
+    ) -> None:
+        """Changes the input settings that have a value. Keeps the others, unless `reset`."""
+        await self._device("set_input", name=name, input=asdict(settings), reset=reset)
 
     async def claim_device(self, name: str) -> NamedDevice:
         """Makes the account the owner of a sensor without a key, and publishes its name."""

@@ -73,7 +73,14 @@ async fn each_device_call_can_be_spawned_and_edits_the_files_of_a_stopped_gatewa
     let task = tokio::spawn(async move {
         let first = client.add_device(&weft_sdk::NewDevice::new("a")).await.unwrap();
         assert_ne!(client.replace_device_token("a").await.unwrap().token, first.token);
-        client.set_device_input("a", &weft_sdk::InputSettings::default()).await.unwrap();
+        let mut input = weft_sdk::InputSettings::default();
+        let unnamed = input.clone();
+        input.reply = Some("ok".to_owned());
+        client.set_device_input("a", &input).await.unwrap();
+        client.set_device_input("a", &unnamed).await.unwrap();
+        assert_eq!(client.devices().await.unwrap()[0].input.reply, input.reply);
+        client.reset_device_input("a", &unnamed).await.unwrap();
+        assert_eq!(client.devices().await.unwrap()[0].input.reply, None);
         client.enable_device("a").await.unwrap();
         client.replace_device("a", None).await.unwrap();
         client.disable_device("a", weft_sdk::DisableReason::Stolen).await.unwrap();

@@ -74,8 +74,14 @@ impl Client {
         Ok(self.internal().replace_device(&parse_name(name)?, key).await?.token)
     }
 
-    /// Replaces the time field, topic rules and reply of a device.
+    /// Changes the input settings that have a value in `input`, and keeps the others.
     pub async fn set_device_input(&self, name: &str, input: &InputSettings) -> Result<(), Error> {
+        let name = parse_name(name)?;
+        self.internal().set_device_input(&name, input.clone(), false).await.map(drop)
+    }
+
+    /// As [`Self::set_device_input`], but removes the other settings.
+    pub async fn reset_device_input(&self, name: &str, input: &InputSettings) -> Result<(), Error> {
         let name = parse_name(name)?;
         self.internal().set_device_input(&name, input.clone(), true).await.map(drop)
     }
