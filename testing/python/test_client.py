@@ -293,6 +293,8 @@ class ClientTest(unittest.TestCase):
         self.assertIsNotNone(reader.grants()[0].since)
         self.assertEqual(list(reader.read("vault/t", share=later.share)), [])
         self.client.revoke(later)
+        with self.assertRaisesRegex(weft.UsageError, "deletes its private readings"):
+            self.client.retire_device("vault")
 
     def test_agreement(self) -> None:
         """A trip runs from its proposal to a settlement, and a warning stops an acceptance."""

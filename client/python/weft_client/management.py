@@ -87,6 +87,7 @@ class DeviceCalls(Requests):
         *,
         claim: bool = False,
         private: bool = False,
+        public: bool = False,
         batch: bool = False,
         listen: str | None = None,
         quota: dict[str, int] | None = None,
@@ -96,7 +97,9 @@ class DeviceCalls(Requests):
 
         `quota` can have `messages_per_day`, `bytes_per_day` and `work_per_day`.
         """
-        device = _new(name, quota, settings, claim=claim, private=private, batch=batch)
+        device = _new(
+            name, quota, settings, claim=claim, private=private, public=public, batch=batch
+        )
         return DeviceToken(**self._device("add", device={**device, "listen": listen}))
 
     def devices(self) -> list[ListedDevice]:
@@ -149,13 +152,16 @@ class AsyncDeviceCalls(AsyncRequests):
         *,
         claim: bool = False,
         private: bool = False,
+        public: bool = False,
         batch: bool = False,
         listen: str | None = None,
         quota: dict[str, int] | None = None,
         settings: InputSettings | None = None,
     ) -> DeviceToken:
         """Adds a device to the gateway. The options are those of `weft device new`."""
-        device = _new(name, quota, settings, claim=claim, private=private, batch=batch)
+        device = _new(
+            name, quota, settings, claim=claim, private=private, public=public, batch=batch
+        )
         return DeviceToken(**await self._device("add", device={**device, "listen": listen}))
 
     async def devices(self) -> list[ListedDevice]:

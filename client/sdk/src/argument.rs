@@ -56,6 +56,7 @@ pub const OPERATOR_TOKEN: Argument = Argument::new("operator_token", "--operator
 pub const PATTERN: Argument = Argument::new("pattern", "--pattern");
 pub const PAY: Argument = Argument::new("pay", "--pay");
 pub const PER: Argument = Argument::new("per", "--per UNIT");
+pub const PUBLIC: Argument = Argument::new("public", "--public");
 pub const READ: Argument = Argument::new("read", "--read PATTERN");
 pub const REFUND: Argument = Argument::new("refund", "--refund");
 pub const SELLER: Argument = Argument::new("seller", "--seller WHO");

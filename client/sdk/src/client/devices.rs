@@ -6,6 +6,7 @@ use weft_core::device::DisableReason;
 use weft_registry::InputSettings;
 
 use super::Client;
+use crate::argument::{KEY, PUBLIC};
 use crate::commands::require_success;
 use crate::devices::manage::{self, parse_name};
 use crate::site::OWNER_KEY;
@@ -17,11 +18,20 @@ use crate::{
 /// at a running gateway when its call returns.
 impl Client {
     /// Adds a device to the gateway, and returns its token. A site claims each new device, and
-    /// makes it private unless [`NewDevice::public`] is set.
+    /// makes it private unless [`NewDevice::public`] is set. With another key than the site's, the
+    /// device must be named private or public.
     pub async fn add_device(&self, device: &NewDevice) -> Result<DeviceToken, Error> {
         let is_owner = self.key().is_none_or(|key| key == Path::new(OWNER_KEY));
-        if let Some(site) = self.internal().site().filter(|_| is_owner) {
-            return site.post(&["devices"], device).await;
+        if let Some(site) = self.internal().site() {
+            if is_owner {
+                return site.post(&["devices"], device).await;
+            }
+            if !device.private && !device.public {
+                let cause = format!("with this key, {} would be public", device.name);
+                return Err(Error::usage(cause).next(format!(
+                    "use the site's own {KEY} for a private device, or confirm with {PUBLIC}"
+                )));
+            }
         }
         let _turn = self.posts.lock().await;
         self.internal().manager()?.add(device, self.offline_advertiser()?).await
@@ -101,8 +111,8 @@ impl Client {
     /// Ends a claimed device for good; its owner gets its balance and its bonds. Refuses a device
     /// on which money, an agreement or another device depends.
     ///
-    /// The gateway then deletes the private readings of the device. A site refuses such a device;
-    /// retire it with `weft device retire`.
+    /// Also refuses a device with private readings, which its gateway would delete. Retire such a
+    /// device with `weft device retire`.
     pub async fn retire_device(&self, device: &str) -> Result<Applied, Error> {
         Ok(self.internal().retire_device(device).await?.applied)
     }

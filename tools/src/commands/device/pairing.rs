@@ -97,7 +97,11 @@ impl PairingArgs {
         let gateway = GatewayClient::new(&url, signer.authorities()?).map_err(failed)?;
         let gateway = gateway.with_token(&registry.operator_token(name)?);
         if self.gateway.is_some() && !registry.is_remote() && !gateway.is_confidential() {
-            output.note(&format!("warning: {url} gets the operator token without encryption"));
+            let cause = format!("{url} would get the operator token without encryption");
+            return Err(Failure::usage(cause).next(
+                "use the HTTPS port of the gateway; in a trusted network, select the gateway with \
+                 --devices http+insecure://HOST:PORT",
+            ));
         }
         let until = Instant::now() + Duration::from_secs(self.patience.into());
         output.note(&format!("waiting for {name}: press its pairing button"));

@@ -44,7 +44,9 @@ fn a_device_is_renamed_made_private_made_public_and_removed() {
     assert_eq!(read("--since 1h"), "123");
     dev.run(&format!("device new kichen {ANN}")).fails(4, &["still shared", "weft grant revoke"]);
     dev.run(&format!("device retire kitchen {ANN}")).fails(2, &["deletes its private readings"]);
-    let offered = dev.run(&format!("device sell kitchen --price 5 {ANN}"));
+    let sell = format!("device sell kitchen --price 5 {ANN}");
+    dev.run(&sell).fails(2, &["deletes its private readings", "--yes"]);
+    let offered = dev.run(&format!("{sell} --yes"));
     assert!(offered.code == 0 && offered.err.contains("deletes its private"), "{}", offered.err);
     assert_eq!(send(&dev.field(&format!("device on kitchen {ANN}"), "token"), "4"), 201);
 }

@@ -208,7 +208,7 @@ fn audit(story: &Story, gateway: Process, lab: &str, grant: &str) -> Process {
 fn erase(story: &Story, gateway: Process) {
     let dev = &story.dev;
     let sensor = dev.address("--key sensor.key");
-    dev.run(&format!("device sell hall-2 --price 1 {ANN}")).ok();
+    dev.run(&format!("device sell hall-2 --price 1 --yes {ANN}")).ok();
     dev.run(&format!("device buy {sensor} --max 1 --new-key new.key {BOB}")).ok();
     dev.run(&format!("grant read hall-2/temp {BOB}")).fails(5, &["no private stream"]);
     dev.run(&format!("grant read hall-2/temp {ANN}")).fails(4, &["does not own"]);

@@ -18,6 +18,14 @@ fn token_of(site: &TestSite, line: &str) -> String {
 }
 
 #[test]
+fn another_key_adds_no_public_device_unless_it_is_named_public() {
+    let site = TestSite::start("");
+    site.run("key new app.key").ok();
+    site.run("device new porch --key app.key").fails(2, &["would be public", "--public"]);
+    assert!(!site.run("device list").ok().contains("porch"));
+}
+
+#[test]
 fn tokens_and_sales_leave_out_a_new_device_until_the_owner_agrees() {
     let mut site = TestSite::start("");
     site.publish(&site.add_sensor("hall"), "11.125");

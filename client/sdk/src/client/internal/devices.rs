@@ -210,8 +210,8 @@ impl Internal<'_> {
         self.confirm_deletion(&name, "sale", &format!("offer {name} for sale?"))
     }
 
-    /// Warns that `event` deletes the private readings of a device, and asks `question`. A site
-    /// has no other copy, so there a client that cannot ask fails.
+    /// Warns that `event` deletes the private readings of a device, and asks `question`. The
+    /// gateway has the only copy, so a client that cannot ask fails.
     fn confirm_deletion(
         &self,
         name: &DeviceName,
@@ -222,8 +222,8 @@ impl Internal<'_> {
         let keep = format!(
             "`weft export '{name}/*'` saves them, and `weft device remove {name}` keeps them"
         );
-        if self.client.consent.is_none() && self.site().is_some() {
-            let next = format!("{keep}; to delete them, confirm on a terminal or add --yes");
+        if self.client.consent.is_none() {
+            let next = format!("{keep}; to delete them, run `weft device` on a terminal or with --yes");
             return Err(Error::usage(format!("not confirmed: {loss}")).next(next));
         }
         self.client.notes.note(&format!("warning: {loss}, for good; {keep}"));
