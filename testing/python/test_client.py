@@ -159,6 +159,8 @@ class ClientTest(unittest.TestCase):
         self.assertTrue(proven.applied)
         self.assertEqual(proven.payload["outputs"], [[payee.address(), str(amount)]])
         self.assertEqual(weft.verify(proof, genesis), proven)
+        unpaid = weft.verify(faucet.proof(str(refused.exception.body)), genesis)
+        self.assertEqual((unpaid.applied, unpaid.payload), (False, {"kind": "transfer"}))
         for at in range(0, len(proof), 61):
             changed = proof[:at] + bytes([proof[at] ^ 1]) + proof[at + 1 :]
             self.assertRaises(weft.ProofError, weft.verify, changed, genesis)

@@ -110,7 +110,7 @@ def proven(item: Any) -> Proven:
         **{name: item[name] for name in names},
         not_before=None if item["not_before"] is None else _time(item["not_before"]),
         not_after=_time(item["not_after"]),
-        payload=item["said"],
+        payload=item["said"] if item["applied"] else {"kind": item["said"]["kind"]},
     )
 
 

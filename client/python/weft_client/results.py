@@ -187,7 +187,7 @@ class Statement:
 
 @dataclass(frozen=True)
 class Proven:
-    """The statements of a valid proof. A refused payment has a proof too: check `applied`."""
+    """The statements of a valid proof."""
 
     id: str
     body: str
@@ -199,7 +199,10 @@ class Proven:
     not_after: datetime
     genesis: str
     payload: dict[str, Any]
-    """The content by its `kind`: `stream` and `text` of a reading, `outputs` of a transfer."""
+    """The content by its `kind`: `stream` and `text` of a reading, `outputs` of a transfer.
+
+    A transaction that is not `applied` has only its `kind`.
+    """
 
     @property
     def applied(self) -> bool:

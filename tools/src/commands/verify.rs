@@ -3,9 +3,9 @@
 //! A site of the same network also compares the commits of the proof with its own (`witness`).
 //!
 //! Exit codes: 0 for a valid proof, 6 for an invalid one, 2 for a file that is unreadable or not a
-//! proof. A transaction without effect has a valid proof too: see `applied`. The code is 4 if
-//! the ledger has not authorised the signing key for the issuer that the body names. It is 7 for a
-//! valid report that does not show that the required limits were kept.
+//! proof. The code is 4 for the valid proof of a transaction that took no effect, or whose key the
+//! ledger has not authorised for the issuer that the body names. It is 7 for a valid report that
+//! does not show that the required limits were kept.
 //!
 //! A batch is proven as a whole, and a reading by its index in the batch. The body's id is the hash
 //! of all its bytes, so there is no shorter proof of a single reading.
@@ -270,6 +270,11 @@ impl VerifiedProof<'_> {
             text += &files.text();
         }
         witness.show(output, &value, LABEL_WIDTH, || text)?;
+        if outcome != Outcome::Applied {
+            let cause = format!("the transaction took no effect: {outcome}");
+            return Err(Failure::new(Exit::Refused, cause)
+                .next("do not rely on its content; ask for the proof of one that was applied"));
+        }
         files.iter().try_for_each(Comparison::require)
     }
 
@@ -277,13 +282,14 @@ impl VerifiedProof<'_> {
         let Self { proof, proven, sizes, trust, handovers, reading, member } = self;
         let kind = &trust.kind;
         let not_before = proven.not_before;
+        let is_applied = proven.outcome == Outcome::Applied;
         json!({
-            "ok": true, "id": proven.tx.to_string(), "body": proven.body.to_string(),
+            "ok": is_applied, "id": proven.tx.to_string(), "body": proven.body.to_string(),
             "issuer": proof.body.issuer.text(*kind), "sequence": proof.body.sequence.0,
             "time": proof.body.time.as_millis(),
             "said": describe_payload(&proof.body.payload, *kind),
             "outcome": proven.outcome.to_string(), "commit": proven.commit.0,
-            "applied": proven.outcome == Outcome::Applied, "member": member.map(Opening::index),
+            "applied": is_applied, "member": member.map(Opening::index),
             "not_before": not_before.ok().map(Time::as_millis),
             "no_lower_bound": not_before.err().map(|why| why.to_string()),
             "not_after": proven.not_after.as_millis(), "signed": proven.signed,

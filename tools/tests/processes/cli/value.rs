@@ -48,6 +48,10 @@ fn transfer_is_listed_proven_and_verified() {
     let args = ["--json", "verify", "sent.proof", "--committee", "net/genesis.toml"];
     let proven = json(&run(dir, &args).ok());
     assert_eq!((&proven["id"], &proven["signed"]), (&sent["id"], &true.into()));
+    // The refused transfer has a valid proof, which no script may take for a payment.
+    let refused = json(lines.lines().last().unwrap());
+    on(&["proof", refused["body"].as_str().unwrap(), "--out", "refused.proof"]).ok();
+    verify("refused.proof").fails(4, &["took no effect"]);
     // A changed file, another network, and a file that is not a proof.
     let mut bytes = fs::read(dir.join("sent.proof")).unwrap();
     bytes[60] ^= 1;
