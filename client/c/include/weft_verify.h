@@ -20,7 +20,7 @@ extern "C" {
 #define WEFT_BUSY -20         /* another check is running */
 #define WEFT_ARGUMENT -21     /* committee, action or a text is invalid */
 #define WEFT_INVALID -22      /* the trusted committee did not sign the input */
-#define WEFT_STALE -23        /* the proof is older than age_max_ms */
+#define WEFT_STALE -23        /* the proof is older than age_max_ms, or now_ms is before 2024 */
 #define WEFT_WITHHELD -24     /* the proof lacks the Device of the target or of a receiver */
 #define WEFT_VOID -25         /* the Grant or release is missing, expired, or of an earlier owner */
 #define WEFT_NOT_COVERED -26  /* the Grant is for another device, account, action or scope */
@@ -51,7 +51,10 @@ typedef struct weft_verifier {
     size_t memory_bytes;
     const uint8_t *committee; /* from `weft firmware provision` or weft_committee_advance */
     size_t committee_bytes;
-    /* Milliseconds since 1970. Without a clock: time_ms of the newest result, plus a timer. */
+    /*
+     * Milliseconds since 1970. Without a clock: a timer, plus time_ms of the newest result or at
+     * first the time of the firmware's build.
+     */
     uint64_t now_ms;
     uint64_t age_max_ms; /* longest time for which a revocation may stay unknown */
 } weft_verifier;

@@ -32,6 +32,9 @@ pub enum OfflineError {
         /// Limit of the verifier.
         age_max: Span,
     },
+    /// The verifier's time, in ms since 1970, cannot be the present one.
+    #[error("the clock is not set: it shows {0} ms since 1970, so the age of the proof is unknown")]
+    Clock(u64),
     /// The proof lacks the Device on which the action is requested.
     #[error("the proof does not contain the device")]
     DeviceMissing,
@@ -77,7 +80,7 @@ impl OfflineError {
     pub const fn code(&self) -> &'static str {
         match self {
             Self::Malformed(_) | Self::Handover(_) | Self::State(_) | Self::Root => "invalid",
-            Self::Stale { .. } => "stale",
+            Self::Stale { .. } | Self::Clock(_) => "stale",
             Self::DeviceMissing | Self::ReceiverMissing => "withheld",
             Self::RequesterDisabled | Self::Access(AccessError::Disabled) => "disabled",
             Self::Access(AccessError::NotCovered) => "not_covered",

@@ -27,11 +27,16 @@ use weft_core::keys::DeviceVerifier;
 use weft_core::state_proof::{ProvenState, StateProof};
 use weft_core::time::{Span, Time};
 
+/// 1 January 2024. An earlier clock was never set, counts seconds, or counts from a start. It would
+/// take each old proof for a fresh one.
+const CLOCK_MIN: Time = Time::from_millis(1_704_067_200_000);
+
 /// The clock of a verifier, and its limit for the age of a proof.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Freshness {
-    /// The current time. A device without a clock adds its timer to the time of the newest proof
-    /// that it has verified. A clock that is behind extends the age limit by its error.
+    /// The current time, from 2024 on. A device without a clock adds its timer to the time of the
+    /// newest proof that it has verified, or at first to that of its firmware's build. A clock that
+    /// is behind extends the age limit by its error.
     pub now: Time,
     /// Maximum age of the proven state.
     pub age_max: Span,
@@ -56,6 +61,9 @@ impl<'a> VerifiedState<'a> {
         let age = now.since(proven.time);
         if age > age_max {
             return Err(OfflineError::Stale { age, age_max });
+        }
+        if now < CLOCK_MIN {
+            return Err(OfflineError::Clock(now.as_millis()));
         }
         Ok(Self { proven, now: now.max(proven.time) })
     }

@@ -83,6 +83,17 @@ fn firmware_vectors_have_their_results() {
 }
 
 #[test]
+fn a_clock_that_is_not_set_makes_no_proof_fresh() {
+    let (mut case, manifest) = (GRANTS.line("firmware", "stale"), GRANTS.bytes("manifest"));
+    // Omitted, counted from the start, in seconds, and the reset value of many clock chips.
+    for now in ["0", "90000", "1798345693", "946684800000"] {
+        case[5] = now;
+        let refused = check_release(&case, &manifest).err();
+        assert_eq!(refused, Some(OfflineError::Clock(now.parse().unwrap())));
+    }
+}
+
+#[test]
 fn an_altered_or_truncated_manifest_is_refused() {
     let (case, mut manifest) = (GRANTS.line("firmware", "upgrade"), GRANTS.bytes("manifest"));
     assert_eq!(Manifest::from_bytes(&manifest).unwrap().to_bytes(), manifest);

@@ -352,7 +352,7 @@ fn refusal(error: &OfflineError) -> Failure {
         OfflineError::NotNewer { .. } => (Exit::Refused, "keep the installed version"),
         OfflineError::Model => (Exit::Refused, "get a release for the model of --installed"),
         OfflineError::Expired => (Exit::Refused, "ask the manufacturer for a current release"),
-        OfflineError::Stale { .. } => {
+        OfflineError::Stale { .. } | OfflineError::Clock(_) => {
             (Exit::NotProven, "get a new manifest, and check the clock of this machine")
         }
         OfflineError::Manufacturer => (Exit::NotProven, "check --manufacturer; do not install"),

@@ -11,7 +11,7 @@ extern "C" {
 /* Stack for the task that uses the sensor, with room for TLS. */
 #define WEFT_ESP32_STACK_BYTES 24576
 
-/* The values that `weft device new NAME --public` prints. */
+/* The values that `weft device new NAME` prints. */
 typedef struct weft_gateway {
     const char *host;
     int port;

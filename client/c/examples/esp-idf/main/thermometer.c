@@ -5,7 +5,7 @@
 #include "board.h"
 #include "weft.h"
 
-/* Replace these lines by those of `weft device new attic --public`. */
+/* Replace these lines by those of `weft device new attic`. */
 #define WEFT_HOST "192.168.1.10"
 #define WEFT_PORT 4880
 #define WEFT_DEVICE "attic"
