@@ -51,7 +51,8 @@ struct MembershipView {
 /// Verifies a state proof of any age. Arguments: a genesis or committee file, the encoded handovers
 /// after it in one sequence, and the proof.
 pub(crate) fn verify(evidence: [&[u8]; 3]) -> String {
-    let any_age = Freshness { now: Time::from_millis(u64::MAX), age_max: Span::from_millis(u64::MAX) };
+    let any_age =
+        Freshness { now: Time::from_millis(u64::MAX), age_max: Span::from_millis(u64::MAX) };
     to_json(read_evidence(evidence).and_then(|(trust, proof)| {
         Ok(StateView::of(&trust, VerifiedState::new(&proof, &trust, any_age)?.proven()))
     }))

@@ -6,7 +6,7 @@ use weft_core::device::DisableReason;
 use weft_registry::InputSettings;
 
 use super::Client;
-use crate::argument::{KEY, PUBLIC};
+use crate::argument::PUBLIC;
 use crate::commands::require_success;
 use crate::devices::manage::{self, parse_name};
 use crate::site::OWNER_KEY;
@@ -29,7 +29,7 @@ impl Client {
             if !device.private && !device.public {
                 let cause = format!("with this key, {} would be public", device.name);
                 return Err(Error::usage(cause).next(format!(
-                    "use the site's own {KEY} for a private device, or confirm with {PUBLIC}"
+                    "for a private device, use the site's own key; for a public one, add {PUBLIC}"
                 )));
             }
         }

@@ -223,7 +223,8 @@ impl Internal<'_> {
             "`weft export '{name}/*'` saves them, and `weft device remove {name}` keeps them"
         );
         if self.client.consent.is_none() {
-            let next = format!("{keep}; to delete them, run `weft device` on a terminal or with --yes");
+            let next =
+                format!("{keep}; to delete them, run `weft device` on a terminal or with --yes");
             return Err(Error::usage(format!("not confirmed: {loss}")).next(next));
         }
         self.client.notes.note(&format!("warning: {loss}, for good; {keep}"));
