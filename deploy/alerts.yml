@@ -108,16 +108,10 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} reaches its disk limit within a week: add disk space"
 
-      - alert: WeftDeletesReadings
-        # Pruning at node.disk_max is intended.
-        expr: weft_retention_pruning == 1 unless weft_disk_limit_bytes == weft_disk_max_bytes
-        annotations:
-          summary: "{{ $labels.instance }} deletes its oldest readings: add disk space"
-
       - alert: WeftRefusesReadings
         expr: weft_retention_refusing == 1
         annotations:
-          summary: "{{ $labels.instance }} refuses readings: add disk space or raise node.disk_max"
+          summary: "{{ $labels.instance }} refuses readings: add disk space or check node.disk_max"
 
       - alert: WeftBlamesPeers
         expr: sum by (instance) (rate(weft_faults_total[5m])) > 0.1

@@ -126,12 +126,7 @@ tests:
       - {series: 'weft_disk_until_full_seconds{instance="steady"}', values: "-1x130"}
       - {series: 'weft_disk_until_full_seconds{instance="capped"}', values: "3600x130"}
       - {series: 'weft_retention_pruning{instance="soon"}', values: "0x130"}
-      - {series: 'weft_retention_pruning{instance="full"}', values: "1x130"}
-      - {series: 'weft_disk_limit_bytes{instance="full"}', values: "900x130"}
-      - {series: 'weft_disk_max_bytes{instance="full"}', values: "-1x130"}
       - {series: 'weft_retention_pruning{instance="capped"}', values: "1x130"}
-      - {series: 'weft_disk_limit_bytes{instance="capped"}', values: "900x130"}
-      - {series: 'weft_disk_max_bytes{instance="capped"}', values: "900x130"}
       - {series: 'weft_retention_refusing{instance="archive"}', values: "1x130"}
       - {series: 'weft_retention_refusing{instance="roomy"}', values: "0x130"}
     promql_expr_test:
@@ -139,7 +134,6 @@ tests:
         eval_time: 125m
         exp_samples:
           - {labels: '{alertname="WeftDiskFillsSoon", instance="soon"}', value: 1}
-          - {labels: '{alertname="WeftDeletesReadings", instance="full"}', value: 1}
           - {labels: '{alertname="WeftRefusesReadings", instance="archive"}', value: 1}
 
   - name: everything is wrong

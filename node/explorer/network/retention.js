@@ -28,15 +28,15 @@ const STATES = {
 export function retentionFacts(retention) {
   const { archive, max_age_ms, bytes_per_reading, days_until_full, pruned_before } = retention;
   const [mood, state] = STATES[retention.state];
-  const source = retention.limit_bytes === retention.disk_max_bytes
-    ? "node.disk_max" : "set by the free space of the disk";
+  const isChosen = retention.limit_bytes === retention.disk_max_bytes;
+  const source = isChosen ? "node.disk_max" : "set by the free space of the disk";
+  const atLimit = isChosen ? "deletes the oldest readings" : "refuses new readings";
   return facts([
     ["State", pill(mood, state)],
     ["Deleted", pruned_before === null ? "nothing" : `readings before ${moment(pruned_before)}`],
     ["Age limit", max_age_ms === null ? "none" : `${exactSpan(max_age_ms)} (node.retention)`],
     ["Size limit", `${bytes(retention.limit_bytes)} (${source})`],
-    ["At the limit", archive ? "refuses new readings (node.archive)"
-      : "deletes the oldest readings"],
+    ["At the limit", archive ? "refuses new readings (node.archive)" : atLimit],
     ["Used", bytes(retention.used_bytes)],
     retention.total_bytes > 0
       && ["Disk", `${bytes(retention.free_bytes)} free of ${bytes(retention.total_bytes)}`],

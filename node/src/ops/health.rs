@@ -452,7 +452,10 @@ fn sync_progress(sync: &SyncStatus, now: Time) -> String {
         WaitsFor::Disk => "waiting for the disk".into(),
         WaitsFor::Offer => "waiting for a peer that offers a snapshot".into(),
         WaitsFor::Commits(index) => {
-            format!("no connected peer has commit {index}: connect to an archive node")
+            format!(
+                "no connected peer has commit {index}: connect to an archive node, or give up the \
+                 earlier history by setting node.disk_max without node.archive"
+            )
         }
         WaitsFor::Snapshot(index) => format!("no connected peer has the snapshot of {index}"),
     };

@@ -72,9 +72,6 @@ impl RetentionStatus {
         match (self.state.as_str(), self.is_limit_chosen()) {
             ("refusing", true) if self.archive => Some("raise node.disk_max and restart the node"),
             ("refusing", _) => Some("free disk space or enlarge the disk; the node then continues"),
-            ("pruning", false) => {
-                Some("free disk space or enlarge the disk, or set node.disk_max below the limit")
-            }
             _ => None,
         }
     }
@@ -113,7 +110,7 @@ mod tests {
             |state| [None, Some(20_000_000_000)].map(|max| node(state, max).next_step().is_some());
         assert_eq!(
             ["keeping", "pruning", "refusing"].map(acts),
-            [[false; 2], [true, false], [true; 2]]
+            [[false; 2], [false; 2], [true; 2]]
         );
     }
 }

@@ -1,4 +1,4 @@
-//! An archive at its disk limit.
+//! A node that deletes nothing, at its disk limit.
 
 use weft_core::{
     committee::Committee,
@@ -11,10 +11,19 @@ use super::*;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_full_archive_signs_and_refuses_readings_until_it_has_space() {
+    refuses_readings_until_it_has_space(true).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_full_node_without_a_limit_signs_and_refuses_readings_until_it_has_space() {
+    refuses_readings_until_it_has_space(false).await;
+}
+
+async fn refuses_readings_until_it_has_space(is_archive: bool) {
     let committee = Committee::of([seed(1).key().unwrap().public_key().clone()]).unwrap();
     let (genesis, dir) = (Genesis { committee, ..genesis() }, tempfile::tempdir().unwrap());
     let mut config = config(&dir);
-    config.node.archive = true;
+    config.node.archive = is_archive;
     let mut parts = Components::open(config.into(), genesis.clone(), key(1)).await.unwrap();
     let store = Arc::new(Failing { free_bytes: Some(9 << 30).into(), ..Failing::default() });
     parts.store = store.clone();

@@ -76,11 +76,11 @@ pub struct NodeConfig {
     pub genesis_file: PathBuf,
     /// Retention of final transactions in ledger time: a number with the unit s, m, h or d. Data
     /// that other nodes need to sync is kept longer: some minutes under load, up to 5 hours when
-    /// idle. Default `unlimited`: only the disk and `disk_max` limit the history.
+    /// idle. Default `unlimited`: only `disk_max` limits the history.
     pub retention: Retention,
     /// Size limit of the store, such as `20GB` or `1.5 TiB`, at least 500 MB. The node deletes the
-    /// oldest readings above it. Outside a site, it also does so when less than 10 % of the disk is
-    /// free. Default empty.
+    /// oldest readings above it. A disk that fills first makes the node refuse new readings.
+    /// Default empty.
     #[serde(with = "none_is_empty")]
     pub disk_max: Option<ByteSize>,
     /// Whether to keep the complete history, whatever `retention` says, and to sync commit by

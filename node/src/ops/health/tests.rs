@@ -165,7 +165,8 @@ fn a_syncing_node_reports_its_progress_and_the_reason_for_a_pause() {
     assert_eq!(
         detail(By::Commits, 0, WaitsFor::Commits(CommitIndex(301))),
         "syncing commit by commit: at commit 300 of 5000, 100 commits/s; no connected peer has \
-         commit 301: connect to an archive node"
+         commit 301: connect to an archive node, or give up the earlier history by setting \
+         node.disk_max without node.archive"
     );
 }
 

@@ -57,13 +57,12 @@ pub(super) struct Controller {
     phase: Phase,
     /// Consecutive cycles that failed or freed nothing.
     failures: u32,
-    /// The limit at the last request, in bytes.
-    pruned_at_limit: Option<u64>,
+    has_pruned: bool,
 }
 
 impl Controller {
     pub(super) const fn new(policy: Policy) -> Self {
-        Self { policy, phase: Phase::Idle(Time::ZERO), failures: 0, pruned_at_limit: None }
+        Self { policy, phase: Phase::Idle(Time::ZERO), failures: 0, has_pruned: false }
     }
 
     /// Handles a measurement. `target` maps bytes to the commit below which they lie. The caller
@@ -77,7 +76,7 @@ impl Controller {
     ) {
         let excess = self.policy.excess_bytes(space);
         let floor = (history.lowest, history.first);
-        let is_exceeded = self.policy.is_exceeded(space);
+        let is_exceeded = self.policy.prunes(space);
         let used_bytes = space.used_bytes;
         // Pruning only writes tombstones, so without a compaction it would delete readings and free
         // nothing.
@@ -96,7 +95,7 @@ impl Controller {
                 if before.is_some() {
                     self.failures = 0;
                 }
-                self.pruned_at_limit = Some(self.policy.limit_bytes(space));
+                self.has_pruned = true;
                 let below = target(excess.min(used_bytes / REQUEST_PART));
                 Phase::Pruning(PruneRequest { below, used_bytes, floor, rose_at: None })
             }
@@ -131,12 +130,11 @@ impl Controller {
         }
     }
 
-    /// A node counts as pruning between its cycles too, until its limit has risen by a tenth.
+    /// A node counts as pruning between its cycles too.
     pub(super) fn state(&self, space: &Space) -> RetentionState {
-        let limit = self.policy.limit_bytes(space);
         if self.policy.refuses(space) {
             RetentionState::Refusing
-        } else if self.pruned_at_limit.is_some_and(|before| limit <= before + before / 10) {
+        } else if self.has_pruned {
             RetentionState::Pruning
         } else {
             RetentionState::Keeping
@@ -160,6 +158,10 @@ impl PruneRequest {
 mod tests {
     use super::*;
     use crate::ops::retention::policy::tests::{MB, space};
+
+    /// An operator's limit at the size of [`Model::full`].
+    const RING: Policy =
+        Policy { archive: false, max_age: None, disk_max_bytes: Some(60_000 * MB), is_site: false };
 
     #[derive(Clone, Copy)]
     enum Compaction {
@@ -219,15 +221,30 @@ mod tests {
     }
 
     #[test]
-    fn a_full_node_stays_within_a_step_of_its_limit_until_it_gets_space() {
-        let mut node = Model::full(Policy::default());
+    fn a_full_node_stays_within_a_step_of_its_limit() {
+        let mut node = Model::full(RING);
         for _ in 0..1_000 {
             assert_eq!(node.run(10, Compaction::Frees), RetentionState::Pruning);
             assert!(node.kept_mb() >= 57_000 && node.used_mb < 60_100, "{}", node.kept_mb());
         }
         assert_eq!(node.compactions, 8, "two for each of four cycles");
-        node.available_mb = 90_000;
-        assert_eq!(node.run(1, Compaction::Frees), RetentionState::Keeping);
+    }
+
+    #[test]
+    fn a_node_on_a_full_disk_deletes_nothing_below_the_limit_of_its_operator() {
+        let week = Some(Span::from_secs(7 * 86_400));
+        for max_age in [None, week] {
+            for disk_max_bytes in [None, Some(80_000 * MB)] {
+                let mut node = Model::full(Policy { max_age, disk_max_bytes, ..RING });
+                assert_eq!(node.run(1_000, Compaction::Frees), RetentionState::Refusing);
+                node.available_mb = 90_000;
+                assert_eq!(node.run(1, Compaction::Frees), RetentionState::Keeping);
+                // Another program fills the disk.
+                node.available_mb = 66_000;
+                assert_eq!(node.run(1_000, Compaction::Frees), RetentionState::Refusing);
+                assert_eq!((node.history.lowest, node.compactions), (CommitIndex::ZERO, 0));
+            }
+        }
     }
 
     #[test]
@@ -256,36 +273,27 @@ mod tests {
 
     #[test]
     fn space_that_was_pruned_before_a_restart_is_not_pruned_again() {
-        let mut node = Model::full(Policy::default());
+        let mut node = Model::full(RING);
         node.history.lowest = CommitIndex(4_000);
         assert_eq!(node.run(100, Compaction::Frees), RetentionState::Keeping);
         assert_eq!((node.history.lowest.0, node.used_mb), (4_000, 56_100));
     }
 
     #[test]
-    fn a_request_is_withdrawn_when_space_appears() {
-        let mut node = Model::full(Policy::default());
-        node.run(3, Compaction::Frees);
-        node.available_mb = 90_000;
-        node.run(100, Compaction::Frees);
-        assert_eq!(node.history.lowest.0, 200);
-    }
-
-    #[test]
     fn pruning_slows_down_if_no_space_returns() {
-        let mut node = Model::full(Policy::default());
+        let mut node = Model::full(RING);
         assert_eq!(node.run(4_000, Compaction::FreesNothing), RetentionState::Refusing);
         assert!(node.compactions <= 20 && node.kept_mb() > 20_000, "{}", node.kept_mb());
     }
 
     #[test]
     fn nothing_is_deleted_by_an_archive_or_without_a_compaction() {
-        let archive = Model::full(Policy { archive: true, ..Policy::default() });
-        let no_room = Model { available_mb: 62_000, ..Model::full(Policy::default()) };
+        let archive = Model::full(Policy { archive: true, ..RING });
+        let no_room = Model { available_mb: 62_000, ..Model::full(RING) };
         for (mut node, seconds, compaction) in [
             (archive, 100, Compaction::Frees),
             (no_room, 100, Compaction::Frees),
-            (Model::full(Policy::default()), 4_000, Compaction::Fails),
+            (Model::full(RING), 4_000, Compaction::Fails),
         ] {
             assert_eq!(node.run(seconds, compaction), RetentionState::Refusing);
             assert_eq!(node.history.lowest, CommitIndex::ZERO);

@@ -1,4 +1,4 @@
-//! Retention by disk space: deletes the oldest history at the disk limit, or refuses new readings.
+//! Retention by disk space: deletes the oldest history above `disk_max`, or refuses new readings.
 //!
 //! `policy` computes the limit, `controller` decides when to prune and to compact, `target` how
 //! much to prune, and `forecast` when the limit is reached. The machine does the pruning.
@@ -84,7 +84,7 @@ impl DiskUsage {
         self.policy.capacity_bytes(&self.space)
     }
 
-    /// Size above which new readings displace old ones, or an archive refuses them, in bytes.
+    /// Size above which new readings displace old ones, or are refused, in bytes.
     pub(crate) fn limit_bytes(&self) -> u64 {
         self.policy.limit_bytes(&self.space)
     }

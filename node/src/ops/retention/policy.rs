@@ -1,7 +1,8 @@
 //! Retention policy: the size that a store may reach on its disk.
 //!
-//! Invariant: a site has no limit but that of its owner, because it can have the only copy of its
-//! ledger. On a disk that fills, it refuses posts by its [`DiskLevel`].
+//! Invariant: a node deletes only beyond a limit that its operator has set, because it can have the
+//! only copy of its ledger. On a disk that fills, it refuses readings; a site does so by its
+//! [`DiskLevel`].
 
 use weft_core::time::Span;
 use weft_storage::Space;
@@ -12,8 +13,8 @@ use crate::ops::config::{Retention, added::NodeSettings};
 /// One part in this many of the disk stays free.
 const RESERVE_PART: u64 = 10;
 
-/// Size that a store may reach on a disk that other files have filled, in bytes. Deleting so little
-/// would not relieve the disk, and a development network must work on a full laptop.
+/// Size that a store may reach on a disk that other files have filled, in bytes. A development
+/// network must work on a full laptop.
 const ALLOWANCE_BYTES: u64 = 1_000_000_000;
 
 /// Room for sudden growth, in bytes: a flush writes a memtable while its journals still exist.
@@ -46,12 +47,17 @@ impl Policy {
         }
     }
 
-    /// Whether this is a site whose owner has set no limit.
+    /// Whether the operator has set no limit.
     pub(crate) const fn keeps_all(&self) -> bool {
-        self.is_site && self.max_age.is_none() && self.disk_max_bytes.is_none()
+        self.max_age.is_none() && self.disk_max_bytes.is_none()
     }
 
-    /// Size above which the node prunes, or an archive refuses readings, in bytes.
+    /// Whether the node must delete its oldest readings.
+    pub(super) fn prunes(&self, space: &Space) -> bool {
+        !self.archive && self.disk_max_bytes.is_some_and(|max| space.used_bytes > max)
+    }
+
+    /// Size above which the store counts as full, in bytes. A site ignores its disk here.
     pub(super) fn limit_bytes(&self, space: &Space) -> u64 {
         if self.is_site {
             return self.disk_max_bytes.unwrap_or(u64::MAX);
@@ -68,7 +74,7 @@ impl Policy {
 
     /// Bytes by which the store exceeds the size at which a pruning cycle ends.
     pub(super) fn excess_bytes(&self, space: &Space) -> u64 {
-        let limit = self.limit_bytes(space);
+        let Some(limit) = self.disk_max_bytes else { return 0 };
         let step = (limit / STEP_PART).max(STEP_BYTES_MIN).min(limit / 4);
         space.used_bytes.saturating_sub(limit - step)
     }
@@ -84,7 +90,7 @@ impl Policy {
             return level(space) >= DiskLevel::NoPublicPosts || self.refuses_own_batches(space);
         }
         let free_min = self.reserve_bytes(space).midpoint(space.compaction_bytes);
-        self.is_exceeded(space) && (self.archive || space.free_bytes < free_min)
+        self.is_exceeded(space) && (!self.prunes(space) || space.free_bytes < free_min)
     }
 
     /// Whether a site refuses even the batches that prove its own readings.
@@ -147,10 +153,20 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn an_archive_refuses_at_the_limit_and_other_nodes_when_pruning_falls_behind() {
-        let policy = Policy::default();
+    fn a_node_refuses_at_the_limit_unless_pruning_keeps_up() {
+        assert!(!Policy::default().refuses(&space(60_000, 10_000)));
+        assert!(Policy::default().refuses(&space(60_001, 9_999)));
+        let policy = Policy { disk_max_bytes: Some(60_000 * MB), ..Policy::default() };
         assert!(Policy { archive: true, ..policy }.refuses(&space(60_001, 9_999)));
         assert!(!policy.refuses(&space(62_000, 8_000)));
         assert!(policy.refuses(&space(64_000, 6_000)));
+    }
+
+    #[test]
+    fn a_node_without_a_limit_holds_its_history_against_a_snapshot() {
+        let mut settings = NodeSettings::default();
+        assert!(Policy::of(&settings).keeps_all());
+        settings.node.retention = "90d".parse().unwrap();
+        assert!(!Policy::of(&settings).keeps_all());
     }
 }
