@@ -13,7 +13,8 @@ pub struct MarketConfig {
     /// with the data that opens a channel. No other program may post from this account. Default
     /// empty.
     pub key_file: PathBuf,
-    /// Directory for the state of purchases, created if missing. Default `weft-data/market`.
+    /// Directory for the state of purchases, created if missing. A relative path begins at
+    /// `node.data_dir`, unless it exists in the working directory. Default `weft-data/market`.
     pub dir: PathBuf,
     /// Maximum amount ever spent on one offer, in base units. Locked as a deposit when the first
     /// application connects. Default 100,000.
@@ -40,5 +41,28 @@ impl MarketConfig {
     /// The key file, if purchases are enabled.
     pub fn buyer(&self) -> Option<&Path> {
         (!self.key_file.as_os_str().is_empty()).then_some(&self.key_file)
+    }
+
+    /// The directory of the purchases. These records enforce `max`, so a start from another working
+    /// directory must find them.
+    pub(crate) fn records(&self, data_dir: &Path) -> PathBuf {
+        if self.dir.exists() { self.dir.clone() } else { data_dir.join(&self.dir) }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn new_records_follow_the_data_directory_and_existing_ones_stay() {
+        let folder = tempfile::tempdir().unwrap();
+        let data_dir = folder.path().join("node");
+        let records = |dir| MarketConfig { dir, ..MarketConfig::default() }.records(&data_dir);
+        assert!(MarketConfig::default().records(&data_dir).starts_with(&data_dir));
+        // A test runs in the folder of its package.
+        for dir in [PathBuf::from("src"), folder.path().join("bought")] {
+            assert_eq!(records(dir.clone()), dir);
+        }
     }
 }

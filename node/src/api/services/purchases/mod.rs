@@ -109,7 +109,8 @@ impl Purchases {
         let key = buyer.filter(|uri| !Location::of(uri).is_file()).map(open_key).transpose()?;
         let running = Mutex::default();
         let beginning = tokio::sync::Mutex::default();
-        let config = config.market.clone();
+        let dir = config.market.records(&config.node.data_dir);
+        let config = MarketConfig { dir, ..config.market.clone() };
         let key_problem = Mutex::default();
         let purchases =
             Self { config, token, key, key_problem, api, reader, running, beginning, stop };
