@@ -25,6 +25,15 @@ groups:
         annotations:
           summary: "gateway {{ $labels.instance }} keeps refusing signed bodies: see its log"
 
+      - alert: WeftGatewayRefusesReadings
+        # A device that still sends other readings is not silent.
+        expr: >-
+          increase(weft_gateway_refused_total{
+          reason=~"format|quota|not_allowed|disk_full|storage"}[1h]) > 0
+        annotations:
+          summary: >-
+            gateway {{ $labels.instance }} refuses readings ({{ $labels.reason }}): see its log
+
       - alert: WeftFleetUnread
         expr: weft_gateway_fleet_unread_seconds > 6 * 3600
         annotations:

@@ -99,6 +99,18 @@ tests:
           - {labels: '{alertname="WeftSignedBodyLost", instance="a"}', value: 1}
           - {labels: '{alertname="WeftSignedBodyRefused", instance="b"}', value: 1}
 
+  - name: one refused reading, an old one, and wrong logins
+    interval: 10m
+    input_series:
+      - {series: 'weft_gateway_refused_total{instance="a", reason="format"}', values: "0x15 1x5"}
+      - {series: 'weft_gateway_refused_total{instance="b", reason="quota"}', values: "3x21"}
+      - {series: 'weft_gateway_refused_total{instance="c", reason="login"}', values: "0+1x21"}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 3h
+        exp_samples:
+          - {labels: '{alertname="WeftGatewayRefusesReadings", instance="a"}', value: 1}
+
   - name: a healthy node that orders what comes in
     interval: 30s
     input_series:

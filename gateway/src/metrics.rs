@@ -145,7 +145,9 @@ impl Metrics {
         let lost = "Bodies that devices signed, which were accepted and took no effect";
         registry.register("lost_bodies", lost, self.lost_bodies.clone());
         // An alert sees no increase in a counter that begins with 1.
-        self.refused.get_or_create(&Reason { reason: SIGNED_BODY }).inc_by(0);
+        for reason in [SIGNED_BODY, "format", "quota", "not_allowed", "disk_full", "storage"] {
+            self.refused.get_or_create(&Reason { reason }).inc_by(0);
+        }
     }
 
     fn register_restores(&self, registry: &mut Registry) {
