@@ -9,7 +9,7 @@ use weft_core::{
         PROTOCOL_ROUND_TIME,
     },
     keys::Scheme,
-    params::{Params, RoundTime, WORK_BITS_MAX},
+    params::{RoundTime, WORK_BITS_MAX},
     units::Amount,
 };
 use weft_sdk::{
@@ -64,7 +64,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         }
         Some(Action::Set { setting, proposal }) => {
             let change = async |view: &NetworkView| {
-                setting.change(&view.base().params, view.info.config.decoded(), view.kind)
+                setting.change(view.base(), view.info.config.decoded(), view.kind)
             };
             proposal.run(node, output, change).await
         }
@@ -124,7 +124,8 @@ enum NetworkSetting {
         /// Up to 16 addresses or labels, or the word `validators`
         #[arg(required = true, value_delimiter = ',')]
         accounts: Vec<String>,
-        /// Approvals that a proposal needs [default: more than half of the accounts]
+        /// Approvals that a proposal needs [default: more than half of the accounts, or the number
+        /// that you set before]
         #[arg(long, value_name = "COUNT")]
         required: Option<u8>,
     },
@@ -142,15 +143,15 @@ enum NetworkSetting {
 }
 
 impl NetworkSetting {
-    /// The change that applies this setting and keeps all other `params`. `in_force` is the
+    /// The change that applies this setting and keeps all others of `base`. `in_force` is the
     /// current config.
     fn change(
         self,
-        params: &Params,
+        base: &NetworkConfig,
         in_force: &NetworkConfig,
         kind: NetworkKind,
     ) -> Result<ConfigChange, Failure> {
-        let mut params = params.clone();
+        let mut params = base.params.clone();
         match self {
             Self::WorkBits { bits } => params.work_bits = bits,
             Self::Schemes { mut schemes } => {
@@ -170,7 +171,8 @@ impl NetworkSetting {
                 return round_time(&millis, in_force).map(ConfigChange::RoundTime);
             }
             Self::Governors { accounts, required } => {
-                return governors(&accounts, required, kind).map(ConfigChange::Governors);
+                let governors = governors(&accounts, required, &base.governors, kind)?;
+                return Ok(ConfigChange::Governors(governors));
             }
             Self::Members { organisation } => {
                 return members(&organisation, in_force, kind).map(ConfigChange::Members);
@@ -225,6 +227,7 @@ fn members(
 fn governors(
     names: &[String],
     required: Option<u8>,
+    present: &Governors,
     kind: NetworkKind,
 ) -> Result<Governors, Failure> {
     if names == ["validators"] {
@@ -247,6 +250,46 @@ fn governors(
         accounts.push(account);
     }
     accounts.sort_unstable();
-    let majority = u8::try_from(accounts.len() / 2 + 1).unwrap_or(u8::MAX);
-    Ok(Governors::Accounts { required: required.unwrap_or(majority), accounts })
+    let required = match required {
+        Some(required) => required,
+        None => kept_threshold(present, accounts.len())?,
+    };
+    Ok(Governors::Accounts { required, accounts })
+}
+
+/// The approvals that `count` governors need if the user names no number. A majority stays a
+/// majority. Another number does not say what it should be for another count.
+fn kept_threshold(present: &Governors, count: usize) -> Result<u8, Failure> {
+    let majority = |count: usize| u8::try_from(count / 2 + 1).unwrap_or(u8::MAX);
+    let Governors::Accounts { required, accounts } = present else { return Ok(majority(count)) };
+    let before = accounts.len();
+    if before == count {
+        return Ok(*required);
+    }
+    if *required == majority(before) {
+        return Ok(majority(count));
+    }
+    Err(Failure::usage(format!("a proposal needs {required} of {before} governors so far"))
+        .next(format!("state how many of {count} it needs with --required")))
+}
+
+#[cfg(test)]
+mod tests {
+    use weft_core::digest::KeyId;
+
+    use super::*;
+
+    #[test]
+    fn new_governors_keep_the_threshold_that_the_command_does_not_name() {
+        let of = |required, count: u8| Governors::Accounts {
+            required,
+            accounts: Vec::from_iter((0..count).map(|byte| Address::of(KeyId([byte; 32])))),
+        };
+        assert_eq!(kept_threshold(&Governors::Validators, 4).unwrap(), 3);
+        for required in 1..=5 {
+            assert_eq!(kept_threshold(&of(required, 5), 5).unwrap(), required);
+            let for_seven = kept_threshold(&of(required, 5), 7).ok();
+            assert_eq!(for_seven, (required == 3).then_some(4));
+        }
+    }
 }
