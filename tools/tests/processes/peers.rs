@@ -200,4 +200,9 @@ fn an_owner_a_guest_and_a_tenant_command_a_door_once() {
     assert!(send(&uri, "pin 7 --id a", &owner).ok().contains("nothing was sent now"));
     send(&uri, "pin 1", &tenant).ok();
     assert_eq!(listener.kill().len(), 1);
+
+    let (listener, uri) = site.listen("--exec true");
+    send(&uri, "pin 1", &tenant).fails(4, &["--tenant"]);
+    send(&uri, "pin 1", &owner).ok();
+    assert_eq!(listener.kill().len(), 1);
 }

@@ -59,8 +59,8 @@ pub(super) struct Args {
     /// Announce the address and the port on the local network, for `weft peer connect --mdns`
     #[arg(long)]
     mdns: bool,
-    /// Let the tenants of a lease send only this command; repeat it, or end it with `*` [default:
-    /// tenants can send all commands]
+    /// Let the tenants of a lease send this command; repeat it, or end it with `*` [default: none
+    /// with --exec; otherwise all are printed]
     #[arg(long = "tenant", value_name = "NAME", value_parser = parse_pattern)]
     tenant_commands: Vec<Scope>,
     #[command(flatten)]
@@ -89,7 +89,10 @@ pub(super) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let mut policy = Policy::default();
     policy.plain_accounts = true;
     policy.request_ids = true;
-    policy.tenant_commands = Some(args.tenant_commands.clone()).filter(|marked| !marked.is_empty());
+    // The Grant of a lease covers every name, also a command that sets a PIN.
+    if args.exec.is_some() || !args.tenant_commands.is_empty() {
+        policy.tenant_commands = Some(args.tenant_commands.clone());
+    }
     let local = args.handshake.local_peer(&file, policy)?;
     let ids = beside(&args.handshake.device.credentials, ".ids");
     let journal = Journal::open(ids.clone()).map(Mutex::new);
