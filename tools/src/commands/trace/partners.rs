@@ -1,6 +1,7 @@
 //! `weft trace share`, `follow` and `unfollow`: the partners and the sources of a company.
 //!
-//! Invariant: a repeated `share` keeps the stream of the partner, and a Grant with the same terms.
+//! Invariant: a repeated `share` keeps the stream of the partner and each term that it does not
+//! name, and leaves the partner with one Grant.
 //!
 //! Invariant: `follow` stores a source only after its gateway has accepted key and Grant.
 //!
@@ -14,10 +15,10 @@ use std::{
 use serde_json::json;
 use weft_client::host::codes;
 use weft_core::{
-    device::{Actions, Receiver, Rights, Scope},
+    device::{Actions, Grant, Receiver, Rights, Scope},
     digest::BodyId,
     time::Time,
-    tx::{GrantIssuance, Payload, StreamName},
+    tx::{GrantIssuance, GrantUpdate, Payload, StreamName},
 };
 use weft_gateway::device::{
     Claim, CompanySettings, DeviceName, Partner, Registrar, Source, TraceSettings,
@@ -64,7 +65,8 @@ pub(super) struct ShareArgs {
     /// Let the partner derive grants for its own customers
     #[arg(long)]
     delegate: bool,
-    /// Expiry: a span from now (30d), or a date or time in UTC [default: until revoked]
+    /// Expiry: a span from now (30d), or a date or time in UTC [default: that of the present
+    /// share, or until revoked]
     #[arg(long, value_name = "TIME", value_parser = parse_expiry)]
     until: Option<Time>,
     #[command(flatten)]
@@ -94,7 +96,10 @@ pub(super) async fn share(
             address_of(Some(&args.create_reader_key(registry).await?))?.text(session.ledger.kind)
         }
     };
-    let grant = args.grant(&mut session, &partner, &reader).await?.to_string();
+    let earlier = present_grant(&session, &partner).await?;
+    let expiry = args.until.or(earlier.as_ref().and_then(|old| old.expiry));
+    let id = args.grant(&mut session, &partner, &reader, earlier.as_ref(), expiry).await?;
+    let grant = id.to_string();
     partner.grant = Some(grant.clone());
     let stream = partner.stream.clone();
     let gateway = match args.to {
@@ -129,7 +134,29 @@ pub(super) async fn share(
         add(registry, name, company, source).await?;
         format!("{name} follows {company}")
     };
-    output.show(&value, || format!("granted    {grant}, {}\n{next}", until_text(args.until)))
+    if let Some(old) = earlier.map(|old| old.id).filter(|old| *old != id) {
+        let revocation = Payload::GrantUpdate(GrantUpdate::Revoke(vec![old]));
+        session.apply(revocation).await.map_err(|error| {
+            Failure::from(error)
+                .during("shared, but the earlier grant may still be valid")
+                .next(format!("run `weft grant revoke {old}`, and repeat this command"))
+        })?;
+        output.note(&format!("the earlier grant {old} has ended; the partner needs the new one"));
+    }
+    output.show(&value, || format!("granted    {grant}, {}\n{next}", until_text(expiry)))
+}
+
+/// The Grant of `partner`, unless it has ended.
+async fn present_grant(session: &Session, partner: &Partner) -> Result<Option<Grant>, Failure> {
+    let Some(id) = partner.grant.as_ref().and_then(|id| id.parse::<BodyId>().ok()) else {
+        return Ok(None);
+    };
+    match session.ledger.node.grant(id).await {
+        Ok(info) if info.void => Ok(None),
+        Ok(info) => Ok(Some(info.decoded().clone())),
+        Err(error) if error.has_code(codes::NOT_FOUND) => Ok(None),
+        Err(error) => Err(error.into()),
+    }
 }
 
 impl ShareArgs {
@@ -152,34 +179,31 @@ impl ShareArgs {
         })
     }
 
-    /// Returns the Grant of `partner` if its terms are unchanged, and else issues one.
+    /// Gives the `earlier` Grant this expiry if its rights are unchanged, and else issues one.
     async fn grant(
         &self,
         session: &mut Session,
         partner: &Partner,
         reader: &str,
+        earlier: Option<&Grant>,
+        expiry: Option<Time>,
     ) -> Result<BodyId, Failure> {
         let ledger = &session.ledger;
         let receiver = Receiver::Account(ledger.account_ref(reader).await?);
         let scope = Scope::parse(&partner.stream).map_err(Failure::usage)?;
         let rights = Rights {
             device: Some(ledger.device(self.company.as_str()).await?.reference()),
-            may_delegate: self.delegate,
+            may_delegate: self.delegate || earlier.is_some_and(|old| old.rights.may_delegate),
             ..Rights::new(receiver, Actions::READ, scope)
         };
-        if let Some(id) = partner.grant.as_ref().and_then(|id| id.parse().ok()) {
-            match ledger.node.grant(id).await {
-                Ok(old) if old.decoded().rights == rights && old.decoded().expiry == self.until => {
-                    return Ok(id);
-                }
-                Ok(_) => ledger.notes.note(&format!(
-                    "the earlier grant stays; end it with `weft grant revoke {id}`"
-                )),
-                Err(error) if error.has_code(codes::NOT_FOUND) => {}
-                Err(error) => return Err(error.into()),
+        if let Some(old) = earlier.filter(|old| old.rights == rights) {
+            if old.expiry != expiry {
+                let update = GrantUpdate::SetExpiry(vec![old.id], expiry);
+                session.apply(Payload::GrantUpdate(update)).await?;
             }
+            return Ok(old.id);
         }
-        let issuance = GrantIssuance::New { rights, expiry: self.until };
+        let issuance = GrantIssuance::New { rights, expiry };
         Ok(session.apply(Payload::GrantIssuance(issuance.into())).await?.body)
     }
 }

@@ -14,12 +14,8 @@ time,step,item,lot,container,logger,share
 #[test]
 #[ignore = "long"]
 fn a_partner_traces_and_proves_the_shared_rows() {
-    let dev = Dev::start();
-    let (gateway, port) = (dev.gateway["http"].as_str().unwrap(), base_port());
-    for name in ["shop", "packer"] {
-        let addresses = format!("--gateway {gateway} --listen 127.0.0.1:{port}");
-        dev.run(&format!("device new {name} --company {addresses} {ANN}")).ok();
-    }
+    let dev = companies();
+    let gateway = dev.gateway["http"].as_str().unwrap();
     fs::write(dev.path("events.csv"), EVENTS).unwrap();
     dev.local("trace capture events.csv").fails(2, &["\"shop\"", "weft trace share"]);
     dev.local("trace B1217").fails(5, &["B1217"]);
@@ -60,6 +56,42 @@ fn a_partner_traces_and_proves_the_shared_rows() {
     assert!(!file.contains("plums"));
     fs::write(dev.path("b.trace"), file.replace("T17:00", "T16:00")).unwrap();
     verify().fails(6, &["invalid trace file"]);
+}
+
+/// A gateway with the companies `shop` and `packer`, which the commands select.
+fn companies() -> Dev {
+    let dev = Dev::start();
+    let (gateway, port) = (dev.gateway["http"].as_str().unwrap(), base_port());
+    for name in ["shop", "packer"] {
+        let addresses = format!("--gateway {gateway} --listen 127.0.0.1:{port}");
+        dev.run(&format!("device new {name} --company {addresses} {ANN}")).ok();
+    }
+    dev
+}
+
+#[test]
+#[ignore = "long"]
+fn a_repeated_share_keeps_its_terms_and_leaves_one_grant() {
+    let dev = companies();
+    let share = |options: &str| {
+        let line = format!("trace share packer market --to {options}");
+        let shown = dev.run(&line).ok();
+        let first = shown.lines().next().unwrap().trim_start_matches("granted").trim();
+        let (grant, until) = first.split_once(", ").unwrap();
+        (grant.to_owned(), until.to_owned())
+    };
+    let [bob, acme] = [BOB, ACME].map(|key| dev.address(key));
+    let (grant, until) = share(&format!("{bob} --until 30d --delegate"));
+    assert_eq!(share(&bob), (grant.clone(), until.clone()));
+
+    let (same, shorter) = share(&format!("{bob} --until 7d"));
+    assert!(same == grant && shorter != until, "{same} {shorter}");
+    assert_eq!(share(&bob), (grant.clone(), shorter.clone()));
+
+    let (replacement, kept) = share(&acme);
+    assert_eq!(kept, shorter);
+    let listed = dev.run(&format!("grant list --json {ANN}")).ok();
+    assert!(listed.contains(&replacement) && !listed.contains(&grant), "{listed}");
 }
 
 /// Sends readings from just before the packing until the unpacking.
