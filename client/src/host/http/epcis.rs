@@ -121,6 +121,15 @@ impl EpcisClient {
         self.send(self.0.get(&["events"], filters)).await
     }
 
+    /// As [`Self::events`], among the events that are shared with `partner`.
+    pub async fn shared_events(
+        &self,
+        partner: &str,
+        filters: &[(&'static str, String)],
+    ) -> Result<Value, ClientError> {
+        self.send(self.0.get(&["to", partner, "events"], filters)).await
+    }
+
     /// Returns the trace of an identifier or a lot code.
     pub async fn trace<T: DeserializeOwned>(
         &self,

@@ -1,6 +1,10 @@
 //! `weft trace withdraw`: captures an error declaration for an event of the company.
+//!
+//! Invariant: a correction takes no event from a partner who lacks its replacement. The command
+//! shares nothing by itself, because the mistake can be the customer.
 
 use serde_json::json;
+use weft_client::host::EpcisClient;
 use weft_trace::{Event, Record};
 
 use super::company::{self, CompanyArgs};
@@ -26,15 +30,15 @@ pub(super) struct Args {
 pub(super) async fn run(own: &CompanyArgs, args: &Args, output: Output) -> Result<(), Failure> {
     let client = own.client()?;
     let id = &args.event;
-    let found = client.events(&[("EQ_eventID", id.clone()), ("own", "true".to_owned())]).await;
-    let found = found.map_err(company::failure)?.to_string();
-    let mut records = weft_trace::parse_document(found.as_bytes()).map_err(Failure::failed)?;
-    records.retain(|record| record.event().is_some_and(|event| event.id() == id));
+    let records = find(&client, None, id).await?;
     let record = records.first().ok_or_else(|| {
         Failure::new(Exit::NotFound, format!("your company has no event {id}"))
             .next("`weft trace ITEM --ids` shows the id and the company of each event")
     })?;
     let is_withdrawn = records.iter().filter_map(Record::event).any(Event::is_declaration);
+    if !is_withdrawn && !args.corrected_by.is_empty() {
+        check_partners(&client, args).await?;
+    }
     if is_withdrawn && args.corrected_by.is_empty() {
         output.note("the event was withdrawn before; that declaration stays unchanged");
     } else {
@@ -44,4 +48,42 @@ pub(super) async fn run(own: &CompanyArgs, args: &Args, output: Output) -> Resul
         company::finish(&client, job).await?;
     }
     output.show(&json!({ "withdrawn": id }), || format!("withdrawn {id}"))
+}
+
+/// Fails if a partner has the event, and none of its corrections.
+async fn check_partners(client: &EpcisClient, args: &Args) -> Result<(), Failure> {
+    for partner in client.company().await.map_err(company::failure)?.partners {
+        if find(client, Some(&partner), &args.event).await?.is_empty() {
+            continue;
+        }
+        let mut has_correction = false;
+        for id in &args.corrected_by {
+            has_correction |= !find(client, Some(&partner), id).await?.is_empty();
+        }
+        if !has_correction {
+            let cause = format!("{partner} would lose the event, and lacks its correction");
+            return Err(Failure::usage(cause).next(format!(
+                "capture the correction with --share {partner}; if {partner} must not see it, \
+                 withdraw the event without --corrected-by first"
+            )));
+        }
+    }
+    Ok(())
+}
+
+/// The event and the declarations with this id that the company has, or has shared with `partner`.
+async fn find(
+    client: &EpcisClient,
+    partner: Option<&str>,
+    id: &str,
+) -> Result<Vec<Record>, Failure> {
+    let filters = [("EQ_eventID", id.to_owned()), ("own", "true".to_owned())];
+    let found = match partner {
+        Some(partner) => client.shared_events(partner, &filters).await,
+        None => client.events(&filters).await,
+    };
+    let found = found.map_err(company::failure)?.to_string();
+    let mut records = weft_trace::parse_document(found.as_bytes()).map_err(Failure::failed)?;
+    records.retain(|record| record.event().is_some_and(|event| event.id() == id));
+    Ok(records)
 }

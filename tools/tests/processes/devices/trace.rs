@@ -105,3 +105,23 @@ fn log_temperatures(dev: &Dev, gateway: &str) {
         .unwrap();
     WAIT.until(|| dev.run("read thermo-1/temp").out.ends_with("21\n"));
 }
+
+#[test]
+#[ignore = "long"]
+fn a_correction_leaves_no_partner_without_the_delivery() {
+    let dev = companies();
+    dev.run("trace share packer shop").ok();
+    let capture = |quantity: u32, options: &str| {
+        let row = format!("2025-12-17 14:00Z,shipping,berries,B1217,{quantity}");
+        fs::write(dev.path("row.csv"), format!("time,step,item,lot,quantity\n{row}\n")).unwrap();
+        let captured = dev.lines(&format!("trace capture row.csv{options}")).remove(0);
+        captured["events"][0].as_str().unwrap().to_owned()
+    };
+    let wrong = capture(60, " --share shop");
+    let correct = format!("trace withdraw {wrong} --corrected-by {}", capture(66, ""));
+    dev.local(&correct).fails(2, &["shop would lose", "--share shop"]);
+    assert_eq!(dev.lines("trace B1217")[0]["events"].as_array().unwrap().len(), 2);
+    capture(66, " --share shop");
+    dev.local(&correct).ok();
+    WAIT.until(|| dev.local("trace B1217 --company shop").out.contains("(corrected)"));
+}
