@@ -17,7 +17,7 @@ use super::{
     capture::Captures,
     follower::Follower,
     indexer::Indexer,
-    source_status::{SourceState, SourceStatus},
+    source_status::SourceStatus,
     store::TraceStore,
 };
 use crate::{
@@ -27,6 +27,13 @@ use crate::{
 
 /// Maximum wait for a running capture, after which its events count as missing.
 const CAPTURE_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The reasons why a view can be incomplete.
+pub(crate) struct Warnings {
+    pub(crate) texts: Vec<String>,
+    /// Whether events of a source or of a capture can still be missing.
+    pub(crate) is_behind: bool,
+}
 
 /// An open company. Dropping the company ends its tasks.
 pub(crate) struct Company {
@@ -70,7 +77,7 @@ impl Company {
         let followers = lock(&self.followers).clone();
         let statuses = followers.into_iter().map(|(name, follower)| async move {
             let mut status = if refresh { follower.refresh().await } else { follower.status() };
-            if matches!(status.state, SourceState::Following | SourceState::Empty) {
+            if status.is_up_to_date() {
                 status.contact = Some(self.context.now());
             }
             (name, status)
@@ -83,14 +90,16 @@ impl Company {
         &self,
         scope: &Scope,
         refresh: bool,
-    ) -> Result<Vec<String>, EpcisError> {
+    ) -> Result<Warnings, EpcisError> {
         let mut warnings = Vec::new();
+        let mut is_behind = false;
         if *scope == Scope::All {
             let sources = self.sources(refresh).await;
             let store = self.store.clone();
             let now = self.context.now();
             for (name, status) in sources {
                 warnings.extend(status.warning(&name, now));
+                is_behind |= !status.is_up_to_date();
             }
             warnings.extend(blocking(move || store.warnings()).await?);
         }
@@ -98,8 +107,9 @@ impl Company {
             let text =
                 "captured events are not final or not indexed yet; the result can be incomplete";
             warnings.push(text.to_owned());
+            is_behind = true;
         }
-        Ok(warnings)
+        Ok(Warnings { texts: warnings, is_behind })
     }
 
     /// Returns a warning for each removed source that has an event in `trace`.

@@ -34,6 +34,11 @@ pub(crate) struct SourceStatus {
 }
 
 impl SourceStatus {
+    /// Whether the store has all that the source has shared.
+    pub(super) const fn is_up_to_date(&self) -> bool {
+        matches!(self.state, SourceState::Following | SourceState::Empty)
+    }
+
     /// Returns the warning for a trace, unless the store is up to date.
     pub(super) fn warning(&self, name: &DeviceName, now: Time) -> Option<String> {
         let cause = self.cause.as_deref().unwrap_or("not up to date yet");

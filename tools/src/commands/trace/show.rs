@@ -1,6 +1,7 @@
 //! `weft trace ITEM`: prints the trace of an item, and writes recall list and trace file.
 //!
-//! Invariant: an unreadable logger fails the command only after all other results are written.
+//! Invariant: an unreadable logger or an incomplete recall list fails the command only after all
+//! results are written.
 
 use std::{
     io::Write as _,
@@ -73,6 +74,13 @@ struct TraceWithFile<'a> {
     file: TraceFile,
 }
 
+/// The gateway's statement that a source or a capture is behind.
+#[derive(Deserialize)]
+struct Coverage {
+    #[serde(default)]
+    incomplete: bool,
+}
+
 /// The output as JSON.
 #[derive(Serialize)]
 struct Report<'a> {
@@ -103,6 +111,7 @@ pub(super) async fn run(
     // One object has the fields of both, and `flatten` cannot read the raw events of a trace.
     let mut trace: Trace = parse(traced)?;
     let assessment: Assessment = parse(traced)?;
+    let Coverage { incomplete } = parse(traced)?;
     let notes = args.write_files(&trace, &assessment, file.as_ref())?;
     let (loggers, read) = if args.sensors {
         sensors::summarize(&own.target.client()?, &mut trace, output).await
@@ -120,6 +129,12 @@ pub(super) async fn run(
         section("balance", text.balances()).lines().for_each(|line| output.note(line));
     }
     notes.iter().for_each(|note| output.note(note));
+    // The list has no place for a warning, and a recall must not miss a customer unnoticed.
+    if incomplete && args.recall.is_some() {
+        let cause = "the recall list is written, but can lack events; the warnings name the cause";
+        return Err(Failure::new(Exit::Unreachable, cause)
+            .next("repeat the command later, or end a former source with `weft trace unfollow`"));
+    }
     read
 }
 

@@ -125,3 +125,22 @@ fn a_correction_leaves_no_partner_without_the_delivery() {
     dev.local(&correct).ok();
     WAIT.until(|| dev.local("trace B1217 --company shop").out.contains("(corrected)"));
 }
+
+#[test]
+#[ignore = "long"]
+fn a_recall_list_without_one_of_its_sources_is_no_success() {
+    let dev = companies();
+    let grant = dev.field("trace share shop packer", "grant");
+    let events = "time,step,item,lot\n2025-12-17 14:00Z,shipping,berries,B1217\n";
+    fs::write(dev.path("events.csv"), events).unwrap();
+    dev.local("trace capture events.csv").ok();
+    let recall = || dev.local("trace B1217 --recall recall.csv");
+    WAIT.until(|| recall().code == 0);
+
+    dev.run(&format!("grant revoke {grant} {ANN}")).ok();
+    WAIT.until(|| recall().code == 3);
+    assert!(fs::read_to_string(dev.path("recall.csv")).unwrap().contains("B1217"));
+    assert!(dev.local("trace B1217").ok().contains("source shop"));
+    dev.run("trace unfollow packer shop").ok();
+    WAIT.until(|| recall().code == 0);
+}

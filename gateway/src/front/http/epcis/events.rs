@@ -94,7 +94,7 @@ async fn warning_header(
     caller: &Caller,
     scope: &Scope,
 ) -> Result<Option<[(&'static str, String); 1]>, Problem> {
-    let warnings = caller.company.warnings(scope, false).await?.join(" | ");
+    let warnings = caller.company.warnings(scope, false).await?.texts.join(" | ");
     let mut text = warnings.replace(|one: char| !one.is_ascii_graphic(), " ");
     text.truncate(WARNING_BYTES_MAX);
     Ok((!text.is_empty()).then_some([("weft-warning", text)]))

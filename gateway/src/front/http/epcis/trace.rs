@@ -29,11 +29,14 @@ struct AssessedTrace {
     trace: Trace,
     #[serde(flatten)]
     assessment: Assessment,
+    incomplete: bool,
 }
 
 pub(super) async fn trace(caller: Caller, uri: Uri) -> Result<Response, Problem> {
     let TraceOptions { request, proofs, refresh } = TraceOptions::parse(&caller.id, &uri)?;
     let warnings = caller.company.warnings(&caller.scope(), refresh).await?;
+    let incomplete = warnings.is_behind;
+    let warnings = warnings.texts;
     let company = caller.company.clone();
     let permit = company.budget.response().await;
     let response = caller.company.read(caller.scope(), move |view| {
@@ -49,7 +52,7 @@ pub(super) async fn trace(caller: Caller, uri: Uri) -> Result<Response, Problem>
         trace.warnings.extend(warnings);
         trace.warnings.extend(company.removed_sources(&trace));
         let file = proofs.then(|| view.trace_file(&trace)).transpose()?;
-        let trace = AssessedTrace { trace, assessment };
+        let trace = AssessedTrace { trace, assessment, incomplete };
         Ok::<_, Problem>(match file {
             Some(file) => Json(ProvenTrace { file, trace }).into_response(),
             None => Json(trace).into_response(),
