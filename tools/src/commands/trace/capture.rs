@@ -21,7 +21,6 @@ use crate::{
     failure::{Exit, Failure},
     output::Output,
     print::trace::counted,
-    target::open_client,
     time::now_ms,
 };
 
@@ -155,9 +154,7 @@ async fn logger_uri(own: &CompanyArgs, name: &str) -> Result<String, Failure> {
     if name.starts_with("weft:") {
         return Ok(name.to_owned());
     }
-    let mut settings = own.target.settings();
-    settings.devices.clone_from(&own.registry.devices);
-    Ok(open_client(settings, Output::selected())?.internal().source_uri(name).await?)
+    Ok(own.library(Output::selected())?.internal().source_uri(name).await?)
 }
 
 /// Refuses an id with other content, and notes the events on which the command has no effect.

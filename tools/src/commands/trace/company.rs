@@ -7,13 +7,17 @@ use std::{env, fmt};
 
 use tokio::time::{Duration, Instant, sleep};
 use weft_client::host::{CaptureJob, ClientError, EpcisClient};
-use weft_sdk::files::contexts::{self, Contexts};
+use weft_sdk::{
+    Client,
+    files::contexts::{self, Contexts},
+};
 use weft_trace::Record;
 
 use crate::{
     devices::ManageArgs,
     failure::{Exit, Failure},
-    target::Target,
+    output::Output,
+    target::{Target, open_client},
     time::now_ms,
 };
 
@@ -43,6 +47,13 @@ pub(super) struct CompanyArgs {
 }
 
 impl CompanyArgs {
+    /// A client for the ledger, which knows the devices of the registry.
+    pub(super) fn library(&self, output: Output) -> Result<Client, Failure> {
+        let mut settings = self.target.settings();
+        settings.devices.clone_from(&self.registry.devices);
+        open_client(settings, output)
+    }
+
     pub(super) fn client(&self) -> Result<EpcisClient, Failure> {
         let selected = self.selected.as_deref().filter(|text| !text.is_empty());
         let all = Contexts::load()?;

@@ -7,10 +7,12 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 use weft_client::host::{NodeClient, TimeQuery, content::Decoded};
-use weft_core::{time::Time, tx::ContentType};
-use weft_sdk::query::{PAGE_READINGS, retry};
+use weft_sdk::{
+    Client, ReadOptions,
+    query::{is_sealed, retry},
+};
 use weft_text::format::{date, span};
-use weft_trace::{LoggerSpan, Trace};
+use weft_trace::{LoggerSpan, Trace, format_time};
 
 use crate::{
     failure::Failure,
@@ -27,7 +29,7 @@ const FIELDS_MAX: usize = 64;
 pub(super) struct LoggerSummary {
     #[serde(flatten)]
     span: LoggerSpan,
-    /// `None` for a private stream.
+    /// `None` for a private stream that the user cannot open.
     #[serde(flatten)]
     statistics: Option<Statistics>,
     private: bool,
@@ -52,6 +54,7 @@ struct Extremes {
 
 /// Reads all loggers. Each unreadable one becomes a warning, and the first one also the result.
 pub(super) async fn summarize(
+    client: &Client,
     node: &NodeClient,
     trace: &mut Trace,
     output: Output,
@@ -62,7 +65,7 @@ pub(super) async fn summarize(
         trace.warnings.push("no event puts a logger beside these goods".to_owned());
     }
     for span in trace.loggers.iter().cloned() {
-        match read(node, &span, output).await {
+        match read(client, node, &span, output).await {
             Ok(statistics) => {
                 summaries.push(LoggerSummary { span, private: statistics.is_none(), statistics })
             }
@@ -76,35 +79,43 @@ pub(super) async fn summarize(
     (summaries, result)
 }
 
+/// `None` if the user cannot open the readings.
 async fn read(
+    client: &Client,
     node: &NodeClient,
     span: &LoggerSpan,
     output: Output,
 ) -> Result<Option<Statistics>, Failure> {
-    let fetch = async |query: &TimeQuery| {
-        let request = async || node.readings_by_time(&span.stream, query).await;
-        retry(query.after.is_some(), output.notes(), request).await
+    let LoggerSpan { stream, address, .. } = span;
+    let last = TimeQuery { issuer: Some(address.clone()), last: Some(1), ..TimeQuery::default() };
+    let newest = retry(false, output.notes(), || node.readings_by_time(stream, &last)).await?;
+    let open = async |mut options: ReadOptions| {
+        options.issuer = Some(address.clone());
+        client.internal().read(stream, &options, None).await
     };
-    let mut query = TimeQuery { issuer: Some(span.address.clone()), ..TimeQuery::default() };
-    let is_sealed = |one: &Decoded| ContentType(one.content_type) == ContentType::SEALED_BATCH;
+    if newest.readings.iter().any(|reading| is_sealed(&reading.decoded)) {
+        let opened = open(ReadOptions::last(1)).await?.next().await?;
+        if opened.is_some_and(|reading| is_sealed(&reading.decoded)) {
+            return Ok(None);
+        }
+    }
+
     let unsigned = |ms: i64| ms.max(0).cast_unsigned();
     let since = unsigned(span.from);
     let until = span.until.map_or_else(now_ms, unsigned);
-    let newest = fetch(&TimeQuery { last: Some(1), ..query.clone() }).await?;
-    if newest.readings.iter().any(|reading| is_sealed(&reading.decoded)) {
-        return Ok(None);
-    }
     let pruned_before = newest.pruned_before.filter(|before| *before > since);
     let mut statistics = Statistics { pruned_before, last_ms: since, ..Statistics::default() };
-    query.since = Some(Time::from_millis(since));
-    query.until = Some(Time::from_millis(until));
-    query.limit = Some(PAGE_READINGS);
-    let mut has_more = since < until;
-    while has_more {
-        let page = fetch(&query).await?;
-        page.readings.iter().for_each(|reading| statistics.add(&reading.decoded));
-        has_more = page.more;
-        query.after = Some(page.next);
+    if since < until && !newest.readings.is_empty() {
+        let mut range = ReadOptions::since(&format_time(since.cast_signed()));
+        range.until = Some(format_time(until.cast_signed()));
+        let mut rows = open(range).await?;
+        while let Some(reading) = rows.next().await? {
+            // Figures of the public part alone could hide a thaw.
+            if is_sealed(&reading.decoded) {
+                return Ok(None);
+            }
+            statistics.add(&reading.decoded);
+        }
     }
     statistics.advance(until);
     Ok(Some(statistics))

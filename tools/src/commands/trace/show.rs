@@ -114,7 +114,7 @@ pub(super) async fn run(
     let Coverage { incomplete } = parse(traced)?;
     let notes = args.write_files(&trace, &assessment, file.as_ref())?;
     let (loggers, read) = if args.sensors {
-        sensors::summarize(&own.target.client()?, &mut trace, output).await
+        sensors::summarize(&own.library(output)?, &own.target.client()?, &mut trace, output).await
     } else {
         (Vec::new(), Ok(()))
     };

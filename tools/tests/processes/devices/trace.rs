@@ -42,7 +42,7 @@ fn a_partner_traces_and_proves_the_shared_rows() {
     assert_eq!(dev.lines("trace capture events.csv --preview")[0]["withdrawn"], 1);
     assert!(dev.local("trace crate-1").ok().contains("(corrected)"));
     let trace = "trace B1217 --company shop --sensors --out b.trace";
-    log_temperatures(&dev, gateway);
+    log_temperatures(&dev, "thermo-1", dev.gateway["token"].as_str().unwrap());
     WAIT.until(|| dev.local(trace).out.contains("2 events of 1 company, 2 proved"));
     let shown = dev.local(trace).ok();
     assert!(shown.contains("2 readings  temp min 3  max 9  longest gap 4 hours"), "{shown}");
@@ -95,15 +95,16 @@ fn a_repeated_share_keeps_its_terms_and_leaves_one_grant() {
 }
 
 /// Sends readings from just before the packing until the unpacking.
-fn log_temperatures(dev: &Dev, gateway: &str) {
+fn log_temperatures(dev: &Dev, device: &str, token: &str) {
     const PACKED_S: i64 = 1_765_972_800;
     let pack = [(-1, 20), (0, 3), (3_600, 9), (18_000, 21)].map(
         |(after, value)| serde_json::json!({ "n": "temp", "t": PACKED_S + after, "v": value }),
     );
-    let (address, token) = (gateway.trim_start_matches("http://"), dev.gateway["token"].as_str());
-    http(address, "POST", "/up/thermo-1/temp", token.unwrap(), &Value::from(pack).to_string())
-        .unwrap();
-    WAIT.until(|| dev.run("read thermo-1/temp").out.ends_with("21\n"));
+    let address = dev.gateway["http"].as_str().unwrap().trim_start_matches("http://");
+    let path = format!("/up/{device}/temp");
+    let pack = Value::from(pack).to_string();
+    WAIT.until(|| http(address, "POST", &path, token, &pack).unwrap().0 < 300);
+    WAIT.until(|| dev.run(&format!("read {device}/temp")).out.ends_with("21\n"));
 }
 
 #[test]
@@ -143,4 +144,17 @@ fn a_recall_list_without_one_of_its_sources_is_no_success() {
     assert!(dev.local("trace B1217").ok().contains("source shop"));
     dev.run("trace unfollow packer shop").ok();
     WAIT.until(|| recall().code == 0);
+}
+
+#[test]
+#[ignore = "long"]
+fn the_owner_of_a_private_logger_gets_its_figures() {
+    let dev = companies();
+    let token = dev.field(&format!("device new cold --claim --private {ANN}"), "token");
+    let events = EVENTS.replace("thermo-1", "cold").replace(",shop", ",").replace("B1217,crate-2", "P1,crate-2");
+    fs::write(dev.path("events.csv"), events).unwrap();
+    log_temperatures(&dev, "cold", &token);
+    dev.run("trace capture events.csv").ok();
+    let shown = dev.run("trace B1217 --sensors").ok();
+    assert!(shown.contains("2 readings  temp min 3  max 9  longest gap 4 hours"), "{shown}");
 }
