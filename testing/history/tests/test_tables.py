@@ -184,6 +184,17 @@ class Tables(NetworkTest):
             self.weft(f"proof --at {commit}.{leaf} --out old.proof", history)
             self.weft("verify old.proof --committee", str(sample / "genesis.toml"))
 
+    def test_rows_of_several_accounts_are_not_mixed_unasked(self) -> None:
+        """Anybody can post to the name of a sensor."""
+        self.weft("post freezer --data=-18")
+        self.weft("post freezer --data 55 --key net/demo1.key")
+        self.weft("export --to history --once")
+        read = "export freezer --history history --columns value"
+        self.assertIn("--all-issuers", self.weft(read, code=2))
+        own = self.weft("address").strip()
+        self.assertEqual(self.weft(f"{read} --issuer {own}").split(), ["value", "-18"])
+        self.assertEqual(self.weft(f"{read} --all-issuers").split(), ["value", "-18", "55"])
+
     def test_points_of_one_message_stay_separate_readings(self) -> None:
         """Each keeps its own tags, although the points have one time."""
         self.weft("post air --content-type text --data", "air,room=a t=1\nair,room=b h=2")

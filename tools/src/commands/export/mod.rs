@@ -81,7 +81,8 @@ pub(crate) struct Args {
     /// Export the remaining readings if the node deleted a part of the range
     #[arg(long)]
     partial: bool,
-    /// Read from the tables of --to, in place of a node; includes all issuers
+    /// Read from the tables of --to, in place of a node; a stream of several accounts needs
+    /// --issuer or --all-issuers
     #[arg(long, value_name = "URL")]
     #[arg(conflicts_with_all = ["last", "jsonl", "partial", "share", "pattern", "committee"])]
     #[arg(conflicts_with = "sensor_signature")]

@@ -4,7 +4,6 @@
 //! first, so after any failure or doubt the export starts again with pages.
 
 use std::{
-    collections::BTreeSet,
     fs::File,
     io::{self, BufRead as _, BufReader, BufWriter, Seek as _, Write},
 };
@@ -324,19 +323,25 @@ fn read_tables(
         until: selection.until.map(Time::as_millis),
         issuer: selection.issuer.clone().filter(|issuer| issuer != "all"),
     }))?;
-    let mut issuers = BTreeSet::new();
+    let mut first_issuer = None;
     for line in process.0.stdout.take().into_iter().flat_map(|out| BufReader::new(out).lines()) {
         let line = line.map_err(Failure::failed)?;
         let Ok(reading) = serde_json::from_str::<ExportedReading>(&line) else {
             return process.finish().and(Err(Failure::failed("invalid output of weft-data")));
         };
-        write(&reading)?;
-        if issuers.len() < 2 {
-            issuers.insert(reading.issuer);
+        // The tables do not say which sensor a name means, and any account can post to it.
+        let first: &String = first_issuer.get_or_insert_with(|| reading.issuer.clone());
+        if *first != reading.issuer && selection.issuer.is_none() {
+            let cause = format!(
+                "{} is ambiguous: the tables have readings of {first} and of {}",
+                query.stream, reading.issuer
+            );
+            return Err(Failure::usage(cause).next("select with --issuer ADDRESS or --all-issuers"));
         }
+        write(&reading)?;
     }
     process.finish()?.iter().for_each(|note| output.note(note));
-    if issuers.is_empty() && wildcard_filter(query.stream.as_str()).is_some() {
+    if first_issuer.is_none() && wildcard_filter(query.stream.as_str()).is_some() {
         let cause =
             format!("no readings of a stream named '{}'; --history takes no pattern", query.stream);
         if selection.since.is_none() && selection.until.is_none() {
@@ -345,9 +350,6 @@ fn read_tables(
         }
         // A stream can have this name, and readings at other times.
         output.note(&format!("note: {cause}"));
-    }
-    if issuers.len() > 1 && selection.issuer.is_none() {
-        output.note("note: the rows are of several accounts; select one with --issuer ADDRESS");
     }
     Ok(())
 }
