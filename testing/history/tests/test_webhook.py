@@ -162,3 +162,19 @@ class Series(WebhookTest):
         record = ("l.0.value", "l.rain.value", 3, {"device_id": "roof"})
         self.assertEqual(forward("record", "--field rain"), [record])
         self.assertIn("NAME=VALUE", self.weft(f"forward {self.url} --tag room", code=2))
+
+    def test_a_name_selects_the_sensor_that_a_read_selects(self) -> None:
+        """A name that means no sensor loses nothing."""
+        self.listen()
+        self.weft("post freezer --data 55 --key net/demo1.key")
+        self.weft("post freezer --data=-18")
+        for number in (1, 2):
+            self.weft(f"post open --data {number} --key net/demo{number}.key")
+        for stream, flags, values in [
+            ("freezer", "--cursor own", [-18]),
+            ("freezer", "--cursor all --all-issuers", [55, -18]),
+            ("open", "--cursor open", [1, 2]),
+        ]:
+            self.received.clear()
+            self.weft(f"forward {self.url} --once --streams {stream} {flags}", **SIGNED)
+            self.assertCountEqual([message["value"] for message in self.received], values)

@@ -258,6 +258,10 @@ pub struct Forward {
     pub cursor: PathBuf,
     /// Whether a new cursor begins at the newest data.
     pub from_now: bool,
+    /// Addresses of the user and of the gateway, whose sensors come first for a name.
+    pub callers: Vec<[u8; 32]>,
+    /// Whether to send the readings of all accounts that post to a name.
+    pub all_issuers: bool,
     /// Ids of messages that are not sent.
     pub skip: Vec<String>,
 }

@@ -57,7 +57,7 @@ pub(super) struct Totals {
     pub(super) accepted: usize,
     /// Samples that Prometheus does not store.
     pub(super) refused: usize,
-    /// Messages of `--skip`, and those that Prometheus does not get.
+    /// Messages of `--skip` or of another issuer, and those that Prometheus does not get.
     pub(super) skipped: usize,
 }
 

@@ -6,6 +6,7 @@
 mod address;
 mod cursor;
 mod endpoint;
+mod issuers;
 mod kafka;
 mod message;
 mod mqtt;
@@ -28,6 +29,7 @@ use self::{
     address::TargetAddress,
     cursor::Cursor,
     endpoint::{Endpoint, Totals},
+    issuers::IssuerFilter,
     message::Message,
     private::PrivateForward,
     target::Target,
@@ -152,8 +154,11 @@ impl<'a> Connector<'a> {
     ) -> Result<(), Failure> {
         let queued = cursor.position();
         let messages = Vec::new();
+        // A sealed feed is the stream of one device.
+        let is_filtered = source.feed == Feed::Ledger && !self.job.all_issuers;
+        let issuers = is_filtered.then(|| IssuerFilter::new(source, &self.job.callers, self.output));
         let mut sender =
-            Sender { connector: self, target, cursor, queued, mark: None, messages, bytes: 0 };
+            Sender { connector: self, target, cursor, issuers, queued, mark: None, messages, bytes: 0 };
         while let Some(records) = source.next().await? {
             for record in &records {
                 sender.add(record, source).await?;
@@ -183,6 +188,7 @@ struct Sender<'a, 'job> {
     connector: &'a Connector<'job>,
     target: &'a mut Target<'job>,
     cursor: &'a mut Cursor,
+    issuers: Option<IssuerFilter>,
     /// Last position whose messages are all acknowledged or in `messages`.
     queued: Option<u64>,
     /// Commit of that position.
@@ -217,6 +223,12 @@ impl Sender<'_, '_> {
         for message in messages {
             if job.skip.contains(&message.id) {
                 output.note(&format!("note: skipped message {}", message.id));
+                self.target.totals.skipped += 1;
+                continue;
+            }
+            if let Some(issuers) = &mut self.issuers
+                && !issuers.admit(&message).await?
+            {
                 self.target.totals.skipped += 1;
                 continue;
             }
