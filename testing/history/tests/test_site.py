@@ -75,6 +75,8 @@ class PrivateReadings(WebhookTest):
         export = "export --to tables --once --with-private"
         self.assertIn("erasures and retentions at the site do not reach it", self.notes(export))
         self.assertEqual(self.values("shop/air", "tables"), [10, 11])
+        for table in ("readings", "chunks"):
+            self.assertEqual((self.folder / "tables" / table).stat().st_mode & 0o007, 0)
 
         # The erasures leave a part of one chunk, and nothing of the next one.
         self.write(("air", 1), ("air", 2), ("air", 3))

@@ -4,7 +4,7 @@
 //! durable when its name appears.
 
 use std::{
-    fs,
+    fs, io,
     path::{Path as FilePath, PathBuf},
     sync::Arc,
     time::Duration,
@@ -91,6 +91,21 @@ impl HistoryStore {
             return Err(Failure::usage(cause).next("run only one exporter, with --single-writer"));
         }
         self.retries = Some(output);
+        Ok(())
+    }
+
+    /// Leaves these parts of a folder to their user and their group, because they get private
+    /// readings. A bucket has its own policy.
+    pub(crate) fn close_to_others(&self, tables: &[&str]) -> Result<(), Failure> {
+        let Some(root) = &self.folder else { return Ok(()) };
+        for name in tables.iter().chain([&STAGING]) {
+            let folder = root.join(name);
+            close_folder(&folder).map_err(|error| {
+                let folder = folder.display();
+                Failure::failed(format!("cannot close {folder} to other users: {error}"))
+                    .next(format!("run `chmod o-rwx {folder}` as its owner"))
+            })?;
+        }
         Ok(())
     }
 
@@ -214,6 +229,22 @@ fn absent_as_none<T>(result: Result<T, Error>) -> Result<Option<T>, Error> {
         Err(Error::NotFound { .. }) => Ok(None),
         other => other.map(Some),
     }
+}
+
+fn close_folder(folder: &FilePath) -> io::Result<()> {
+    fs::create_dir_all(folder)?;
+    weft_durable::sync_parent(folder)?;
+    #[cfg(unix)]
+    {
+        use std::os::unix::fs::PermissionsExt as _;
+
+        const OTHERS: u32 = 0o007;
+        let mode = fs::metadata(folder)?.permissions().mode();
+        if mode & OTHERS != 0 {
+            fs::set_permissions(folder, fs::Permissions::from_mode(mode & !OTHERS))?;
+        }
+    }
+    Ok(())
 }
 
 fn remove_old_files(folder: &FilePath) {

@@ -54,6 +54,9 @@ pub(crate) async fn run(
         log.check_network(&source.genesis.id().to_string())?;
     }
     store.prepare(job.single_writer, output).await?;
+    if site.is_some() || source.feed != Feed::Ledger {
+        store.close_to_others(&[Table::Readings.name(), Table::Chunks.name()])?;
+    }
     let settings = TableSettings {
         genesis: source.genesis.id().to_string(),
         kind: source.genesis.kind,
