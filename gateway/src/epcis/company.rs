@@ -12,13 +12,8 @@ use weft_core::device::AccountRef;
 use weft_trace::Trace;
 
 use super::{
-    Context, EpcisError, Scope, View, blocking,
-    budget::Budget,
-    capture::Captures,
-    follower::Follower,
-    indexer::Indexer,
-    source_status::SourceStatus,
-    store::TraceStore,
+    Context, EpcisError, Scope, View, blocking, budget::Budget, capture::Captures,
+    follower::Follower, indexer::Indexer, source_status::SourceStatus, store::TraceStore,
 };
 use crate::{
     device::{DeviceName, Source},

@@ -156,9 +156,18 @@ impl<'a> Connector<'a> {
         let messages = Vec::new();
         // A sealed feed is the stream of one device.
         let is_filtered = source.feed == Feed::Ledger && !self.job.all_issuers;
-        let issuers = is_filtered.then(|| IssuerFilter::new(source, &self.job.callers, self.output));
-        let mut sender =
-            Sender { connector: self, target, cursor, issuers, queued, mark: None, messages, bytes: 0 };
+        let issuers =
+            is_filtered.then(|| IssuerFilter::new(source, &self.job.callers, self.output));
+        let mut sender = Sender {
+            connector: self,
+            target,
+            cursor,
+            issuers,
+            queued,
+            mark: None,
+            messages,
+            bytes: 0,
+        };
         while let Some(records) = source.next().await? {
             for record in &records {
                 sender.add(record, source).await?;

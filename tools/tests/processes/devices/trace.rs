@@ -151,7 +151,10 @@ fn a_recall_list_without_one_of_its_sources_is_no_success() {
 fn the_owner_of_a_private_logger_gets_its_figures() {
     let dev = companies();
     let token = dev.field(&format!("device new cold --claim --private {ANN}"), "token");
-    let events = EVENTS.replace("thermo-1", "cold").replace(",shop", ",").replace("B1217,crate-2", "P1,crate-2");
+    let events = EVENTS
+        .replace("thermo-1", "cold")
+        .replace(",shop", ",")
+        .replace("B1217,crate-2", "P1,crate-2");
     fs::write(dev.path("events.csv"), events).unwrap();
     log_temperatures(&dev, "cold", &token);
     dev.run("trace capture events.csv").ok();
