@@ -189,11 +189,12 @@ class Tables(NetworkTest):
         self.weft("post freezer --data=-18")
         self.weft("post freezer --data 55 --key net/demo1.key")
         self.weft("export --to history --once")
-        read = "export freezer --history history --columns value"
+        read = "export freezer --history history --long"
         self.assertIn("--all-issuers", self.weft(read, code=2))
         own = self.weft("address").strip()
-        self.assertEqual(self.weft(f"{read} --issuer {own}").split(), ["value", "-18"])
-        self.assertEqual(self.weft(f"{read} --all-issuers").split(), ["value", "-18", "55"])
+        _, row = self.weft(f"{read} --issuer {own}").splitlines()
+        self.assertIn(",-18,", row)
+        self.assertEqual(len(self.rows("freezer", "--history history")), 2)
 
     def test_points_of_one_message_stay_separate_readings(self) -> None:
         """Each keeps its own tags, although the points have one time."""

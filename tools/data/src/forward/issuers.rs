@@ -23,8 +23,8 @@ use crate::{
 /// Maximum number of cached streams. A full cache is emptied.
 const STREAMS_MAX: usize = 1 << 16;
 
-/// Time for which an answer admits readings.
-const ADMITS_FOR: Duration = Duration::from_secs(60);
+/// Time for which an answer admits readings. Each stream costs one request in that time.
+const ADMITS_FOR: Duration = Duration::from_secs(600);
 
 /// Maximum number of accounts that get a note.
 const NOTES_MAX: usize = 16;
@@ -41,7 +41,7 @@ pub(super) struct IssuerFilter {
 struct Answer {
     /// Empty if the name means no sensor.
     signers: Vec<StreamSigner>,
-    /// Time of the newest commit that the node had before it answered.
+    /// Time of a commit that the node had before it answered.
     commit_time: u64,
     received: Instant,
 }
@@ -65,7 +65,7 @@ impl IssuerFilter {
         let is_admitted = match cached {
             Some(verdict) => verdict,
             None => {
-                let answer = self.look_up(stream).await?;
+                let answer = self.look_up(message).await?;
                 let verdict = answer.admits(issuer, *committed);
                 if self.answers.len() >= STREAMS_MAX {
                     self.answers.clear();
@@ -84,8 +84,13 @@ impl IssuerFilter {
         Ok(is_admitted)
     }
 
-    async fn look_up(&self, stream: &str) -> Result<Answer, Failure> {
-        let commit_time = ask_node(self.output, || self.node.status()).await?.finality.time;
+    async fn look_up(&self, message: &Message) -> Result<Answer, Failure> {
+        let Message { stream, issuer, committed, .. } = message;
+        let mut commit_time = *committed;
+        // One answer then refuses the whole backlog of that account.
+        if self.answers.get(stream).is_some_and(|it| !it.admits(issuer, *committed)) {
+            commit_time = ask_node(self.output, || self.node.status()).await?.finality.time;
+        }
         let none = TimeQuery { until: Some(Time::ZERO), ..TimeQuery::default() };
         let request = || self.node.readings_in(&self.scope, stream, &none);
         let page = ask_node(self.output, request).await?;
