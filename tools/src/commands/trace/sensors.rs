@@ -69,6 +69,10 @@ pub(super) async fn summarize(
             Ok(statistics) => {
                 summaries.push(LoggerSummary { span, private: statistics.is_none(), statistics })
             }
+            // The share of this logger has ended.
+            Err(failure) if failure.code() == Some("sealed") => {
+                summaries.push(LoggerSummary { span, private: true, statistics: None })
+            }
             Err(failure) => {
                 let failure = failure.during(format!("logger {:?}", span.stream));
                 trace.warnings.push(failure.cause().to_owned());
