@@ -12,7 +12,7 @@ use weft_sdk::{
     Error,
     site::{
         api::{CodeRequest, IssuedCode},
-        credentials::CredentialKind,
+        credentials::{CredentialKind, LoginRole},
         finder,
     },
 };
@@ -30,7 +30,8 @@ const GUEST: &str = "/guest";
 /// Asks the site that runs in `folder` for links that log a browser in.
 pub async fn request_console_links(folder: &Folder) -> Result<Vec<String>, Error> {
     let site = finder::client_of(folder.path())?;
-    let issued: IssuedCode = site.post(&["login-codes"], &CodeRequest::default()).await?;
+    let request = CodeRequest { role: Some(LoginRole::Owner), ..CodeRequest::default() };
+    let issued: IssuedCode = site.post(&["login-codes"], &request).await?;
     Ok(issued.links)
 }
 

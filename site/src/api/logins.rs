@@ -16,7 +16,7 @@ use weft_sdk::{
         LOGIN_PREFIX,
         api::{CodeRequest, IssuedCode, ListedLogin, LoginRequest, NewLogin},
         code::{InvitingNetwork, SiteCode, fingerprint},
-        credentials::{CredentialKind, EndedCredential},
+        credentials::{CredentialKind, EndedCredential, LoginRole},
     },
 };
 use weft_text::labels::parse_name;
@@ -142,6 +142,11 @@ pub(super) fn new_code(
         None => site.console_links(text.as_str(), chosen.as_deref())?,
         Some(_) => Vec::new(),
     };
+    // A ticket has no role. Answers and files omit that of an owner.
+    let role = match network {
+        None => request.role.unwrap_or(LoginRole::Viewer),
+        Some(_) => LoginRole::Owner,
+    };
     let code = SiteCode {
         authority: fingerprint(&read_authority(site)?),
         secret: secret.expect("a token has 20 bytes in hexadecimal"),
@@ -160,10 +165,10 @@ pub(super) fn new_code(
         hosts,
         ports: settings.ports,
         links,
-        role: request.role,
+        role,
         public_url: settings.public_url().map(|url| url.to_string()),
     };
-    Ok((issued, OpenCode { balance, role: request.role, ..OpenCode::new(text.hash(), until) }))
+    Ok((issued, OpenCode { balance, role, ..OpenCode::new(text.hash(), until) }))
 }
 
 fn read_authority(site: &Site) -> Result<String, Error> {

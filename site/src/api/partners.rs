@@ -52,7 +52,7 @@ pub(super) async fn invite(
     Extension(login): Extension<LoggedIn>,
     JsonBody(mut request): JsonBody<CodeRequest>,
 ) -> Answer<IssuedCode> {
-    if !request.role.is_owner() {
+    if request.role.is_some_and(|role| !role.is_owner()) {
         return Err(Error::usage("a ticket has no role").next("omit `role`").into());
     }
     let roster = roster(&site)?;

@@ -1,7 +1,7 @@
 //! `weft login`: gives another user or machine access to a site, with a role.
 
 use serde_json::json;
-use weft_sdk::{Client, Settings};
+use weft_sdk::{Client, Settings, site::credentials::LoginRole};
 use weft_text::format::date;
 
 use crate::{failure::Failure, output::Output, print::list::List, target::open_client};
@@ -12,18 +12,17 @@ pub(crate) struct Args {
     /// Code of `weft login --new`; saves and selects a context for all commands
     #[arg(group = "action")]
     code: Option<String>,
-    /// Print a code that works once, within 15 minutes. NAME tells the login from others
-    #[arg(long, group = "action", value_name = "NAME", num_args = 0..=1)]
-    #[arg(default_missing_value = "")]
-    new: Option<String>,
+    /// Print a code that works once, within 15 minutes. A login with a NAME needs --role
+    #[arg(long, group = "action", value_name = "NAME")]
+    new: Option<Option<String>>,
     /// Print links to the console that log one browser in, within 15 minutes
-    #[arg(long, group = "action", value_name = "NAME", num_args = 0..=1)]
-    #[arg(default_missing_value = "")]
-    browser: Option<String>,
+    #[arg(long, group = "action", value_name = "NAME")]
+    browser: Option<Option<String>>,
     /// With --new or --browser: viewer (readings, alarms, reports), operator (also commands,
-    /// devices and alarm rules) or owner (also money, shares and logins) [default: owner]
+    /// devices and alarm rules) or owner (also money, shares and logins) [default: owner, but
+    /// only without a NAME]
     #[arg(long, conflicts_with_all = ["code", "list", "end"])]
-    role: Option<String>,
+    role: Option<LoginRole>,
     /// With --new or --browser: name or IP address at which the other machine reaches the site
     #[arg(long, value_name = "NAME", conflicts_with_all = ["code", "list", "end"])]
     host: Option<String>,
@@ -54,8 +53,9 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         });
     }
     let client = open_client(Settings::default(), output)?;
-    let role = args.role.as_deref();
     if let Some(name) = args.browser {
+        let role = select_role(name.is_some(), args.role)?;
+        let name = name.unwrap_or_default();
         warn_of_replacement(&client, &name, output).await?;
         let issued = client.internal().new_login_code(name, args.host, role).await?;
         output.show(&issued, || issued.links.join("\n"))?;
@@ -69,6 +69,8 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         return Ok(());
     }
     if let Some(name) = args.new {
+        let role = select_role(name.is_some(), args.role)?;
+        let name = name.unwrap_or_default();
         warn_of_replacement(&client, &name, output).await?;
         let issued = client.internal().new_login_code(name, args.host, role).await?;
         output.show(&issued, || issued.code.clone())?;
@@ -106,6 +108,19 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     list.finish()
 }
 
+/// A login without a name is for the owner's own browser or user. Any other can be for staff.
+fn select_role(is_named: bool, role: Option<LoginRole>) -> Result<LoginRole, Failure> {
+    match role {
+        Some(role) => Ok(role),
+        None if is_named => {
+            let roles = LoginRole::ALL.map(|role| format!("--role {role} ({})", role.rights()));
+            Err(Failure::usage("a login with a name needs a role")
+                .next(format!("add {}", roles.join(" or "))))
+        }
+        None => Ok(LoginRole::Owner),
+    }
+}
+
 /// Says so before the code exists, because nothing changes until somebody uses it.
 async fn warn_of_replacement(client: &Client, name: &str, output: Output) -> Result<(), Failure> {
     if !name.is_empty() && client.internal().logins().await?.iter().any(|it| it.name == name) {
@@ -115,4 +130,34 @@ async fn warn_of_replacement(client: &Client, name: &str, output: Output) -> Res
         ));
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::Parser;
+
+    use super::*;
+
+    #[derive(Parser)]
+    struct Command {
+        #[command(flatten)]
+        args: Args,
+    }
+
+    fn role_of(words: &[&str]) -> Option<LoginRole> {
+        let Args { new, browser, role, .. } = Command::parse_from([&["x"], words].concat()).args;
+        select_role(new.or(browser).unwrap().is_some(), role).ok()
+    }
+
+    #[test]
+    fn only_a_login_without_a_name_has_a_default_role() {
+        for flag in ["--new", "--browser"] {
+            assert_eq!(role_of(&[flag]), Some(LoginRole::Owner));
+            assert_eq!(role_of(&[flag, "--role", "viewer"]), Some(LoginRole::Viewer));
+            assert_eq!(role_of(&[flag, "night", "--role=operator"]), Some(LoginRole::Operator));
+            assert_eq!(role_of(&[flag, "night"]), None);
+            // As from a variable that is not set.
+            assert_eq!(role_of(&[flag, ""]), None);
+        }
+    }
 }

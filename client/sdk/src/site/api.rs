@@ -272,9 +272,9 @@ pub struct CodeRequest {
     pub balance: Option<u64>,
     /// The name or IP address at which the receiver reaches the site.
     pub host: Option<String>,
-    /// For a login code. A site that knows no roles refuses the field, and so makes no owner.
-    #[serde(skip_serializing_if = "LoginRole::is_owner")]
-    pub role: LoginRole,
+    /// For a login code. The default is viewer.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub role: Option<LoginRole>,
 }
 
 /// A new ticket or login code. Nobody can show it again.

@@ -79,10 +79,9 @@ impl Internal<'_> {
         &self,
         name: String,
         host: Option<String>,
-        role: Option<&str>,
+        role: LoginRole,
     ) -> Result<IssuedCode, Error> {
-        let role = role.map(str::parse).transpose().map_err(Error::usage)?.unwrap_or_default();
-        let request = CodeRequest { name, host, role, ..CodeRequest::default() };
+        let request = CodeRequest { name, host, role: Some(role), ..CodeRequest::default() };
         self.require_site()?.post(&["login-codes"], &request).await
     }
 
