@@ -30,7 +30,7 @@ use hyper::service::Service as _;
 use hyper_util::service::TowerToHyperService;
 use weft_client::host::{ReadRights, market::BuyerRoutes};
 use weft_gateway::hosted::has_gateway_token;
-use weft_node::{ForeignRequest, Visitor};
+use weft_node::{AtSite, ForeignRequest, Visitor};
 use weft_registry::OperatorToken;
 use weft_sdk::{Error, ErrorKind};
 use weft_tls::Accepted;
@@ -247,6 +247,9 @@ async fn call_node(site: &Site, mut request: Request) -> Result<Response, Error>
         request.extensions_mut().insert(client);
     }
     request.extensions_mut().insert(ForeignRequest);
+    if matches!(site.plan.role, Role::Lasting(_)) {
+        request.extensions_mut().insert(AtSite);
+    }
     Ok(call(site.node.router().ok_or_else(node_stopped)?, request).await)
 }
 

@@ -14,6 +14,8 @@ pub(crate) struct Args {
     earlier: u64,
     #[serde(default)]
     batch: bool,
+    #[serde(default)]
+    public: bool,
     readings: Vec<GivenReading>,
 }
 
@@ -26,8 +28,11 @@ pub(crate) struct GivenReading {
 
 /// Reports each acknowledged body with the number of its readings, also before an error.
 pub(crate) async fn post(client: &Client, args: Args, caller: &Caller) -> Result<(), Error> {
-    let readings: Vec<_> =
+    let mut readings: Vec<_> =
         args.readings.into_iter().map(GivenReading::parse).collect::<Result<_, _>>()?;
+    for reading in &mut readings {
+        reading.public = args.public;
+    }
     let mut posted = Vec::new();
     let first = args.earlier + 1;
     let result =

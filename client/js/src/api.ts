@@ -65,6 +65,8 @@ export interface Tips {
   tips: string[];
   anchor: string;
   work_bits: number;
+  /** Present at a site. */
+  site?: boolean;
 }
 
 export interface ReadingPage {

@@ -112,7 +112,7 @@ export class Client {
 
   /** Returns once a node has the reading on disk. Concurrent calls share requests, in order. */
   async post(stream: string, value: Value, options: PostOptions = {}): Promise<Posted> {
-    return this.poster.post(await draftReading(stream, value, options), options.signal);
+    return this.poster.post(await draftReading(stream, value, options), { ...options, stream });
   }
 
   /** Posts values in order. One invalid value refuses all; other errors can leave a first part. */
@@ -122,9 +122,10 @@ export class Client {
     if (typeof values === "string") throw new UsageError("postMany takes a list; use post()");
     const drafts = [];
     for (const value of values) drafts.push(await draftReading(stream, value, options));
-    if (!options.batch) return this.poster.postAll(drafts, options.signal);
+    const target = { ...options, stream };
+    if (!options.batch) return this.poster.postAll(drafts, target);
     const batches = await draftBatches(stream, drafts);
-    const posted = await this.poster.postAll(batches.map(({ draft }) => draft), options.signal);
+    const posted = await this.poster.postAll(batches.map(({ draft }) => draft), target);
     return posted.flatMap((one, at) => Array<Posted>(batches[at]?.count ?? 1).fill(one));
   }
 

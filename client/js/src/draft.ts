@@ -15,6 +15,11 @@ export interface PostOptions extends CallOptions {
   time?: Date | number;
   /** Content type, if it does not follow from the value. */
   type?: "text" | "raw" | "json" | "cbor" | "senml-json" | "senml-cbor";
+  /**
+   * Confirms that each partner may read the stream, for good. A site needs this for the first post
+   * of the account to a stream.
+   */
+  public?: boolean;
 }
 
 export interface PostManyOptions extends PostOptions {

@@ -11,7 +11,7 @@ import { type Chunks, type Request, collect, notANode, open, parse } from "./htt
 /** Time for which the first contact is retried: the node may be starting. */
 const START_PATIENCE_MS = 5_000;
 
-export type Network = Pick<Tips, "genesis" | "network" | "prefix">;
+export type Network = Pick<Tips, "genesis" | "network" | "prefix" | "site">;
 
 /** One node, with the reader token. */
 export class Endpoint {

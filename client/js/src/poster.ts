@@ -7,17 +7,23 @@ import type { Account } from "./api.js";
 import { abortable } from "./backoff.js";
 import { fromHex } from "./bytes.js";
 import type { Counter } from "./counter.js";
+import type { PostOptions } from "./draft.js";
 import { PendingError, RefusedError, UsageError, isTransient } from "./errors.js";
 import { type Journal, reportOpen } from "./journal.js";
 import type { Key } from "./key.js";
 import type { Nodes } from "./nodes.js";
+import { refusalOfPost } from "./publishing.js";
 import type { ReadingOutcomes } from "./reading-outcomes.js";
 import type { Posted, Submitter } from "./submitter.js";
 import { type Sealed, type Signer, call } from "./wasm.js";
 
-interface Job {
+/** The stream of some drafts, with the options of their call. */
+interface Target extends Pick<PostOptions, "public" | "signal"> {
+  stream: string;
+}
+
+interface Job extends Target {
   draft: string;
-  signal?: AbortSignal;
   resolve(posted: Posted): void;
   reject(error: unknown): void;
 }
@@ -42,6 +48,8 @@ export class Poster {
   private queueBytes = 0;
   private isDraining = false;
   private hasReported = false;
+  /** Streams that need no further check. The ledger may not show their readings yet. */
+  private readonly published = new Set<string>();
 
   constructor(
     private readonly nodes: Nodes,
@@ -73,9 +81,9 @@ export class Poster {
     }
   }
 
-  post(draft: string, signal?: AbortSignal): Promise<Posted> {
+  post(draft: string, target: Target): Promise<Posted> {
     this.requireRoom();
-    return abortable(this.enqueue(draft, signal), signal);
+    return abortable(this.enqueue(draft, target), target.signal);
   }
 
   /** Runs `work` under the lock of the key. `reports`: first warns of bodies left open. */
@@ -100,9 +108,10 @@ export class Poster {
     }, signal);
   }
 
-  postAll(drafts: string[], signal?: AbortSignal): Promise<Posted[]> {
+  postAll(drafts: string[], target: Target): Promise<Posted[]> {
     this.requireRoom();
-    return abortable(Promise.all(drafts.map((draft) => this.enqueue(draft, signal))), signal);
+    const posted = drafts.map((draft) => this.enqueue(draft, target));
+    return abortable(Promise.all(posted), target.signal);
   }
 
   private requireRoom(): void {
@@ -111,9 +120,9 @@ export class Poster {
     }
   }
 
-  private enqueue(draft: string, signal?: AbortSignal) {
+  private enqueue(draft: string, target: Target) {
     return new Promise<Posted>((resolve, reject) => {
-      this.queue.push({ draft, signal, resolve, reject });
+      this.queue.push({ ...target, draft, resolve, reject });
       this.queueBytes += draft.length;
       if (!this.isDraining) void this.drain();
     });
@@ -121,12 +130,15 @@ export class Poster {
 
   private async drain(): Promise<void> {
     this.isDraining = true;
+    const refusals = new Map<string, UsageError>();
     while (this.queue[0]) {
       const { signal } = this.queue[0];
       const end = this.queue.findIndex((job, at) => at === BATCH_MAX || job.signal !== signal);
       const jobs = this.take(end < 0 ? BATCH_MAX : end);
       try {
-        await this.lock((account) => this.send(jobs, account, signal), !this.hasReported, signal);
+        const admitted = await this.admit(jobs, refusals);
+        const send = (account: LockedAccount) => this.send(admitted, account, signal);
+        if (admitted.length > 0) await this.lock(send, !this.hasReported, signal);
       } catch (error) {
         // The waiting posts would fail too, each batch after its own timeout.
         const waiting = signal?.aborted ? [] : this.take(Infinity);
@@ -134,6 +146,27 @@ export class Poster {
       }
     }
     this.isDraining = false;
+  }
+
+  /** Rejects the jobs whose stream is not known to be public, and returns the others. */
+  private async admit(jobs: Job[], refusals: Map<string, UsageError>): Promise<Job[]> {
+    const admitted = [];
+    for (const job of jobs) {
+      const { stream, signal } = job;
+      if (job.public === true) this.published.add(stream);
+      if (!this.published.has(stream)) {
+        const refusal = refusals.get(stream)
+          ?? await refusalOfPost(this.nodes, stream, await this.address(signal), signal);
+        if (refusal) {
+          refusals.set(stream, refusal);
+          job.reject(refusal);
+          continue;
+        }
+        this.published.add(stream);
+      }
+      admitted.push(job);
+    }
+    return admitted;
   }
 
   private take(count: number): Job[] {

@@ -58,9 +58,13 @@ class AsyncClient(
         *,
         time: When | None = None,
         content_type: str | int | None = None,
+        public: bool = False,
     ) -> Posted:
-        """Posts a number, a text, bytes, or a dict as JSON. Returns once a node has stored it."""
-        return (await self.post_many(stream, [value], times=[time], content_type=content_type))[0]
+        """Posts a number, a text, bytes, or a dict as JSON; see `Client`."""
+        posted = await self.post_many(
+            stream, [value], times=[time], content_type=content_type, public=public
+        )
+        return posted[0]
 
     async def post_many(
         self,
@@ -70,12 +74,14 @@ class AsyncClient(
         times: Iterable[When | None] | None = None,
         content_type: str | int | None = None,
         batch: bool = False,
+        public: bool = False,
     ) -> list[Posted]:
         """Posts readings in their order, several times as fast as `post`; see `Client`."""
         with acknowledgements() as posted:
             async with self._queues().posts:
                 for group in groups(stream, values, times, content_type):
-                    async for item in run_async(self._request("post", batch=bool(batch), **group)):
+                    request = self._request("post", batch=bool(batch), public=public, **group)
+                    async for item in run_async(request):
                         posted.extend([_items.posted(item)] * item["readings"])
         return posted
 

@@ -45,9 +45,16 @@ class Client(
         *,
         time: When | None = None,
         content_type: str | int | None = None,
+        public: bool = False,
     ) -> Posted:
-        """Posts a number, a text, bytes, or a dict as JSON. Returns once a node has stored it."""
-        return self.post_many(stream, [value], times=[time], content_type=content_type)[0]
+        """Posts a number, a text, bytes, or a dict as JSON. Returns once a node has stored it.
+
+        Each partner can read a post, for good. So at a site, the first one of the account in a
+        stream needs `public=True`.
+        """
+        return self.post_many(
+            stream, [value], times=[time], content_type=content_type, public=public
+        )[0]
 
     def post_many(
         self,
@@ -57,6 +64,7 @@ class Client(
         times: Iterable[When | None] | None = None,
         content_type: str | int | None = None,
         batch: bool = False,
+        public: bool = False,
     ) -> list[Posted]:
         """Posts readings in their order, several times as fast as `post`.
 
@@ -68,7 +76,8 @@ class Client(
         """
         with acknowledgements() as posted:
             for group in groups(stream, values, times, content_type):
-                for item in run(self._request("post", batch=bool(batch), **group)):
+                request = self._request("post", batch=bool(batch), public=public, **group)
+                for item in run(request):
                     posted.extend([_items.posted(item)] * item["readings"])
         return posted
 

@@ -66,6 +66,7 @@ pub const SENSOR_SIGNATURE: Argument =
 pub const SHARE: Argument = Argument::new("share", "--share SHARE");
 pub const SIGNED_BY: Argument = Argument::new("signed_by", "--signed-by ADDRESS");
 pub const SINCE: Argument = Argument::new("since", "--since TIME");
+pub const SINCE_ALL: Argument = Argument::new("since=\"all\"", "--since all");
 pub const SOLD_UNTIL: Argument = Argument::new("sold_until", "--sold-until TIME");
 pub const START_AT_LOADING: Argument = Argument::new("start_at_loading", "--start-at-loading");
 pub const STREAM: Argument = Argument::new("stream", "--stream STREAM");

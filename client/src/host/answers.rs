@@ -118,6 +118,9 @@ pub struct TipsAnswer {
     #[serde(with = "text::list")]
     #[cfg_attr(feature = "openapi", schema(value_type = Vec<String>))]
     schemes: Vec<Scheme>,
+    /// Present at a site, where a client publishes to a new stream only if its user says so.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub site: bool,
 }
 
 impl TipsAnswer {
@@ -131,6 +134,7 @@ impl TipsAnswer {
             genesis: genesis.id(),
             prefix: genesis.kind.prefix().to_owned(),
             schemes: params.schemes.clone(),
+            site: false,
         }
     }
 }

@@ -312,7 +312,7 @@ pub(super) fn failure(error: HistoryError) -> Error {
         HistoryError::UnknownDevice(name) => missing_devices(&BTreeSet::from([name.clone()])),
         HistoryError::NotPrivate(_) => Error::usage(error).next(
             "name a private device with --to, or publish the rows of a table with `weft post \
-             STREAM --csv FILE`",
+             STREAM --csv FILE --public`",
         ),
         HistoryError::Disabled(name) => {
             Error::new(ErrorKind::Refused, &error).next(format!("run `weft device on {name}`"))

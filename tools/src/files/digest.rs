@@ -85,7 +85,10 @@ impl HashedFile {
         let mut salt = [0; 32];
         if !is_taken(&path) {
             getrandom::fill(&mut salt).map_err(Failure::failed)?;
-            create_file(&path, &format!("{}\n", hex(&salt)))?;
+            create_file(&path, &format!("{}\n", hex(&salt))).map_err(|error| {
+                Failure::from(error)
+                    .next("post a copy in a writable folder; for a public file, use --no-blind")
+            })?;
         }
         self.blinded().ok_or_else(|| {
             Failure::usage(format!("{} is no salt of 64 hexadecimal digits", path.display()))

@@ -43,18 +43,27 @@ pub struct Measurement {
     pub content_type: Option<ContentType>,
     /// The time of the measurement, such as `2026-12-15T14:00:00Z`. The default is now.
     pub time: Option<String>,
+    /// Confirms that each partner may read the stream, for good. A site needs this for the first
+    /// reading of the account in a stream.
+    pub public: bool,
 }
 
 impl Measurement {
     /// A reading with this content, measured now.
     pub fn new(content: impl Into<Vec<u8>>) -> Self {
-        Self { content: content.into(), content_type: None, time: None }
+        Self { content: content.into(), content_type: None, time: None, public: false }
     }
 
     /// Sets [`Self::time`].
     #[must_use]
     pub fn at(self, time: impl Into<String>) -> Self {
         Self { time: Some(time.into()), ..self }
+    }
+
+    /// Sets [`Self::public`].
+    #[must_use]
+    pub fn public(self) -> Self {
+        Self { public: true, ..self }
     }
 
     fn check(&self, place: String, stream: &str, clock: CorrectedClock) -> Result<Member, Error> {
@@ -107,6 +116,8 @@ pub(super) struct PostState {
     corrected_at_ms: u64,
     /// Streams that were found public since the last check of the clock.
     public: HashSet<String>,
+    /// Streams to which this client has posted. The ledger may not show those readings yet.
+    published: HashSet<String>,
     /// The account of the last post.
     address: String,
     outcomes: ReadingOutcomes,
@@ -118,7 +129,7 @@ impl Client {
     /// Posts a reading, and returns once a node has stored it.
     ///
     /// The ledger can still refuse the reading. A later post reports that in a note, and
-    /// [`Self::flush`] as an error.
+    /// [`Self::flush`] as an error. At a site, a new stream needs [`Measurement::public`].
     pub async fn post(
         &self,
         stream: &str,
@@ -179,13 +190,15 @@ impl Client {
             state.kept = None;
             state.public.clear();
         }
-        if !state.public.contains(stream) {
-            self.internal().check_public(stream).await?;
-            state.public.insert(stream.to_owned());
-        }
         let mut members = Vec::with_capacity(readings.len());
         for (number, reading) in (first..).zip(readings) {
             members.push(reading.check(format!("reading {number}"), stream, state.clock)?);
+        }
+        let is_new = !state.public.contains(stream) && !readings.is_empty();
+        if is_new {
+            let is_public =
+                state.published.contains(stream) || readings.first().is_some_and(|it| it.public);
+            self.internal().check_public(stream, is_public).await?;
         }
         let (mut account, kept) = KeptPoster::lock(self, state.kept.take()).await?;
         let poster = &kept.poster;
@@ -214,6 +227,10 @@ impl Client {
         }
         sent.and(account.remember(poster).await)?;
         state.kept = Some(kept);
+        if is_new {
+            state.public.insert(stream.to_owned());
+            state.published.insert(stream.to_owned());
+        }
         Ok(())
     }
 }

@@ -209,7 +209,7 @@ impl Sale {
             return Err(Error::usage("this sale takes its readings from a private stream")
                 .next("send the reading to the gateway, or start a sale with another name"));
         }
-        let Measurement { content: bytes, content_type, time } = reading.into();
+        let Measurement { content: bytes, content_type, time, .. } = reading.into();
         // Concurrent calls keep the order of their times.
         let mut repeats = self.repeats.lock().await;
         let now = self.seller.now().await;

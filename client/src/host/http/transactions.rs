@@ -18,7 +18,7 @@ use weft_formats::history::{HistoryPage, HistoryPosition};
 use super::{NodeClient, OCTETS, SUBMIT_TIMEOUT, paging};
 use crate::host::{
     ClientError, Commit, Cursor, LogLine, LogPage, Page, Problem, Submitted, SubmittedBodies, Tips,
-    TxDetails, codes,
+    TipsAnswer, TxDetails, codes,
 };
 
 impl NodeClient {
@@ -27,6 +27,13 @@ impl NodeClient {
         let tips = self.json(&["v1", "tips"], &[]).await?;
         self.keep_constants(&tips);
         Ok(tips)
+    }
+
+    /// Returns whether the node belongs to a site.
+    #[doc(hidden)]
+    pub async fn is_site(&self) -> Result<bool, ClientError> {
+        let answer: TipsAnswer = self.json(&["v1", "tips"], &[]).await?;
+        Ok(answer.site)
     }
 
     /// Submits a transaction that the caller attached.

@@ -28,6 +28,7 @@ use crate::api::services::authenticity::{authenticate, stored_body};
 use crate::api::services::members::{Located, locate_body, locate_transaction};
 use crate::api::services::pruned::{is_body_pruned, is_transaction_pruned};
 use crate::api::services::reader::Reader;
+use crate::api::services::visitors::AtSite;
 use crate::api::views::TransactionView;
 
 const OCTETS: &str = "application/octet-stream";
@@ -46,14 +47,19 @@ pub(super) fn routes() -> Routes {
     get, path = "/v1/tips", tag = "query",
     responses((status = 200, body = TipsAnswer), (status = 503, body = Problem))
 ))]
-async fn tips(State(api): State<SharedApi>) -> ApiResult<Json<TipsAnswer>> {
+async fn tips(
+    State(api): State<SharedApi>,
+    site: Option<Extension<AtSite>>,
+) -> ApiResult<Json<TipsAnswer>> {
     let status = api.status.borrow().clone();
     if status.sync.is_some() {
         // The network would never order a transaction attached to outdated tips.
         return Err(SubmitRefusal::Behind.into());
     }
     let params = &status.epoch.anchor_config.params;
-    Ok(Json(TipsAnswer::new(status.tips.clone(), status.anchor, params, &api.genesis)))
+    let mut answer = TipsAnswer::new(status.tips.clone(), status.anchor, params, &api.genesis);
+    answer.site = site.is_some();
+    Ok(Json(answer))
 }
 
 /// Lists the transaction log of this node in ascending order.

@@ -34,6 +34,10 @@ const PAGE: usize = 1_024;
 #[derive(Clone, Copy, Debug)]
 pub struct Visitor;
 
+/// Extension of each request that a site passes on. `weft dev` sets none.
+#[derive(Clone, Copy, Debug)]
+pub struct AtSite;
+
 /// The bytes that visitors may still post.
 #[derive(Debug)]
 pub(crate) struct VisitorBudget {

@@ -28,7 +28,7 @@ use weft_core::{
 };
 use weft_import::{file::Form, options::FormatOptions};
 use weft_sdk::{
-    CountOptions, ErrorKind,
+    CountOptions,
     account::Account,
     clock::clock_correction,
     content::Destination,
@@ -71,6 +71,9 @@ const GATHER_TIME: Duration = Duration::from_secs(1);
 /// Maximum number of rows that are read already, and are still posted after a signal.
 const WAITING_MAX: usize = 4_096;
 
+/// Size in bytes below which a file could be a short text or a filled form, which others can guess.
+const GUESSABLE_BYTES: u64 = 1 << 20;
+
 /// Number of new rows from which a file counts as large.
 const LARGE_ROWS: u64 = 10_000;
 
@@ -101,6 +104,10 @@ pub(crate) struct Args {
     stdin: Option<String>,
     #[command(flatten)]
     digests: DigestArgs,
+    /// Confirm that each partner may read the stream, for good. A site needs this for your first
+    /// post to a stream
+    #[arg(long)]
+    public: bool,
     /// Post up to 256 rows per transaction, and print one id per batch. Rows keep their times. A
     /// row from a pipe waits up to 1 s for further ones
     #[arg(long, conflicts_with_all = ["data", "file"])]
@@ -139,15 +146,15 @@ enum AttachAt {
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     StreamName::parse(&args.stream).map_err(Failure::usage)?;
     let node = args.target.client()?;
-    let library = args.target.library(None, output)?;
-    match (library.internal().check_public(&args.stream).await, history_file(&args)?) {
-        (Err(error), Some(path)) if error.kind() == ErrorKind::Usage => {
-            let settings = args.options.to_settings(&args.stream);
-            let site = library.internal().require_site()?;
-            return site::import(&site, path, &settings, Consent::Given, output).await;
-        }
-        (checked, _) => checked?,
+    let library = args.target.library(args.key.as_deref(), output)?;
+    if let Some(path) = history_file(&args)?
+        && library.internal().private_device_of(&args.stream).await?.is_some()
+    {
+        let settings = args.options.to_settings(&args.stream);
+        let site = library.internal().require_site()?;
+        return site::import(&site, path, &settings, Consent::Given, output).await;
     }
+    library.internal().check_public(&args.stream, args.public).await?;
     let clock = clock_correction(&node, output.notes()).await;
     let destination = Destination {
         stream: &args.stream,
@@ -211,7 +218,8 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
 
 /// The file of timed rows, if a private device can import them with all given options.
 fn history_file(args: &Args) -> Result<Option<&PathBuf>, Failure> {
-    let is_importable = !args.options.time.is_empty()
+    let is_importable = !args.public
+        && !args.options.time.is_empty()
         && args.content_type.is_none()
         && args.declaration.declaration()?.is_empty();
     let path = args.csv.as_ref().or(args.lines.as_ref());
@@ -259,7 +267,7 @@ fn open_source(
         return Ok(Source::Stream(source::one("--data", text.clone().into_bytes())));
     }
     if !args.digests.digest.is_empty() {
-        return args.digests.items().map(Source::Stream);
+        return args.digests.items(output).map(Source::Stream);
     }
     let (path, form) = match (&args.file, &args.csv, &args.lines) {
         (Some(path), ..) => {
@@ -437,24 +445,33 @@ fn suggest(rows: u64, output: Output) {
 
 #[derive(Debug, clap::Args)]
 struct DigestArgs {
-    /// Post size and SHA-256 of each file, and of each file in a folder, without its content.
-    /// `weft verify PROOF --content FILE` checks a file later
+    /// Post the digest of each file, and of each file in a folder, without its content. That of a
+    /// file below 1 MiB is blinded. `weft verify PROOF --content FILE` checks a file later
     #[arg(long, value_name = "FILE", num_args = 1.., conflicts_with = "content_type")]
     digest: Vec<PathBuf>,
     /// With --digest: also post the name of each file
     #[arg(long, requires = "digest", alias = "name")]
     names: bool,
-    /// With --digest: hide a document that others could guess. Keep the new FILE.salt: no check
-    /// works without it
+    /// With --digest: also blind the digests of larger files, so that nobody can confirm a guess.
+    /// Keep the new FILE.salt: no check works without it
     #[arg(long, requires = "digest")]
     blind: bool,
+    /// With --digest: post size and SHA-256 also of small files, if their content is no secret
+    #[arg(long, requires = "digest", conflicts_with = "blind")]
+    no_blind: bool,
 }
 
 impl DigestArgs {
-    fn items(&self) -> Result<Items, Failure> {
+    const fn blinds(&self, size: u64) -> bool {
+        self.blind || (size < GUESSABLE_BYTES && !self.no_blind)
+    }
+
+    fn items(&self, output: Output) -> Result<Items, Failure> {
+        let files = hash_all(&self.digest)?;
+        let has_salts = files.iter().any(|file| self.blinds(file.size));
         let mut items = Vec::new();
-        for file in hash_all(&self.digest)? {
-            let mut digest = match self.blind {
+        for file in files {
+            let mut digest = match self.blinds(file.size) {
                 true => FileDigest { sha256_blinded: Some(file.blind()?), ..FileDigest::default() },
                 false => FileDigest {
                     size: Some(file.size),
@@ -468,6 +485,9 @@ impl DigestArgs {
         }
         if items.is_empty() {
             return Err(Failure::usage("--digest found no file").next("check the folder"));
+        }
+        if has_salts {
+            output.note("note: keep each FILE.salt with its file; no check works without it");
         }
         Ok(stream::iter(items).boxed())
     }

@@ -15,7 +15,7 @@ use weft_text::{ids::ShortId, labels};
 
 use super::Internal;
 use crate::{
-    Client, Command, CommandReport, DeviceToken, Error, ErrorKind, ListedDevice, NamedDevice,
+    Client, Command, CommandReport, DeviceToken, Error, ListedDevice, NamedDevice,
     NewDevice, Notes,
     account::open_unlocked,
     commands::CommandGateway,
@@ -32,26 +32,6 @@ impl Internal<'_> {
     pub fn gateway_location(&self) -> Result<PathBuf, Error> {
         // That operation explains the selection.
         Ok(RegistryAccess::open(&self.client.settings, Notes::NONE)?.location().to_owned())
-    }
-
-    /// Refuses public readings below the name of a private device of the site, where a user expects
-    /// privacy. A login that cannot list the devices is not checked.
-    pub async fn check_public(&self, stream: &str) -> Result<(), Error> {
-        let Ok(name) = stream.split('/').next().unwrap_or(stream).parse() else { return Ok(()) };
-        if self.site().is_none() {
-            return Ok(());
-        }
-        match self.registry()?.is_private(&name).await {
-            Ok(true) => {
-                let cause = format!("{name} is a private device, but a post is public");
-                Err(Error::usage(cause).next(
-                    "send private readings over MQTT or HTTP with the token of the device, or from \
-                     a file with `weft import`; to publish them, choose another stream name",
-                ))
-            }
-            Err(error) if error.kind() == ErrorKind::Unreachable => Err(error),
-            Ok(false) | Err(_) => Ok(()),
-        }
     }
 
     /// The name of the device that is shown as `text`; `None` for a name, a label or an address,

@@ -12,6 +12,7 @@ mod devices;
 mod grants;
 mod live;
 mod market;
+mod publishing;
 pub mod read;
 pub mod sales;
 pub mod shop;
