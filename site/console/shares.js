@@ -91,7 +91,7 @@ export async function askToShare(device, status) {
       // Without a start, a partner would keep that of its earlier share.
       terms.since = history === "all" ? 0 : now - Number(history) * DAY_MS;
       if (partner) return notices((await post("shares", { ...terms, with: partner })).notes);
-      const { url } = await post("links", { ...terms, guest: guest || undefined });
+      const { url } = await post("links", { ...terms, endless: !days, guest: guest || undefined });
       return [
         el("p", {}, "Send this link to your guest. It appears only now, and works for anybody who"
           + " has it."),

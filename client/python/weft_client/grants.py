@@ -66,9 +66,9 @@ class GrantCalls(Requests):
         """Gives the account `to` access to a device, or with None to all own devices.
 
         `read` and `command` are names or patterns such as `lab/*`. `until` is a time, or a span
-        from now. `since` is the earliest reading time that `read` opens, or a span before now;
-        without it, all history opens. The arguments are those of `weft grant create`. A bond is
-        locked until the end.
+        from now. `read` opens the readings from now on, unless `since` is a time, a span before
+        now, or "all". The arguments are those of `weft grant create`. A bond is locked until the
+        end.
         """
         line = self._request(
             "grant",

@@ -3,6 +3,9 @@
 //! A Grant to read comes with advice: the reader's share, a warning if its pattern matches nothing,
 //! and a warning that the Grant, or its end, does not protect public readings.
 //!
+//! Invariant: a Grant opens no reading from before its start, which is now unless the user names
+//! one. Where a Grant cannot have that start, the call fails.
+//!
 //! Invariant: advice never fails a call.
 
 use std::collections::BTreeSet;
@@ -21,7 +24,8 @@ use weft_text::format::date;
 use weft_text::ids::ShortId;
 
 use crate::advertise::Advertiser;
-use crate::argument::{READ, SINCE};
+use crate::argument::{READ, SINCE, SINCE_ALL};
+use crate::clock::clock_correction;
 use crate::devices::registry::RegistryAccess;
 use crate::devices::resolver::Sensor;
 use crate::devices::{Ledger, PAGE, Session, for_each};
@@ -65,7 +69,7 @@ pub struct GrantDraft {
     pub scope: Scope,
     pub purpose: Option<Purpose>,
     pub terms: Option<[u8; 32]>,
-    /// The earliest reading time; `None` for all history, or for that of the parent.
+    /// The earliest reading time; `None` for now, and [`Time::ZERO`] for all history.
     pub since: Option<Time>,
     pub until: Option<Time>,
     pub may_delegate: bool,
@@ -93,14 +97,18 @@ impl GrantDraft {
         warn_of_no_match(ledger, device, self.actions, &rights.scope).await;
         rights.parent = IdKind::Grant.resolve_some(self.parent.as_ref(), &ledger.node).await?;
         let mut expiry = self.until;
-        let mut since = self.since;
+        let mut fixed = None;
         if let Some(parent) = rights.parent {
             let parent = ledger.node.grant(parent).await?;
             rights.purpose = parent.decoded().rights.purpose;
             expiry = expiry.or(parent.decoded().expiry);
-            if self.actions.includes(Actions::READ) {
-                since = derived_start(&parent.decoded().rights.scope, since)?;
-            }
+            fixed = inherited_start(&parent.decoded().rights.scope);
+        }
+        let mut since = select_start(ledger, device, self.actions, self.since).await?;
+        if let (Some(fixed), Some(wanted)) = (fixed, since) {
+            let cause = "a derived grant has the start of its parent";
+            require_start(fixed, wanted, cause, "ask the owner for a grant with a later start")?;
+            since = Some(fixed);
         }
         rights.scope = limit_scope(self.actions, rights.scope, since)?;
         rights.purpose = self.purpose.unwrap_or(rights.purpose);
@@ -108,6 +116,12 @@ impl GrantDraft {
         rights.may_delegate = self.may_delegate;
         let issuance = GrantIssuance::New { rights: rights.clone(), expiry };
         let applied = session.apply(Payload::GrantIssuance(issuance.into())).await?;
+        // The first call with this id had an earlier start.
+        if applied.is_repeat
+            && let Ok(first) = session.ledger.node.grant(applied.body).await
+        {
+            rights = first.decoded().rights.clone();
+        }
         note_history(&session.ledger, &rights);
         warn_of_public(&session.ledger, settings, &rights, GrantEvent::Given).await;
         let shared =
@@ -116,30 +130,71 @@ impl GrantDraft {
     }
 }
 
-/// The scope that opens `streams` from `since` on.
-pub fn limit_scope(actions: Actions, streams: Scope, since: Option<Time>) -> Result<Scope, Error> {
-    if since.is_none() {
-        return Ok(streams);
+/// The time of the network, because a clock that is behind would open the past.
+pub(crate) async fn network_time(ledger: &Ledger) -> Time {
+    clock_correction(&ledger.node, Notes::NONE).await.now()
+}
+
+/// The start of a new Grant or request: `named`, or else now for one to read.
+pub(crate) async fn select_start(
+    ledger: &Ledger,
+    device: Option<Address>,
+    actions: Actions,
+    named: Option<Time>,
+) -> Result<Option<Time>, Error> {
+    if named.is_some() || !actions.includes(Actions::READ) {
+        return Ok(named);
     }
-    if !actions.includes(Actions::READ) {
+    if let Some(device) = device
+        && ledger.resolver().sensor_at(&device).await?.is_none_or(|it| it.gateway.is_none())
+    {
+        let cause = format!(
+            "{} has no gateway, and a device that checks a grant itself knows no start",
+            ledger.named(&device)
+        );
+        return Err(Error::usage(cause).next(format!(
+            "add {SINCE_ALL:#} to open its history too; a start such as now in {SINCE} works only \
+             for tokens at a node"
+        )));
+    }
+    Ok(Some(network_time(ledger).await))
+}
+
+/// Fails if a start that `cause` has `fixed` opens readings from before `wanted`.
+pub(crate) fn require_start(
+    fixed: Time,
+    wanted: Time,
+    cause: &str,
+    alternative: &str,
+) -> Result<(), Error> {
+    if fixed >= wanted {
+        return Ok(());
+    }
+    let past = if fixed == Time::ZERO {
+        "all history".to_owned()
+    } else {
+        format!("the readings from {} on", date(fixed.as_millis()))
+    };
+    Err(Error::usage(format!("{cause}, which opens {past}"))
+        .next(format!("add {SINCE_ALL:#} to accept that, or {alternative}")))
+}
+
+/// The scope that opens `streams` from `since` on. [`Time::ZERO`] opens all history.
+pub fn limit_scope(actions: Actions, streams: Scope, since: Option<Time>) -> Result<Scope, Error> {
+    if since.is_some() && !actions.includes(Actions::READ) {
         return Err(Error::usage(format!("{SINCE} limits only a grant to read"))
             .next(format!("add {READ}, or omit {SINCE}")));
     }
-    ReadScope::new(streams, since).to_scope().map_err(|_| {
-        Error::usage(format!("with {SINCE}, a pattern has at most 44 bytes"))
-            .next("shorten it with a final *; the pattern * covers all streams of the device")
+    ReadScope::new(streams, since.filter(|since| *since > Time::ZERO)).to_scope().map_err(|_| {
+        Error::usage("the pattern of a grant with a start has at most 44 bytes")
+            .next(format!("shorten it with a final *, or open all history with {SINCE_ALL:#}"))
     })
 }
 
-/// The start of a Grant that derives from one with the scope `parent`. The ledger accepts only a
-/// scope whose text begins like that of the parent.
-fn derived_start(parent: &Scope, wanted: Option<Time>) -> Result<Option<Time>, Error> {
-    let start = ReadScope::of(parent).since;
-    if wanted.is_none() || wanted == start || *parent == Scope::all() {
-        return Ok(wanted.or(start));
-    }
-    Err(Error::usage("a derived grant has the start of its parent")
-        .next(format!("omit {SINCE}, or ask the owner for a grant with this start")))
+/// The start that each Grant derived from one with the scope `parent` has; `None` if it can have
+/// its own. The ledger accepts only a scope whose text begins like that of the parent.
+fn inherited_start(parent: &Scope) -> Option<Time> {
+    (*parent != Scope::all()).then(|| ReadScope::of(parent).since.unwrap_or(Time::ZERO))
 }
 
 /// The earliest reading time that a Grant opens; `None` for all history, and for other actions.
@@ -289,9 +344,7 @@ pub(crate) fn note_history(ledger: &Ledger, rights: &Rights) {
         Some(since) => {
             format!("note: the grant opens the readings from {} on", date(since.as_millis()))
         }
-        None => {
-            format!("note: the grant opens all history; {SINCE} limits a grant to later readings")
-        }
+        None => "note: the grant opens all history".to_owned(),
     });
 }
 
@@ -419,4 +472,47 @@ async fn seals_fleet(ledger: &Ledger, sensor: &Sensor) -> bool {
     let query = TimeQuery { issuer, last: Some(1), ..TimeQuery::default() };
     let page = ledger.node.readings_by_time(FLEET_STREAM, &query).await;
     page.is_ok_and(|page| !page.readings.is_empty())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const NOW: Time = Time::from_millis(1_800_000_000_000);
+
+    fn scope(text: &str) -> Scope {
+        Scope::parse(text).unwrap()
+    }
+
+    #[test]
+    fn a_fixed_start_opens_nothing_before_the_wanted_one() {
+        let times = [Time::ZERO, Time::from_millis(5), NOW];
+        for (fixed, wanted) in times.into_iter().flat_map(|one| times.map(|other| (one, other))) {
+            match require_start(fixed, wanted, "a cause", "give up") {
+                Ok(()) => assert!(fixed >= wanted),
+                Err(error) => {
+                    assert!(fixed < wanted);
+                    assert!(error.next_step().unwrap().contains(r#"since="all""#), "{error}");
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn only_a_parent_for_all_streams_and_times_leaves_the_start_open() {
+        assert_eq!(inherited_start(&Scope::all()), None);
+        assert_eq!(inherited_start(&scope("lab/*")), Some(Time::ZERO));
+        assert_eq!(inherited_start(&scope("since:5 *")), Some(Time::from_millis(5)));
+    }
+
+    #[test]
+    fn a_pattern_keeps_its_start_or_is_refused() {
+        for length in 1..=64 {
+            let streams = scope(&"a".repeat(length));
+            let limit = |since| limit_scope(Actions::READ, streams.clone(), Some(since));
+            assert_eq!(limit(Time::ZERO).unwrap(), streams);
+            let start = limit(NOW).ok().map(|limited| ReadScope::of(&limited).since);
+            assert_eq!(start, (length <= 44).then_some(Some(NOW)));
+        }
+    }
 }

@@ -46,6 +46,11 @@ pub fn parse_start(text: &str) -> Result<Time, String> {
     time_text::parse_past(text, machine_time(), &TimeZone::UTC).map_err(|error| error.to_string())
 }
 
+/// As [`parse_start`], for a Grant or a share. The word `all` opens the whole history.
+pub fn parse_grant_start(text: &str) -> Result<Time, String> {
+    if text == "all" { Ok(Time::ZERO) } else { parse_start(text) }
+}
+
 /// Parses a stream pattern, command, role or model.
 pub fn parse_scope(text: &str) -> Result<Scope, String> {
     if text.is_empty() || text.strip_suffix('*').unwrap_or(text).contains('*') {

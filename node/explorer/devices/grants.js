@@ -79,6 +79,15 @@ async function grantsOn({ address, owner }) {
   };
 }
 
+/** An approval cannot move the start of its request. @param {Grant} grant */
+function approval({ id, actions, scope }) {
+  if (!actions.includes("read")) return command(`grant approve ${id}`);
+  const since = LIMITED_SCOPE.exec(scope)?.[1];
+  const opened = since ? ["the readings from ", moment(Number(since)), " on"] : ["all history"];
+  return [el("p", { class: "notice" }, "This opens ", ...opened, "."),
+    command(`grant approve ${id} --since all`)];
+}
+
 /**
  * @param {Device} device
  * @param {() => Promise<Trust>} trust
@@ -99,7 +108,7 @@ export function grantPanels(device, trust) {
       } }, label);
     const rows = chosen.slice(0, ROWS_MAX).map((grant) => [...cells(grant),
       el("span", { class: "row" },
-        isRequest ? button("Approve", () => command(`grant approve ${grant.id}`))
+        isRequest ? button("Approve", () => approval(grant))
           : button("Check", () => checkForm(device.address, grant, trust)),
         button(isRequest ? "Reject" : "Revoke", () => command(`grant revoke ${grant.id}`)))]);
     const caption = isRequest ? "Requests" : "Grants";

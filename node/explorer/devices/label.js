@@ -51,13 +51,13 @@ function actions({ address, enabled, reason, sale, lock }) {
   const needsKey = ["stolen", "compromised", "sold"].includes(reason ?? "");
   return {
     "Request access": ["Any account",
-      `grant request ${address} --read '*' --purpose service --until 30d`],
+      `grant request ${address} --read '*' --since now --purpose service --until 30d`],
     ...sale && { Buy: [sale.buyer ? "The named buyer" : "Any account",
       `device buy ${address} --max ${sale.price} --new-key device.key`] },
     ...enabled && { Disable: [manager, `device off ${address} --reason maintenance`] },
     ...!enabled && !needsKey && { Enable: [manager, `device on ${address}`] },
     "Replace key": [manager, `device key ${address} --to device.key`],
-    Share: ["The owner", `grant create ${address} --to ADDRESS --read '*' --until 30d`],
+    Share: ["The owner", `grant create ${address} --to ADDRESS --read '*' --since now --until 30d`],
     ...sale && { "End sale": ["The owner", `device sell ${address} --cancel`] },
     ...!sale && !lock && { Sell: ["The owner", `device sell ${address} --price AMOUNT`] },
     ...!lock && { Retire: ["The owner", `device retire ${address}`] },

@@ -33,9 +33,8 @@ impl ShareTerms {
             return Err(Error::usage("until: expected a time within the next 366 days"));
         }
         let streams = parse_pattern(&format!("{device}/*")).map_err(Error::usage)?;
-        let start = (since > 0).then(|| Time::from_millis(since));
         Ok(Self {
-            reading: limit_scope(Actions::READ, streams, start)?,
+            reading: limit_scope(Actions::READ, streams, Some(Time::from_millis(since)))?,
             commands: parse_optional("command", commands, parse_pattern)?,
             expiry,
         })

@@ -25,6 +25,9 @@ const NAME_PREFIX: &str = "link:";
 
 const GUEST_CHARS_MAX: usize = 64;
 
+/// Default term of a link, in ms. A link gets passed on, and its owner forgets it.
+const TERM_MS: u64 = 30 * 86_400_000;
+
 pub(super) async fn give(
     State(site): State<Arc<Site>>,
     Extension(login): Extension<LoggedIn>,
@@ -41,8 +44,9 @@ pub(super) async fn give(
     site.require_progress()?;
     let _permit = site.links.acquire().await.map_err(Error::failed)?;
     let secret = new_secret()?;
-    let since = request.since.unwrap_or_else(|| machine_time().as_millis());
-    let until = request.until;
+    let now = machine_time().as_millis();
+    let since = request.since.unwrap_or(now);
+    let until = if request.endless { request.until } else { request.until.or(Some(now + TERM_MS)) };
     let terms = ShareTerms::new(&device, since, until, request.commands.as_deref())?;
     // No chunk then has readings from both sides of the start.
     prove_waiting(&site).await?;

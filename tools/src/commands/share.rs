@@ -24,11 +24,12 @@ pub(crate) struct Args {
     /// guest whose links end
     #[arg(long, value_name = "NAME", requires = "guest_action", conflicts_with = "with")]
     guest: Option<String>,
-    /// Also open the readings from this time on: a span such as 30d, or a time in UTC
+    /// Also open the readings from this time on: a span such as 30d, a time in UTC, or `all`
     /// [default: now]
     #[arg(long, value_name = "TIME", requires = "receiver", allow_hyphen_values = true)]
     since: Option<String>,
-    /// End of the share: a span such as 3d, or a time in UTC [default: none]
+    /// End of the share: a span such as 3d, a time in UTC, or for a link `never` [default: 30d for a
+    /// link, and else none]
     #[arg(long, value_name = "TIME", requires = "receiver")]
     until: Option<String>,
     /// Also allow the commands of the device, or those with a name or pattern

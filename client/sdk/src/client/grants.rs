@@ -3,7 +3,7 @@
 use serde::Deserialize;
 use weft_client::host::devices::GrantInfo;
 use weft_core::device::Purpose;
-use weft_text::parse::{parse_digest, parse_expiry, parse_pattern, parse_start};
+use weft_text::parse::{parse_digest, parse_expiry, parse_grant_start, parse_pattern};
 
 use super::Client;
 use crate::{
@@ -35,8 +35,8 @@ pub struct NewGrant {
     pub purpose: Option<String>,
     /// The digest of a contract, in 64 hexadecimal digits.
     pub terms: Option<String>,
-    /// The earliest reading time that `read` opens: a time in UTC, `now`, or a span before now. The
-    /// default is all history, or the start of the parent.
+    /// The earliest reading time that `read` opens: a time in UTC, a span before now, or `all`. The
+    /// default is now. A Grant that cannot start then, such as a derived one, needs `all`.
     pub since: Option<String>,
     /// A time in UTC, or a span such as `30d`. The default is no end, or that of the parent.
     pub until: Option<String>,
@@ -86,7 +86,7 @@ impl NewGrant {
             scope,
             purpose: parse_optional("purpose", self.purpose.as_deref(), parse_purpose)?,
             terms: parse_optional("terms", self.terms.as_deref(), parse_digest)?,
-            since: parse_optional("since", self.since.as_deref(), parse_start)?,
+            since: parse_optional("since", self.since.as_deref(), parse_grant_start)?,
             until: parse_optional("until", self.until.as_deref(), parse_expiry)?,
             may_delegate: self.delegate,
             parent: parse_optional("parent", self.parent.as_deref(), str::parse)?,
@@ -102,7 +102,13 @@ impl Client {
         let advertiser = self.advertiser(ledger.kind)?;
         let _turn = self.posts.lock().await;
         let mut session = Session::open(ledger, self.key()).await?;
-        tracked(draft.give(&mut session, &self.settings, &advertiser)).await
+        let given = tracked(draft.give(&mut session, &self.settings, &advertiser)).await?;
+        drop(session);
+        if grant.read.is_some() {
+            // A chunk with readings from both sides of the start could not be proved.
+            self.internal().flush_site().await;
+        }
+        Ok(given)
     }
 
     /// Lists the Grants and requests from and to the key's account.

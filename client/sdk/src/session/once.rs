@@ -8,10 +8,13 @@ use std::cell::Cell;
 use weft_core::{
     address::NetworkKind,
     codec::Encode,
+    device::{Rights, Scope},
     digest::{BodyId, Hasher},
+    time::Time,
     tx::{CallInput, GrantIssuance, GrantRequest, Payload},
     units::Amount,
 };
+use weft_market::access::ReadScope;
 use weft_text::format::hex;
 
 use crate::{ChangeResult, Error, ErrorKind, argument::ONCE};
@@ -190,14 +193,23 @@ pub fn summary(payload: &Payload, kind: NetworkKind) -> Option<String> {
             format!("purchase of {} for {}", purchase.device.text(kind), purchase.limit.0)
         }
         Payload::GrantRequest(request) => {
-            let rights = GrantRequest { expiry: None, ..(**request).clone() };
+            let scope = without_time(&request.scope);
+            let rights = GrantRequest { scope, expiry: None, ..(**request).clone() };
             format!("request of rights {}", digest(&rights))
         }
         Payload::GrantIssuance(issuance) if let GrantIssuance::New { rights, .. } = &**issuance => {
-            format!("Grant of rights {}", digest(rights))
+            let rights = Rights { scope: without_time(&rights.scope), ..rights.clone() };
+            format!("Grant of rights {}", digest(&rights))
         }
         _ => return None,
     })
+}
+
+/// Keeps only whether a scope has a start. That start is now by default, so a repeat has another.
+fn without_time(scope: &Scope) -> Scope {
+    let ReadScope { streams, since, .. } = ReadScope::of(scope);
+    let timeless = ReadScope::new(streams, since.and(Some(Time::ZERO)));
+    timeless.to_scope().expect("the scope is not longer than before")
 }
 
 fn digest(rights: &impl Encode) -> String {

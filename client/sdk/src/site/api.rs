@@ -504,7 +504,11 @@ pub enum CopyState {
 pub struct LinkRequest {
     pub device: String,
     pub since: Option<u64>,
+    /// The default is in 30 days.
     pub until: Option<u64>,
+    /// Whether a link without `until` lasts until the owner ends it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub endless: bool,
     pub commands: Option<String>,
     /// The owner's name for the holder.
     pub guest: Option<String>,

@@ -8,7 +8,7 @@ use weft_core::{device::Purpose, time::Time};
 use weft_sdk::{Client, GivenGrant, NewGrant};
 use weft_text::{
     ids::ShortId,
-    parse::{parse_digest, parse_expiry, parse_pattern, parse_start},
+    parse::{parse_digest, parse_expiry, parse_grant_start, parse_pattern},
 };
 
 use crate::{args::checked, devices::SignerArgs, failure::Failure, output::Output};
@@ -43,9 +43,9 @@ struct TermArgs {
     /// Digest of a contract, such as its SHA-256: 64 hexadecimal digits
     #[arg(long, value_name = "DIGEST", value_parser = checked(parse_digest))]
     terms: Option<String>,
-    /// Open only readings from this time on: a date or time in UTC, `now`, or a span before now
-    /// (7d) [default: all history, or the start of the parent grant]
-    #[arg(long, value_name = "TIME", value_parser = checked(parse_start))]
+    /// Also open the readings from this time on: a date or time in UTC, a span before now (7d), or
+    /// `all` [default: now]
+    #[arg(long, value_name = "TIME", value_parser = checked(parse_grant_start))]
     since: Option<String>,
     /// Expiry: a span from now (30d), or a date or time in UTC [default: until revoked, or that of
     /// the parent grant]
@@ -68,6 +68,10 @@ pub(super) struct ApproveArgs {
     /// Id of the request; `weft grant list` shows the requests to your account
     #[arg(value_name = "ID")]
     request: ShortId,
+    /// Accept a request for readings from this time on, or with `all` from any time. The start
+    /// stays as requested [default: now]
+    #[arg(long, value_name = "TIME", value_parser = parse_grant_start)]
+    since: Option<Time>,
     /// Expiry: a span from now (7d), or a date or time in UTC [default: as requested]
     #[arg(long, value_name = "TIME", value_parser = parse_expiry)]
     until: Option<Time>,
@@ -132,7 +136,7 @@ pub(super) async fn approve(
     output: Output,
 ) -> Result<(), Failure> {
     let client = args.signer.client_for(Some(registry), output)?;
-    let given = client.internal().approve_grant(&args.request, args.until).await?;
+    let given = client.internal().approve_grant(&args.request, args.since, args.until).await?;
     show_given(&client, given, "approved", output).await
 }
 

@@ -2,7 +2,7 @@
 
 use weft_core::{
     address::NetworkKind,
-    device::{Purpose, Receiver},
+    device::{Actions, Purpose, Receiver},
     digest::BodyId,
     time::Time,
     tx::{GrantIssuance, GrantRequest, Payload},
@@ -14,8 +14,8 @@ use crate::{
     Applied, Client, Error, GivenGrant, NewGrant, SharedStreams,
     devices::{Feature, Ledger, Session},
     grants::{
-        self, GrantDraft, GrantEvent, limit_scope, note_history, shared_streams, warn_of_no_match,
-        warn_of_public,
+        self, GrantDraft, GrantEvent, limit_scope, network_time, note_history, require_start,
+        select_start, shared_streams, start_of, warn_of_no_match, warn_of_public,
     },
     ids::IdKind,
 };
@@ -33,6 +33,7 @@ impl Internal<'_> {
         let mut session = Session::open(ledger, self.client.key()).await?;
         let device = session.ledger.device(&device.unwrap_or_default()).await?;
         warn_of_no_match(&session.ledger, Some(device.id), actions, &scope).await;
+        let since = select_start(&session.ledger, Some(device.id), actions, since).await?;
         let request = GrantRequest {
             giver: device.owner,
             device: Some(device.id),
@@ -45,10 +46,12 @@ impl Internal<'_> {
         Ok((session.apply(Payload::GrantRequest(Box::new(request))).await?, until))
     }
 
-    /// Approves a request. The default of `until` is the requested expiry.
+    /// Approves a request, unless it opens readings from before `since`, whose default is now. The
+    /// default of `until` is the requested expiry.
     pub async fn approve_grant(
         &self,
         request: &ShortId,
+        since: Option<Time>,
         until: Option<Time>,
     ) -> Result<GivenGrant, Error> {
         let client = self.client;
@@ -58,10 +61,19 @@ impl Internal<'_> {
         let advertiser = client.advertiser(session.ledger.kind)?;
         let id = IdKind::Grant.resolve(request, &client.node).await?;
         let requested = client.node.grant(id).await?;
+        let rights = &requested.decoded().rights;
+        if rights.actions.includes(Actions::READ) {
+            let wanted = match since {
+                Some(since) => since,
+                None => network_time(&session.ledger).await,
+            };
+            let fixed = start_of(rights).unwrap_or(Time::ZERO);
+            let cause = "an approval keeps the start of its request";
+            require_start(fixed, wanted, cause, "give a grant from now on: `weft grant create`")?;
+        }
         let expiry = until.or(requested.decoded().expiry);
         let approval = GrantIssuance::Approval { request: id, expiry };
         let applied = session.apply(Payload::GrantIssuance(Box::new(approval))).await?;
-        let rights = &requested.decoded().rights;
         note_history(&session.ledger, rights);
         warn_of_public(&session.ledger, &client.settings, rights, GrantEvent::Given).await;
         let shared =

@@ -17,7 +17,7 @@ use weft_core::keys::PublicKey;
 use weft_core::time::Time;
 use weft_text::files::replace_file;
 use weft_text::labels;
-use weft_text::parse::{parse_expiry, parse_start};
+use weft_text::parse::{parse_expiry, parse_grant_start};
 
 use super::Internal;
 use crate::account::default_key_file;
@@ -261,7 +261,7 @@ impl Internal<'_> {
     /// the commands.
     pub async fn share(&self, grant: NewGrant) -> Result<ListedShare, Error> {
         self.refuse_name_of_label(&grant.to).await?;
-        let since = parse_optional("since", grant.since.as_deref(), parse_start)?;
+        let since = parse_optional("since", grant.since.as_deref(), parse_grant_start)?;
         let until = parse_optional("until", grant.until.as_deref(), parse_expiry)?;
         let request = ShareRequest {
             device: grant.device.unwrap_or_default(),
@@ -275,9 +275,12 @@ impl Internal<'_> {
 
     /// Creates a link to the device of `grant`. Its receiver is a name for the guest, or empty.
     pub async fn share_by_link(&self, grant: NewGrant) -> Result<NewLink, Error> {
-        let since = parse_optional("since", grant.since.as_deref(), parse_start)?;
-        let until = parse_optional("until", grant.until.as_deref(), parse_expiry)?;
+        let since = parse_optional("since", grant.since.as_deref(), parse_grant_start)?;
+        let endless = grant.until.as_deref() == Some("never");
+        let until = if endless { None } else { grant.until.as_deref() };
+        let until = parse_optional("until", until, parse_expiry)?;
         let request = LinkRequest {
+            endless,
             device: grant.device.unwrap_or_default(),
             since: since.map(Time::as_millis),
             until: until.map(Time::as_millis),
