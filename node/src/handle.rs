@@ -25,7 +25,10 @@ use weft_core::{
 use weft_net::Net;
 pub use weft_net::{AlpnConnection, AlpnListener, Connection};
 
-pub use crate::api::{middleware::rest::ForeignRequest, services::visitors::{AtSite, Visitor}};
+pub use crate::api::{
+    middleware::rest::ForeignRequest,
+    services::visitors::{AtSite, Visitor},
+};
 use crate::{
     api::{
         context::Api,

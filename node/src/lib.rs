@@ -39,7 +39,8 @@ pub use api::services::market::FaucetRequest;
 pub use clock::{Clock, ClockDoubt, is_clock_synchronised};
 #[doc(hidden)]
 pub use handle::{
-    AlpnConnection, AlpnListener, AtSite, Connection, ForeignRequest, NodeHandle, TokenReach, Visitor,
+    AlpnConnection, AlpnListener, AtSite, Connection, ForeignRequest, NodeHandle, TokenReach,
+    Visitor,
 };
 pub use node::{Node, StartError};
 pub use ops::{

@@ -100,7 +100,7 @@ function warningList(warnings) {
 
 /** Names the parts of this page in place of commands. @param {string} warning */
 const withButtons = (warning) => warning
-  .replace("run `weft backup site FILE`", "press Download backup")
+  .replace(/run (`weft backup key KEY_FILE` and )?`weft backup site FILE`/, "press Download backup")
   .replace("in `weft share` and `weft invite`", "under Shared and Partners")
   .replace("run `weft share --confirm`", "press Resume all shares")
   .replace("check `weft market sales`", "check For sale")

@@ -43,7 +43,7 @@ pub fn of_stopped(folder: &Folder) -> Result<Vec<String>, Error> {
     let missed = backups.schedule.as_ref().and_then(backup::schedule::missed_warning);
     let warnings = [
         disk::warning(folder, false),
-        missed.or_else(|| old_backup(folder)),
+        missed.or_else(|| old_backup(folder, backups.key.is_some())),
         pruning(folder, &settings),
         crate::tls::warning(folder, &settings),
     ];
@@ -160,7 +160,8 @@ pub(crate) async fn running_warnings(site: &Site) -> Result<Vec<String>, Error> 
 
 /// The warning about private readings without a recent backup.
 pub(crate) async fn missing_backup(site: &Site) -> Result<Option<String>, Error> {
-    let Some(warning) = old_backup(&site.plan.folder) else { return Ok(None) };
+    let has_key = site.backups.state.get().key.is_some();
+    let Some(warning) = old_backup(&site.plan.folder, has_key) else { return Ok(None) };
     // Long reads can take all turns, which must not delay the status. They also show that there are
     // readings.
     let has_readings = match timeout(READ_TIME, site.parts()?.live.streams("")).await {
@@ -221,7 +222,7 @@ async fn moved_from_genesis(site: &Site, genesis: &Genesis) -> Result<u64, Error
     Ok(moved)
 }
 
-fn old_backup(folder: &Folder) -> Option<String> {
+fn old_backup(folder: &Folder, has_key: bool) -> Option<String> {
     let now = machine_time().as_millis();
     let cause = match backup::last_time(folder) {
         None => "the site has no backup".to_owned(),
@@ -233,9 +234,10 @@ fn old_backup(folder: &Folder) -> Option<String> {
         }
         Some(_) => return None,
     };
+    let key = if has_key { "" } else { "`weft backup key KEY_FILE` and " };
     Some(format!(
-        "{cause}, and only its folder has the private readings; run `weft backup site FILE`, and \
-         keep the file on another disk"
+        "{cause}, and only its folder has the private readings; run {key}`weft backup site FILE`, \
+         and keep the file on another disk"
     ))
 }
 

@@ -33,7 +33,7 @@ def check_logins(tab: Tab, site: Site, used_link: str) -> None:
     other = Tab(tab.run, used_link)
     other.sees("This link was used already")
     other.look("logged-out")
-    links = site.weft.value("login", "--browser", "phone")["links"]
+    links = site.weft.value("login", "--browser", "phone", "--role=owner")["links"]
     plain, encrypted = (link.replace("127.0.0.1", OTHER_NAME) for link in links)
     other.page.goto(plain)
     other.sees("This page needs HTTPS")

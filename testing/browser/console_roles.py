@@ -122,7 +122,7 @@ def check_end_of_login(owner: Tab, site: Site) -> None:
         return json.loads(site.ask(login, "POST", f"/site/v1/{path}", body).body)
 
     def new_login(creator: str, name: str) -> str:
-        link = post(creator, "login-codes", name=name)["links"][0]
+        link = post(creator, "login-codes", name=name, role="owner")["links"][0]
         return str(post("", "logins", secret=link.split("#login=")[1])["token"])
 
     carol = new_login((site.weft.folder / "site/local.token").read_text().strip(), "carol")

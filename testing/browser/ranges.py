@@ -68,7 +68,7 @@ def post_digests(weft: Weft, key: str) -> list[str]:
     """Posts a plain and a blinded digest of one file, and returns the ids."""
     (weft.folder / "report.txt").write_text("passed")
     post = ("post", "reports", "--key", key, "--digest", "report.txt")
-    return [weft.value(*post, *flags)["id"] for flags in ((), ("--blind",))]
+    return [weft.value(*post, *flags)["id"] for flags in (("--no-blind",), ())]
 
 
 def check_content(screen: Screen, file: Path, digests: list[str]) -> None:

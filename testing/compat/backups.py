@@ -15,7 +15,7 @@ PARTIAL_PROOF = (str(FILES / "partial.agreement"), "--committee", str(FILES / "p
 def make(weft: Weft, facts: dict[str, str]) -> None:
     """Backs up the gateway with its queue."""
     facts["backup"] = "gateway.backup"
-    weft.run("backup", "gateway", facts["backup"], "--config", "gateway.toml").ok()
+    weft.run("backup", "gateway", facts["backup"], "--config=gateway.toml", "--unencrypted").ok()
 
 
 def answers(weft: Weft, facts: dict[str, str]) -> dict[str, Any]:

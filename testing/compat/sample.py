@@ -154,8 +154,9 @@ def devices(weft: Weft) -> None:
     weft.run("device", "claim", "--device-key", "meter.key", "--proof", "proofs.csv", *seller).ok()
     weft.run("device", "sell", meter, "--price", "300", *seller).ok()
     weft.run("device", "buy", meter, "--max", "300", "--name", "meter", *buyer).ok()
-    weft.run("grant", "create", meter, "--read", "hall/*", "--to", "anyone", *buyer).ok()
-    asked = weft.value("grant", "request", meter, "--read", "*", "--purpose", "repair", *seller)
+    past = "--since=all"
+    weft.run("grant", "create", meter, "--read", "hall/*", past, "--to", "anyone", *buyer).ok()
+    asked = weft.value("grant", "request", meter, "--read=*", past, "--purpose=repair", *seller)
     weft.run("grant", "revoke", asked["grant"], *buyer).ok()
 
 

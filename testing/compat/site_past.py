@@ -47,7 +47,7 @@ def roll_back(users: Users, facts: dict[str, str]) -> None:
     """The farm continues from a backup, so the carrier abandons its history with some payments."""
     farm, carrier = users.farm, users.carrier
     with start(farm), start(carrier):
-        farm.run("backup", "site", NEWEST_BACKUP).ok()
+        farm.run("backup", "site", NEWEST_BACKUP, "--unencrypted").ok()
         for amount in ("11", "12", "13"):
             carrier.run("send", facts["farm"], amount).ok()
             farm.run("send", facts["carrier"], amount).ok()

@@ -54,7 +54,7 @@ def add_old(farm: Weft, facts: dict[str, str]) -> None:
 def register_sensor(farm: Weft) -> None:
     """Puts the key of a signing sensor on the ledger."""
     farm.run("key", "new", "sensor.key").ok()
-    farm.run("post", "sensor/start", "--data=1", "--key=sensor.key").ok()
+    farm.run("post", "sensor/start", "--data=1", "--public", "--key=sensor.key").ok()
 
 
 def sign_messages(users: Users, facts: dict[str, str]) -> None:
@@ -66,7 +66,7 @@ def sign_messages(users: Users, facts: dict[str, str]) -> None:
     with start(carrier):
         facts["sensor"] = carrier.value("address", "--key", key)["address"]
         for number, text in enumerate(SIGNED):
-            posted = carrier.value("post", "probe/temp", "--data", text, "--key", key)["id"]
+            posted = carrier.value("post", "probe/temp", "--public", "--data", text, "--key", key)["id"]
             body = carrier.run("get", posted, "--raw", "-").ok().out[ATTACHMENT_BYTES:]
             (users.farm.folder / f"message-{number}").write_bytes(body)
     shutil.rmtree(carrier.folder)

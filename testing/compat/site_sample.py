@@ -121,7 +121,7 @@ def make_last_day(users: Users, facts: dict[str, str]) -> None:
         add_payments(users, facts)
         farm.run("proof", SHARED, "--max=-15", "--out", REPORT).ok()
         farm.run("committee", "save", COMMITTEE).ok()
-        farm.run("backup", "site", BACKUP).ok()
+        farm.run("backup", "site", BACKUP, "--unencrypted").ok()
         site_state.schedule_backups(farm)
         site_readings.leave_waiting(farm, facts)
         site_past.interrupt_claims(users, founder, partner)
@@ -145,13 +145,13 @@ def give_access(users: Users, facts: dict[str, str]) -> None:
     farm = users.farm
     farm.run("share", "freezer", "--with=carrier", "--since=1h").ok()
     users.carrier.run("share", "van", "--with=farm", "--since=1h").ok()
-    link = farm.value("share", "freezer", "--link", "--guest=vet", "--since=1h")
+    link = farm.value("share", "freezer", "--link", "--guest=vet", "--since=1h", "--until=never")
     facts["link"] = link["url"].split("#")[1]
     facts["reader_token"] = farm.value("token", "new", "dashboard", "--read=freezer/*")["token"]
-    users.laptop.run("login", farm.value("login", "--new", "laptop")["code"]).ok()
+    users.laptop.run("login", farm.value("login", "--new", "laptop", "--role=owner")["code"]).ok()
     for number, host in enumerate(FURTHER_HOSTS):
-        farm.run("login", "--new", f"spare-{number}", "--host", host).ok()
-    facts["login_code"] = farm.value("login", "--new", "phone")["code"]
+        farm.run("login", "--new", f"spare-{number}", "--role=owner", "--host", host).ok()
+    facts["login_code"] = farm.value("login", "--new", "phone", "--role=owner")["code"]
 
 
 def end_partner(users: Users) -> None:

@@ -48,7 +48,8 @@ def collect(weft: Weft, api: str) -> Known:
     device = weft.value("key", "new", "enabled.key")["address"]
     weft.run("device", "claim", "--device-key", "enabled.key", *owner).ok()
     weft.run("device", "new", "named", "--claim", "--signed-by", facts["payee"], *owner).ok()
-    grant = weft.value("grant", "create", device, "--read", "*", "--to", facts["payee"], *owner)
+    access = ("--read", "*", "--since", "all", "--to", facts["payee"])
+    grant = weft.value("grant", "create", device, *access, *owner)
     token = record_post(weft, api, "grant", "token", grant["grant"], "--key", "net/demo1.key")
     ids = [tx["id"] for tx in get("/v1/transactions?limit=1000")["transactions"]]
     transactions = [ask(api, "GET", f"/v1/transactions/{tx}?raw=1", PROTOCOL).body for tx in ids]

@@ -83,7 +83,7 @@ grocer=$(at grocer "weft key new >/dev/null && weft address $node")
 at dairy "weft send $grocer 200000" >/dev/null
 # The dairy asks its gateway by the URL, as from another of its machines.
 line=$(at dairy "WEFT_OPERATOR_TOKEN=\$(cat operator.token) WEFT_DEVICES=http://127.0.0.1:4880 \
-    weft grant create van --read 'van/#' --to $grocer" | tail -1)
+    weft grant create van --read 'van/#' --since all --to $grocer" | tail -1)
 at grocer "$line" | grep -q 2.7
 
 start dairy 'weft market sell --from-stream van/air van/air --price 2 --json'

@@ -50,7 +50,7 @@ class Site:
         """Returns a user with a home and a login of its own."""
         user = Weft(self.weft.program, self.weft.folder.with_name(name), patience=200)
         user.folder.mkdir()
-        user.run("login", self.weft.value("login", "--new", name)["code"]).ok()
+        user.run("login", self.weft.value("login", "--new", name, "--role=owner")["code"]).ok()
         return user
 
     def send(self, path: str, token: str, text: str) -> bool:
@@ -160,7 +160,7 @@ def check_load(site: Site, receiver: str) -> None:
             site.start()
             seconds = time.monotonic() - start
             print(f"    kill {kill} after {len(load.bodies)} ids and {seconds:.0f} s", flush=True)
-        site.weft.run("backup", "site", "under-load.backup").ok()
+        site.weft.run("backup", "site", "under-load.backup", "--unencrypted").ok()
         for task in tasks:
             task.result()
     seconds = time.monotonic() - start
@@ -183,7 +183,7 @@ def check_restore(site: Site, receiver: str) -> None:
     ticket = site.weft.value("invite", "bolt")["code"]
     partner = Site(site.weft.program, site.weft.folder.with_name("bolt"), 20_100, "--join", ticket)
     laptop = site.log_in("laptop")
-    site.weft.run("backup", "site", "site.backup").ok()
+    site.weft.run("backup", "site", "site.backup", "--unencrypted").ok()
     pay(laptop, receiver, "remembered").ok()
     pay(site.weft, receiver, "lost").ok()
     poll("the partner's ledger", lambda: partner.references(receiver)["lost"])
@@ -200,7 +200,7 @@ def check_restore(site: Site, receiver: str) -> None:
     key_file = f"--key={site.weft.folder}/home/.local/share/weft/site/owner.key"
     asked = error_of(pay(site.weft, receiver, "lost", key_file))
     require("the code with the key file", asked.get("code"), "unconfirmed")
-    laptop.run("login", site.weft.value("login", "--new", "laptop")["code"]).ok()
+    laptop.run("login", site.weft.value("login", "--new", "laptop", "--role=owner")["code"]).ok()
     for user in (laptop, site.weft):
         require("a repeat", pay(user, receiver, "remembered").ok().lines()[0]["repeat"], True)
     for key in ([key_file], [key_file], []):

@@ -36,6 +36,7 @@ def _run_site(weft: Weft, unit: str) -> None:
     weft.environment["WEFT_SITE"] = str(weft.folder / "site")
     with weft.serve("ready", *line.replace("/var/lib/weft-site", "site").split()):
         weft.run("device", "new", "freezer").ok()
+        weft.run("backup", "key", "backup.key").ok()
         weft.run("backup", "site", "site.backup").ok()
 
 

@@ -272,7 +272,9 @@ class ClientTest(unittest.TestCase):
         for key in ("reader.key", "stranger.key"):
             weft.create_key(key)
         reader, stranger = self.net.client("reader.key"), self.net.client("stranger.key")
-        given = self.client.grant("vault", reader.address(), read="vault/#", until=timedelta(1))
+        given = self.client.grant(
+            "vault", reader.address(), read="vault/#", since="all", until=timedelta(1)
+        )
         share = given.share
         self.assertEqual([(one.id, one.scope) for one in reader.grants()], [(given.id, "vault/*")])
 
@@ -291,7 +293,7 @@ class ClientTest(unittest.TestCase):
         with self.assertRaises(weft.RefusedError) as raised:
             reader.follow("vault/t", share=share)
         self.assertEqual((raised.exception.code, reader.grants()), ("sealed", []))
-        later = self.client.grant("vault", reader.address(), read="vault/#", since="now")
+        later = self.client.grant("vault", reader.address(), read="vault/#")
         self.assertIsNotNone(reader.grants()[0].since)
         self.assertEqual(list(reader.read("vault/t", share=later.share)), [])
         self.client.revoke(later)

@@ -108,7 +108,7 @@ class Trade:
         table = self.buyer.run("export", f"farm/{STREAMS[-1]}").ok().out.decode()
         if f"silo-{self.sent}" not in table:
             raise StepError(f"the export lacks the last bought reading:\n{table}")
-        self.buyer.run("backup", "market", "market.backup").ok()
+        self.buyer.run("backup", "market", "market.backup", "--unencrypted").ok()
 
     def require_currency(self) -> None:
         """The carrier's node has the texts of the farm from its ticket."""

@@ -33,7 +33,7 @@ def set_up(plant: Plant, sleepers: int) -> None:
     set_up_door(plant)
     plant.start_billing()
     set_up_stopped_report(plant)
-    access = ("--read", "*", "--to", plant.record.addresses[COLLEAGUE])
+    access = ("--read", "*", "--since", "all", "--to", plant.record.addresses[COLLEAGUE])
     plant.record.grant = plant.weft.value("grant", "create", "lab", *access, "--key", OWNER)[
         "grant"
     ]

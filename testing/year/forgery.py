@@ -188,7 +188,7 @@ def run(program: Path, folder: Path) -> None:
         check_answers(honest, authority, url)
         since = str(int(honest.clock.now()))
         honest.record(BEFORE)
-        honest.weft.run("backup", "site", "backup").ok()
+        honest.weft.run("backup", "site", "backup", "--unencrypted").ok()
         backup_time = honest.clock.now()
         honest.record(AFTER)
         period = ("--since", since, "--until", str(int(honest.clock.now()) - 5 * MINUTE))

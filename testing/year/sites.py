@@ -133,14 +133,14 @@ class Year:
         self.carrier.start("--join", owner.value("invite", "carrier")["code"])
         owner.run("share", "freezer", "--with", "carrier", "--until", f"{SHARE_DAYS}d").ok()
         owner.run("market", "sell", "+/temp", "--price", str(PRICE), "--site").ok()
-        self.laptop.run("login", owner.value("login", "--new", "laptop")["code"]).ok()
+        self.laptop.run("login", owner.value("login", "--new", "laptop", "--role=owner")["code"]).ok()
         scope = ("--read", "freezer/*", "--until", f"{TOKEN_DAYS}d", "--data-dir", "site/node")
         link = ("--link", "--commands", "--guest", "vet", "--until", f"{TOKEN_DAYS}d")
         return Secrets(
             device_token=device_token,
             reader_token=owner.value("token", "new", "dashboard", *scope)["token"],
             ticket=owner.value("invite", "latecomer", "--until", f"{TICKET_DAYS}d")["code"],
-            login_code=owner.value("login", "--new", "phone")["code"],
+            login_code=owner.value("login", "--new", "phone", "--role=owner")["code"],
             link=owner.value("share", "freezer", *link)["url"].split("#")[1],
         )
 

@@ -117,7 +117,7 @@ def restore_gateway(plant: Plant, random: Random) -> None:
     plant.work(2)
     # The backup has readings that wait for a bundle, and the lost run posts them.
     plant.burst()
-    plant.weft.run("backup", "gateway", "gateway.backup", *GATEWAY_FILES).ok()
+    plant.weft.run("backup", "gateway", "gateway.backup", "--unencrypted", *GATEWAY_FILES).ok()
     kept = {stream: len(plant.record.sent[stream]) for stream in (PRIVATE, RETAINED, LOT)}
     pass_days(plant, random, 1)
     require(plant, lambda: check_reader(plant) or check_trace(plant))
@@ -132,12 +132,12 @@ def restore_gateway(plant: Plant, random: Random) -> None:
 
 def restore_seller(plant: Plant, random: Random) -> None:
     """Backs up the running seller, loses its disk after more sales, and restores the backup."""
-    plant.weft.run("backup", "market", "seller.backup", "--dir", "seller").ok()
+    plant.weft.run("backup", "market", "seller.backup", "--dir=seller", "--backup-key=backup.key").ok()
     plant.work(random.randint(2, 4))
     require(plant, lambda: check_buyer(plant) or check_web_buyer(plant))
     plant.seller.kill()
     _delete(plant, "seller")
-    plant.weft.run("restore", "seller.backup").ok()
+    plant.weft.run("restore", "seller.backup", "--backup-key=backup.key").ok()
     if plant.start_seller() != plant.record.offer:
         raise StepError("the restored seller has listed a second offer")
     plant.work(1)

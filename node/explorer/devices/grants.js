@@ -145,7 +145,8 @@ function cells({ id, actions, scope, device, parent, receiver, purpose, expiry, 
 function checkForm(address, { id, receiver, actions, scope }, trust) {
   const plain = { autocomplete: "off", autocapitalize: "off", spellcheck: "false" };
   const account = el("input", { ...plain, required: true });
-  const name = el("input", { ...plain, value: scope.replace(/\*$/, "") });
+  const [, since, streams = scope] = LIMITED_SCOPE.exec(scope) ?? [];
+  const name = el("input", { ...plain, value: streams.replace(/\*$/, "") });
   const action = el("select", {},
     ACTIONS.map((one) => el("option", { selected: one === actions[0] }, one)));
   const result = el("div", { class: "result", "aria-live": "polite" });
@@ -165,7 +166,8 @@ function checkForm(address, { id, receiver, actions, scope }, trust) {
       verdict("bad", "✗ Not proven", `Cause: ${error.message}`)));
   };
   return [
-    el("p", { class: "note" }, "Your browser checks Grant ", bodyLink(id), " on a state proof."),
+    el("p", { class: "note" }, "Your browser checks Grant ", bodyLink(id), " on a state proof.",
+      since && " Like a device, it denies a Grant with a start, which gateways and nodes accept."),
     el("form", { class: "controls", onsubmit, oninput: () => replace(result) },
       !receiver && el("label", {}, "Account", account), el("label", {}, "Action", action),
       el("label", {}, "Stream or command", name),

@@ -39,6 +39,9 @@ pub(super) struct DownloadParams {
     check_key: Option<PublicBackupKey>,
     #[serde(default)]
     erased: Erased,
+    /// Whether a site without a backup key may send plain text.
+    #[serde(default)]
+    unencrypted: bool,
 }
 
 #[derive(Deserialize)]
@@ -106,7 +109,11 @@ pub(super) async fn download(
     let Query(params) = params.map_err(Error::usage)?;
     require_lasting(&site)?;
     let keys = match site.backups.state.get().key.clone() {
-        None => Vec::new(),
+        None if params.unencrypted => Vec::new(),
+        None => {
+            let next = "run `weft backup key KEY_FILE`, or add ?unencrypted=true to the request";
+            return Err(backup::no_key().next(next).into());
+        }
         // The command of 0.3.0 would take the file for a cut download.
         Some(_) if params.accept.is_none() => {
             let next = "use `weft` of the site's version, or add ?accept=age to the request";

@@ -59,7 +59,7 @@ impl BackupKey {
     /// Reads a file of [`Self::file_text`], or of `age-keygen`.
     pub fn load(path: &Path) -> Result<Self, Error> {
         let name = path.display();
-        let next = "pass the file that `weft backup key` or the console has saved";
+        let next = "pass the file that `weft backup` or the console has saved";
         let mut bytes = Vec::new();
         File::open(path)
             .and_then(|file| file.take(KEY_FILE_BYTES_MAX).read_to_end(&mut bytes))
@@ -75,7 +75,7 @@ impl BackupKey {
     /// The content of a key file, with the secret.
     pub fn file_text(&self) -> String {
         format!(
-            "# Backup key of a Weft site. No backup can be restored without it:\n\
+            "# Backup key of Weft. No backup can be restored without it:\n\
              #   weft restore BACKUP --backup-key THIS-FILE\n\
              # public key: {}\n{}\n",
             self.public(),

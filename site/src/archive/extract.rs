@@ -43,10 +43,10 @@ impl CheckedBackup {
         })?;
         Self::check(file, key).map_err(|error| match (error.kind(), key) {
             (io::ErrorKind::PermissionDenied, None) => Error::usage(format!("{name} is encrypted"))
-                .next("pass the site's backup key with --backup-key FILE; nothing was changed"),
+                .next("pass its backup key with --backup-key FILE; nothing was changed"),
             (io::ErrorKind::PermissionDenied, Some(key)) => {
                 Error::usage(format!("the backup key {} does not open {name}", key.public())).next(
-                    "pass the key that the site had at the time of the backup; if this is that \
+                    "pass the key that was in use at the time of the backup; if this is that \
                      key, the file is damaged; nothing was changed",
                 )
             }

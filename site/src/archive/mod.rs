@@ -6,8 +6,8 @@
 //! digest 32          H("weft.bak", all bytes before), after the end of the archive
 //! ```
 //!
-//! The digest detects damage. It has no key, so it does not show who made the file. The backup of a
-//! site with a backup key is all of this inside an encrypted file.
+//! The digest detects damage. It has no key, so it does not show who made the file. A backup for a
+//! backup key is all of this inside an encrypted file.
 
 mod encryption;
 mod extract;

@@ -22,9 +22,9 @@ fn service() -> TempDir {
     let backup = Backup::take("test", &["a/key", "a/store/data", "a/store", "b/key"].map(path));
     let backup = backup.unwrap();
     for (name, cause) in [("a/store/file", "a part of"), ("b", "no backup")] {
-        assert!(backup.write(&path(name)).unwrap_err().cause().contains(cause));
+        assert!(backup.write(&path(name), None).unwrap_err().cause().contains(cause));
     }
-    backup.write(&path("file")).and(backup.write(&path("file"))).unwrap();
+    backup.write(&path("file"), None).and(backup.write(&path("file"), None)).unwrap();
     dir
 }
 
@@ -90,7 +90,7 @@ fn a_partial_restore_mixes_no_files_that_belong_together() {
         paths.iter().for_each(|path| fs::write(path, "old").unwrap());
         let mut backup = Backup::take("gateway", &paths).unwrap();
         backup.mark_registry(&paths[..2]);
-        backup.write(&file).unwrap();
+        backup.write(&file, None).unwrap();
         for (path, state) in paths.iter().zip(states) {
             match state {
                 1 => fs::remove_file(path).unwrap(),
@@ -126,7 +126,7 @@ fn encrypted(dir: &TempDir, key: &BackupKey) -> PathBuf {
     let file = dir.path().join("encrypted");
     fs::write(dir.path().join("a/large"), "a secret ".repeat(15_000)).unwrap();
     let backup = Backup::take("test", &[dir.path().join("a")]).unwrap();
-    backup.write_checked(&file, Some(&key.public())).unwrap();
+    backup.write(&file, Some(&key.public())).unwrap();
     file
 }
 
@@ -186,10 +186,10 @@ fn a_backup_replaces_an_encrypted_backup_and_no_other_encrypted_file() {
     let key = BackupKey::generate();
     let file = encrypted(&dir, &key);
     let backup = Backup::take("test", &[dir.path().join("b")]).unwrap();
-    backup.write_checked(&file, Some(&key.public())).unwrap();
+    backup.write(&file, Some(&key.public())).unwrap();
     let recipient = age::pq::Identity::generate().to_public();
     fs::write(&file, age::encrypt(&recipient, b"passwords").unwrap()).unwrap();
-    assert!(backup.write(&file).unwrap_err().cause().contains("no backup"));
+    assert!(backup.write(&file, None).unwrap_err().cause().contains("no backup"));
 }
 
 #[test]

@@ -157,21 +157,9 @@ impl Backup {
         self.manifest.places.iter_mut().for_each(|it| it.is_registry = paths.contains(&it.path));
     }
 
-    /// Creates `file`, or replaces an earlier backup. Returns the size in bytes.
-    pub fn write(&self, file: &Path) -> Result<u64, Error> {
-        let mut draft = Draft::create(file)?;
-        draft.require_outside(&self.manifest)?;
-        draft.append(|file| self.pack(file))?;
-        draft.finish()
-    }
-
-    /// As [`Self::write`], but encrypts for `key` if there is one, and reads the whole file back
-    /// before it gets its name.
-    pub(crate) fn write_checked(
-        &self,
-        file: &Path,
-        key: Option<&PublicBackupKey>,
-    ) -> Result<u64, Error> {
+    /// Creates `file`, or replaces an earlier backup. Encrypts for `key` if there is one, and reads
+    /// the whole file back before it gets its name. Returns the size in bytes.
+    pub fn write(&self, file: &Path, key: Option<&PublicBackupKey>) -> Result<u64, Error> {
         let check_key = BackupKey::generate();
         let keys = key.map(|key| vec![key.clone(), check_key.public()]).unwrap_or_default();
         let mut draft = Draft::create(file)?;

@@ -3,7 +3,8 @@
 //! Invariant: node and gateway are in one snapshot, which equals the folder after a kill. So the
 //! ledger of a backup has each body that its gateway knows as final.
 //!
-//! Invariant: erased readings leave the files before the snapshot, unless the owner waives that.
+//! Invariant: erased readings leave the files before the snapshot, and the file is encrypted,
+//! unless the owner waives that. No caller can waive the encryption of a site with a backup key.
 
 mod rotation;
 pub(crate) mod schedule;
@@ -73,6 +74,14 @@ pub enum Erased {
     Keep,
 }
 
+/// The protections that the owner waives for one backup.
+#[derive(Clone, Copy, Debug)]
+pub struct Waivers {
+    pub erased: Erased,
+    /// Whether a site without a backup key may write plain text.
+    pub unencrypted: bool,
+}
+
 /// A complete backup file.
 pub struct WrittenBackup {
     pub manifest: Manifest,
@@ -125,20 +134,16 @@ impl NewBackupKey {
 
 /// Writes and checks the backup of a folder whose site this process cannot ask. The file is
 /// encrypted if the folder has a backup key. Blocks.
-pub fn copy(folder: &Folder, file: &Path) -> Result<WrittenBackup, Error> {
-    folder.as_owner(|| purge(folder))?;
-    write(folder, file, Erased::Purge)
-}
-
-/// As [`copy`], but leaves erased readings in the files.
-pub fn copy_with_erased(folder: &Folder, file: &Path) -> Result<WrittenBackup, Error> {
-    write(folder, file, Erased::Keep)
-}
-
-fn write(folder: &Folder, file: &Path, erased: Erased) -> Result<WrittenBackup, Error> {
-    let backup = folder.as_owner(|| take(folder, erased, None, || {}))?;
+pub fn copy(folder: &Folder, file: &Path, waivers: Waivers) -> Result<WrittenBackup, Error> {
+    if waivers.erased == Erased::Purge {
+        folder.as_owner(|| purge(folder))?;
+    }
+    let backup = folder.as_owner(|| take(folder, waivers.erased, None, || {}))?;
     let key = folder.as_owner(|| Ok(BackupState::open(folder)?.get().key.clone()))?;
-    let bytes = backup.write_checked(file, key.as_ref())?;
+    if key.is_none() && !waivers.unencrypted {
+        return Err(no_key());
+    }
+    let bytes = backup.write(file, key.as_ref())?;
     let recorded = folder.as_owner(|| record(folder, backup.manifest.time));
     Ok(WrittenBackup {
         manifest: backup.manifest,
@@ -148,12 +153,32 @@ fn write(folder: &Folder, file: &Path, erased: Erased) -> Result<WrittenBackup, 
     })
 }
 
+/// Fails unless the running site encrypts its backups.
+pub async fn require_key(site: &SiteClient) -> Result<(), Error> {
+    match site.get::<BackupStatus>(&["backups"]).await {
+        Ok(BackupStatus { key: Some(_), .. }) => Ok(()),
+        // A site of 0.3.0 lacks the route.
+        Err(error) if error.kind() != ErrorKind::NotFound => Err(error),
+        _ => Err(no_key()),
+    }
+}
+
+/// The refusal of a backup in plain text.
+pub fn no_key() -> Error {
+    Error::usage("the site has no backup key, and a backup has the keys to its money")
+        .next("run `weft backup key KEY_FILE` once while the site runs, or add --unencrypted")
+}
+
 /// Writes the backup of a running site. The file gets its name only with the right digest.
 pub async fn download(
     site: &SiteClient,
     file: &Path,
-    erased: Erased,
+    waivers: Waivers,
 ) -> Result<WrittenBackup, Error> {
+    // The backup before an upgrade can come from a site that would send plain text unasked.
+    if !waivers.unencrypted {
+        require_key(site).await?;
+    }
     let cut = || {
         Error::new(ErrorKind::Unreachable, "the download of the backup was cut")
             .next("repeat the command, or check the log of the site; no file was changed")
@@ -163,8 +188,11 @@ pub async fn download(
     // file.
     let check_key = BackupKey::generate();
     let mut query = vec![("accept", "age".to_owned()), ("check_key", check_key.public().into())];
-    if erased == Erased::Keep {
+    if waivers.erased == Erased::Keep {
         query.push(("erased", "keep".to_owned()));
+    }
+    if waivers.unencrypted {
+        query.push(("unencrypted", true.to_string()));
     }
     let mut answer = site.download(&["backup"], &query).await?;
     loop {

@@ -127,7 +127,7 @@ impl Backups {
         if file.symlink_metadata().is_ok() {
             return Err(Error::failed(format!("{} exists", file.display())).next("check the clock"));
         }
-        backup.write_checked(file, Some(key))?;
+        backup.write(file, Some(key))?;
         let written =
             WrittenFile::of(file).map_err(|error| target_folder(site, folder).unusable(&error))?;
         let time = backup.manifest.time;

@@ -63,7 +63,7 @@ class Fleet(FleetTest):
         self.weft(f"send {gateway} 1000000")
         reader = self.weft("address --key net/demo1.key").strip()
         self.kill(self.gateway)
-        create = f"grant create --to {reader} --all --read * --until 1d --json"
+        create = f"grant create --to {reader} --all --read * --since all --until 1d --json"
         grant = json.loads(self.weft(f"{create} --key weft-gateway.key"))["grant"]
         self.start_gateway()
         self.weft(f"{other} --grant {grant}")

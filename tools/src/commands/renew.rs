@@ -15,7 +15,7 @@ use weft_keys::Seed;
 use weft_site::{
     SiteClient,
     archive::BackupKey,
-    backup::{self, BackupStatus, Erased},
+    backup::{self, BackupStatus, Erased, Waivers},
     finder,
     renewal::{CreatedKeys, Plan, Progress, Request, Secret},
 };
@@ -53,6 +53,9 @@ pub(crate) struct Args {
     /// Go on encrypting for the present backup key, which nobody else has
     #[arg(long, conflicts_with = "backup_key")]
     keep_backup_key: bool,
+    /// If the site has no backup key: write the new keys in plain text
+    #[arg(long, conflicts_with = "backup_key")]
+    unencrypted: bool,
     /// Keep the certificate authority, so that TLS sensors and remote logins continue
     #[arg(long)]
     keep_authority: bool,
@@ -82,6 +85,9 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let plan = if before.open.is_empty() || args.again {
         begin(&site, &args, output).await?
     } else {
+        if !args.unencrypted {
+            backup::require_key(&site).await?;
+        }
         output.note("note: this continues the open renewal; --again begins a further one");
         if args.backup_key.is_some() {
             output.note("note: the backup key stays as it is");
@@ -91,7 +97,8 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let (site, progress) = follow(&folder, args.patience).await?;
     await_commit(&site).await;
     // The first backup has the old ledger, so its restore would have to repeat the renewal.
-    backup::download(&site, &args.file, Erased::Purge).await.map_err(|error| {
+    let waivers = Waivers { erased: Erased::Purge, unencrypted: args.unencrypted };
+    backup::download(&site, &args.file, waivers).await.map_err(|error| {
         Failure::from(error).during("the keys have changed, but the final backup has failed").next(
             "run `weft backup site FILE`; the first backup has the new keys, but \
              can have erased readings",
@@ -133,7 +140,8 @@ async fn begin(site: &SiteClient, args: &Args, output: Output) -> Result<Plan, F
     }
     let keys: CreatedKeys = site.post(&["renewal"], &request).await?;
     // A purge that fails must not leave stolen keys in force. The final backup replaces this one.
-    let written = backup::download(site, &args.file, Erased::Keep).await;
+    let waivers = Waivers { erased: Erased::Keep, unencrypted: args.unencrypted };
+    let written = backup::download(site, &args.file, waivers).await;
     written.map_err(|error| Failure::from(error).during("nothing was renewed"))?;
     match site.post::<Progress>(&["renewal", "confirmation"], &keys).await {
         Ok(_) => Ok(plan),
@@ -161,9 +169,13 @@ async fn add_backup_key(plan: &mut Plan, site: &SiteClient, args: &Args) -> Resu
             ))
             .next("replace it with --backup-key NEW_FILE, or add --keep-backup-key"));
         }
-        (_, None) => plan
-            .effects
-            .push("the new backup is not encrypted; --backup-key FILE changes that".to_owned()),
+        (_, None) if args.unencrypted => {
+            plan.effects.push("the new backup has the keys in plain text".to_owned());
+        }
+        (_, None) => {
+            let next = "add --backup-key NEW_FILE, or --unencrypted";
+            return Err(backup::no_key().next(next).into());
+        }
     }
     Ok(())
 }

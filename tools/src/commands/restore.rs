@@ -19,7 +19,7 @@ use crate::{failure::Failure, output::Output, service::system};
 pub(crate) struct Args {
     /// File that `weft backup` wrote
     file: PathBuf,
-    /// File with the secret of `weft backup key`, for an encrypted backup
+    /// File with the backup key, for an encrypted backup
     #[arg(long, value_name = "FILE")]
     backup_key: Option<PathBuf>,
     /// Put each file and directory into this folder, under its own name; for a site, its new folder

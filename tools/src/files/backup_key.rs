@@ -35,10 +35,7 @@ pub(crate) async fn install(
         {
             return Err(NewBackupKey::refusal(present).into());
         }
-        create(file).map_err(|error| {
-            Failure::failed(format!("cannot write {}: {error}", file.display()))
-                .next("select a writable folder; the site is unchanged")
-        })?
+        create(file)?
     };
     let key = key.public();
     site.post::<BackupStatus>(&["backup-key"], &NewBackupKey { key: key.clone(), replace }).await?;
@@ -59,14 +56,22 @@ fn require_outside(file: &Path, site: &SiteClient) -> Result<(), Failure> {
     Ok(())
 }
 
-fn create(path: &Path) -> io::Result<BackupKey> {
+/// Saves a new key in `file`, which must not exist.
+pub(crate) fn create(file: &Path) -> Result<BackupKey, Failure> {
     let key = BackupKey::generate();
+    save(&key, file).map_err(|error| {
+        Failure::failed(format!("cannot write {}: {error}", file.display()))
+            .next("select a writable folder; nothing was changed")
+    })?;
+    Ok(key)
+}
+
+fn save(key: &BackupKey, path: &Path) -> io::Result<()> {
     let mut options = File::options();
     #[cfg(unix)]
     std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
     let mut file = options.write(true).create_new(true).open(path)?;
     file.write_all(key.file_text().as_bytes())?;
     file.sync_all()?;
-    weft_durable::sync_parent(path)?;
-    Ok(key)
+    weft_durable::sync_parent(path)
 }

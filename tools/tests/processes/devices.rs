@@ -194,17 +194,21 @@ fn token_scope_with_locked_key(dev: &Dev, grant: &str) -> Value {
 /// Returns the id of a Grant that stays.
 fn share(dev: &Dev, sensor: &str) -> String {
     let request = format!("grant request {sensor} --read hall/* --purpose research --until 30d");
-    let grant = dev.field(&format!("{request} {BOB}"), "grant");
+    dev.run(&format!("{request} {BOB}")).fails(2, &["has no gateway", "--since all"]);
+    let grant = dev.field(&format!("{request} --since all {BOB}"), "grant");
     assert_eq!(dev.field(&format!("grant list {ANN}"), "state"), "requested");
-    dev.run(&format!("grant approve {grant} --until 31d {ANN}"))
+    for flags in ["--until 7d", "--since 30d"] {
+        dev.run(&format!("grant approve {grant} {flags} {ANN}")).fails(2, &["--since all"]);
+    }
+    dev.run(&format!("grant approve {grant} --since all --until 31d {ANN}"))
         .fails(4, &["later than the request"]);
-    dev.run(&format!("grant approve {grant} --until 7d {ANN}")).ok();
+    dev.run(&format!("grant approve {grant} --since all --until 7d {ANN}")).ok();
     assert_eq!(token_scope_with_locked_key(dev, &grant), "hall/*");
 
     let create = format!("grant create --all --manage --delegate --to {}", dev.address(BOB));
     let parent = dev.field(&format!("{create} {ANN}"), "grant");
     let derive = format!("grant create hall-2 --parent {parent} --to {}", dev.address(ACME));
-    dev.run(&format!("{derive} --read * {BOB}")).fails(4, &["does not cover"]);
+    dev.run(&format!("{derive} --read * --since all {BOB}")).fails(4, &["does not cover"]);
     let audit = dev.field(&format!("{derive} --disable {BOB}"), "grant");
     dev.run(&format!("device off {sensor} {ACME}")).fails(4, &["only the owner"]);
     dev.run(&format!("device off {sensor} --grant {audit} {ACME}")).ok();

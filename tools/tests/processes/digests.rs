@@ -19,10 +19,16 @@ fn a_proof_tells_which_files_are_as_they_were_posted() {
     let write = |name: &str, content: &str| fs::write(dir.join(name), content).unwrap();
     for hour in ["08", "09", "10"] {
         fs::create_dir_all(dir.join("clips").join(hour)).unwrap();
-        write(&format!("clips/{hour}/00.mp4"), &hour.repeat(300_000));
+        write(
+            &format!("clips/{hour}/00.mp4"),
+            &hour.repeat(if hour == "10" { 300_000 } else { 600_000 }),
+        );
     }
     post("door --digest clips missing.mp4").fails(2, &["cannot read missing.mp4"]);
     post("door --digest clips --names --counted --batch").ok();
+    let salts =
+        ["08", "09", "10"].map(|hour| dir.join(format!("clips/{hour}/00.mp4.salt")).exists());
+    assert_eq!(salts, [false, false, true]);
     online("proof door --out all.range --key weft-dev/demo0.key").ok();
     assert!(verify("all.range --content clips").ok().contains("3 proved, 0 changed"));
     verify("all.range --content clips/09/00.mp4").ok();
@@ -38,7 +44,7 @@ fn a_proof_tells_which_files_are_as_they_were_posted() {
     write("report", "abc");
     // FIPS 180-2, appendix B.1.
     let sha256 = "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad";
-    for (flag, is_public) in [("", true), (" --blind", false)] {
+    for (flag, is_public) in [(" --no-blind", true), ("", false)] {
         let id = post(&format!("reports --digest report{flag}")).ok();
         online(&format!("proof {} --patience 60 --out {is_public}.proof", id.trim())).ok();
         let shown = verify(&format!("{is_public}.proof --content report")).ok();

@@ -44,9 +44,10 @@ fn stated_locks_equal_those_of_the_ledger() {
         run_locking(&dev, line, own);
     }
     run_locking(&dev, &format!("grant create box --disable --to {bob} --until 7d"), own);
-    let request = run_locking(&dev, &format!("grant request {device} --read box/#"), ANN);
+    let request =
+        run_locking(&dev, &format!("grant request {device} --read box/# --since all"), ANN);
     let short_id = |output: &str| format!("{:.10}", output.split_whitespace().nth(1).unwrap());
-    run_locking(&dev, &format!("grant approve {}", short_id(&request)), own);
+    run_locking(&dev, &format!("grant approve {} --since all", short_id(&request)), own);
 
     let trip = |days, to| {
         format!(

@@ -65,7 +65,7 @@ fn devices_authenticate_command_read_and_delegate_without_a_node() {
 
     let [door, robot, drone, stolen] = ["door", "robot", "drone", "stolen"].map(|d| site.claim(d));
     let parent = site.grant(&format!("{door} --command door/* --to {robot} --delegate"));
-    let public = site.grant(&format!("{door} --read temp --to anyone"));
+    let public = site.grant(&format!("{door} --read temp --since all --to anyone"));
     site.online(&format!("device off {stolen} --reason stolen {OWNER}")).ok();
     site.peer("door", "refresh --committee weft-dev/genesis.toml").ok();
     site.peer("robot", &format!("refresh --grant {public}")).ok();

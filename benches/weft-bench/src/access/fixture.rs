@@ -55,7 +55,7 @@ impl Fixture {
         let device = Address::parse(&run(claim, "device").await?, NetworkKind::Test);
         let new = format!("device new meter --private --listen {}", ports.p2p_address());
         let token = run(new, "token").await?;
-        let create = format!("grant create meter --read {STREAM} --to anyone {signer}");
+        let create = format!("grant create meter --read {STREAM} --since all --to anyone {signer}");
         let grant = run(create, "grant").await?.parse().map_err(Failure::failed)?;
         let private = PrivateDevices::load(&dir.join("devices.toml"))?;
         let endpoint = private.ok_or_else(|| net.failure("private.toml is missing"))?.endpoint()?;

@@ -1,5 +1,7 @@
 //! `weft backup`: writes all files of a site, gateway, seller or buyer into one file, also while
 //! that service runs.
+//!
+//! Invariant: each backup has secrets, so none is written in plain text without `--unencrypted`.
 
 mod key;
 mod schedule;
@@ -11,13 +13,13 @@ use weft_gateway::GatewayFiles;
 use weft_keys::Location;
 use weft_site::{
     Folder, SiteClient,
-    archive::{Backup, MARKET_KIND},
-    backup::{self, BackupStatus, Erased, WrittenBackup},
+    archive::{Backup, BackupKey, MARKET_KIND},
+    backup::{self, BackupStatus, Erased, Waivers, WrittenBackup},
     finder,
 };
 use weft_text::files::beside;
 
-use crate::{failure::Failure, output::Output, service::gateway::FileArgs};
+use crate::{failure::Failure, files::backup_key, output::Output, service::gateway::FileArgs};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
@@ -29,7 +31,7 @@ pub(crate) struct Args {
 enum Service {
     /// Back up a site: its keys, ledger, devices and readings. Also works with a remote login
     Site {
-        /// File to write, encrypted if the site has a backup key. An earlier backup is replaced
+        /// File to write, encrypted for the key of `weft backup key`. An earlier backup is replaced
         file: PathBuf,
         /// Folder of the site [default: the site of the context, or the one site of this user]
         #[arg(long, value_name = "DIR")]
@@ -37,6 +39,9 @@ enum Service {
         /// Write the backup although the site cannot remove erased readings from its files now
         #[arg(long)]
         with_erased: bool,
+        /// If the site has no backup key: write the keys to its money in plain text
+        #[arg(long)]
+        unencrypted: bool,
     },
     /// Create the key with which the site encrypts each backup. Only you keep its secret
     Key(key::Args),
@@ -46,49 +51,80 @@ enum Service {
     Status,
     /// Back up a gateway: its key, registry files, queue and stores. Use the flags of the gateway
     Gateway {
-        /// File to write; it contains secrets. An earlier backup is replaced
-        file: PathBuf,
+        #[command(flatten)]
+        target: BackupFile,
         #[command(flatten)]
         files: FileArgs,
     },
     /// Back up the directory of a seller or buyer, without the key of the account
     Market {
-        /// File to write; it contains secrets. An earlier backup is replaced
-        file: PathBuf,
+        #[command(flatten)]
+        target: BackupFile,
         /// Directory with the records of sales and purchases
         #[arg(long, value_name = "DIR", default_value = "weft-market")]
         dir: PathBuf,
     },
 }
 
+/// The backup of a service that stores no backup key.
+#[derive(Debug, clap::Args)]
+struct BackupFile {
+    /// File to write. An earlier backup is replaced
+    file: PathBuf,
+    /// Encrypt for the key in this file, which is created if it is missing. Keep a copy elsewhere
+    #[arg(long, value_name = "FILE")]
+    backup_key: Option<PathBuf>,
+    /// Write the secrets in plain text
+    #[arg(long, conflicts_with = "backup_key")]
+    unencrypted: bool,
+}
+
+impl BackupFile {
+    fn write(&self, backup: Backup, output: Output) -> Result<(), Failure> {
+        let key = match &self.backup_key {
+            Some(file) if file.exists() => Some(BackupKey::load(file)?.public()),
+            Some(file) => {
+                let key = backup_key::create(file)?;
+                output.note(&format!(
+                    "note: created the backup key {}, without which nobody can restore a backup; \
+                     copy it off this machine, for example into a password manager",
+                    file.display()
+                ));
+                Some(key.public())
+            }
+            None if self.unencrypted => None,
+            None => {
+                return Err(Failure::usage("the backup would have secrets in plain text")
+                    .next("add --backup-key KEY_FILE, which creates the key, or --unencrypted"));
+            }
+        };
+        let bytes = backup.write(&self.file, key.as_ref())?;
+        let is_encrypted = key.is_some();
+        let written =
+            WrittenBackup { manifest: backup.manifest, bytes, is_encrypted, unrecorded: None };
+        show(&self.file, &written, output)
+    }
+}
+
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
-    let (file, backup) = match args.service {
-        Service::Site { file, dir, with_erased } => {
+    match args.service {
+        Service::Site { file, dir, with_erased, unencrypted } => {
             let erased = if with_erased { Erased::Keep } else { Erased::Purge };
-            let written = write_site(&file, dir, erased, output).await?;
+            let written = write_site(&file, dir, Waivers { erased, unencrypted }, output).await?;
             if let Some(error) = &written.unrecorded {
                 output.note(&format!("note: the site has not noted the backup: {}", error.cause()));
             }
-            if !written.is_encrypted {
-                output.note(
-                    "warning: the backup is not encrypted, and has the keys to your money; run \
-                     `weft backup key FILE` once, and each later backup is",
-                );
-            }
-            return show(&file, &written, output);
+            show(&file, &written, output)
         }
-        Service::Key(args) => return key::run(args, &running_site()?, output).await,
-        Service::Schedule(args) => return schedule::run(args, &running_site()?, output).await,
+        Service::Key(args) => key::run(args, &running_site()?, output).await,
+        Service::Schedule(args) => schedule::run(args, &running_site()?, output).await,
         Service::Status => {
             let status = running_site()?.get::<BackupStatus>(&["backups"]).await?;
-            return schedule::show(&status, output);
+            schedule::show(&status, output)
         }
-        Service::Gateway { file, files } => (file, take_gateway(&files, output)?),
-        Service::Market { file, dir } => (file, take_market(&dir, output)?),
-    };
-    let bytes = backup.write(&file)?;
-    let manifest = backup.manifest;
-    show(&file, &WrittenBackup { manifest, bytes, is_encrypted: false, unrecorded: None }, output)
+        Service::Gateway { target, files } => target.write(take_gateway(&files, output)?, output),
+        Service::Market { target, dir } => target.write(take_market(&dir, output)?, output),
+    }
 }
 
 fn running_site() -> Result<SiteClient, Failure> {
@@ -99,13 +135,13 @@ fn running_site() -> Result<SiteClient, Failure> {
 async fn write_site(
     file: &Path,
     dir: Option<PathBuf>,
-    erased: Erased,
+    waivers: Waivers,
     output: Output,
 ) -> Result<WrittenBackup, Failure> {
     if dir.is_none()
         && let Some(site) = SiteClient::of(&weft_sdk::Settings::default())
     {
-        return download(&site, file, erased, output).await;
+        return download(&site, file, waivers, output).await;
     }
     let folders = dir.map_or_else(finder::folders, |dir| vec![dir]);
     let folder = match folders.as_slice() {
@@ -118,21 +154,18 @@ async fn write_site(
         }
     };
     if let Ok(site) = finder::client_of(folder.path()) {
-        return download(&site, file, erased, output).await;
+        return download(&site, file, waivers, output).await;
     }
-    Ok(match erased {
-        Erased::Purge => backup::copy(&folder, file)?,
-        Erased::Keep => backup::copy_with_erased(&folder, file)?,
-    })
+    Ok(backup::copy(&folder, file, waivers)?)
 }
 
 async fn download(
     site: &SiteClient,
     file: &Path,
-    erased: Erased,
+    waivers: Waivers,
     output: Output,
 ) -> Result<WrittenBackup, Failure> {
-    let written = backup::download(site, file, erased).await?;
+    let written = backup::download(site, file, waivers).await?;
     // A site of 0.3.0 lacks this route.
     if let Ok(status) = site.get::<BackupStatus>(&["backups"]).await {
         status.notes.iter().for_each(|note| output.note(note));

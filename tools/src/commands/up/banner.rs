@@ -52,7 +52,8 @@ impl Banner<'_> {
             ),
             format!("add one   {sudo}weft device new freezer"),
             format!("partners  {sudo}weft invite carrier"),
-            format!("back up   {sudo}weft backup site FILE; only this folder has your readings"),
+            format!("back up   {sudo}weft backup key KEY_FILE, once"),
+            format!("          {sudo}weft backup site FILE; only this folder has your readings"),
         ];
         if self.folder.join("reserve.key").exists() {
             lines.push(

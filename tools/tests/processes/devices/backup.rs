@@ -32,8 +32,12 @@ fn a_restored_gateway_keeps_readings_private_and_tells_readers_of_the_gap() {
     WAIT.until(|| dev.run(&read("old")).code == 0);
     let follower = spawn("follower", &format!("{} --follow --json", read("old")));
     assert_eq!(follower.json()["text"], "a");
-    dev.local(&format!("backup gateway backup {}", files("old"))).ok();
-    dev.local("restore backup --replace").fails(1, &["running program"]);
+    let back_up = format!("backup gateway backup {}", files("old"));
+    dev.local(&back_up).fails(2, &["--backup-key", "--unencrypted"]);
+    assert!(!dev.path("backup").exists());
+    dev.local(&format!("{back_up} --backup-key backup.key")).ok();
+    dev.local("restore backup --replace").fails(2, &["is encrypted"]);
+    dev.local("restore backup --backup-key backup.key --replace").fails(1, &["running program"]);
     send("b");
     assert_eq!(follower.json()["text"], "b");
     gateway.kill();
@@ -46,7 +50,7 @@ fn a_restored_gateway_keeps_readings_private_and_tells_readers_of_the_gap() {
         dev.local(&format!("{command} {}", files("old")))
             .fails(2, &["old/private.toml", "restore"]);
     }
-    dev.local("restore backup --to new").ok();
+    dev.local("restore backup --backup-key backup.key --to new").ok();
     let gateway = start("new");
     send("c");
     assert_eq!(follower.json()["text"], "c");

@@ -34,7 +34,8 @@ fn a_device_is_renamed_made_private_made_public_and_removed() {
     WAIT.until(|| read("--since 1h") == "123");
     assert_eq!(read("--last 2"), "23");
     let bob = dev.address(BOB);
-    let granted = dev.run(&format!("grant create kichen --read kichen/* --to {bob} {ANN}"));
+    let granted =
+        dev.run(&format!("grant create kichen --read kichen/* --since all --to {bob} {ANN}"));
     assert!(granted.err.contains("weft device set kichen --private"), "{}", granted.err);
 
     dev.local(&format!("device remove kitchen {remote}")).ok();

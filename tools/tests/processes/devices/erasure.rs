@@ -108,11 +108,19 @@ fn share_later_readings(site: &Site) {
     assert!(hours == [3, 4, 40] && notes.contains("not proved"), "{hours:?} {notes}");
 
     let derive = format!("grant create lab --read lab/co2 --to {acme} --parent {grant} {BOB}");
-    dev.run(&format!("{derive} --since 7d")).fails(2, &["start of its parent"]);
-    let derived = dev.field(&derive, "grant");
+    dev.run(&derive).fails(2, &["start of its parent", "--since all"]);
+    let derived = dev.field(&format!("{derive} --since all"), "grant");
     assert_eq!(site.read(&format!("grant read lab/co2 --grant {derived} {ACME}")).0, [3, 4, 40]);
 
-    assert!(dev.run(&create).err.contains("opens all history"));
+    // The start of a repeat is later, and yet its id finds the first Grant.
+    let once = || dev.field(&format!("{create} --once later"), "grant");
+    let later = once();
+    assert_eq!(once(), later);
+    let listed = dev.lines(&format!("grant list {BOB}"));
+    let start = listed.iter().find(|one| one["id"] == later).unwrap()["since"].as_u64().unwrap();
+    assert!(start > site.time(47) * 1_000, "{start}");
+
+    assert!(dev.run(&format!("{create} --since all")).err.contains("opens all history"));
     assert_eq!(site.read(&format!("read lab/co2 --since 7d {BOB}")).0, [0, 1, 2, 3, 4, 40]);
 }
 

@@ -66,7 +66,7 @@ fn a_private_stream_is_shared_audited_and_erased() {
     dev.local("key new lab.key").ok();
     let lab = dev.address("--key lab.key");
     let create = format!("grant create hall-2 --read hall-2/* --purpose research --to {lab} {ANN}");
-    let grant = dev.field(&create, "grant");
+    let grant = dev.field(&format!("{create} --since all"), "grant");
 
     dev.run(&format!("count start hall-2/temp {ANN}")).ok();
 

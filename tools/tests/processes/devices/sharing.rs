@@ -40,7 +40,7 @@ fn a_proof_refuses_the_older_namesake_of_a_shared_device() {
     colleague("key new own.key").ok();
     let address = colleague("address --key own.key").ok();
     let grant = format!("grant create lab --read lab/# --to {} --until 7d {ANN}", address.trim());
-    let created = dev.run(&grant).ok();
+    let created = dev.run(&format!("{grant} --since all")).ok();
     let share = created.split_once("--share ").unwrap().1.split_whitespace().next().unwrap();
     let target = format!("lab/temp --key own.key --node {}", dev.url);
     assert!(colleague(&format!("read {target} --share {share}")).ok().ends_with(" 21\n"));
@@ -55,7 +55,7 @@ fn share_one_line(dev: &Dev) {
     let address = colleague("address --key own.key").ok();
     let create = |pattern| {
         dev.run(&format!(
-            "grant create lab --read {pattern} --to {} --until 7d {ANN}",
+            "grant create lab --read {pattern} --since all --to {} --until 7d {ANN}",
             address.trim()
         ))
     };

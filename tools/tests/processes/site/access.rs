@@ -78,7 +78,7 @@ fn the_credentials_of_a_login_end_with_it() {
     let reader = text(&phone, "token new grafana --read door/*", "token");
     let query = text(&laptop, "grant token --private door/#", "token");
     let link = text(&laptop, "share door --link", "url");
-    laptop.run("login --new spare").ok();
+    laptop.run("login --new spare --role owner").ok();
     laptop.run("invite carrier").ok();
     laptop.run("alarm add spy door/temp --above 99 --ntfy http://127.0.0.1:9/spy").ok();
     let statuses = || {
@@ -128,6 +128,6 @@ fn a_buyer_pays_at_the_port_of_a_sale_and_posts_nothing_else() {
     assert_eq!(bought["text"], json!("7"), "{bought}");
     let owner = site.value("address")["address"].as_str().unwrap().to_owned();
     buyer.run(&format!("send {owner} 5000 {node}")).ok();
-    let posted = buyer.run(&format!("post notes/hello --data 1 {node}"));
+    let posted = buyer.run(&format!("post notes/hello --data 1 --public {node}"));
     assert!(posted.err.contains("only purchases"), "{}", posted.err);
 }

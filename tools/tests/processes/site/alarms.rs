@@ -110,7 +110,7 @@ fn an_alarm_arrives_by_e_mail_across_a_kill_and_a_restore() {
     site.run("alarm remove typo").ok();
     site.run("alarm remove typo").fails(5, &["no alarm rule"]);
     assert!(!std::fs::read_to_string(site.folder().join("alarms.json")).unwrap().contains("T0P"));
-    site.run("backup site site.backup").ok();
+    site.run("backup site site.backup --unencrypted").ok();
     site.kill();
     site.run("restore site.backup --replace").ok();
     site.up("");

@@ -226,7 +226,7 @@ fn a_table_for_any_device_has_private_values_and_the_streams_of_others() {
     site.flush();
     send(&site, &sensor, "air", 2, "a", 2.5);
     // The owner's account is no device, so this reading stands for one of another company.
-    site.run(r#"post weather/air --data {"t":7}"#).ok();
+    site.run(r#"post weather/air --public --data {"t":7}"#).ok();
 
     let table = get(&site, "/v1/readings.csv?stream=%2B/air&columns=stream,t");
     assert_eq!(table, "stream,t\nshop/air,1.5\nshop/air,2.5\nweather/air,7\n");

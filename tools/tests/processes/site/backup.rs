@@ -1,11 +1,13 @@
 //! Backups of a site, and their restore at another user: alone, and with a partner that is away.
 
+use std::fs;
+
 use super::*;
 
 /// Writes a backup of `site`, and returns the path of the file.
 pub(super) fn back_up(site: &TestSite) -> String {
     let file = site.home.path().join("site.backup").display().to_string();
-    site.run(&format!("backup site {file}")).ok();
+    site.run(&format!("backup site {file} --unencrypted")).ok();
     file
 }
 
@@ -20,6 +22,31 @@ pub(super) fn restore(file: &str, lost: &TestSite, note: &str) -> TestSite {
 fn values(site: &TestSite) -> Vec<String> {
     let text = site.run("read freezer/temp --since 1h").ok();
     last_words(&text).into_iter().map(str::to_owned).collect()
+}
+
+#[test]
+fn no_backup_has_keys_in_plain_text_unasked() {
+    let mut site = TestSite::start("");
+    let file = site.home.path().join("site.backup");
+    let key = fs::read(site.folder().join("owner.key")).unwrap();
+    let is_plain = || fs::read(&file).unwrap().windows(key.len()).any(|window| window == key);
+    let is_refused = |site: &TestSite| {
+        site.run("backup site site.backup").fails(2, &["weft backup key", "--unencrypted"]);
+        assert!(!file.exists());
+    };
+    is_refused(&site);
+    let (status, answer) = site.http("GET", "/site/v1/backup", &site.login(), "").unwrap();
+    assert!(status == 400 && answer.contains("unencrypted=true"), "{status} {answer}");
+    site.kill();
+    is_refused(&site);
+    site.run("backup site site.backup --unencrypted").ok();
+    assert!(is_plain());
+
+    // A stolen login must not get around the key.
+    site.up("");
+    site.run("backup key backup.key").ok();
+    site.run("backup site site.backup --unencrypted").ok();
+    assert!(!is_plain());
 }
 
 #[test]
@@ -62,9 +89,9 @@ fn a_restore_keeps_readings_and_sensors_and_ends_logins_and_tickets() {
 /// The name and the content of each file below `folder`.
 fn files(folder: &Path) -> Vec<(PathBuf, Vec<u8>)> {
     let mut found = Vec::new();
-    for entry in std::fs::read_dir(folder).unwrap() {
+    for entry in fs::read_dir(folder).unwrap() {
         let path = entry.unwrap().path();
-        match std::fs::read(&path) {
+        match fs::read(&path) {
             Ok(bytes) => found.push((path.strip_prefix(folder).unwrap().to_owned(), bytes)),
             Err(_) => found.extend(files(&path)),
         }
@@ -97,12 +124,12 @@ fn a_restore_lists_the_payments_that_it_undoes() {
     }
     let replaced = out.lines().find_map(|line| line.strip_prefix("moved to  ")).unwrap();
     assert!(files(&Path::new(replaced).join("node")) == before, "the replaced store has changed");
-    let table = std::fs::read_to_string(format!("{replaced}.payments.csv")).unwrap();
+    let table = fs::read_to_string(format!("{replaced}.payments.csv")).unwrap();
     assert_eq!(table.lines().count(), 12, "{table}");
     assert!(table.ends_with(&format!(",{buyer},1011,'=11,transfer\n")), "{table}");
 
     site.run(&format!("restore {file} --replace")).fails(0, &["no payment that the backup lacks"]);
-    std::fs::write(site.folder().join("node/store/data/version"), "damaged").unwrap();
+    fs::write(site.folder().join("node/store/data/version"), "damaged").unwrap();
     site.run(&format!("restore {file} --replace")).fails(0, &["cannot list the later payments"]);
 }
 
@@ -120,16 +147,16 @@ fn a_backup_has_no_erased_reading_whether_the_site_runs_or_not() {
         site.flush();
         let home = site.home.path().to_owned();
         let has_person = |file: &str| {
-            let bytes = std::fs::read(home.join(file)).unwrap();
+            let bytes = fs::read(home.join(file)).unwrap();
             bytes.windows(person.len()).any(|window| window == person.as_bytes())
         };
-        site.run("backup site before.backup").ok();
+        site.run("backup site before.backup --unencrypted").ok();
         assert!(has_person("before.backup"));
         site.run("device erase freezer --since 1h --yes").ok();
         if !is_running {
             site.kill();
         }
-        site.run("backup site after.backup").ok();
+        site.run("backup site after.backup --unencrypted").ok();
         assert!(!has_person("after.backup"), "{person}");
     }
 }
@@ -163,7 +190,7 @@ fn a_claim_continues_with_the_current_key() {
     site.kill();
     for ending in ["key", "key.account"] {
         let next = site.home.path().join(format!("next.{ending}"));
-        std::fs::copy(next, folder.join(format!("owner.{ending}"))).unwrap();
+        fs::copy(next, folder.join(format!("owner.{ending}"))).unwrap();
     }
     site.up("");
     site.flush_after_restore();

@@ -78,7 +78,7 @@ fn an_export_ends_with_its_login() {
     let line = |number| format!("air note=\"{note}\" {}\n", 1_700_000_000 + number);
     fs::write(site.home.path().join("old.lp"), String::from_iter((0..2_000).map(line))).unwrap();
     site.run("import old.lp --to shop --yes").ok();
-    let issued = site.value("login --browser laptop");
+    let issued = site.value("login --browser laptop --role owner");
     let (_, secret) = issued["links"][0].as_str().unwrap().rsplit_once(['#', '=']).unwrap();
     let request = format!(r#"{{"secret":"{secret}"}}"#);
     let login = json(&site.http("POST", "/site/v1/logins", "", &request).unwrap().1);

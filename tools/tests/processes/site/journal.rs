@@ -29,7 +29,7 @@ fn each_change_has_one_entry_without_its_secret_also_while_the_site_is_stopped()
     site.run("device off freezer").ok();
     site.run("device off freezer").ok();
     site.run("alarm remove missing");
-    site.run("backup site copy.backup").ok();
+    site.run("backup site copy.backup --unencrypted").ok();
     site.kill();
     site.up("--set gateway.queue.proof_interval=5s");
 

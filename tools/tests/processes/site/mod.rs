@@ -12,6 +12,7 @@ mod journal;
 mod kills;
 mod owner;
 mod partners;
+mod publishing;
 mod reach;
 mod readings;
 mod receivers;

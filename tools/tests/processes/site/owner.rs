@@ -76,7 +76,7 @@ fn check_firmware_hints(site: &TestSite) {
     assert!(site.run("device token attic").ok().contains(network));
 
     site.run("key new board.key").ok();
-    site.run("post attic/temp --data 7.25 --key board.key").ok();
+    site.run("post attic/temp --data 7.25 --public --key board.key").ok();
     site.await_output("read attic/temp --all-issuers", "7.25");
     let read = site.run("read attic/temp");
     assert!(read.err.contains("weft device name attic --signed-by"), "{read:?}");
@@ -128,7 +128,8 @@ fn a_link_opens_only_the_final_readings_of_its_own_grant() {
     let other = site.value("address --key other.key");
     let other = other["address"].as_str().unwrap();
     site.run(&format!("grant create freezer --read freezer/* --to {other}")).ok();
-    assert_eq!(site.value("share freezer")["partner"], other);
+    let share = site.value("share freezer");
+    assert!(share["partner"] == other && share["since"].as_u64() > Some(0), "{share}");
     site.run("share freezer --end").ok();
     assert_eq!(site.run("share freezer").ok(), "");
 

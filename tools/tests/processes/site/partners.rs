@@ -49,7 +49,7 @@ fn check_published_sensor(acme: &TestSite, freezer: &Sensor, carrier: &TestSite)
     acme.run(&format!("device name freezer --signed-by {board}")).ok();
     // Straight to the node, because a site refuses a post below the name of a private device.
     let node = format!("--node http://127.0.0.1:{}", acme.port);
-    acme.run(&format!("post freezer/temp --data 7.25 --key board.key {node}")).ok();
+    acme.run(&format!("post freezer/temp --data 7.25 --public --key board.key {node}")).ok();
     acme.publish(freezer, "-16.5");
     acme.flush();
     for value in ["7.25", "-16.5"] {

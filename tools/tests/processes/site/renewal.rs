@@ -42,7 +42,7 @@ impl TestSite {
     /// Starts a renewal as the command does, with its first backup in `first.backup`.
     fn begin_renewal(&self, request: &Value) {
         let keys = self.post_to_site("renewal", request);
-        self.run("backup site first.backup").ok();
+        self.run("backup site first.backup --unencrypted").ok();
         // The site can restart before it answers.
         self.http("POST", "/site/v1/renewal/confirmation", &self.login(), &keys.to_string());
     }
@@ -148,8 +148,10 @@ fn the_first_backup_of_a_renewal_restores_after_the_only_partner_has_renewed_too
 fn nothing_changes_without_consent_and_a_backup_with_the_same_keys() {
     let site = TestSite::start("--name acme");
     let before = site.secrets();
-    assert_eq!(site.run("renew new.backup").code, 2);
-    assert!(site.run("renew /dev/null/new.backup --yes").err.contains("nothing was renewed"));
+    site.run("renew new.backup --yes").fails(2, &["--backup-key", "--unencrypted"]);
+    assert_eq!(site.run("renew new.backup --unencrypted").code, 2);
+    let unwritten = site.run("renew /dev/null/new.backup --yes --unencrypted");
+    assert!(unwritten.err.contains("nothing was renewed"), "{unwritten:?}");
     site.run("backup key stolen.key").ok();
     assert!(site.run("renew new.backup --yes").err.contains("--keep-backup-key"));
 
@@ -168,5 +170,6 @@ fn the_reserve_is_renewed_or_named_in_a_warning() {
     assert_eq!(plan["warnings"], json!([]));
 
     fs::remove_file(site.folder().join("reserve.key")).unwrap();
-    site.run("renew new.backup").fails(2, &["can still spend the reserve", "weft rotate"]);
+    site.run("renew new.backup --unencrypted")
+        .fails(2, &["can still spend the reserve", "weft rotate"]);
 }

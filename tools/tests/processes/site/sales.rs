@@ -157,7 +157,7 @@ fn a_backup_has_no_erased_or_expired_chunk_of_an_ended_sale_and_sells_the_others
     site.run("device retention expired 1h --yes").ok();
     site.run("market end erased/temp").ok();
     site.run("device erase erased --since 1h --yes").ok();
-    site.run("backup site after.backup").ok();
+    site.run("backup site after.backup --unencrypted").ok();
     site.kill();
 
     let store = FjallStore::open(&site.folder().join("market/sell-streams")).unwrap();

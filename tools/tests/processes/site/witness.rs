@@ -185,7 +185,7 @@ fn a_rejoin_that_undoes_a_renewal_returns_to_the_earlier_keys() {
     lost.run("send carrier 1").ok();
     let owner_key = carrier.folder().join("owner.key");
     let first_key = std::fs::read(&owner_key).unwrap();
-    carrier.run("renew first.backup --yes").ok();
+    carrier.run("renew first.backup --yes --unencrypted").ok();
     carrier.publish(&van, "2");
     carrier.publish(&van, "0");
     carrier.flush();
@@ -212,7 +212,7 @@ fn a_rejoin_that_undoes_a_renewal_returns_to_the_earlier_keys() {
     let (_, rows) = acme.http("POST", "/site/v1/readings/rows", &acme.login(), selection).unwrap();
     assert_eq!(rows.matches(r#""proved":true"#).count(), 2, "{rows}");
 
-    carrier.run("renew second.backup --yes").ok();
+    carrier.run("renew second.backup --yes --unencrypted").ok();
     assert!(std::fs::read(&owner_key).unwrap() != first_key, "the second renewal has no effect");
     carrier.run("send acme 300").ok();
     carrier.publish(&truck, "1");

@@ -15,8 +15,8 @@ use weft_text::{ids::ShortId, labels};
 
 use super::Internal;
 use crate::{
-    Client, Command, CommandReport, DeviceToken, Error, ListedDevice, NamedDevice,
-    NewDevice, Notes,
+    Client, Command, CommandReport, DeviceToken, Error, ListedDevice, NamedDevice, NewDevice,
+    Notes,
     account::open_unlocked,
     commands::CommandGateway,
     devices::{

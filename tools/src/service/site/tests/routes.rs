@@ -48,6 +48,24 @@ fn staff_cannot_reach_the_money() {
 }
 
 #[test]
+fn an_omitted_member_gives_the_least() {
+    let site = TestSite::start(&[]);
+    let owner = site.owner.as_str();
+    for request in ["{}", r#"{"name":"night"}"#] {
+        assert_eq!(site.call(owner, "POST /site/v1/login-codes", request)["role"], "viewer");
+    }
+    assert_eq!(site.call(owner, "GET /v1/tips", "")["site"], true);
+    check(site.port, &[(owner, "GET /site/v1/backup", "", 400, "parameter")]);
+
+    site.add_sensor("door");
+    let link = site.call(owner, "POST /site/v1/links", r#"{"device":"door"}"#);
+    let [since, until] = ["since", "until"].map(|name| link[name].as_u64().unwrap());
+    assert_eq!(until - since, 30 * 86_400_000);
+    let link = site.call(owner, "POST /site/v1/links", r#"{"device":"door","endless":true}"#);
+    assert!(link["until"].is_null(), "{link}");
+}
+
+#[test]
 fn a_sale_opens_purchases_and_nothing_else() {
     let site = TestSite::start(&[Setting::new("access.local", "none")]);
     let check_outsider = |port: u16, health: (u16, &str), offers: (u16, &str), metrics: &str| {
