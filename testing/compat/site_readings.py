@@ -65,8 +65,9 @@ def sign_messages(users: Users, facts: dict[str, str]) -> None:
     key = str(users.farm.folder / "sensor.key")
     with start(carrier):
         facts["sensor"] = carrier.value("address", "--key", key)["address"]
+        post = ("post", "probe/temp", "--public", "--key", key)
         for number, text in enumerate(SIGNED):
-            posted = carrier.value("post", "probe/temp", "--public", "--data", text, "--key", key)["id"]
+            posted = carrier.value(*post, "--data", text)["id"]
             body = carrier.run("get", posted, "--raw", "-").ok().out[ATTACHMENT_BYTES:]
             (users.farm.folder / f"message-{number}").write_bytes(body)
     shutil.rmtree(carrier.folder)

@@ -95,6 +95,34 @@ describe("client", { concurrency: true, timeout: 180_000 }, () => {
     }
   });
 
+  test("publishes to a new stream at a site only on request", async () => {
+    let isClosed = false;
+    const proxy = await lossy((_, url) => isClosed && Boolean(url?.includes("/readings")) && 401);
+    const site = await listen(createServer(async (asked, answer) => {
+      const { method, headers, url } = asked;
+      if (url !== "/v1/tips") {
+        const forwarded = asked.pipe(request(proxy + url, { method, headers }));
+        const [response] = await once(forwarded, "response");
+        return void response.pipe(answer.writeHead(response.statusCode, response.headers));
+      }
+      const tips = await (await fetch(node.api + url)).json();
+      answer.end(JSON.stringify({ ...tips, site: true }));
+    }));
+    const key = await Key.generate();
+    const refusal = { name: "UsageError", message: /public: true/ };
+    const first = new Client(site, { key });
+    await assert.rejects(first.post("named/a", 1), refusal);
+    await Promise.all([first.post("named/a", 2, { public: true }), first.post("named/a", 3)]);
+    await first.flush();
+    await eventually(async () => (await first.streams("named/a"))[0]?.readings === 2);
+    await new Client(site, { key }).post("named/a", 4);
+    for (const stream of ["named/b", "named/*"]) {
+      await assert.rejects(first.postMany(stream, [5, 6], { batch: true }), refusal);
+    }
+    isClosed = true;
+    await assert.rejects(new Client(site, { key }).post("named/a", 7), refusal);
+  });
+
   test("supplies its key to a node that lacks it", async () => {
     const key = await Key.generate();
     await new Client(node.api, { key }).post("supplied/n", 1);

@@ -81,7 +81,7 @@ def _payment(story: Story, company: Company, name: str) -> Change:
 
 def _backup(story: Story, company: Company, name: str) -> Change:
     file = f"../{name}.backup"
-    command = ("backup", "site", file)
+    command = ("backup", "site", file, "--unencrypted")
 
     def complete(first: Ended) -> None:
         host = story.host(company)

@@ -17,6 +17,7 @@ from random import Random
 
 import steps_access
 import steps_companies
+import steps_defaults  # noqa: F401
 import steps_device_lists  # noqa: F401
 import steps_disclosures  # noqa: F401
 import steps_faults  # noqa: F401

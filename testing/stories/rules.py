@@ -16,6 +16,7 @@ class Rule(Enum):
     NO_STRANGERS = "access: only members and their logins change a site or its ledger"
     OFFERS = "access: only the streams that the owner sells are on offer"
     ENCRYPTED = "access: only its key opens the backup of a site that has one"
+    LEAST = "access: no role, public post or plain backup comes about unless a flag names it"
     HIDDEN = "access: no list, error or journal has the URL of a receiver"
     COMPLETE = "readings: each way of reading has each acknowledged reading"
     ONCE = "readings: no reading appears twice"

@@ -5,6 +5,7 @@ from __future__ import annotations
 from check_copies import check_copy
 from check_readings import EVER, prove
 from clock import MINUTE
+from consent import with_consent
 from lab import HTTPS_PORT, SITE
 from model import HOUR_MS, NEVER, ROLES, VISITOR, Company, Credential, Kind, Right, Share
 from rules import Rule, Violation
@@ -29,9 +30,9 @@ def _pick_right(story: Story, company: Company) -> tuple[Right, list[str]]:
     return Right(device.name, device.generation, story.lab.now_ms()), []
 
 
-def _pick_term(story: Story) -> tuple[int, list[str]]:
+def _pick_term(story: Story, default: str) -> tuple[int, list[str]]:
     term = story.pick("until", TERMS_MS)
-    return story.lab.now_ms() + TERMS_MS[term], [] if term == "never" else ["--until", term]
+    return story.lab.now_ms() + TERMS_MS[term], [] if term == default else ["--until", term]
 
 
 def _pick_valid(story: Story, company: Company, *kinds: Kind) -> Credential:
@@ -101,7 +102,7 @@ def link(story: Story) -> None:
     company = story.pick_site(confirmed(story))
     name = _pick_name(story, company, "guest")
     right, since = _pick_right(story, company)
-    until, term = _pick_term(story)
+    until, term = _pick_term(story, "30d")
     user = story.pick("by", story.users(company))
     ended = user.weft("share", right.device, "--link", "--guest", name, *since, *term, "--json")
     secret = ended.ok().lines()[0]["url"].partition("#")[2]
@@ -126,7 +127,7 @@ def new_token(story: Story) -> None:
     company = story.pick_site(story.world.running())
     name = _pick_name(story, company, "reader")
     device = story.pick("device", active_devices(company))
-    until, term = _pick_term(story)
+    until, term = _pick_term(story, "never")
     user = story.pick("by", story.users(company))
     ended = user.weft("token", "new", name, "--read", f"{device.name}/*", *term, "--json").ok()
     right = Right(device.name, device.generation)
@@ -163,7 +164,7 @@ def log_in(story: Story) -> None:
     name = _pick_name(story, company, f"{company.name}-pc")
     user = story.pick("by", story.users(company))
     moment = story.pick("used", ["now", "now", "later"])
-    ended = user.weft("login", "--new", name, "--json").ok()
+    ended = with_consent(story, user, ("login", "--new", name, "--json"), "--role", "owner").ok()
     until = story.lab.now_ms() + CODE_MS
     code = Credential(name, Kind.LOGIN_CODE, user.keep(ended, "code"), user.name, until=until)
     company.issue(code)
@@ -225,11 +226,11 @@ def overstep(story: Story) -> None:
         "sell": ("market", "sell", f"{device}/#", "--price", "1", "--site"),
         "link": ("share", device, "--link"),
         "token": ("token", "new", "intruder", "--all"),
-        "login": ("login", "--new", "intruder"),
+        "login": ("login", "--new", "intruder", "--role", "owner"),
         "publish": ("device", "set", device, "--public"),
         "erase": ("device", "erase", device, "--since", EVER, "--yes"),
         "retire": ("device", "retire", device, "--yes"),
-        "back_up": ("backup", "site", "copy"),
+        "back_up": ("backup", "site", "copy", "--unencrypted"),
     }
     if company.credentials[staff].kind == Kind.VIEWER:
         commands |= {"remove": ("device", "remove", device), "renew": ("device", "token", device)}
@@ -260,7 +261,7 @@ def intrude(story: Story) -> None:
     stranger = story.pick("by", [VISITOR, *removed])
     url = f"https://{story.host(company).address}:{HTTPS_PORT}"
     commands = {
-        "post": ("post", "notes/hello", "--data", "1"),
+        "post": ("post", "notes/hello", "--data", "1", "--public"),
         "add": ("device", "new", "intruder", "--devices", url),
         "read": ("read", "#"),
     }

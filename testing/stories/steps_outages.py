@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from check_copies import exports_after_stop
 from check_network import check_witness, settle
 from clock import HOUR
+from consent import with_backup
 from lab import FOLDER, SITE
 from model import Company, Copy, Device, Kind, Renewal
 from rules import Rule, Violation
@@ -153,7 +154,7 @@ def back_up(story: Story) -> None:
         _stop_for_copy(story, company, sender, story.pick("signal", SIGNALS))
     if company.backup:
         story.lab.shell("rm", f"{company.name}.backup")
-    user.weft("backup", "site", f"../{company.name}.backup").ok()
+    with_backup(story, company, user, "backup", "site", f"../{company.name}.backup").ok()
     if sender:
         host.up()
     else:

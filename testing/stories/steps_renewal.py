@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from check_network import check_committee, settle
+from consent import with_backup
 from lab import HTTP_PORT, LOOPBACK, SITE
 from model import VISITOR, Company, Kind, Renewal
 from rules import Rule, Violation
@@ -31,7 +32,7 @@ def renew(story: Story) -> None:
 
     host = story.host(company)
     thief = story.lab.add_machine(f"thief{story.number()}")
-    host.weft("backup", "site", f"../{thief.name}/stolen.backup").ok()
+    with_backup(story, company, host, "backup", "site", f"../{thief.name}/stolen.backup").ok()
     stolen_key = company.folder.backup_key
     flags = [f"--backup-key={stolen_key}"] if stolen_key else []
     thief.weft("restore", "stolen.backup", "--to", SITE, *flags).ok()
@@ -54,7 +55,7 @@ def renew(story: Story) -> None:
     story.nodes[company.name] = story.get(company, "/v1/status")["node"]
     check_committee(story)
     company.snapshot = None
-    host.weft("backup", "site", f"../{company.name}.backup").ok()
+    with_backup(story, company, host, "backup", "site", f"../{company.name}.backup").ok()
     company.backup = world.copy(company)
 
     _try_keys(story, company, thief.name)
@@ -69,7 +70,8 @@ def _renew(story: Story, company: Company, flags: list[str]) -> None:
     """Among several validators, the command waits for their approvals, and a repeat ends it."""
     world = story.world
     host = story.host(company)
-    ended = host.weft("renew", f"../{company.name}.backup", "--yes", "--json", *flags)
+    command = ("renew", f"../{company.name}.backup", "--yes", "--json", *flags)
+    ended = with_backup(story, company, host, *command)
     is_voter = company.name in world.ledger.validators and "--keep-node-key" not in flags
     if not is_voter or world.is_quorum([company]):
         ended.ok()
@@ -102,7 +104,7 @@ def _try_keys(story: Story, company: Company, thief: str) -> None:
     owner = ("--key", f"{loot}/owner.key")
     commands = [
         ("send", story.accounts[VISITOR], "10000", *owner),
-        ("post", "notes/forged", "--data", "1", "--key", f"{loot}/devices/gateway.key"),
+        ("post", "notes/forged", "--data=1", "--public", "--key", f"{loot}/devices/gateway.key"),
     ]
     if company.name == FOUNDER:
         commands.append(("send", story.accounts[VISITOR], "10000", "--key", f"{loot}/reserve.key"))

@@ -24,7 +24,7 @@ NEWER_DEGREES = -9
 GOOD_DEGREES = -18
 
 
-def _copies_at_once(story: Story, owner: Company, reader: Company, device: Device) -> bool:
+def copies_at_once(story: Story, owner: Company, reader: Company, device: Device) -> bool:
     """Whether a new share needs no acceptance, and the model can compare its copy."""
     world = story.world
     return (
@@ -42,7 +42,7 @@ def widen_share(story: Story) -> None:
     owner = story.pick_site(it for it in confirmed(story) if not it.has_lost_folder)
     device = story.pick("device", private_devices(owner))
     readers = new_readers(story, owner, device.name)
-    reader = story.pick("with", [it for it in readers if _copies_at_once(story, owner, it, device)])
+    reader = story.pick("with", [it for it in readers if copies_at_once(story, owner, it, device)])
     is_killed = story.pick("kill", ["no", "no", "yes"]) == "yes"
     topic = f"older{story.number()}"
     stream = f"{device.name}/{topic}"

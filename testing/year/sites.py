@@ -133,7 +133,8 @@ class Year:
         self.carrier.start("--join", owner.value("invite", "carrier")["code"])
         owner.run("share", "freezer", "--with", "carrier", "--until", f"{SHARE_DAYS}d").ok()
         owner.run("market", "sell", "+/temp", "--price", str(PRICE), "--site").ok()
-        self.laptop.run("login", owner.value("login", "--new", "laptop", "--role=owner")["code"]).ok()
+        code = owner.value("login", "--new", "laptop", "--role=owner")["code"]
+        self.laptop.run("login", code).ok()
         scope = ("--read", "freezer/*", "--until", f"{TOKEN_DAYS}d", "--data-dir", "site/node")
         link = ("--link", "--commands", "--guest", "vet", "--until", f"{TOKEN_DAYS}d")
         return Secrets(

@@ -132,12 +132,13 @@ def restore_gateway(plant: Plant, random: Random) -> None:
 
 def restore_seller(plant: Plant, random: Random) -> None:
     """Backs up the running seller, loses its disk after more sales, and restores the backup."""
-    plant.weft.run("backup", "market", "seller.backup", "--dir=seller", "--backup-key=backup.key").ok()
+    key = "--backup-key=backup.key"
+    plant.weft.run("backup", "market", "seller.backup", "--dir", "seller", key).ok()
     plant.work(random.randint(2, 4))
     require(plant, lambda: check_buyer(plant) or check_web_buyer(plant))
     plant.seller.kill()
     _delete(plant, "seller")
-    plant.weft.run("restore", "seller.backup", "--backup-key=backup.key").ok()
+    plant.weft.run("restore", "seller.backup", key).ok()
     if plant.start_seller() != plant.record.offer:
         raise StepError("the restored seller has listed a second offer")
     plant.work(1)

@@ -18,7 +18,8 @@ pub(crate) fn step(shell: &Shell) -> Result<Passed> {
         let line = "not checked: the Python package; install python3 first";
         return Ok(Passed { note: "not run".to_owned(), unchecked: Some(line.to_owned()) });
     }
-    let tests = Command::new("sh testing/python/run.sh test_client test_receipts test_series");
+    let tests =
+        Command::new("sh testing/python/run.sh test_client test_receipts test_series test_site");
     shell.run(&tests.env("WEFT_PYTHON_BUILD", "debug"))?;
     Ok(Passed::default())
 }

@@ -4,7 +4,7 @@
 //! ledger of a backup has each body that its gateway knows as final.
 //!
 //! Invariant: erased readings leave the files before the snapshot, and the file is encrypted,
-//! unless the owner waives that. No caller can waive the encryption of a site with a backup key.
+//! unless the owner waives that. A site with a backup key always encrypts.
 
 mod rotation;
 pub(crate) mod schedule;

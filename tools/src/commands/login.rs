@@ -1,7 +1,7 @@
 //! `weft login`: gives another user or machine access to a site, with a role.
 
 use serde_json::json;
-use weft_sdk::{Client, Settings, site::credentials::LoginRole};
+use weft_sdk::{Client, Settings};
 use weft_text::format::date;
 
 use crate::{failure::Failure, output::Output, print::list::List, target::open_client};
@@ -22,7 +22,7 @@ pub(crate) struct Args {
     /// devices and alarm rules) or owner (also money, shares and logins) [default: owner, but
     /// only without a NAME]
     #[arg(long, conflicts_with_all = ["code", "list", "end"])]
-    role: Option<LoginRole>,
+    role: Option<String>,
     /// With --new or --browser: name or IP address at which the other machine reaches the site
     #[arg(long, value_name = "NAME", conflicts_with_all = ["code", "list", "end"])]
     host: Option<String>,
@@ -53,10 +53,9 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         });
     }
     let client = open_client(Settings::default(), output)?;
+    let role = args.role.as_deref();
     if let Some(name) = args.browser {
-        let role = select_role(name.is_some(), args.role)?;
-        let name = name.unwrap_or_default();
-        warn_of_replacement(&client, &name, output).await?;
+        warn_of_replacement(&client, name.as_deref(), output).await?;
         let issued = client.internal().new_login_code(name, args.host, role).await?;
         output.show(&issued, || issued.links.join("\n"))?;
         output.note(&format!(
@@ -69,9 +68,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         return Ok(());
     }
     if let Some(name) = args.new {
-        let role = select_role(name.is_some(), args.role)?;
-        let name = name.unwrap_or_default();
-        warn_of_replacement(&client, &name, output).await?;
+        warn_of_replacement(&client, name.as_deref(), output).await?;
         let issued = client.internal().new_login_code(name, args.host, role).await?;
         output.show(&issued, || issued.code.clone())?;
         if let Some(note) = issued.port_note() {
@@ -108,56 +105,19 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     list.finish()
 }
 
-/// A login without a name is for the owner's own browser or user. Any other can be for staff.
-fn select_role(is_named: bool, role: Option<LoginRole>) -> Result<LoginRole, Failure> {
-    match role {
-        Some(role) => Ok(role),
-        None if is_named => {
-            let roles = LoginRole::ALL.map(|role| format!("--role {role} ({})", role.rights()));
-            Err(Failure::usage("a login with a name needs a role")
-                .next(format!("add {}", roles.join(" or "))))
-        }
-        None => Ok(LoginRole::Owner),
-    }
-}
-
 /// Says so before the code exists, because nothing changes until somebody uses it.
-async fn warn_of_replacement(client: &Client, name: &str, output: Output) -> Result<(), Failure> {
-    if !name.is_empty() && client.internal().logins().await?.iter().any(|it| it.name == name) {
+async fn warn_of_replacement(
+    client: &Client,
+    name: Option<&str>,
+    output: Output,
+) -> Result<(), Failure> {
+    if let Some(name) = name
+        && client.internal().logins().await?.iter().any(|it| it.name == name)
+    {
         output.note(&format!(
             "warning: once this code is used, the present login {name} ends with the logins, links \
              and tokens that it has created; to keep it, make a code with another name"
         ));
     }
     Ok(())
-}
-
-#[cfg(test)]
-mod tests {
-    use clap::Parser;
-
-    use super::*;
-
-    #[derive(Parser)]
-    struct Command {
-        #[command(flatten)]
-        args: Args,
-    }
-
-    fn role_of(words: &[&str]) -> Option<LoginRole> {
-        let Args { new, browser, role, .. } = Command::parse_from([&["x"], words].concat()).args;
-        select_role(new.or(browser).unwrap().is_some(), role).ok()
-    }
-
-    #[test]
-    fn only_a_login_without_a_name_has_a_default_role() {
-        for flag in ["--new", "--browser"] {
-            assert_eq!(role_of(&[flag]), Some(LoginRole::Owner));
-            assert_eq!(role_of(&[flag, "--role", "viewer"]), Some(LoginRole::Viewer));
-            assert_eq!(role_of(&[flag, "night", "--role=operator"]), Some(LoginRole::Operator));
-            assert_eq!(role_of(&[flag, "night"]), None);
-            // As from a variable that is not set.
-            assert_eq!(role_of(&[flag, ""]), None);
-        }
-    }
 }

@@ -28,8 +28,8 @@ pub(crate) struct Args {
     /// [default: now]
     #[arg(long, value_name = "TIME", requires = "receiver", allow_hyphen_values = true)]
     since: Option<String>,
-    /// End of the share: a span such as 3d, a time in UTC, or for a link `never` [default: 30d for a
-    /// link, and else none]
+    /// End of the share: a span such as 3d, a time in UTC, or for a link `never` [default: 30d for
+    /// a link, and else none]
     #[arg(long, value_name = "TIME", requires = "receiver")]
     until: Option<String>,
     /// Also allow the commands of the device, or those with a name or pattern

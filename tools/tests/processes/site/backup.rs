@@ -42,7 +42,7 @@ fn no_backup_has_keys_in_plain_text_unasked() {
     site.run("backup site site.backup --unencrypted").ok();
     assert!(is_plain());
 
-    // A stolen login must not get around the key.
+    // A key also protects the scripts that still have the flag.
     site.up("");
     site.run("backup key backup.key").ok();
     site.run("backup site site.backup --unencrypted").ok();

@@ -76,7 +76,10 @@ fn a_private_reading_is_live_at_once_then_proved_in_a_shared_bundle_and_counted(
 
     // Another user needs one login, and gets no account of its own.
     let laptop = TestSite::stopped();
-    site.run("login --new laptop").fails(2, &["--role viewer", "--role owner"]);
+    // An empty name can come from a variable that is not set.
+    for flag in ["--new laptop", "--browser cleaner", "--new="] {
+        site.run(&format!("login {flag}")).fails(2, &["--role viewer", "--role owner"]);
+    }
     let code = site.run("login --new laptop --role owner").ok();
     laptop.run(&format!("login {code}")).ok();
     TestSite::stopped().run(&format!("login {code}")).fails(4, &["was used"]);

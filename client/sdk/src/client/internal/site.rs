@@ -74,14 +74,16 @@ impl Internal<'_> {
         }
     }
 
-    /// The site chooses a name for an empty `name`.
+    /// Without a `name`, the site chooses one.
     pub async fn new_login_code(
         &self,
-        name: String,
+        name: Option<String>,
         host: Option<String>,
-        role: LoginRole,
+        role: Option<&str>,
     ) -> Result<IssuedCode, Error> {
-        let request = CodeRequest { name, host, role: Some(role), ..CodeRequest::default() };
+        let role = Some(select_role(name.is_some(), role)?);
+        let name = name.unwrap_or_default();
+        let request = CodeRequest { name, host, role, ..CodeRequest::default() };
         self.require_site()?.post(&["login-codes"], &request).await
     }
 
@@ -458,6 +460,19 @@ impl Internal<'_> {
             .notes
             .note("note: a restored site must catch up with the ledger; waiting up to 2 min");
         request.await
+    }
+}
+
+/// A login without a name is for the owner's own browser or user. Any other can be for staff.
+fn select_role(is_named: bool, role: Option<&str>) -> Result<LoginRole, Error> {
+    match role {
+        Some(role) => role.parse().map_err(Error::usage),
+        None if is_named => {
+            let roles = LoginRole::ALL.map(|role| format!("--role {role} ({})", role.rights()));
+            Err(Error::usage("a login with a name needs a role")
+                .next(format!("add {}", roles.join(" or "))))
+        }
+        None => Ok(LoginRole::Owner),
     }
 }
 
