@@ -146,6 +146,7 @@ pub(crate) async fn running_warnings(site: &Site) -> Result<Vec<String>, Error> 
     warnings.extend(only_copy(site, settings).await?);
     warnings.extend(crate::members::of_members(site).await?.into_iter().map(|(_, text)| text));
     warnings.extend(site.received.warnings());
+    warnings.extend(crate::values::units::warnings(site).await);
     warnings.extend(site.scheduled_reports.warnings());
     let validators = site.node_client().network().await?.config.decoded().committee.len();
     warnings.extend(committee::warning(site).await?);

@@ -134,7 +134,7 @@ VIEWER = (
     "* /site/v1/readings*",
     "GET /site/v1/receivers",
     "GET /site/v1/shared-devices/*",
-    *(f"GET /site/v1/{name}" for name in ("values", "states", "descriptions")),
+    *(f"GET /site/v1/{name}" for name in ("values", "states", "units", "descriptions")),
     "GET /site/v1/stamps*",
     "GET /site/v1/journal*",
     "POST /site/v1/flush",

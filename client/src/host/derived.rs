@@ -101,16 +101,20 @@ impl Field {
         let found = self.find(stream, reading).ok_or(FieldError::Missing)?;
         let number = found.value.or_else(|| with_decimal_comma(found.text.as_deref()?));
         let number = number.ok_or(FieldError::NoNumber)?;
-        let stated = found.unit.as_deref();
+        match (self.unit_of(found.unit.as_deref()), &self.unit) {
+            (Some(from), Some(to)) => Ok(unit::convert(number, from, to)?),
+            _ => Ok(number),
+        }
+    }
+
+    /// The unit from which a value is converted that has the `stated` one.
+    pub fn unit_of<'a>(&'a self, stated: Option<&'a str>) -> Option<&'a str> {
         // The terms can name the country of a gallon, and a barrel converts without being known.
         let converts = |stated: &str| unit::convert(0.0, stated, "l").is_ok();
         let known = stated.filter(|stated| {
             unit::is_known(stated) && !unit::is_ambiguous(stated) || converts(stated)
         });
-        match (known.or(self.sent_unit.as_deref()).or(stated), &self.unit) {
-            (Some(from), Some(to)) => Ok(unit::convert(number, from, to)?),
-            _ => Ok(number),
-        }
+        known.or(self.sent_unit.as_deref()).or(stated)
     }
 
     /// The name of the stream with this field of `origin`. Each further agreement on the field

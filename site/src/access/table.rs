@@ -292,6 +292,7 @@ pub(crate) const TABLE: &[Row] = &[
             "GET /site/v1/series",
             "GET /site/v1/values",
             "GET /site/v1/states",
+            "GET /site/v1/units",
             "GET /site/v1/descriptions",
             "GET /site/v1/readings.csv",
             "GET /site/v1/readings/export",

@@ -141,6 +141,7 @@ async fn report_warnings(site: &Site, seen: &mut Seen) -> Result<(), Error> {
     let room = site.received.room_warning();
     shared.retain(|warning| Some(warning) != room.as_ref());
     report("shared devices", shared);
+    report("units of agreements", crate::values::units::warnings(site).await);
     report("validators", Vec::from_iter(committee::warning(site).await?));
     report("only copy of the ledger", Vec::from_iter(only_copy(site, settings).await?));
 

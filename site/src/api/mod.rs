@@ -235,6 +235,7 @@ fn routes_of_values() -> Vec<Route> {
     vec![
         Route::new(Method::GET, "/values", values::list),
         Route::new(Method::GET, "/states", values::states),
+        Route::new(Method::GET, "/units", values::list_units),
         Route::new(Method::GET, "/descriptions", values::list_descriptions),
         Route::new(Method::POST, "/descriptions", values::describe),
         Route::new(Method::POST, "/time-zone", values::set_zone),

@@ -56,7 +56,12 @@ pub(crate) struct ShownValue {
 
 impl Descriptions {
     pub(crate) fn of(site: &Site) -> Self {
-        let mut all = Self::new(super::own_descriptions(site));
+        Self::with_own(site, super::own_descriptions(site))
+    }
+
+    /// The descriptions that the site has if its owner's are `own`.
+    pub(super) fn with_own(site: &Site, own: Vec<Description>) -> Self {
+        let mut all = Self::new(own);
         // A damaged file costs only the shown names.
         let profiles = Profiles::load(&site.plan.registry).unwrap_or_default().devices;
         for (device, profile) in profiles {
@@ -159,7 +164,7 @@ impl Descriptions {
         ShownValue {
             sensor: self.sensor_at(stream, tags, &guess::place(self.split(stream), &[field])),
             name: own().find_map(|it| it.name.clone()).unwrap_or_else(|| name.to_owned()),
-            unit: own().find_map(|it| it.unit.clone()).or(sent_unit.map(guess::symbol)),
+            unit: self.unit(stream, tags, field).or(sent_unit.map(guess::symbol)),
             field: field.to_owned(),
             is_described: own().any(|it| it.name.is_some() || it.unit.is_some()),
             kind: own().find_map(kind_of),
@@ -167,6 +172,21 @@ impl Descriptions {
             home: all.iter().find_map(|it| it.home),
             switch: own().find_map(|it| it.switch.clone()),
         }
+    }
+
+    pub(super) fn has_units(&self) -> bool {
+        self.entries.iter().any(|entry| entry.description.unit.is_some())
+    }
+
+    /// The unit of a value, if a description has one.
+    pub(super) fn unit(&self, stream: &str, tags: &Tags, field: &str) -> Option<String> {
+        let is_bare = guess::is_bare(stream, field);
+        let mut entries = self.entries_of(stream).filter(|entry| {
+            entry.selector.matches_tags(tags)
+                && entry.selector.matches_field(field)
+                && (is_bare || entry.description.field.is_some())
+        });
+        entries.find_map(|entry| entry.description.unit.clone())
     }
 
     /// The descriptions that can apply to a value of `stream`, the most specific one first.

@@ -34,7 +34,7 @@ const WATCHED_MAX: u32 = 50;
 #[non_exhaustive]
 pub struct Alert {
     /// `disabled`, `sold`, `gap_near`, `gap`, `unknown_time`, `limit_near`, `limit`, `unreported`,
-    /// `new_sensor`, `mixed`, `deadline_near` or `deposit_low`.
+    /// `new_sensor`, `mixed`, `unit`, `deadline_near` or `deposit_low`.
     pub kind: &'static str,
     /// The number of the source that the alert concerns.
     pub source: Option<usize>,
@@ -74,6 +74,7 @@ pub(super) fn alerts(overview: &Overview<'_>, tally: Option<&Tally>, now: Time) 
             found.extend(check.unreported());
             found.extend(check.successor());
             found.extend(check.mix());
+            found.extend(check.unit());
         }
         let name = source.derived().map_or(source.stream.to_string(), |derived| derived.origin);
         all.extend(found.into_iter().map(|(kind, text)| Alert {
@@ -151,6 +152,11 @@ impl SourceCheck<'_> {
     fn mix(&self) -> Found {
         let cause = &self.readings.mix.as_ref()?.cause;
         Some(("mixed", format!("{cause}; check the payments, and settle with the other party")))
+    }
+
+    fn unit(&self) -> Found {
+        let cause = self.readings.unit_conflict.as_ref()?;
+        Some(("unit", format!("{cause}; do not confirm, and settle with the other party")))
     }
 
     fn unreported(&self) -> Found {

@@ -47,7 +47,7 @@ impl Fields<'_> {
     /// The field of the source `index` of `count`, for terms in `unit`.
     pub fn field(&self, index: usize, count: usize, unit: Option<&str>) -> Result<Field, Error> {
         let path = select(FIELD, self.paths, index, count)?.unwrap_or_default();
-        let named = select(FIELD_UNIT, self.units, index, count)?;
+        let named = select(FIELD_UNIT, self.units, index, count)?.filter(|it| !it.is_empty());
         let sent = named.or(known_unit(path));
         if let Some((from, to)) = sent.zip(unit) {
             unit::convert(0.0, from, to).map_err(|error| {

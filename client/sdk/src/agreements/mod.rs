@@ -27,4 +27,5 @@ pub(crate) mod tally;
 pub mod term_values;
 pub(crate) mod terms;
 mod trust;
+pub mod units;
 pub mod view;

@@ -1,6 +1,6 @@
 //! Source probe: tests the device and the newest readings of each source before a party signs.
 //!
-//! Invariant: only a source that would never count, would mix sensors or quantities, or is a
+//! Invariant: only a source that would never count, would mix sensors, quantities or units, or is a
 //! misspelling of another stream of its device, is refused. Doubt gives a warning.
 
 use std::{collections::BTreeSet, mem, time::Duration};
@@ -25,10 +25,11 @@ use super::{
     rules::{Rules, clean},
     sensors::{Examined, Mix, Sensors, SourceKind, declare_at_sender},
     source::{DefinedSource, GatewaySensor},
+    units::{self, CountedValue, SensorUnit},
 };
 use crate::{
     Error, ErrorKind,
-    argument::{FIELD, SENSOR, START_AT_LOADING, TAG, UNCHECKED, UNIT},
+    argument::{FIELD, FIELD_UNIT, SENSOR, START_AT_LOADING, TAG, UNCHECKED, UNIT},
     devices::Ledger,
     private::page::PrivateAccess,
 };
@@ -68,11 +69,12 @@ pub(super) async fn probe_sources(
             Probe { rules, agreement, index, source, selection, sensors, ledger, warnings };
         let device = probe.check_device().await;
         let readings = probe.check_readings().await;
+        let described = probe.check_described_unit().await;
         probe.check_unit();
         examined.push(mem::take(&mut probe.sensors));
         let units =
             Mix::between(&examined).map_or(Ok(()), |mix| Err(refusal(&mix.cause, &mix.next)));
-        for result in [device, readings, units] {
+        for result in [device, readings, described, units] {
             match result {
                 Err(failure) if is_unchecked => probe.warn(failure.cause()),
                 result => result?,
@@ -293,6 +295,26 @@ impl Probe<'_> {
         }
         self.check_limits(number);
         Ok(())
+    }
+
+    async fn check_described_unit(&mut self) -> Result<(), Error> {
+        let Self { agreement, index, source, ledger, .. } = *self;
+        let stream = source.origin(ledger).await?;
+        let counted = CountedValue::of(&agreement.spec, index, source);
+        let mut known = units::at_site(&source.account, &stream, &counted.field, ledger).await?;
+        // Such a source converts nothing, not even a unit that its readings state.
+        if counted.field.unit.is_none() {
+            match self.sensors.unit().map(str::to_owned) {
+                Some(described) => known.push(SensorUnit { described, stated: None }),
+                None => self.sensors.add_unit(known.first().map(|it| it.described.clone())),
+            }
+        }
+        let Some(cause) = counted.conflict(&known) else { return Ok(()) };
+        let next = format!(
+            "propose with the unit of the sensor as {FIELD_UNIT}, or correct its description with \
+             `weft value set`"
+        );
+        Err(refusal(&format!("in {stream}, {cause}"), &next))
     }
 
     fn check_unit(&mut self) {

@@ -41,7 +41,8 @@ pub struct Proposal {
     pub sensors: Vec<String>,
     /// The only value of a payload that counts, such as `temp`; once, or for each source.
     pub fields: Vec<String>,
-    /// The unit of values that state none, such as `degF`; once, or for each source.
+    /// The unit of values that state none, such as `degF`; once, or for each source. By default,
+    /// it is the unit that the site has for the sensor.
     pub field_units: Vec<String>,
     /// The tags that select one sensor of a stream, such as `room=cellar`; once, or for each
     /// source. By default, a source at a gateway has the tags of its newest readings.
@@ -180,6 +181,11 @@ impl Proposal {
             theirs.fields = fields.iter().map(|field| field.path.clone()).collect();
             theirs.tags = fields.iter().map(|field| field.tags.to_string()).collect();
             theirs.tags.retain(|_| fields.iter().any(|field| !field.tags.is_empty()));
+            // The site of the partner may lack the description of the sensor.
+            if theirs.field_units.is_empty() && fields.iter().any(|it| it.sent_unit.is_some()) {
+                let sent = fields.iter().map(|it| it.sent_unit.as_ref().or(it.unit.as_ref()));
+                theirs.field_units = sent.map(|unit| unit.cloned().unwrap_or_default()).collect();
+            }
         } else {
             let names = sources
                 .iter()

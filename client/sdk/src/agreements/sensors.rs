@@ -384,7 +384,7 @@ fn listed<'a>(values: impl ExactSizeIterator<Item = &'a String>) -> String {
 }
 
 /// Two spellings of one unit are the same. The case of an unknown unit makes no difference.
-fn is_same_unit(one: &str, other: &str) -> bool {
+pub(super) fn is_same_unit(one: &str, other: &str) -> bool {
     match unit::convert(1.0, one, other) {
         Ok(converted) => (converted - 1.0).abs() < f64::EPSILON,
         Err(_) => one.eq_ignore_ascii_case(other),

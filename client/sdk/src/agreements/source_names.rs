@@ -1,5 +1,7 @@
 //! Names of sources: gives each sensor of a proposal its account, its stream and its selector.
 
+use std::slice;
+
 use weft_client::host::{
     TimeQuery, codes,
     derived::{DerivedStream, Field, is_selector, stream_of},
@@ -20,6 +22,7 @@ use super::{
     recent::newest_readings,
     sensors::{Sensors, SourceKind},
     source::DefinedSource,
+    units,
 };
 use crate::{
     Error,
@@ -56,6 +59,17 @@ impl Proposal {
             }
             let unit = draft.named_terms.as_ref().and_then(|terms| terms.unit(index));
             let mut field = fields.field(index, self.sensors.len(), unit)?;
+            if self.field_units.is_empty() {
+                let stream = source.stream.as_str();
+                let described = units::at_site(&source.account, stream, &field, ledger).await?;
+                // The probe refuses each other unit of the description.
+                if let Some(sent) =
+                    described.first().and_then(|first| units::as_sent(&first.described, unit))
+                {
+                    let described = Fields { units: slice::from_ref(&sent), ..fields };
+                    field = described.field(index, self.sensors.len(), unit)?;
+                }
+            }
             // The loads of a haul can come from each truck.
             let is_haul = draft.rules.template.is_some_and(|template| template.name == "haul");
             if has_gateway && field.tags.is_empty() && !is_haul && !self.unchecked {

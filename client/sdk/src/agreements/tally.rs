@@ -24,6 +24,7 @@ use super::{
     session::{STEP_PATIENCE, missing_step},
     source::LastOf,
     step_text::measured,
+    units::{self, CountedValue},
     view::{Overview, table},
 };
 use crate::{Error, argument::OFFLINE, devices::Ledger};
@@ -94,6 +95,9 @@ pub struct SourceTally {
     /// Evidence that the readings are of several meters, quantities or units.
     #[serde(skip)]
     pub(super) mix: Option<Mix>,
+    /// The conflict between the unit of the source and the one that the site has for its sensor.
+    #[serde(skip)]
+    pub(super) unit_conflict: Option<String>,
 }
 
 impl Tally {
@@ -117,6 +121,7 @@ impl Tally {
                 unreported: Vec::new(),
                 successor: None,
                 mix: None,
+                unit_conflict: None,
             })
         });
         let period = Period { start, arrival: None };
@@ -182,6 +187,12 @@ impl Tally {
             };
             examined.push(sensors);
             one.mix = doubt.or_else(|| Mix::between(&examined));
+            if until.is_none() {
+                let counted = CountedValue::of(spec, index, source);
+                let known =
+                    units::at_site(&source.account, &stream, &counted.field, ledger).await?;
+                one.unit_conflict = counted.conflict(&known);
+            }
             if let Some(last) =
                 one.newest.map(|(time, _)| time).or(since).filter(|_| until.is_none())
             {

@@ -347,7 +347,8 @@ pub(super) struct FieldArgs {
     #[arg(long, global = true, value_name = "PATH")]
     pub(super) field: Vec<String>,
     /// Unit of values that state none, such as degF or Wh; once for all sources, or for each
-    /// [default: the unit of the terms, or of the Shelly or Tasmota counter]
+    /// [default: the unit in `weft value list`, else that of a Shelly or Tasmota counter, or of
+    /// the terms]
     #[arg(long, global = true, value_name = "UNIT")]
     pub(super) field_unit: Vec<String>,
     /// Only the sensor with this tag, such as room=cellar; for several sources once for all, or for
