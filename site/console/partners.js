@@ -3,7 +3,7 @@
 import { currencyName, money } from "../market/currency.js";
 import { el } from "../shared/dom.js";
 import { pill } from "../shared/words.js";
-import { call, post, remove } from "./api.js";
+import { call, get, post, remove } from "./api.js";
 import {
   ask, button, confirm, copyable, field, item, list, nameField, note, notices, optionalNumber,
 } from "./forms.js";
@@ -50,11 +50,27 @@ function actionOf({ name, card, blocked, dependants }) {
       "Block member",
       async () => notices((await changeMember(name, { blocked: true })).notes)), "small");
   }
-  const lost = dependants?.length ? `These sites leave the network: ${dependants.join(", ")}.`
-    : "It stays a member through other sites.";
-  const effect = card ? `Your link and its shares end. ${lost}` : "Its invitation stops working.";
-  return button("Remove", () => confirm(`Remove ${name}?`, effect, "Remove partner",
-    async () => notices((await remove(`partners/${encodeURIComponent(name)}`)).notes)), "small");
+  return button("Remove", () => askToRemove(name, Boolean(card)), "small");
+}
+
+/**
+ * Shows the money and the duties of each site that would drop out.
+ * @param {string} name
+ * @param {boolean} hasJoined
+ */
+async function askToRemove(name, hasJoined) {
+  const path = `partners/${encodeURIComponent(name)}`;
+  /** @type {{effects: string[], needs_confirmation: boolean}} */
+  const { effects, needs_confirmation: confirmed } = await get(`${path}/departure`);
+  const stays = effects.length ? "" : " It stays a member through other sites.";
+  const effect = hasJoined ? `Your link and its shares end.${stays}`
+    : "Its invitation stops working.";
+  ask(`Remove ${name}?`, {
+    fields: [el("p", {}, effect), ...notices(effects)],
+    action: "Remove partner",
+    isDangerous: true,
+    submit: async () => notices((await remove(path, { confirmed })).notes),
+  });
 }
 
 /** @type {(name: string, body: object) => Promise<{notes: string[]}>} */
@@ -67,22 +83,26 @@ export const askToInvite = () => ask("Invite a partner", {
     field("Public address of your site", { name: "host", placeholder: "acme.example.org" },
       "Only for a partner outside of your network."),
     field(`Starting balance (${currencyName})`, { name: "balance", type: "number", min: 0 },
-      "You pay it when the partner joins. If empty: enough for some thousand sensors, and at most"
-      + " a tenth of your balance."),
+      "You pay it when the partner joins. Required once a unit has a value. If empty: enough for"
+      + " some thousand sensors, and at most a tenth of your balance."),
     note("A partner sees the names of your devices, and when they send. It gets private readings"
       + " only if you share them."),
   ],
   action: "Invite",
   submit: async (values) => {
-    const { name, code, until, balance, hosts, ports, member } = await post("tickets", {
+    const issued = await post("tickets", {
       name: plainName(values.name),
       host: values.host || undefined,
       balance: optionalNumber(values.balance),
     });
+    const { name, code, until, balance, value, former, hosts, ports, member } = issued;
     if (member) return [el("p", {}, `${name} is a member already, and is now linked with you.`)];
+    const worth = value ? ` (${value})` : "";
     return [
       el("p", {}, `Send this command to ${name} in private. It works once, until ${when(until)},`
-        + ` and pays ${money(balance)} of your balance as a start.`),
+        + ` and pays ${money(balance)}${worth} of your balance as a start.`),
+      note(former ? `${name} has been a member, so it gets only an amount that you enter.`
+        : "A site that has been a member gets no starting balance."),
       copyable("Command", `weft up --join ${code}`),
       note(`The partner must reach ${hosts[0]} at TCP port ${ports.https}, and UDP ports`
         + ` ${ports.peers} and ${ports.readers}. A ticket does not work through an HTTPS proxy.`),

@@ -107,6 +107,9 @@ pub(crate) struct OpenCode {
     pub(crate) secret: TokenHash,
     pub(crate) until: u64,
     pub(crate) balance: u64,
+    /// Whether the owner has named that starting balance. 0.4.0 did not record this.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_named: bool,
     /// The account of the only site that can use this ticket.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) member: Option<String>,
@@ -277,7 +280,15 @@ impl OpenCode {
 
     /// A code for an owner, without a balance.
     pub(crate) const fn new(secret: TokenHash, until: u64) -> Self {
-        Self { secret, until, balance: 0, member: None, role: LoginRole::Owner, doubted_at: None }
+        Self {
+            secret,
+            until,
+            balance: 0,
+            is_named: false,
+            member: None,
+            role: LoginRole::Owner,
+            doubted_at: None,
+        }
     }
 }
 

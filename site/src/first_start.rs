@@ -121,6 +121,13 @@ pub async fn prepare(
 
     if is_new {
         let given_name = create(folder, &mut settings, &access).await?;
+        let joined = access.get();
+        for (inviter, _) in joined.partners.iter().filter(|(_, it)| it.balance == 0) {
+            notes.push(format!(
+                "note: the ticket has brought no balance, which the bonds of devices need; ask \
+                 {inviter} for a payment"
+            ));
+        }
         settings.name = options.name.or(given_name).unwrap_or(settings.name);
         settings.joining = None;
         settings.is_created = true;

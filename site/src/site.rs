@@ -437,6 +437,7 @@ impl Site {
             never = Box::pin(owner::run(self)), if self.settings().is_ok() => never,
             never = Box::pin(values::partners::run(self)), if self.settings().is_ok() => never,
             never = Box::pin(journal::run(self)), if self.settings().is_ok() => never,
+            never = Box::pin(members::former::run(self)), if self.settings().is_ok() => never,
             never = Box::pin(received::run(self)), if self.settings().is_ok() => never,
         }
     }

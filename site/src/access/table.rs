@@ -456,6 +456,7 @@ pub(crate) const TABLE: &[Row] = &[
         open_to: &[OWNER],
         routes: &[
             "POST /site/v1/tickets",
+            "GET /site/v1/partners/{name}/departure",
             "DELETE /site/v1/partners/{name}",
             "PATCH /site/v1/members/{name}",
             "POST /site/v1/connections",

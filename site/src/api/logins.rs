@@ -158,6 +158,8 @@ pub(super) fn new_code(
     let balance = request.balance.unwrap_or(0);
     let issued = IssuedCode {
         member: None,
+        value: None,
+        former: false,
         name,
         code: code.to_string(),
         until,

@@ -13,6 +13,7 @@ mod clock;
 mod committee;
 mod credentials;
 mod credits;
+mod departure;
 mod device_lists;
 pub(crate) mod devices;
 mod download;
@@ -36,6 +37,7 @@ pub(crate) mod rights;
 mod sales;
 pub(crate) mod shares;
 mod stamps;
+mod starting_balance;
 pub(crate) mod status;
 pub(crate) mod tokens;
 pub(crate) mod values;
@@ -129,6 +131,7 @@ fn routes() -> Vec<Route> {
         Route::new(Method::POST, "/tickets", partners::invite),
         Route::new(Method::POST, "/partners", partners::join),
         Route::new(Method::GET, "/partners", partners::list),
+        Route::new(Method::GET, "/partners/{name}/departure", partners::preview_removal),
         Route::new(Method::DELETE, "/partners/{name}", partners::remove),
         Route::new(Method::GET, "/members", partners::list_members),
         Route::new(Method::PATCH, "/members/{name}", partners::change),

@@ -1,6 +1,6 @@
 //! Partners: tickets and their use, the list of members, and the end of a link.
 //!
-//! Invariant: a ticket admits one node and pays one account, once. A member gets no money by it.
+//! Invariant: a ticket admits one node and pays at most one account, once.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -15,7 +15,8 @@ use weft_sdk::{
     Error, ErrorKind,
     site::{
         api::{
-            Changed, CodeRequest, EndedShares, IssuedCode, ListedPartner, MemberChange, SiteCard,
+            Changed, CodeRequest, Departure, EndedShares, IssuedCode, ListedPartner, MemberChange,
+            SiteCard,
         },
         code::InvitingNetwork,
         credentials::CredentialKind,
@@ -23,9 +24,14 @@ use weft_sdk::{
 };
 use weft_text::labels::parse_name;
 
-use super::{Answer, JsonBody, logins::new_code, shares};
+use super::{
+    Answer, JsonBody, departure,
+    logins::new_code,
+    shares,
+    starting_balance::{self, Joiner},
+};
 use crate::{
-    access::{Access, Partner, caller::LoggedIn, take_code},
+    access::{Access, OpenCode, Partner, caller::LoggedIn, take_code},
     join::{JoinRequest, Welcome, WelcomeLink, card, check_card},
     members::{CheckedCard, Counterpart, Member, Roster},
     site::Site,
@@ -34,15 +40,14 @@ use crate::{
 /// Default validity of a ticket, in ms.
 const TICKET_MS: u64 = 7 * 86_400_000;
 
-/// Default starting balance: the bonds of several thousand sensors. A poorer site gives a tenth of
-/// its balance.
-const STARTING_BALANCE: u64 = 100_000_000;
-
 #[derive(Deserialize)]
 pub(super) struct RemoveParams {
     /// Whether this site leaves, so that the link can end although the other site validates.
     #[serde(default)]
     leave: bool,
+    /// Whether the owner accepts the effects on the sites that drop out.
+    #[serde(default)]
+    confirmed: bool,
 }
 
 /// A further ticket for the same name replaces the open one. A member is linked at once. Its ticket
@@ -57,16 +62,21 @@ pub(super) async fn invite(
     }
     let roster = roster(&site)?;
     let member = roster.others().find(|member| member.name == request.name);
+    let is_former = roster.former().any(|(_, name)| *name == request.name);
+    let named = request.balance.or(starting_balance::named_before(&site, &request.name));
     request.balance = Some(match member {
         Some(member) => check_further_link(member, request.balance).map(|()| 0)?,
-        None => starting_balance(&site, request.balance).await?,
+        None => starting_balance::choose(&site, named, is_former).await?,
     });
     request.until.get_or_insert(machine_time().as_millis() + TICKET_MS);
     let genesis = site.node_client().constants().await?.genesis;
     let network = InvitingNetwork { genesis, node: site.node_id, kind: site.plan.kind };
     let (mut issued, mut code) = new_code(&site, &request, Some(network))?;
     code.member = member.map(|member| member.card.owner.clone());
+    code.is_named = named.is_some();
     issued.member.clone_from(&code.member);
+    issued.value = site.members.priced_unit().and_then(|unit| unit.in_money(code.balance));
+    issued.former = is_former;
     member.map(|member| site.members.link(member)).transpose()?;
     site.access.update(|access| {
         if access.partners.contains_key(&request.name) {
@@ -97,18 +107,6 @@ fn partner_already(name: &str) -> Error {
         .next(format!("select another name, or first run `weft invite {name} --end`"))
 }
 
-async fn starting_balance(site: &Site, wanted: Option<u64>) -> Result<u64, Error> {
-    let own = site.client.balance().await?;
-    let dust = site.node_client().network().await?.config.decoded().params.dust.0;
-    let affordable = Some(STARTING_BALANCE.min(own / 10)).filter(|amount| *amount >= dust);
-    let balance = wanted.or(affordable).unwrap_or(0);
-    if balance > 0 && !(dust..=own.saturating_sub(dust)).contains(&balance) {
-        let cause = format!("cannot give {balance}: the least is {dust}, and the site has {own}");
-        return Err(Error::usage(cause).next("select another --balance, or 0"));
-    }
-    Ok(balance)
-}
-
 pub(super) async fn join(
     State(site): State<Arc<Site>>,
     JsonBody(request): JsonBody<JoinRequest>,
@@ -116,9 +114,10 @@ pub(super) async fn join(
     let settings = site.settings()?;
     // Strangers reach this route, so the secret comes before all other work.
     let known = site.access.get();
-    if used_by(&known, &request).is_none() {
-        take_code(&mut known.tickets.clone(), &request.secret)?;
-    }
+    let ticket = match used_by(&known, &request) {
+        Some(_) => None,
+        None => Some(take_code(&mut known.tickets.clone(), &request.secret)?),
+    };
     check_card(&request.card.facts)?;
     let signed = check_signed(&site, &request).await?;
     let host = site.hosts().into_iter().next().unwrap_or_default();
@@ -126,8 +125,13 @@ pub(super) async fn join(
     let currency = settings.node(&site.plan.folder)?.added.currency.stated();
     let roster = site.members.roster();
     let owner = &request.card.facts.owner;
+    let mut balance = 0;
+    if let Some((name, code)) = &ticket {
+        let joiner = Joiner::of(&site, &roster, &request.card, name).await?;
+        balance = joiner.amount(code, site.members.priced_unit().is_some());
+    }
     let serial = site.members.link_by_ticket(owner, Counterpart::Invitee(signed), |access| {
-        admit(access, &request, &own, &roster)
+        admit(access, &request, &own, &roster, balance)
     })?;
     site.network.admit();
     let access = site.access.get();
@@ -135,6 +139,16 @@ pub(super) async fn join(
         Error::usage("the inviting site has ended this link").next("ask its owner for a new ticket")
     })?;
     tracing::info!(partner, "a partner has joined");
+    if let Some((_, OpenCode { balance: promised, .. })) = ticket
+        && stored.balance < promised
+    {
+        let cause = format!(
+            "{partner} has joined without the {promised} of its ticket, because it has been a \
+             member, or the unit has got a price; if you owe it that amount, use `weft send`"
+        );
+        tracing::warn!("{cause}");
+        site.alarms.report_notice(format!("starting balance of {partner}"), cause);
+    }
     Ok(Json(Welcome {
         name: settings.name.clone(),
         partner: partner.clone(),
@@ -167,17 +181,18 @@ fn used_by<'a>(access: &'a Access, request: &JoinRequest) -> Option<(&'a String,
     })
 }
 
-/// Returns the name of the partner.
+/// Stores the partner with its starting `balance`, and returns its name.
 fn admit(
     access: &mut Access,
     request: &JoinRequest,
     own: &SiteCard,
     roster: &Roster,
+    balance: u64,
 ) -> Result<String, Error> {
     if let Some((name, _)) = used_by(access, request) {
         return Ok(name.clone());
     }
-    let (name, code) = take_code(&mut access.tickets, &request.secret)?;
+    let (name, _) = take_code(&mut access.tickets, &request.secret)?;
     let card = request.card.facts.clone();
     let is_proved =
         |member: &Member| request.card.signed.is_some() && member.card.owner == card.owner;
@@ -193,7 +208,6 @@ fn admit(
         return Err(Error::usage(format!("this ticket is for the member {name}"))
             .next("ask the owner of the inviting site for a ticket under another name"));
     }
-    let balance = if roster.others().any(is_proved) { 0 } else { code.balance };
     let ticket = Some(TokenHash::of(request.secret.as_bytes()));
     access.partners.insert(name.clone(), Partner { ticket, balance, is_paid: balance == 0, card });
     Ok(name)
@@ -285,45 +299,60 @@ pub(super) async fn change(
     Ok(Json(Changed { value: describe(&site, site.members.roster().find(owner)?), notes }))
 }
 
+/// The effects that [`remove`] would have. A ticket has none.
+pub(super) async fn preview_removal(
+    State(site): State<Arc<Site>>,
+    Path(name): Path<String>,
+    params: Result<Query<RemoveParams>, QueryRejection>,
+) -> Answer<Departure> {
+    let Query(RemoveParams { leave, .. }) = params.map_err(Error::usage)?;
+    if site.access.get().tickets.get(&name).is_some_and(|ticket| ticket.member.is_none()) {
+        return Ok(Json(Departure::default()));
+    }
+    let roster = roster(&site)?;
+    let member = find_linked(&roster, &name)?;
+    Ok(Json(Box::pin(departure::plan(&site, &roster, member, leave)).await?))
+}
+
+fn find_linked<'a>(roster: &'a Roster, name: &str) -> Result<&'a Member, Error> {
+    let member = roster.find(name)?;
+    if member.dependants.is_none() {
+        let inviter = member.invited_by.as_deref().unwrap_or("another member");
+        return Err(Error::usage(format!("this site has no link to {name}"))
+            .next(format!("ask {inviter} to end its link, or run `weft invite {name} --block`")));
+    }
+    Ok(member)
+}
+
 /// Ends a ticket, or a link with the shares of each site that drops out.
 pub(super) async fn remove(
     State(site): State<Arc<Site>>,
     Path(name): Path<String>,
     params: Result<Query<RemoveParams>, QueryRejection>,
 ) -> Answer<Changed<EndedShares>> {
-    let Query(RemoveParams { leave }) = params.map_err(Error::usage)?;
-    let ticket = site.access.update(|access| Ok(access.tickets.remove(&name)))?;
-    if ticket.is_some_and(|ticket| ticket.member.is_none()) {
+    let Query(RemoveParams { leave, confirmed }) = params.map_err(Error::usage)?;
+    // The ticket of a member ends with its link.
+    let is_ticket = site.access.update(|access| {
+        let is_open = access.tickets.get(&name).is_some_and(|ticket| ticket.member.is_none());
+        Ok(is_open && access.tickets.remove(&name).is_some())
+    })?;
+    if is_ticket {
         return Ok(Json(Changed::default()));
     }
     let roster = roster(&site)?;
-    let member = roster.find(&name)?;
-    let Some(dependants) = &member.dependants else {
-        let inviter = member.invited_by.as_deref().unwrap_or("another member");
-        return Err(Error::usage(format!("this site has no link to {name}"))
-            .next(format!("ask {inviter} to end its link, or run `weft invite {name} --block`"))
+    let member = find_linked(&roster, &name)?;
+    let planned = Box::pin(departure::plan(&site, &roster, member, leave)).await?;
+    if planned.needs_confirmation && !confirmed {
+        return Err(Error::new(ErrorKind::Refused, planned.effects.join(". "))
+            .next("nothing was changed; settle these first, or add --yes (confirmed=true)")
             .into());
-    };
-    let network = site.node_client().network().await?;
-    let mut configs = network.pending.iter().map(|it| &it.config).chain([&network.config]);
-    let validates = configs.any(|it| it.decoded().committee.author_of(&member.node()).is_some());
-    // A further link to a validator can be a mistake, and its end disconnects nobody.
-    let is_harmless = !member.is_by_ticket && dependants.is_empty();
-    if validates && !is_harmless && (!leave || roster.validates()) {
-        let cause = format!("{name} runs a validator, without which the ledger could stop here");
-        let next = match roster.validates() {
-            true => "first remove it with `weft committee remove`; `weft share --end` ends shares",
-            false => {
-                "to leave the network, add --leave; to remove that site, first use `weft committee \
-                 remove`; `weft share --end` ends shares"
-            }
-        };
-        return Err(Error::new(ErrorKind::Refused, cause).next(next).into());
     }
+    let validates = departure::validates(&site, member).await?;
     let mut ended = shares::end_partner(&site, member).await?;
-    for other in
-        roster.others().filter(|it| it.name != member.name && dependants.contains(&it.name))
-    {
+    for other in roster.others() {
+        if other.name == member.name || !member.dropped.contains(&other.card.owner) {
+            continue;
+        }
         let Changed { value, notes } = shares::end_partner(&site, other).await?;
         ended.value.ended.extend(value.ended);
         ended.notes.extend(notes);

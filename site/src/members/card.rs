@@ -53,6 +53,12 @@ pub(crate) struct Card {
     /// The id of the node key that an open renewal will install. Nobody dials or admits it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) next_node: Option<String>,
+    /// The value of a base unit in real money, as the owner states it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) unit_value: Option<String>,
+    /// Whether the site has ever had a payment hook or a top-up link. Sold units keep their price.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) sells_units: bool,
 }
 
 /// One side's statement about its link to another site.
@@ -123,6 +129,11 @@ impl Card {
             Some(answer) => !answer.is_ended || answer.serial < link.serial,
             None => !link.needs_both,
         }
+    }
+
+    /// Whether the site is or was a member.
+    pub(crate) fn has_had_link(&self) -> bool {
+        !self.links.is_empty()
     }
 
     /// Whether this card has each link and each end of `other`. That of a restored site has not.

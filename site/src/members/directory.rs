@@ -57,6 +57,9 @@ pub(super) struct MemberNote {
     pub(super) is_new: bool,
     /// The host at which the site has last answered, or which the owner has named.
     pub(super) host: Option<String>,
+    /// For a former member: the ledger time at which this site saw that it had left, in ms.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) left_at: Option<u64>,
 }
 
 /// A card with valid signatures, whose keys belong to its accounts.

@@ -13,6 +13,7 @@ mod card;
 mod contacts;
 mod directory;
 mod exchange;
+pub(crate) mod former;
 mod graph;
 mod network;
 mod pairs;
@@ -32,6 +33,7 @@ use std::{
 };
 
 use tokio::sync::watch;
+use weft_client::host::Currency;
 use weft_core::{address::NetworkKind, digest::NodeId, genesis::Genesis, keys::Sign as _};
 use weft_node::SitePeers;
 use weft_registry::TokenHash;
@@ -121,6 +123,8 @@ impl Members {
             readers_port: settings.ports.readers,
             links: BTreeMap::new(),
             next_node: None,
+            unit_value: settings.value_of("node.currency.value").map(str::to_owned),
+            sells_units: settings.value_of("node.currency.top_up").is_some(),
         };
         let identity = Identity {
             folder: folder.clone(),
@@ -206,6 +210,19 @@ impl Members {
 
     pub(crate) fn own_card(&self) -> Option<SignedCard> {
         self.file.get().own.clone()
+    }
+
+    /// The base unit, if any member states its value or sells it. The statement of this site comes
+    /// first, and then those of the validators.
+    pub(crate) fn priced_unit(&self) -> Option<Currency> {
+        let directory = self.file.get();
+        let mut cards = Vec::from_iter(directory.cards.values());
+        cards.sort_by_key(|card| !directory.validators.nodes.contains(&card.node()));
+        let all = || directory.own.iter().chain(cards.iter().copied());
+        let is_sold = self.access.get().hook.is_some() || all().any(|card| card.sells_units);
+        let mut currency = Currency::default();
+        currency.value = all().find_map(|card| card.unit_value.clone());
+        (is_sold || currency.value.is_some()).then_some(currency)
     }
 
     pub(crate) fn validators(&self) -> Validators {
@@ -397,10 +414,13 @@ impl Members {
         })
     }
 
-    /// Signs a new card if the addresses of this machine have changed.
+    /// Signs a new card if the addresses of this machine have changed, or the site has got a hook.
     fn renew_card(&self) -> Result<(), Error> {
-        let hosts = self.identity()?.hosts(&self.access.get());
-        if self.own_card().is_some_and(|own| own.hosts == hosts) {
+        let access = self.access.get();
+        let hosts = self.identity()?.hosts(&access);
+        let is_current =
+            |own: SignedCard| own.hosts == hosts && (own.sells_units || access.hook.is_none());
+        if self.own_card().is_some_and(is_current) {
             return Ok(());
         }
         self.change(|_, _| Ok(()))
@@ -415,7 +435,9 @@ impl Members {
         let result = self.file.update(|directory| {
             let access = self.access.get();
             let mut own = Card { hosts: identity.hosts(&access), ..identity.card.clone() };
+            own.sells_units |= access.hook.is_some();
             if let Some(before) = &directory.own {
+                own.sells_units |= before.sells_units;
                 own.number = before.number;
                 own.links.clone_from(&before.links);
                 own.next_node.clone_from(&before.next_node);

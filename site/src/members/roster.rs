@@ -25,6 +25,8 @@ const SUFFIX_CHARS: usize = 12;
 #[derive(Default)]
 pub(crate) struct Roster {
     own: Option<(NodeId, String)>,
+    /// Whether links connect this site to a validator.
+    is_member: bool,
     /// By name.
     members: Vec<Member>,
     /// The names of the sites that the owner has dealt with, and that are no members now.
@@ -53,6 +55,8 @@ pub(crate) struct Member {
     pub(crate) is_new: bool,
     /// The sites that drop out when the link ends; `None` if neither side lists a link.
     pub(crate) dependants: Option<Vec<String>>,
+    /// The owners' accounts of those sites, which can include this one.
+    pub(crate) dropped: Vec<SiteId>,
     /// False for a site of an older version.
     pub(crate) has_card: bool,
     /// The id of the node key that its card announces.
@@ -87,8 +91,10 @@ impl Roster {
         names.insert(&own.owner, own.name.clone());
         let lost_by = |is_cut: &dyn Fn(&str, &str) -> bool| {
             let left = membership(&cards, validators, is_cut).members;
-            Vec::from_iter(in_network.difference(&left).filter_map(|id| names.get(id).cloned()))
+            Vec::from_iter(in_network.difference(&left).map(|id| (*id).to_owned()))
         };
+        let names_of =
+            |ids: &[SiteId]| Vec::from_iter(ids.iter().filter_map(|id| names.get(&**id).cloned()));
 
         let mut members = Vec::new();
         for &id in &listed {
@@ -100,6 +106,7 @@ impl Roster {
                 is_linked || signed.is_some_and(|it| it.vouches_for(&own.owner, Some(own)));
             let ends = [id, own.owner.as_str()];
             let is_this_link = |from: &str, to: &str| ends.contains(&from) && ends.contains(&to);
+            let dropped = if has_link { lost_by(&is_this_link) } else { Vec::new() };
             let inviter = sources.inviter(id, &card, &in_network, &cards);
             let vouches = |other: &&&str| {
                 cards.get(**other).is_some_and(|card| card.vouches_for(id, signed.map(|it| &**it)))
@@ -114,7 +121,8 @@ impl Roster {
                 is_named: chosen.contains_key(id),
                 is_blocked: note.is_blocked,
                 is_new: note.is_new && !is_linked && !chosen.contains_key(id),
-                dependants: has_link.then(|| lost_by(&is_this_link)),
+                dependants: has_link.then(|| names_of(&dropped)),
+                dropped,
                 has_card: signed.is_some(),
                 next_node: signed.and_then(|it| it.next_node.clone()),
                 hosts: sources.hosts(id),
@@ -127,7 +135,7 @@ impl Roster {
         let mut sole_inviters = Vec::new();
         for (&id, card) in cards.iter().filter(|(id, _)| in_network.contains(*id)) {
             if !validators.contains(&card.node()) && card.links.len() > 1 {
-                let lost = lost_by(&|from, _| from == id);
+                let lost = names_of(&lost_by(&|from, _| from == id));
                 sole_inviters.extend(names.get(id).cloned().map(|name| (name, lost)));
             }
         }
@@ -136,11 +144,16 @@ impl Roster {
         let former = chosen.into_iter().filter(|(id, _)| !listed.contains(id));
         Self {
             own: Some((own.node(), own.name.clone())),
+            is_member: in_network.contains(own.owner.as_str()),
             members,
             former: former.map(|(id, name)| (id.to_owned(), name)).collect(),
             validators: validators.clone(),
             sole_inviters,
         }
+    }
+
+    pub(super) const fn is_member(&self) -> bool {
+        self.is_member
     }
 
     pub(crate) fn others(&self) -> impl Iterator<Item = &Member> {

@@ -47,6 +47,8 @@ fn draft(site: usize, links: impl IntoIterator<Item = usize>) -> Card {
         readers: NodeId::ZERO.to_string(),
         hosts: vec!["192.0.2.1".to_owned()],
         next_node: None,
+        unit_value: None,
+        sells_units: false,
         peers_port: 4810,
         readers_port: 4884,
         links: links.into_iter().map(|other| (id(other), Link::default())).collect(),

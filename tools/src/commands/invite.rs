@@ -18,8 +18,9 @@ pub(crate) struct Args {
     /// End of the ticket: a span such as 2h, or a time in UTC [default: 7d]
     #[arg(long, value_name = "TIME", requires = "name", value_parser = parse_expiry)]
     until: Option<Time>,
-    /// Starting balance of the partner in base units, for the bonds of its devices [default:
-    /// 100000000, at most a tenth of the own balance]
+    /// Starting balance of the partner in base units, for the bonds of its devices. Required once
+    /// a unit has a value or is sold [default: 100000000, at most a tenth of the own balance; none
+    /// for a former member]
     #[arg(long, value_name = "AMOUNT", requires = "name", value_parser = parse_balance)]
     balance: Option<u64>,
     /// Name or IP address at which the partner reaches this site [default: those of the site]
@@ -36,7 +37,7 @@ struct Ending {
     /// With --end: also end a link to a validator, because this site leaves the network
     #[arg(long, requires = "end")]
     leave: bool,
-    /// With --end: do not ask if further sites drop out
+    /// With --end: do not ask, although a site drops out with money or duties
     #[arg(long, requires = "end")]
     yes: bool,
 }
@@ -83,11 +84,21 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
                  For another company, run `weft invite {name} --end`, and select another name."
             );
         }
+        let value = ticket.value.as_ref().map(|value| format!(" ({value})")).unwrap_or_default();
+        let condition = match (ticket.former, ticket.balance) {
+            (true, 0) => {
+                format!(" {name} has been a member, so it gets only what --balance names.")
+            }
+            (true, _) => format!(" {name} has been a member, and gets this balance in addition."),
+            (false, 0) => String::new(),
+            (false, _) => " A site that has been a member gets no balance.".to_owned(),
+        };
         format!(
             "Send this command to {name} in private. It works once, until {}:\n\n  \
              weft up --join {}\n\n\
              For a system service, put sudo before it, and add --service.\n\
-             It brings a copy of the ledger without your private readings, and a balance of {}.\n\
+             It brings a copy of the ledger without your private readings, and a balance of \
+             {}{value}.{condition}\n\
              {name} must reach {} at TCP {} and UDP {} and {}. Across the internet, forward these \
              ports and add --host NAME.\n\
              next: weft share DEVICE --with {name}",
@@ -106,25 +117,22 @@ fn parse_balance(text: &str) -> Result<u64, String> {
     if text == "0" { Ok(0) } else { parse_amount(text) }
 }
 
-/// Asks only at a terminal, because scripts of earlier versions have no --yes.
+/// A terminal is asked whenever a site drops out, and a script only if money or duties are open.
 async fn remove(
     client: &Client,
     name: &str,
     ending: Ending,
     output: Output,
 ) -> Result<(), Failure> {
-    let members = client.internal().partners().await?;
-    let member = members.into_iter().find(|member| member.name == name);
-    let dependants = member.and_then(|member| member.dependants).unwrap_or_default();
-    if dependants.iter().any(|other| other != name) {
-        let preview =
-            format!("warning: these sites drop out of the network: {}", dependants.join(", "));
-        output.require_consent(ending.yes || !stdin().is_terminal(), &preview, "End the link?")?;
+    let Ending { leave, yes } = ending;
+    let departure = client.internal().departure(name, leave).await?;
+    let is_asked = departure.needs_confirmation || stdin().is_terminal();
+    if !departure.effects.is_empty() {
+        let preview = format!("warning: {}", departure.effects.join("\n  "));
+        output.require_consent(yes || !is_asked, &preview, "End the link?")?;
     }
-    let shares = match ending.leave {
-        true => client.internal().leave_partner(name).await?,
-        false => client.internal().remove_partner(name).await?,
-    };
+    let confirmed = yes || departure.needs_confirmation;
+    let shares = client.internal().remove_partner(name, leave, confirmed).await?;
     output.show(&shares, || format!("removed {name}; ended shares: {}", shares.ended.len()))
 }
 

@@ -284,6 +284,12 @@ pub struct IssuedCode {
     pub code: String,
     pub until: u64,
     pub balance: u64,
+    /// That balance in real money, if a member states the value of a unit.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub value: Option<String>,
+    /// Whether a former member had the name of the ticket. Such a ticket has no default balance.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub former: bool,
     pub hosts: Vec<String>,
     pub ports: SitePorts,
     /// For a login code: the links that use it in a browser, on the site's machine and elsewhere.
@@ -395,6 +401,15 @@ pub fn ambiguous_name<'a>(name: &str, claimants: impl Iterator<Item = &'a str>) 
     Error::usage(format!("the name {name} is not unique, and can mean {claimants}")).next(format!(
         "compare the accounts in `weft invite`, then run `weft invite NAME --rename {name}`"
     ))
+}
+
+/// Answer of `GET /partners/{name}/departure`: the effects of the end of a link.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Departure {
+    /// The sites that drop out, and then the money and each duty of each one, for people.
+    pub effects: Vec<String>,
+    /// Whether the site ends the link only with `confirmed=true`.
+    pub needs_confirmation: bool,
 }
 
 /// Request of `PATCH /members/{name}`.

@@ -24,7 +24,7 @@ use crate::account::default_key_file;
 use crate::argument::parse_optional;
 use crate::files::contexts::{Context, Contexts};
 use crate::site::api::{
-    Changed, CodeRequest, CopyChoice, EndedShares, IssuedCode, IssuedToken, LinkRequest,
+    Changed, CodeRequest, CopyChoice, Departure, EndedShares, IssuedCode, IssuedToken, LinkRequest,
     ListedLogin, ListedPartner, ListedShare, ListedToken, LoginRequest, MemberChange, NamedPorts,
     NewLink, NewLogin, ShareRequest, SiteStatus, ambiguous_name,
 };
@@ -240,23 +240,28 @@ impl Internal<'_> {
         self.change_member(account, Some(member.name.clone()), None).await.map(drop)
     }
 
-    /// Ends a partner's ticket, connection and shares.
-    pub async fn remove_partner(&self, name: &str) -> Result<EndedShares, Error> {
-        self.end_link(name, &[]).await
+    /// The effects of [`Self::remove_partner`] on the sites that drop out.
+    pub async fn departure(&self, name: &str, leave: bool) -> Result<Departure, Error> {
+        let site = self.require_site()?;
+        let name = parse_name(name)?;
+        let query = [("leave", leave.to_string())];
+        match site.get_with::<Departure>(&["partners", &name, "departure"], &query).await {
+            // A site of 0.4.0 lacks the route, and the removal itself reports an unknown name.
+            Err(error) if error.kind() == ErrorKind::NotFound => Ok(Departure::default()),
+            departure => departure,
+        }
     }
 
-    /// As [`Self::remove_partner`], also if the partner validates.
-    pub async fn leave_partner(&self, name: &str) -> Result<EndedShares, Error> {
-        self.end_link(name, &[("leave", true.to_string())]).await
-    }
-
-    async fn end_link(
+    /// Ends a partner's ticket, connection and shares; with `leave`, also if the partner validates.
+    pub async fn remove_partner(
         &self,
         name: &str,
-        query: &[(&'static str, String)],
+        leave: bool,
+        confirmed: bool,
     ) -> Result<EndedShares, Error> {
         let site = self.require_site()?;
-        Ok(self.noted(site.delete(&["partners", &parse_name(name)?], query).await?))
+        let query = [("leave", leave.to_string()), ("confirmed", confirmed.to_string())];
+        Ok(self.noted(site.delete(&["partners", &parse_name(name)?], &query).await?))
     }
 
     /// Shares the device of `grant` with the partner `grant.to`. Uses only these two, the span, and
