@@ -30,6 +30,7 @@ SETTINGS = (
     "--set=node.currency.value=0.0001 EUR",
     "--set=node.currency.contact=sales@farm.example",
 )
+STARTING_BALANCE = "--balance=100000000"
 
 # An offer has four addresses, and the hosts of codes come before those of the machine.
 FURTHER_HOSTS = ("127.0.0.2", "127.0.0.3", "127.0.0.4")
@@ -88,7 +89,7 @@ def make_first_day(users: Users, facts: dict[str, str]) -> None:
     """Creates the sites, with a second history, a renewal, and readings that will be old."""
     farm = users.farm
     with create(farm, *SETTINGS):
-        ticket = farm.value("invite", "carrier")["code"]
+        ticket = farm.value("invite", "carrier", STARTING_BALANCE)["code"]
         with create(users.carrier, "--join", ticket):
             site_past.await_balance(users, facts)
             site_past.encrypt_backups(users.carrier)
@@ -157,9 +158,10 @@ def give_access(users: Users, facts: dict[str, str]) -> None:
 def end_partner(users: Users) -> None:
     """Lets a third site join and get a share, and removes that partner."""
     former = users.named("former")
-    with create(former, "--join", users.farm.value("invite", "former")["code"]):
+    ticket = users.farm.value("invite", "former", STARTING_BALANCE)["code"]
+    with create(former, "--join", ticket):
         users.farm.run("share", "freezer", "--with=former").ok()
-    users.farm.run("invite", "former", "--end").ok()
+    users.farm.run("invite", "former", "--end", "--yes").ok()
     shutil.rmtree(former.folder)
 
 

@@ -156,7 +156,7 @@ def add_credentials(users: Users, facts: dict[str, str]) -> None:
     facts["ended_reader"] = farm.value("token", "new", "ended", "--read=*")["token"]
     farm.run("token", "remove", "ended").ok()
     facts["query_token"] = farm.value("grant", "token", "--private=hall/#")["token"]
-    facts["ticket"] = farm.value("invite", "supplier", "--until=30d")["code"]
+    facts["ticket"] = farm.value("invite", "supplier", "--until=30d", "--balance=100000000")["code"]
     facts["newcomer_token"] = farm.value("device", "new", "newcomer")["token"]
     upload(farm, facts, "newcomer/temp", "20")
 

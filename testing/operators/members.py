@@ -112,7 +112,7 @@ def main(program: Path, top: Path) -> None:
 
     start = time.monotonic()
     removed = sites.pop()
-    sites[-1].weft.run("invite", removed.name, "--end").ok()
+    sites[-1].weft.run("invite", removed.name, "--end", "--yes").ok()
     await_agreement(sites, "the end of a link", start)
     # A removed site keeps asking for its admission.
     removed.server.stop()

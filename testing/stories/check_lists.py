@@ -65,6 +65,16 @@ def check_lists(story: Story, company: Company) -> None:
     story.check(probe)
 
 
+def check_departed(story: Story) -> None:
+    """Each live site ends its shares with the companies that have dropped out."""
+    world = story.world
+    for company in world.live():
+        own = [it for it in world.ledger.shares if it.owner == company.name]
+        if departed := {it.reader for it in own} - world.admitted():
+            world.ledger.end_shares(company.name, departed)
+            check_lists(story, company)
+
+
 def check_offers(story: Story, company: Company) -> None:
     """A live site with proved readings offers the streams of its sales."""
     folder = company.folder

@@ -397,6 +397,8 @@ class Company:
     staff: list[str] = field(default_factory=list)
     # Offers and channels outlast their sale, and keep the shop open.
     has_sold: bool = False
+    # The amount of its last ticket.
+    starting_balance: int = 0
     # Each token that the payment hook has ever had.
     hooks: list[str] = field(default_factory=list)
     backup: Copy | None = None

@@ -16,6 +16,7 @@ from pathlib import Path
 from random import Random
 
 import steps_access
+import steps_amounts  # noqa: F401
 import steps_companies
 import steps_defaults  # noqa: F401
 import steps_device_lists  # noqa: F401
@@ -36,7 +37,7 @@ import steps_subscriptions  # noqa: F401
 import steps_widening  # noqa: F401
 from check_access import check_credentials, check_routes, principals
 from check_incidents import check_incidents
-from check_lists import check_balances, check_lists, check_offers
+from check_lists import check_balances, check_departed, check_lists, check_offers
 from check_network import check_doctor, check_members, settle
 from check_readings import prove
 from lab import FOLDER, FUNCTIONS, UNSHARE, Lab
@@ -210,6 +211,7 @@ def _review(story: Story) -> None:
         settle(story)
     world.adopt_top_ups()
     check_members(story)
+    check_departed(story)
     for company in world.running():
         if story.choices.get("site", company.name) != company.name:
             continue

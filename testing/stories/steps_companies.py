@@ -51,13 +51,19 @@ def _join(story: Story, inviter: Company, company: Company) -> None:
     ticket = host.weft("invite", company.name, "--balance", str(balance), "--json").ok()
     flags = [] if company.claim == company.name else ["--name", company.claim]
     _start_site(story, company, "--join", host.keep(ticket, "code"), *flags)
-    world.links |= {(inviter.name, company.name), (company.name, inviter.name)}
-    inviter.folder.tickets.add(company.name)
-    company.folder.tickets.add(inviter.name)
-    inviter.folder.reserve(company.name, company.name)
+    link_by_ticket(story, inviter, company, company.name)
     company.folder.reserve(inviter.name, inviter.claim)
     world.ledger.transfer(inviter.name, company.name, balance)
-    world.layout += 1
+    company.starting_balance = balance
+
+
+def link_by_ticket(story: Story, inviter: Company, company: Company, name: str) -> None:
+    """Tells the model that a company has used the ticket for `name`."""
+    story.world.links |= {(inviter.name, company.name), (company.name, inviter.name)}
+    inviter.folder.tickets.add(company.name)
+    company.folder.tickets.add(inviter.name)
+    inviter.folder.reserve(company.name, name)
+    story.world.layout += 1
 
 
 def _others(story: Story, company: Company) -> list[str]:
@@ -138,27 +144,45 @@ def unlink(story: Story) -> None:
     company = story.pick_site(world.live() if not world.open_payments else [])
     linked = [it for it in _others(story, company) if world.are_linked(company.name, it)]
     member = story.pick("company", linked)
-    command = ["invite", story.name_at(company, member), "--end"]
+    flags = [*story.optional("yes", "--yes")]
     dependants = world.dependants(company.name, member)
     validators = world.ledger.validators
     if member in validators and (member in company.folder.tickets or dependants):
-        _require_refusal(story, company, *command)
+        _require_refusal(story, company, "invite", story.name_at(company, member), "--end", *flags)
         if company.name in validators or story.pick("leaves", ["no", "yes"]) == "no":
             return
-        command.append("--leave")
-    names = [story.name_at(company, it) for it in dependants - {company.name, member}]
-    warning = story.host(company).weft(*command).ok().err
+        flags.append("--leave")
+    end_link(story, company, member, *flags)
+    for name in sorted(dependants):
+        if world.companies[name].is_running:
+            check_doctor(story, world.companies[name])
+
+
+def end_link(story: Story, company: Company, member: str, *flags: str) -> None:
+    """Ends a link. The command names the balance of each site that drops out, and may ask."""
+    world = story.world
+    dependants = world.dependants(company.name, member)
+    leaves = "--leave" in flags or company.name in dependants
+    others = dependants - {company.name}
+    has_earned = any(
+        world.ledger.balances[it] > world.companies[it].starting_balance for it in others
+    )
+    names = [story.name_at(company, it) for it in others] + (["this site"] if leaves else [])
+    command = ("invite", story.name_at(company, member), "--end", *flags)
+    ended = story.host(company).weft(*command)
+    if "--yes" not in flags and ended.code == 0 and (leaves or has_earned):
+        story.report(Violation(Rule.LEAVING, f"{ended.command} asks nothing at {company.name}"))
+    if names and ended.code != 0 and "--yes" in ended.err:
+        ended = story.host(company).weft(*command, "--yes")
     for name in names:
-        if name not in warning:
-            story.report(Violation(Rule.MEMBERS, f"{company.name} drops {name} without a warning"))
+        if f"{name} has a balance" not in ended.ok().err:
+            story.report(Violation(Rule.LEAVING, f"{company.name} drops {name} without a warning"))
+    ended.ok()
     world.links -= {(company.name, member), (member, company.name)}
     company.folder.tickets.discard(member)
     world.companies[member].folder.tickets.discard(company.name)
     world.ledger.end_shares(company.name, {member, *dependants})
     world.layout += 1
-    for name in sorted(dependants):
-        if world.companies[name].is_running:
-            check_doctor(story, world.companies[name])
 
 
 @step("companies", 0.6)

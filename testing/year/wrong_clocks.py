@@ -197,7 +197,7 @@ def start_with_a_member(farm: Farm, carrier: Machine) -> None:
     farm.require_readings()
     carrier.require_readings()
     # The farm would wait for its member at each further start.
-    farm.weft.run("invite", "carrier", "--end").ok()
+    farm.weft.run("invite", "carrier", "--end", "--yes").ok()
     carrier.site.service.kill()
 
 

@@ -2,6 +2,7 @@
 
 mod access;
 mod alarms;
+mod amounts;
 mod answers;
 mod backup;
 mod device_lists;
