@@ -1,6 +1,7 @@
 //! Hosted gateway: the interface for a site, which runs a gateway and its node in one process.
 
 pub(crate) mod access;
+pub(crate) mod plain;
 mod rows;
 
 use std::{
@@ -33,9 +34,10 @@ pub use weft_sealed::access::TokenRules;
 
 use self::access::HostRules;
 pub use self::access::{
-    AccessHandle, AccessRules, ReaderRequest, TokenGroup, device_routes, has_gateway_token,
-    presented_token,
+    AccessHandle, AccessRules, AnonymousRequest, ReaderRequest, TokenGroup, device_routes,
+    has_gateway_token, is_device_query, presented_token,
 };
+pub use self::plain::PlainPorts;
 pub use self::rows::{FieldQuery, FieldVisitor, HostedRows, NewestQuery, NewestRow};
 pub use crate::commands::hosted::{CommandHandle, HostedSender, LoggedAccess};
 pub use crate::ingest::history::{
@@ -98,6 +100,8 @@ pub struct Host {
     pub certificate: Option<weft_tls::ServedCertificate>,
     /// Decides about MQTT, CoAP and the readers of private streams.
     pub rules: Option<Arc<dyn AccessRules>>,
+    /// Limits the addresses from which a token counts without TLS.
+    pub plain_ports: Option<Arc<dyn PlainPorts>>,
     /// Wraps the HTTP routes of the gateway.
     pub front: Option<Box<Front>>,
 }

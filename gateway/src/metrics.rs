@@ -66,6 +66,7 @@ pub(crate) struct Metrics {
     slow_readers: Counter,
     skipped: Family<Reason, Counter>,
     last_message: Family<DeviceLabel, Gauge>,
+    withheld: Gauge,
     pub(crate) expiries: expiries::Expiries,
 }
 
@@ -137,6 +138,9 @@ impl Metrics {
         registry.register("commands", "Commands for devices, by result", m.commands.clone());
         m.register_signed(&mut registry);
         m.register_restores(&mut registry);
+        let withheld = "1 if a site omits its devices, and the expiries of tokens and Grants, \
+                        because the request has no credential";
+        registry.register("withheld", withheld, m.withheld.clone());
         m.expiries.register(&mut registry);
         Self { registry: Mutex::new(registry), ..metrics }
     }
@@ -252,6 +256,10 @@ impl Metrics {
         self.fleet_unread.set(i64::try_from(age.as_millis() / 1_000).unwrap_or(i64::MAX));
     }
 
+    pub(crate) fn withheld(&self, is_withheld: bool) {
+        self.withheld.set(is_withheld.into());
+    }
+
     pub(crate) fn held(&self, count: usize) {
         self.held.set(i64::try_from(count).unwrap_or(i64::MAX));
     }
@@ -323,7 +331,7 @@ mod tests {
         metrics.finalized(true);
         let grant = weft_client::host::expiry::ExpiryKind::Grant;
         metrics.expiries.set_grants(vec![(grant, Time::ZERO)]);
-        metrics.expiries.update(None, Time::ZERO);
+        metrics.expiries.update(None, false, Time::ZERO);
         let devices = vec![("a".parse().unwrap(), Time::ZERO)];
         let text = metrics.text(QueueStats::default(), devices, Time::ZERO);
         let names = |text: &str| -> Vec<String> {

@@ -190,6 +190,13 @@ pub(crate) enum Refusal {
     /// The device is unknown or disabled, or its token is wrong.
     #[error("authentication failed: unknown device, wrong token, or device disabled")]
     Login,
+    /// The token has arrived without TLS from outside of the site's networks, whether it is valid
+    /// or not.
+    #[error(
+        "this port has no TLS, and takes tokens only from the site's own networks; use HTTPS or \
+        MQTTS, or ask the owner for `weft up --set access.plain=devices`, or `=all` for readers"
+    )]
+    Insecure,
     /// The topic does not exist, or belongs to another device.
     #[error(
         "topic {topic:?} is not allowed: {device} publishes to up/{device}/STREAM or below \
@@ -292,7 +299,9 @@ impl Refusal {
                 Outlook::Temporary { retry_after: *retry_after }
             }
             Self::DiskFull => Outlook::Temporary { retry_after: DISK_FULL_PAUSE },
-            Self::Storage | Self::Unclaimed(_) => Outlook::Temporary { retry_after: FAILURE_PAUSE },
+            Self::Storage | Self::Unclaimed(_) | Self::Insecure => {
+                Outlook::Temporary { retry_after: FAILURE_PAUSE }
+            }
             // A control message is no reading. It ends with its exchange, which begins again.
             Self::NotAllowed { .. } | Self::Format(_) | Self::Signed(_) | Self::Control(_) => {
                 Outlook::Permanent
@@ -312,6 +321,7 @@ impl Refusal {
     pub(crate) const fn code(&self) -> &'static str {
         match self {
             Self::Login => "login",
+            Self::Insecure => "insecure",
             Self::NotAllowed { .. } => "not_allowed",
             Self::Format(_) => "format",
             Self::Signed(_) => SIGNED_BODY,

@@ -7,6 +7,7 @@ pub(crate) mod last_use;
 pub(crate) mod local;
 mod origins;
 pub(crate) mod pending;
+pub(crate) mod plain;
 pub(crate) mod readers;
 pub(crate) mod table;
 #[cfg(test)]

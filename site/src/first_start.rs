@@ -25,7 +25,7 @@ use weft_sdk::{
 };
 
 use crate::{
-    access::AccessStore,
+    access::{AccessStore, plain},
     folder::{Folder, cannot_use},
     hosts::{machine_name, parse_host, unresolved_warning},
     join,
@@ -118,6 +118,7 @@ pub async fn prepare(
     }
     // From now on, no command of this user creates a key or a registry beside the site.
     remember(folder.path());
+    plain::record_exempt_tokens(folder, stored.as_ref().filter(|stored| stored.is_created))?;
 
     if is_new {
         let given_name = create(folder, &mut settings, &access).await?;

@@ -253,6 +253,10 @@ impl Folder {
         self.0.join("last-use.toml")
     }
 
+    pub(crate) fn plain_tokens(&self) -> PathBuf {
+        self.0.join("plain-tokens.toml")
+    }
+
     pub(crate) fn members(&self) -> PathBuf {
         self.0.join("members.toml")
     }

@@ -4,7 +4,8 @@
 //! login then stands for the reader token of the node, or for the operator token of the gateway.
 //!
 //! Invariants: only a header authenticates, so a cookie or a page of another origin gains nothing.
-//! A login counts only over TLS or from this machine. An open answer ends with its login.
+//! A login counts only over TLS or from this machine, and any other token only over TLS or from the
+//! [site's networks](crate::access::plain). An open answer ends with its login.
 
 mod admission;
 mod customers;
@@ -90,9 +91,6 @@ async fn handle(
     let site = &front.site;
     let login = admission::authenticate(site, &request).map_err(refusal)?;
     let admission = admission::admit(site, &mut request, login.as_ref()).await?;
-    if admission == Admission::Visitor {
-        request.extensions_mut().insert(Visitor);
-    }
     if let Some(answer) = customers::open(site, &mut request).await? {
         return Ok(answer);
     }
@@ -144,7 +142,7 @@ async fn handle_buyer(
     if customers::account_token(&request).is_none() {
         request.headers_mut().remove(AUTHORIZATION);
     }
-    request.extensions_mut().insert(Visitor);
+    admission::mark_visitor(&mut request, Visitor { is_buyer: true, ..Visitor::default() });
     let site = site.upgrade().ok_or_else(node_stopped).map_err(refusal)?;
     if let Some(answer) = customers::open(&site, &mut request).await? {
         return Ok(answer);
@@ -267,6 +265,9 @@ async fn metrics(front: &Front, request: Request) -> Response {
     for_node.uri_mut().clone_from(request.uri());
     if let Some(accepted) = request.extensions().get::<Accepted>() {
         for_node.extensions_mut().insert(accepted.client);
+    }
+    if let Some(visitor) = request.extensions().get::<Visitor>() {
+        for_node.extensions_mut().insert(visitor.clone());
     }
     let of_gateway = call(front.gateway.clone(), request).await;
     if !of_gateway.status().is_success() {

@@ -22,7 +22,10 @@ use weft_sdk::{
 };
 
 use crate::{
-    access::local::{self, LocalNetwork},
+    access::{
+        local::{self, LocalNetwork},
+        plain::{self, Openings},
+    },
     folder::{Folder, read_optional, write_secret},
     public_url::{self, PublicUrl},
     received,
@@ -228,12 +231,13 @@ impl SiteSettings {
     fn change_part(&mut self, key: &str, value: &str) -> Result<(), Error> {
         let is_of_part = key.starts_with("node.") || key.starts_with("gateway.");
         let is_of_site =
-            [local::SETTING, public_url::SETTING, received::LIMIT_SETTING].contains(&key);
+            [local::SETTING, plain::SETTING, public_url::SETTING, received::LIMIT_SETTING]
+                .contains(&key);
         if !(is_of_part || is_of_site) || FIXED.contains(&key) {
             return Err(Error::usage(format!("a site has no setting {key} to change")).next(
                 "write ports.NAME with http, https, mqtt, mqtts, coap, peers, readers or buyers, \
-                 public_url, access.local, shared.disk_max, or a setting of a part, such as \
-                 gateway.queue.proof_interval",
+                 public_url, access.local, access.plain, shared.disk_max, or a setting of a part, \
+                 such as gateway.queue.proof_interval",
             ));
         }
         match value {
@@ -278,6 +282,7 @@ impl SiteSettings {
         }
         self.value_of(public_url::SETTING).map(str::parse::<PublicUrl>).transpose()?;
         self.local_network()?;
+        self.plain_openings()?;
         self.shared_limit()?;
         self.node(folder)?;
         self.gateway(folder).map(drop)
@@ -305,12 +310,16 @@ impl SiteSettings {
         Ok(if self.public_url().is_some() { network.only_listed() } else { network })
     }
 
+    pub(crate) fn plain_openings(&self) -> Result<Openings, Error> {
+        self.value_of(plain::SETTING).unwrap_or_default().parse()
+    }
+
     /// The note of each start about the public URL and its effect.
     pub(crate) fn public_url_note(&self) -> Option<String> {
         let url = self.public_url()?;
         let local = if self.local_network().ok()?.is_empty() {
-            "nobody counts as local, and /metrics and the node's lists need a token; list your \
-             network with --set access.local=192.168.1.0/24"
+            "nobody counts as local, and /metrics needs a token; list your network with \
+             --set access.local=192.168.1.0/24"
         } else {
             "only the listed networks of access.local count as local"
         };

@@ -37,6 +37,7 @@ use crate::{
         AccessStore,
         last_use::LastUses,
         local::LocalNetwork,
+        plain::PlainAccess,
         readers::{GatewayRules, RecentSignatures},
     },
     alarms::{self, AlarmStore, Receivers},
@@ -106,6 +107,8 @@ pub struct Site {
     pub(crate) plan: SitePlan,
     pub(crate) access: Arc<AccessStore>,
     pub(crate) local_network: LocalNetwork,
+    /// `None` at a demo.
+    pub(crate) plain_access: Option<Arc<PlainAccess>>,
     pub(crate) last_uses: LastUses,
     pub(crate) signatures: RecentSignatures,
     /// The routes of the buyers' port, apart from those of the seller.
@@ -181,6 +184,11 @@ impl SitePlan {
             role: Role::Lasting(settings),
         })
     }
+
+    fn plain_access(&self) -> Result<Option<Arc<PlainAccess>>, Error> {
+        let Role::Lasting(settings) = &self.role else { return Ok(None) };
+        Ok(Some(Arc::new(PlainAccess::open(&self.folder, settings.plain_openings()?)?)))
+    }
 }
 
 impl Site {
@@ -221,6 +229,7 @@ impl Site {
             signer: Signer::open(&plan.folder, access.get().is_behind)?,
             access,
             local_network,
+            plain_access: plan.plain_access()?,
             last_uses: LastUses::open(&plan.folder)?,
             signatures: RecentSignatures::default(),
             shop: OnceLock::new(),
@@ -301,6 +310,9 @@ impl Site {
                 || site.access.has_ended(&id)
                 || site.access.get().is_suspended(&id)
         }));
+        if let Some(access) = &self.plain_access {
+            host.plain_ports = Some(access.clone());
+        }
         if let Role::Lasting(_) = self.plan.role {
             host.node_token = Some(self.node_token.clone());
             host.certificate.clone_from(&self.certificate);

@@ -33,6 +33,9 @@ const FILLING_MESSAGES: usize = 100_000;
 /// Maximum problems of devices that are named. One further warning counts the others.
 const DEVICE_PROBLEMS_MAX: usize = 16;
 
+/// The same for devices that send from outside without TLS. An upgrade finds those all at once.
+const OUTSIDE_PROBLEMS_MAX: usize = 256;
+
 /// Checks the files of a stopped site, and returns its warnings.
 pub fn of_stopped(folder: &Folder) -> Result<Vec<String>, Error> {
     let settings = SiteSettings::load(folder)?.filter(|settings| settings.is_created);
@@ -69,10 +72,14 @@ pub(crate) fn refuses_readings(site: &Site) -> bool {
 
 /// The devices whose readings were lately refused, or got another time.
 pub(crate) fn device_problems(site: &Site) -> Vec<DeviceProblem> {
-    let mut problems = site.parts().map(|it| it.queue.device_problems()).unwrap_or_default();
-    problems.extend(site.alarms.refused_devices());
-    if let further @ 1.. = problems.len().saturating_sub(DEVICE_PROBLEMS_MAX) {
-        problems.truncate(DEVICE_PROBLEMS_MAX);
+    let mut all = site.parts().map(|it| it.queue.device_problems()).unwrap_or_default();
+    all.extend(site.alarms.refused_devices());
+    let count = all.len();
+    let (outside, mut problems): (Vec<_>, Vec<_>) =
+        all.into_iter().partition(DeviceProblem::is_from_outside);
+    problems.truncate(DEVICE_PROBLEMS_MAX);
+    problems.extend(outside.into_iter().take(OUTSIDE_PROBLEMS_MAX));
+    if let further @ 1.. = count.saturating_sub(problems.len()) {
         let text = format!(
             "further devices have {further} problems with tokens, quotas, formats or times; the \
              log of the site names them"

@@ -86,9 +86,15 @@ impl Commands {
         let checked = command.check().map_err(CommandRefusal::Invalid);
         let target = match checked.and_then(|()| self.target(&command.device)) {
             Ok(target) => target,
-            Err(refusal) => return self.end(&command.device, stamp.id, refusal.into()),
+            Err(refusal) => {
+                let refusal = self.conceal(&sender, refusal).await;
+                return self.end(&command.device, stamp.id, refusal.into());
+            }
         };
-        let order = self.first_order(&sender, &command).await;
+        let order = match self.first_order(&sender, &command).await {
+            Ok(order) => Ok(order),
+            Err(refusal) => Err(self.conceal(&sender, refusal).await),
+        };
         // A sender whose Grant has ended still learns the result of its command.
         let account = order.as_ref().map_or(sender.account, |order| order.permit.account);
         let key = repeat_key(target.device.address, account, &stamp.id);

@@ -45,7 +45,7 @@ use self::limits::Limits;
 use self::outbox::Outbox;
 use crate::clock::Clock;
 use crate::device::{DeviceDirectory, parse_address};
-use crate::hosted::EndedGrants;
+use crate::hosted::{EndedGrants, Host};
 use crate::lock::lock;
 use crate::metrics::Metrics;
 use crate::private::ChunkStore;
@@ -76,6 +76,7 @@ pub(crate) struct Commands {
     metrics: Arc<Metrics>,
     follower: Follower,
     ended: EndedGrants,
+    is_at_site: bool,
     challenges: Challenges,
     token_secret: OnceCell<[u8; 32]>,
     limits: Limits,
@@ -109,6 +110,7 @@ impl Commands {
             current,
             metrics,
             ended: EndedGrants::default(),
+            is_at_site: false,
             challenges: Challenges::new(),
             token_secret,
             limits: Limits::default(),
@@ -120,8 +122,8 @@ impl Commands {
         })
     }
 
-    pub(crate) fn with_ended_grants(self, ended: EndedGrants) -> Self {
-        Self { ended, ..self }
+    pub(crate) fn hosted_by(self, host: &Host) -> Self {
+        Self { ended: host.ended_grants(), is_at_site: host.rules.is_some(), ..self }
     }
 
     /// Follows the ledger until `stop` is set, and then ends the open commands.
@@ -159,7 +161,10 @@ impl Commands {
                 json!(self.accept_at(sender, command, stamp).await.report.await)
             }
             CommandQuery::List { device } => {
-                json!(self.decide_fresh(&sender, || self.list(&sender, &device)).await?)
+                match self.decide_fresh(&sender, || self.list(&sender, &device)).await {
+                    Ok(commands) => json!(commands),
+                    Err(refusal) => return Err(self.conceal(&sender, refusal).await),
+                }
             }
             CommandQuery::Log { device, from } => {
                 json!(self.log_page(&sender, &device, from).await?)
@@ -221,7 +226,13 @@ impl Commands {
     ) -> Result<CommandLogPage, CommandRefusal> {
         let address =
             parse_address(device).or_else(|_| self.target(device).map(|it| it.device.address));
-        let log = ReceiptLog { device: address?, owner: sender.account };
+        let address = match address {
+            Ok(address) => address,
+            // A stranger gets the answer for a device of others, of which it has no log.
+            Err(_) if self.refuse_stranger(sender).await.is_err() => sender.account,
+            Err(refusal) => return Err(refusal),
+        };
+        let log = ReceiptLog { device: address, owner: sender.account };
         self.follower.prepare(sender).await;
         let is_owner = self.target(device).is_ok_and(|target| self.log_of(&target) == Some(log));
         if !is_owner && !self.chunks.exists() {

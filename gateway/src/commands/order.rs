@@ -84,6 +84,25 @@ impl Commands {
         decide()
     }
 
+    /// Anybody can sign a request. So at a site, a stranger gets one refusal for each name.
+    pub(super) async fn conceal(&self, sender: &Sender, refusal: CommandRefusal) -> CommandRefusal {
+        if !refusal.tells_of_device() {
+            return refusal;
+        }
+        self.refuse_stranger(sender).await.err().unwrap_or(refusal)
+    }
+
+    /// Refuses a sender that must not learn the names of devices.
+    pub(super) async fn refuse_stranger(&self, sender: &Sender) -> Result<(), CommandRefusal> {
+        let has_credential = sender.is_hosted || sender.grant.is_some();
+        // Without any commands, all names get the same answer.
+        if !self.is_at_site || has_credential || self.devices.commands().is_empty() {
+            return Ok(());
+        }
+        let require_known = || self.follower.state().rights.require_known(sender, &self.ended);
+        self.decide_fresh(sender, require_known).await
+    }
+
     /// Checks a command on its arrival. A refusal of a token needs no new read, because the gateway
     /// had its Grant when it issued the token.
     pub(super) async fn first_order(

@@ -71,6 +71,11 @@ impl CommandRefusal {
         }
     }
 
+    /// Whether the refusal tells if a device with the requested name exists.
+    pub(super) const fn tells_of_device(&self) -> bool {
+        matches!(self, Self::NoDevice(_) | Self::Sold | Self::Disabled | Self::Stale)
+    }
+
     /// Whether a change that the ledger has just made could allow the request.
     pub(super) const fn may_be_outdated(&self) -> bool {
         matches!(self, Self::NoGrant | Self::Stale | Self::Disabled)

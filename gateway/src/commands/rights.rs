@@ -140,6 +140,16 @@ impl Rights {
         if is_known { sender.account } else { Address::of(sender.key) }
     }
 
+    /// Refuses a sender that neither owns a device with commands nor has a Grant for one.
+    pub(super) fn require_known(
+        &self,
+        sender: &Sender,
+        ended: &EndedGrants,
+    ) -> Result<(), CommandRefusal> {
+        let account = self.authenticate(sender, ended)?;
+        if self.keys.contains_key(&account) { Ok(()) } else { Err(CommandRefusal::NoGrant) }
+    }
+
     /// Returns the account for which the key signs.
     fn authenticate(
         &self,

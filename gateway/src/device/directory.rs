@@ -26,7 +26,12 @@ use super::{
     Logins, PrivateDevices, Registry, RegistryError, TOKEN_PREFIX, TokenHash, TraceSettings,
     parse_address, refusals::RefusedLogins,
 };
-use crate::{clock::Clock, hosted::DeviceRights, lock::lock, tick::next_tick};
+use crate::{
+    clock::Clock,
+    hosted::{DeviceRights, plain::PlainRule},
+    lock::lock,
+    tick::next_tick,
+};
 
 /// Interval of checks for changed device files.
 pub(crate) const REGISTRY_POLL_PERIOD: Duration = Duration::from_secs(1);
@@ -62,6 +67,7 @@ pub(crate) struct DeviceDirectory {
     changes: watch::Sender<u64>,
     clock: Clock,
     rights: Option<Arc<dyn DeviceRights>>,
+    pub(crate) plain: PlainRule,
 }
 
 /// The devices that have private readings.
@@ -112,6 +118,7 @@ impl DeviceDirectory {
             changes: watch::Sender::new(0),
             clock,
             rights,
+            plain: PlainRule::default(),
         };
         directory.set_registry(Registry::load_shared(path)?)?;
         directory.load_inputs()?;
@@ -324,6 +331,12 @@ impl DeviceDirectory {
             self.refused.note(name.clone(), self.device(name).is_some(), self.clock.now());
         }
         is_accepted
+    }
+
+    /// Whether a valid token counts without TLS from anywhere.
+    pub(crate) fn is_exempt(&self, name: &DeviceName, token: &TokenHash) -> bool {
+        let is_of_login = self.login_token(name).is_some_and(|login| login.equals(token));
+        self.plain.is_exempt(name, if is_of_login { None } else { Some(token) })
     }
 
     /// The number of refused logins of each device that has sent nothing since the first one.

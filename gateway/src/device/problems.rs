@@ -24,6 +24,7 @@ use super::{DeviceDirectory, DeviceName, InputSettings, Quota, Sighting, Sightin
 use crate::{
     clock::Clock,
     decode::FormatError,
+    hosted::plain::Exposure,
     lock::lock,
     upload::{Defect, Refusal},
 };
@@ -48,6 +49,13 @@ pub struct DeviceProblem {
     pub subject: &'static str,
     /// The cause, a semicolon and the next step.
     pub text: String,
+}
+
+impl DeviceProblem {
+    /// Whether the device sends without TLS from outside of the site's networks.
+    pub fn is_from_outside(&self) -> bool {
+        [Subject::Outside.name(), Subject::Plain.name()].contains(&self.subject)
+    }
 }
 
 /// The problem of one reading.
@@ -83,6 +91,10 @@ pub(crate) enum Mishap {
     Backdated,
     /// Stored, although it can be a broker's replay of a deleted reading.
     MaybeDeleted,
+    /// Refused, because it has arrived without TLS from outside of the site's networks.
+    Outside(Exposure),
+    /// Accepted from there, because its token is older than that rule.
+    Exposed(Exposure),
 }
 
 /// Why a stated time is unusable.
@@ -113,6 +125,8 @@ pub(crate) struct StoredProblem {
     at: u64,
     quota: Quota,
     input: Option<InputSettings>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    exposure: Option<Exposure>,
 }
 
 /// The gravest first.
@@ -122,8 +136,10 @@ enum Subject {
     Privacy,
     Signer,
     Owner,
+    Outside,
     Quota,
     Format,
+    Plain,
     Time,
     Signature,
     Erasure,
@@ -144,6 +160,7 @@ struct Record {
     stored_at: Time,
     quota: Quota,
     input: Option<Arc<InputSettings>>,
+    exposure: Option<Exposure>,
 }
 
 enum Cause {
@@ -187,7 +204,9 @@ impl DeviceProblems {
         let cause = Cause::Mishap(mishap);
         // The first semicolon of a description ends its cause.
         let topic = format!("{topic:.TOPIC_CHARS_MAX$}").replace(';', ",");
-        let mut record = Record { cause, topic, at, stored_at: at, quota: settings.quota, input };
+        let quota = settings.quota;
+        let exposure = mishap.exposure();
+        let mut record = Record { cause, topic, at, stored_at: at, quota, input, exposure };
         let key = (mishap.subject(), device.clone());
         let mut records = lock(&self.records);
         let earlier = records.get(&key);
@@ -221,7 +240,7 @@ impl DeviceProblems {
     /// Continues the problems from before the start.
     pub(crate) fn restore(&self, stored: Vec<StoredProblem>) {
         let mut records = lock(&self.records);
-        for StoredProblem { device, subject, text, at, quota, input } in stored {
+        for StoredProblem { device, subject, text, at, quota, input, exposure } in stored {
             let at = Time::from_millis(at);
             let input = input.map(Arc::new);
             let record = Record {
@@ -231,6 +250,7 @@ impl DeviceProblems {
                 stored_at: at,
                 quota,
                 input,
+                exposure,
             };
             records.insert((subject, device), record);
         }
@@ -255,6 +275,7 @@ impl DeviceProblems {
                 at: record.at.as_millis(),
                 quota: record.quota,
                 input: record.input.as_deref().cloned(),
+                exposure: record.exposure,
             });
             (format!("{device}/{}", subject.name()), stored)
         };
@@ -289,6 +310,11 @@ impl DeviceProblems {
             | Subject::Erasure
             | Subject::Replay
             | Subject::Secret => now < record.at + DAY,
+            Subject::Outside | Subject::Plain => record.exposure.is_some_and(|exposure| {
+                now < record.at + DAY
+                    && self.devices.accepts(device, &exposure.token)
+                    && !self.devices.plain.takes_device_tokens(exposure.address)
+            }),
             Subject::Format | Subject::Time | Subject::Series | Subject::Topic => {
                 now < record.at + DAY && self.devices.input(device) == record.input
             }
@@ -358,6 +384,8 @@ impl DeviceProblems {
                  stored, but can be a reading that was deleted here; if it is, clear it at the \
                  broker with an empty retained message, and erase it again"
             ),
+            Mishap::Outside(it) => describe_exposure(device, it, "its readings are refused"),
+            Mishap::Exposed(it) => describe_exposure(device, it, "others can read its readings"),
             Mishap::Probes => describe_probes(device, &last),
             Mishap::TimeRefused(fault) => describe_time(device, "was refused", &last, fault),
             Mishap::TimeReplaced(fault) => {
@@ -365,6 +393,15 @@ impl DeviceProblems {
             }
         }
     }
+}
+
+fn describe_exposure(device: &DeviceName, exposure: Exposure, effect: &str) -> String {
+    format!(
+        "{device} sends without TLS from {}, outside of the site's networks, so {effect}; move it \
+         to HTTPS or MQTTS and run `weft device token {device}`, or allow plain text with `weft up \
+         --set access.plain=devices`",
+        exposure.address
+    )
 }
 
 fn describe_probes(device: &DeviceName, since: &str) -> String {
@@ -427,12 +464,22 @@ impl Mishap {
             | Refusal::DiskFull
             | Refusal::Storage
             | Refusal::Login
+            | Refusal::Insecure
             | Refusal::Control(_) => None,
+        }
+    }
+
+    const fn exposure(self) -> Option<Exposure> {
+        match self {
+            Self::Outside(exposure) | Self::Exposed(exposure) => Some(exposure),
+            _ => None,
         }
     }
 
     const fn subject(self) -> Subject {
         match self {
+            Self::Outside(_) => Subject::Outside,
+            Self::Exposed(_) => Subject::Plain,
             Self::Quota(_) => Subject::Quota,
             Self::AboveQuota(_) => Subject::Volume,
             Self::Unclaimed => Subject::Owner,
@@ -456,6 +503,8 @@ impl Subject {
             Self::Quota => "quota",
             Self::Volume => "volume",
             Self::Owner => "owner",
+            Self::Outside => "outside",
+            Self::Plain => "plain",
             Self::Topic => "topic",
             Self::Secret => "secret",
             Self::Format => "format",

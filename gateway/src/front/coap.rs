@@ -31,7 +31,7 @@ use tokio::{
     net::UdpSocket,
     sync::{Semaphore, watch},
 };
-use weft_tls::wait_until_set;
+use weft_tls::{Client, wait_until_set};
 
 use self::{
     blocks::{BlockError, BlockRequest, Bodies, Progress},
@@ -43,7 +43,10 @@ use crate::{
     decode::{Declared, FormatError},
     device::DeviceName,
     final_wait::{FinalWait, UNKNOWN_MESSAGE},
-    hosted::access::{HostRules, coap_route},
+    hosted::{
+        access::{HostRules, coap_route},
+        plain::Transport,
+    },
     ingest::Ingest,
     lock::lock,
     receipt::{Receipt, Stage},
@@ -244,7 +247,7 @@ impl RequestError {
 
 const fn code(refusal: &Refusal) -> ResponseType {
     match refusal {
-        Refusal::Login => ResponseType::Unauthorized,
+        Refusal::Login | Refusal::Insecure => ResponseType::Unauthorized,
         Refusal::NotAllowed { .. } => ResponseType::Forbidden,
         Refusal::Format(FormatError::TooLong { .. }) => ResponseType::RequestEntityTooLarge,
         Refusal::Format(_) => ResponseType::BadRequest,
@@ -276,7 +279,8 @@ async fn handle_request(
     }
     // Authenticates before storing blocks, so that strangers cannot use memory.
     let token = options::token(request).into_bytes();
-    let authenticate = || server.ingest.authenticate(&name, &token);
+    let transport = Transport::Plain(Client::of(from.ip()).address());
+    let authenticate = || server.ingest.authenticate(&name, &token, transport);
     match root.as_str() {
         "ctl" => return control::send(server, request, from, authenticate()?, &stream),
         "dn" if stream == COMMAND => {

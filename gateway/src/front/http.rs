@@ -69,7 +69,7 @@ use crate::decode::FormatError;
 use crate::device::{DeviceName, OperatorToken};
 use crate::epcis::Epcis;
 use crate::final_wait::{FinalWait, InvalidWait, UNKNOWN_MESSAGE, requested_wait};
-use crate::hosted::Front;
+use crate::hosted::{Front, plain::Transport};
 use crate::ingest::Ingest;
 use crate::management::Management;
 use crate::metrics::Metrics;
@@ -233,8 +233,13 @@ fn no_connection(cause: &str) -> Response {
 }
 
 /// Authenticates the device of the path by the headers.
-fn device(http: &Http, name: &str, headers: &HeaderMap) -> Result<DeviceName, Refusal> {
-    http.ingest.authenticate(name, login::header_token(headers, name).as_bytes())
+fn device(
+    http: &Http,
+    name: &str,
+    headers: &HeaderMap,
+    transport: Transport,
+) -> Result<DeviceName, Refusal> {
+    http.ingest.authenticate(name, login::header_token(headers, name).as_bytes(), transport)
 }
 
 /// Reads a body of at most `limit` bytes within [`BODY_TIME`].
@@ -291,9 +296,10 @@ async fn receipt(
     State(http): State<Arc<Http>>,
     Path((name, id)): Path<(String, String)>,
     RawQuery(query): RawQuery,
+    transport: Transport,
     headers: HeaderMap,
 ) -> Result<Response, Response> {
-    let device = device(&http, &name, &headers).map_err(|refusal| problem(&refusal))?;
+    let device = device(&http, &name, &headers, transport).map_err(|refusal| problem(&refusal))?;
     let wait = requested_wait(query.unwrap_or_default().split('&')).map_err(invalid_wait)?;
     let unknown = || problem_text(StatusCode::NOT_FOUND, "not_found", UNKNOWN_MESSAGE, None);
     let id = MessageId::parse(&id).ok_or_else(unknown)?;
@@ -312,9 +318,10 @@ fn invalid_wait(error: InvalidWait) -> Response {
 async fn time(
     State(http): State<Arc<Http>>,
     Path(name): Path<String>,
+    transport: Transport,
     headers: HeaderMap,
 ) -> Response {
-    if let Err(refusal) = device(&http, &name, &headers) {
+    if let Err(refusal) = device(&http, &name, &headers, transport) {
         return problem(&refusal);
     }
     match http.clock.time_answer() {
@@ -349,7 +356,7 @@ fn json_answer(json: Vec<u8>) -> Response {
 
 fn problem(refusal: &Refusal) -> Response {
     let status = match refusal {
-        Refusal::Login => StatusCode::UNAUTHORIZED,
+        Refusal::Login | Refusal::Insecure => StatusCode::UNAUTHORIZED,
         Refusal::NotAllowed { .. } => StatusCode::FORBIDDEN,
         Refusal::Format(FormatError::TooLong { .. }) => StatusCode::PAYLOAD_TOO_LARGE,
         Refusal::Format(FormatError::KeyReused) => StatusCode::UNPROCESSABLE_ENTITY,

@@ -47,6 +47,10 @@ pub(crate) struct HostRules(pub(super) Option<Arc<dyn AccessRules>>);
 #[derive(Clone, Copy)]
 pub(crate) struct WriterQuery;
 
+/// Extension of a request that a site admits without a credential. Its metrics name no device.
+#[derive(Clone, Copy)]
+pub struct AnonymousRequest;
+
 /// The state behind a site's list of credentials.
 #[derive(Clone)]
 pub struct AccessHandle {
@@ -89,7 +93,12 @@ impl HostRules {
 /// Whether a request has a query token, or is the query of a device. Only the gateway checks these.
 pub fn has_gateway_token(request: &Request) -> bool {
     presented_token(request).as_deref().and_then(QueryToken::parse).is_some()
-        || request.extensions().get::<WriterQuery>().is_some()
+        || is_device_query(request)
+}
+
+/// Whether a request is for `/query`, and has a device token that the gateway has accepted.
+pub fn is_device_query(request: &Request) -> bool {
+    request.extensions().get::<WriterQuery>().is_some()
 }
 
 /// The token of a request, in each form that the clients of InfluxDB use.

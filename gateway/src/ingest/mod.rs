@@ -41,6 +41,7 @@ use crate::config::SealMode;
 use crate::decode::SizeLimit;
 use crate::device::{DeviceDirectory, DeviceName, DeviceProblems, Mishap};
 use crate::final_wait::Waiters;
+use crate::hosted::plain::{Exposure, Transport};
 use crate::lock::lock;
 use crate::metrics::Metrics;
 use crate::private::ChunkStore;
@@ -245,13 +246,39 @@ impl Ingest {
         let _ = self.network.set(network);
     }
 
-    /// Returns the device `name` if `token` is valid and the device is enabled.
-    pub(crate) fn authenticate(&self, name: &str, token: &[u8]) -> Result<DeviceName, Refusal> {
+    /// Returns the device `name` if it is enabled, and `token` is valid and counts on `transport`.
+    /// The refusal is the same whether that device exists or not.
+    pub(crate) fn authenticate(
+        &self,
+        name: &str,
+        token: &[u8],
+        transport: Transport,
+    ) -> Result<DeviceName, Refusal> {
         let token = self.devices.token_hash(name, token);
-        name.parse().ok().filter(|name| self.devices.admits(name, &token)).ok_or_else(|| {
-            self.metrics.refused(&Refusal::Login);
-            Refusal::Login
-        })
+        let name = name.parse::<DeviceName>().ok();
+        let device = name.filter(|name| self.devices.admits(name, &token));
+        let admitted = match transport {
+            Transport::Plain(address) if !self.devices.plain.takes_device_tokens(address) => {
+                self.admit_from_outside(device, Exposure { address, token })
+            }
+            _ => device.ok_or(Refusal::Login),
+        };
+        admitted.inspect_err(|refusal| self.metrics.refused(refusal))
+    }
+
+    /// The owner learns of each valid token that has crossed other networks in plain text.
+    fn admit_from_outside(
+        &self,
+        device: Option<DeviceName>,
+        exposure: Exposure,
+    ) -> Result<DeviceName, Refusal> {
+        let device = device.ok_or(Refusal::Insecure)?;
+        if self.devices.is_exempt(&device, &exposure.token) {
+            self.problems.note(&device, Mishap::Exposed(exposure));
+            return Ok(device);
+        }
+        self.problems.note(&device, Mishap::Outside(exposure));
+        Err(Refusal::Insecure)
     }
 
     /// Counts a refusal by a protocol front end.

@@ -34,9 +34,14 @@ impl Expiries {
         *lock(&self.grants) = grants;
     }
 
-    /// Sets the gauge for the network's time `now`.
-    pub(crate) fn update(&self, certificate: Option<&ServedCertificate>, now: Time) {
-        let mut all = lock(&self.grants).clone();
+    /// Sets the gauge for the network's time `now`. An anonymous caller gets no time of a Grant.
+    pub(crate) fn update(
+        &self,
+        certificate: Option<&ServedCertificate>,
+        is_anonymous: bool,
+        now: Time,
+    ) {
+        let mut all = if is_anonymous { Vec::new() } else { lock(&self.grants).clone() };
         let expiry = certificate.and_then(ServedCertificate::expiry_ms);
         all.extend(expiry.map(|at| (ExpiryKind::Certificate, Time::from_millis(at))));
         self.gauge.clear();

@@ -2,6 +2,7 @@
 
 use std::{
     net::SocketAddr,
+    path::Path,
     sync::{Arc, Mutex},
     time::Duration,
 };
@@ -33,7 +34,7 @@ use crate::{
         http::{Http, HttpHandler, PaymentProofs},
         mqtt::{Connections, Mqtt, OwnDevices, Readers, RetainPolicy},
     },
-    hosted::Host,
+    hosted::{Host, plain::PlainRule},
     ingest::{Ingest, WriterLink},
     live::{LiveContext, LiveReadings},
     management::Management,
@@ -95,8 +96,7 @@ impl Shared {
         let (queue, incoming) = mpsc::channel(INGEST_QUEUE_MAX);
         let backlog = Arc::new(Mutex::new(Backlog::new(limits(config, added))));
         let registry = &config.gateway.devices_file;
-        let devices =
-            Arc::new(DeviceDirectory::open(registry, clock.clone(), host.rights.clone())?);
+        let devices = open_devices(registry, &clock, host)?;
         let chunks = ChunkStore::new(config, DeletionRules::open(registry)?, &metrics, stuck);
         let chunks = Arc::new(chunks);
         let refuses_public = host.refuses_public.clone();
@@ -147,7 +147,7 @@ impl Shared {
             clock.clone(),
         );
         let commands = commands.map_err(|error| not_opened(config, &error))?;
-        let commands = Arc::new(commands.with_ended_grants(host.ended_grants()));
+        let commands = Arc::new(commands.hosted_by(host));
         let control =
             Arc::new(Control::new(commands, devices.clone(), metrics.clone(), clock.clone()));
         let readers = readers.with_rights(host.rights.clone()).with_shared(host.shared.clone());
@@ -270,6 +270,16 @@ fn bind(what: &'static str, address: SocketAddr) -> Result<(SocketAddr, TcpListe
     let failed = |cause| StartError::Listen { what, address, cause };
     let listener = bind_tcp(address).and_then(TcpListener::from_std).map_err(failed)?;
     Ok((listener.local_addr().map_err(failed)?, listener))
+}
+
+fn open_devices(
+    registry: &Path,
+    clock: &Clock,
+    host: &Host,
+) -> Result<Arc<DeviceDirectory>, StartError> {
+    let mut devices = DeviceDirectory::open(registry, clock.clone(), host.rights.clone())?;
+    devices.plain = PlainRule(host.plain_ports.clone());
+    Ok(Arc::new(devices))
 }
 
 /// Opens the queue, and continues the warnings about devices that it has kept.

@@ -29,6 +29,7 @@ mod nodes;
 mod offline;
 mod outage;
 mod payments;
+mod plain;
 mod private;
 mod private_signed;
 mod pruned;

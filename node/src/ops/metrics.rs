@@ -267,6 +267,8 @@ impl Metrics {
 
     /// Encodes all metrics as OpenMetrics text.
     pub(crate) fn encode(&self, gauges: &Gauges) -> String {
+        // Locked first, so that no answer gets the gauges of another caller.
+        let registry = lock(&self.registry);
         self.gauges.set(gauges);
         // The machine counts these rejections itself.
         let known = self.mempool_rejected.get();
@@ -276,7 +278,7 @@ impl Metrics {
         self.ready.set(gauges.ready.into());
         self.recovery_reports.set(i64::try_from(gauges.recovery_reports).unwrap_or(i64::MAX));
         let mut out = String::new();
-        text::encode(&mut out, &lock(&self.registry)).expect("a string takes any text");
+        text::encode(&mut out, &registry).expect("a string takes any text");
         out
     }
 

@@ -47,7 +47,7 @@ pub(crate) struct Caller {
 /// The rights with which a request passes the front, the highest ones last.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Admission {
-    /// The node applies its limits for visitors.
+    /// Node and gateway apply their limits for callers without a credential.
     Visitor,
     /// The request passes as it is.
     Unchanged,
@@ -65,7 +65,7 @@ impl Caller {
         let (is_such, admission) = match principal {
             Principal::Login(least) => (self.role >= Some(least), Admission::Login),
             Principal::Buyer => (self.finds_shop_open, Admission::Visitor),
-            Principal::Local => (self.is_local, Admission::Unchanged),
+            Principal::Local => (self.is_local, Admission::Visitor),
             Principal::Inside => (self.is_inside, Admission::Unchanged),
             Principal::Hook => (self.is_hook, Admission::Unchanged),
             Principal::Reader => (self.reader.is_some(), Admission::Unchanged),

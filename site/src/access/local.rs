@@ -1,7 +1,8 @@
-//! Local network: the callers that get metrics and the open routes of the node without a login.
+//! Local network: the callers that get figures, and can post with a funded key, without a login.
 //!
 //! A private source address proves little, because a proxy, a tunnel or a router can give one to
-//! any visitor. So a caller must also use the plain port, and show no sign of such a detour.
+//! any visitor. So a caller must also use the plain port, and show no sign of such a detour. Some
+//! proxies leave no sign, so a local caller is still a visitor, and learns no name.
 
 use std::{net::IpAddr, str::FromStr};
 
@@ -119,13 +120,12 @@ impl FromStr for LocalNetwork {
             )
         };
         let mut local = Self::default();
-        for entry in text.split([',', ';', ' ']).filter(|entry| !entry.is_empty()) {
-            let network = entry.parse().or_else(|_| entry.parse::<IpAddr>().map(IpNet::from));
-            match network {
-                Ok(network) => local.networks.push(as_seen(network)),
-                Err(_) if entry == "private" => local.has_private = true,
-                Err(_) if is_domain(entry) => local.names.push(entry.to_owned()),
-                Err(_) => return Err(invalid(format!("{entry:?} is no network and no host name"))),
+        for entry in list_entries(&text) {
+            match parse_network(entry) {
+                Some(network) => local.networks.push(network),
+                None if entry == "private" => local.has_private = true,
+                None if is_domain(entry) => local.names.push(entry.to_owned()),
+                None => return Err(invalid(format!("{entry:?} is no network and no host name"))),
             }
         }
         if !local.has_private && local.networks.is_empty() {
@@ -135,8 +135,19 @@ impl FromStr for LocalNetwork {
     }
 }
 
+/// The entries of a setting that is a list.
+pub(super) fn list_entries(text: &str) -> impl Iterator<Item = &str> {
+    text.split([',', ';', ' ']).filter(|entry| !entry.is_empty())
+}
+
+/// Reads a network, or a single address.
+pub(super) fn parse_network(text: &str) -> Option<IpNet> {
+    let network = text.parse::<IpNet>().or_else(|_| text.parse::<IpAddr>().map(IpNet::from));
+    network.ok().map(as_seen)
+}
+
 /// A listener knows only the /64 of an IPv6 client.
-fn as_seen(network: IpNet) -> IpNet {
+pub(super) fn as_seen(network: IpNet) -> IpNet {
     match network {
         IpNet::V6(v6) if v6.prefix_len() > 64 && !v6.addr().is_loopback() => {
             IpNet::new_assert(network.addr(), 64).trunc()
@@ -151,7 +162,7 @@ fn is_domain(text: &str) -> bool {
     is_host(text) && top.starts_with(|first: char| first.is_ascii_alphabetic())
 }
 
-fn is_private(address: IpAddr) -> bool {
+pub(super) fn is_private(address: IpAddr) -> bool {
     match address.to_canonical() {
         IpAddr::V4(v4) => v4.is_private() || v4.is_loopback() || v4.is_link_local(),
         IpAddr::V6(v6) => v6.is_unique_local() || v6.is_loopback() || v6.is_unicast_link_local(),

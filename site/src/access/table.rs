@@ -23,7 +23,8 @@ pub(crate) enum Principal {
     Outsider,
     /// Anybody, while the site sells. The buyers' port has these routes and no others.
     Buyer,
-    /// A caller on the [local network](super::local).
+    /// A caller on the [local network](super::local). Like a buyer, it can be anybody, so its
+    /// routes have no name and no time of a device, stream, member or Grant.
     Local,
     /// The holder of a reader token or of a grant token. The node limits it to its streams.
     Reader,
@@ -116,7 +117,7 @@ pub(crate) const TABLE: &[Row] = &[
         ],
     },
     Row {
-        subject: "the bonds and deposits of an account; a buyer sees only those of the market",
+        subject: "the bonds and deposits of an account; without a credential, those of the market",
         open_to: &[Buyer, Local, FullReader, VIEWER],
         routes: &["GET /v1/accounts/{address}/locks"],
     },
@@ -131,7 +132,7 @@ pub(crate) const TABLE: &[Row] = &[
         routes: &["GET /v1/market/payments/{commit}"],
     },
     Row {
-        subject: "posting transactions; a buyer posts only those of a purchase",
+        subject: "posting transactions; without a login, with a funded key and within a budget",
         open_to: &[Buyer, Local, OWNER],
         routes: &[
             "POST /v1/transactions",
@@ -144,7 +145,7 @@ pub(crate) const TABLE: &[Row] = &[
     },
     Row {
         subject: "single devices, Grants and modules on the ledger",
-        open_to: &[Local, Reader, VIEWER],
+        open_to: &[Reader, VIEWER],
         routes: &[
             "GET /v1/devices/{address}",
             "GET /v1/devices/{address}/did",
@@ -157,16 +158,14 @@ pub(crate) const TABLE: &[Row] = &[
         ],
     },
     Row {
-        subject: "metrics with the last message of each device; peers; all devices and Grants",
+        subject: "the clock, and metrics; without a credential, those name no device",
         open_to: &[Local, FullReader, VIEWER],
-        routes: &[
-            "GET /metrics",
-            "GET /v1/peers",
-            "GET /v1/clock",
-            "GET /v1/status/history",
-            "GET /v1/devices",
-            "GET /v1/grants",
-        ],
+        routes: &["GET /metrics", "GET /v1/clock"],
+    },
+    Row {
+        subject: "peers, the recent throughput, and all devices and Grants",
+        open_to: &[FullReader, VIEWER],
+        routes: &["GET /v1/peers", "GET /v1/status/history", "GET /v1/devices", "GET /v1/grants"],
     },
     Row {
         subject: "decisions of the node's operator, which also need the node's key or token",

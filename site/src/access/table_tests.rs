@@ -95,6 +95,7 @@ fn each_caller_gets_its_own_routes_and_no_higher_ones() {
     let reader = Caller { reader: Some(TokenReach::Streams), ..outsider };
     let [viewer, operator, owner] = LoginRole::ALL.map(|it| Caller { role: Some(it), ..outsider });
     let hook = Caller { is_hook: true, ..outsider };
+    let local_reader = Caller { reader: Some(TokenReach::All), ..local };
     let local_viewer = Caller { is_local: true, ..viewer };
     for (caller, route, expected) in [
         (outsider, "GET /healthz", Some(Unchanged)),
@@ -103,8 +104,13 @@ fn each_caller_gets_its_own_routes_and_no_higher_ones() {
         (buyer, "POST /v1/bodies", Some(Visitor)),
         (buyer, "HEAD /metrics", None),
         (buyer, "GET /v1/devices", None),
-        (local, "POST /v1/bodies", Some(Unchanged)),
-        (local, "GET /metrics", Some(Unchanged)),
+        (local, "POST /v1/bodies", Some(Visitor)),
+        (local, "GET /metrics", Some(Visitor)),
+        (local, "GET /v1/devices", None),
+        (local, "GET /v1/devices/any", None),
+        (local, "GET /v1/grants", None),
+        (local, "GET /v1/peers", None),
+        (local_reader, "GET /metrics", Some(Unchanged)),
         (local, "GET /v1/readings", None),
         (local, "GET /admin/devices", None),
         (reader, "GET /v1/streams/hall/temp/readings", Some(Unchanged)),
@@ -113,7 +119,7 @@ fn each_caller_gets_its_own_routes_and_no_higher_ones() {
         (viewer, "GET /site/v1/series", Some(Login)),
         (viewer, "POST /site/v1/commands", None),
         (viewer, "POST /dn/door/pairing", Some(Unchanged)),
-        (local_viewer, "POST /v1/bodies", Some(Unchanged)),
+        (local_viewer, "POST /v1/bodies", Some(Visitor)),
         (operator, "POST /site/v1/commands", Some(Login)),
         (operator, "POST /site/v1/keys/owner/signatures", None),
         (operator, "GET /site/v1/backup", None),

@@ -2,16 +2,17 @@
 
 use axum::{
     Json,
-    extract::Request,
+    extract::{Query, Request},
     http::{
         HeaderValue, Method, StatusCode,
-        header::{ALLOW, CONTENT_TYPE, WWW_AUTHENTICATE},
+        header::{ALLOW, AUTHORIZATION, CONTENT_TYPE, WWW_AUTHENTICATE},
     },
     response::{IntoResponse as _, Response},
 };
 use serde_json::json;
 use weft_client::host::{codes, machine_time};
-use weft_gateway::hosted::presented_token;
+use weft_gateway::hosted::{AnonymousRequest, PlainPorts as _, is_device_query, presented_token};
+use weft_node::Visitor;
 use weft_registry::{OperatorToken, TokenHash, parse_address};
 use weft_sdk::{
     Error,
@@ -28,6 +29,7 @@ use crate::{
     access::{
         caller::{Admission, Caller, LoggedIn},
         local::{self, Arrival},
+        plain,
         table::{self, Principal, Row, Unlisted},
     },
     api,
@@ -71,6 +73,7 @@ pub(super) async fn admit(
         Ok(row) => row,
         // The preflight of a browser has no token, and reaches no handler.
         Err(Unlisted::Method(_)) if request.method() == Method::OPTIONS && part != Part::Api => {
+            mark_visitor(request, Visitor::default());
             return Ok(Admission::Visitor);
         }
         Err(unlisted) => return Err(not_served(part, &unlisted)),
@@ -91,7 +94,14 @@ pub(super) async fn admit(
         let token = bearer_token(request.headers());
         caller.is_hook = token.is_some_and(|token| site.access.get().is_hook(token));
     }
-    caller.is_local = row.has(Principal::Local) && is_local(site, request);
+    if has_exposed_token(site, row, request) {
+        let detail = format!(
+            "this port has no TLS, and takes tokens only from the site's own networks; use the \
+             HTTPS port and replace the token, or ask the owner for `weft up --set {}=all`",
+            plain::SETTING
+        );
+        return Err(problem(StatusCode::UNAUTHORIZED, "insecure", &detail));
+    }
     if let Some(admission) = caller.admission(row) {
         return Ok(admission);
     }
@@ -117,19 +127,57 @@ pub(super) async fn admit(
             Err(answer) => invalid_token = Some(answer),
         }
     }
+    caller.is_local = row.has(Principal::Local) && is_local(site, request);
     caller.finds_shop_open = row.has(Principal::Buyer) && sells(site).await;
-    let closed = || invalid_token.unwrap_or_else(|| closed(site, part, row, &caller, login));
-    caller.admission(row).ok_or_else(closed)
+    let Some(admission) = caller.admission(row) else {
+        return Err(invalid_token.unwrap_or_else(|| closed(site, part, row, &caller, login)));
+    };
+    if admission == Admission::Visitor {
+        let Caller { is_local, finds_shop_open: is_buyer, .. } = caller;
+        let removed = site.members.roster().removed.clone();
+        mark_visitor(request, Visitor { is_buyer, is_local, removed });
+    }
+    Ok(admission)
+}
+
+/// Tells node and gateway that a request has no credential.
+pub(super) fn mark_visitor(request: &mut Request, visitor: Visitor) {
+    request.extensions_mut().insert(visitor);
+    request.extensions_mut().insert(AnonymousRequest);
 }
 
 /// The answer to a request that the buyers' port does not serve.
 pub(super) fn refuse_buyer(request: &Request) -> Option<Response> {
     let method = if request.method() == Method::OPTIONS { &Method::GET } else { request.method() };
     match table::find(method, request.uri().path()) {
-        Ok(row) if row.has(Principal::Buyer) => None,
+        Ok(row) if row.has(Principal::Buyer) && !has_token_in_url(request) => None,
         Ok(_) => Some(problem(StatusCode::UNAUTHORIZED, codes::UNAUTHORIZED, ONLY_PURCHASES)),
         Err(unlisted) => Some(not_served(Part::Node, &unlisted)),
     }
+}
+
+/// Whether a request has a token that the plain port does not take from its address.
+fn has_exposed_token(site: &Site, row: &Row, request: &Request) -> bool {
+    // The gateway decides about the tokens of devices and senders, and an open route reads none.
+    let others = [Principal::Device, Principal::CommandSender, Principal::Outsider];
+    if others.into_iter().any(|principal| row.has(principal)) || is_device_query(request) {
+        return false;
+    }
+    let (Some(access), Some(arrival)) = (&site.plain_access, arrival(request)) else {
+        return false;
+    };
+    if arrival.has_tls || access.takes_tokens(arrival.from) {
+        return false;
+    }
+    request.headers().contains_key(AUTHORIZATION)
+        || presented_token(request).is_some()
+        || has_token_in_url(request)
+}
+
+/// The node takes a reader token there too, because `EventSource` cannot set headers.
+fn has_token_in_url(request: &Request) -> bool {
+    let fields = Query::<Vec<(String, String)>>::try_from_uri(request.uri());
+    fields.is_ok_and(|Query(fields)| fields.iter().any(|(name, _)| name == "access_token"))
 }
 
 async fn sells(site: &Site) -> bool {

@@ -2,9 +2,13 @@
 //!
 //! Invariant: a name that the owner has given or used never passes to another account by a card.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
-use weft_core::digest::NodeId;
+use weft_core::{address::Address, digest::NodeId};
+use weft_registry::parse_address;
 use weft_sdk::{
     Error, ErrorKind,
     site::api::{SiteCard, ambiguous_name},
@@ -32,6 +36,8 @@ pub(crate) struct Roster {
     /// The names of the sites that the owner has dealt with, and that are no members now.
     former: BTreeMap<SiteId, String>,
     validators: BTreeSet<NodeId>,
+    /// The known accounts of all sites that are no members any more, or are blocked.
+    pub(crate) removed: Arc<BTreeSet<Address>>,
     /// Each follower without which other sites would be no members, with their names.
     pub(super) sole_inviters: Vec<(String, Vec<String>)>,
 }
@@ -145,6 +151,7 @@ impl Roster {
         Self {
             own: Some((own.node(), own.name.clone())),
             is_member: in_network.contains(own.owner.as_str()),
+            removed: Arc::new(sources.removed_accounts(own, &members)),
             members,
             former: former.map(|(id, name)| (id.to_owned(), name)).collect(),
             validators: validators.clone(),
@@ -257,6 +264,20 @@ impl Member {
 impl<'a> Sources<'a> {
     fn partner(&self, id: &str) -> Option<&'a Partner> {
         self.partners.values().find(|partner| partner.card.owner == id)
+    }
+
+    /// The directory drops the card of a removed site, but links, notes and claims keep its owner.
+    fn removed_accounts(&self, own: &SignedCard, members: &[Member]) -> BTreeSet<Address> {
+        let Directory { notes, first_claims, cards, .. } = self.directory;
+        let mut accounts = BTreeSet::from_iter(own.links.keys());
+        accounts.extend(notes.keys().chain(first_claims.values()));
+        accounts.extend(cards.values().flat_map(|card| [&card.owner, &card.gateway]));
+        let admitted = members.iter().filter(|member| !member.is_blocked);
+        let present = admitted.flat_map(|member| [&member.card.owner, &member.card.gateway]);
+        for account in present.chain([&own.owner, &own.gateway]) {
+            accounts.remove(account);
+        }
+        accounts.into_iter().filter_map(|account| parse_address(account).ok()).collect()
     }
 
     fn chosen_names(&self) -> BTreeMap<&'a str, String> {

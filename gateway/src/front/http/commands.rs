@@ -30,7 +30,7 @@ use super::{
     login::{Authorization, authorization, header_token, split_query},
     problem, problem_json, problem_response, problem_text, read_body,
 };
-use crate::{commands::CommandRefusal, front::command_text};
+use crate::{commands::CommandRefusal, front::command_text, hosted::plain::Transport};
 
 /// Maximum length of a request, in bytes: the longest key and signature fit.
 const REQUEST_BYTES_MAX: usize = 16 * 1024;
@@ -115,7 +115,8 @@ async fn take(
     let mut stop = http.stop.clone();
     let (in_url, query) = split_query(&query.unwrap_or_default());
     let token = Some(header_token(&headers, &name)).filter(|it| !it.is_empty()).unwrap_or(in_url);
-    let authenticate = || http.ingest.authenticate(&name, token.as_bytes());
+    let transport = Transport::of(&accepted);
+    let authenticate = || http.ingest.authenticate(&name, token.as_bytes(), transport);
     let own = authenticate().map_err(|refusal| problem(&refusal))?;
     let listener = http.control.commands.listen(own, |_| true);
     let mut end = std::pin::pin!(sleep(parse_wait(&query).map_err(refused)?));

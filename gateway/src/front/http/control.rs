@@ -19,16 +19,18 @@ use bytes::Bytes;
 use super::{Http, admin, device, problem, read_body};
 use crate::{
     control::ControlKind,
+    hosted::plain::Transport,
     upload::{CONTROL_BYTES_MAX, ControlError, Refusal},
 };
 
 pub(super) async fn send(
     State(http): State<Arc<Http>>,
     Path((name, target)): Path<(String, String)>,
+    transport: Transport,
     headers: HeaderMap,
     body: Body,
 ) -> Result<StatusCode, Response> {
-    let device = device(&http, &name, &headers).map_err(refused)?;
+    let device = device(&http, &name, &headers, transport).map_err(refused)?;
     let payload = read_message(&headers, body).await?;
     http.control.send(&device, &target, payload).map_err(refused)?;
     Ok(StatusCode::NO_CONTENT)
@@ -37,9 +39,10 @@ pub(super) async fn send(
 pub(super) async fn take(
     State(http): State<Arc<Http>>,
     Path((name, kind)): Path<(String, String)>,
+    transport: Transport,
     headers: HeaderMap,
 ) -> Result<Response, Response> {
-    let device = device(&http, &name, &headers).map_err(refused)?;
+    let device = device(&http, &name, &headers, transport).map_err(refused)?;
     let kind = ControlKind::parse(&kind).map_err(refused)?;
     Ok(match http.control.take(&device, kind, |_| true) {
         Some(message) => message.payload.into_response(),

@@ -44,6 +44,7 @@ use super::{
 use crate::{
     decode::{Declared, FormatError, SizeLimit, check_length},
     device::{DeviceName, Mishap, TimeFault},
+    hosted::plain::Transport,
     ingest::{BULK_READINGS, Ingest, Pending, Submission, secrets::mask_text},
     queue::next_policy,
     repeats::{NewPoints, Repeats},
@@ -104,13 +105,14 @@ async fn write(
     Extension(api): Extension<Api>,
     Extension(slots): Extension<Arc<RequestSlots>>,
     RawQuery(query): RawQuery,
+    transport: Transport,
     headers: HeaderMap,
     body: Body,
 ) -> Response {
     // A client that gives up repeats its request, which must then find the points of this one.
     let task = tokio::spawn(async move {
         let query = query.unwrap_or_default();
-        write_points(&http, api, &slots, &query, &headers, body).await.into_response()
+        write_points(&http, api, &slots, transport, &query, &headers, body).await.into_response()
     });
     task.await.unwrap_or_else(|_| problem(&Refusal::Storage))
 }
@@ -119,13 +121,14 @@ async fn write_points(
     http: &Http,
     api: Api,
     slots: &RequestSlots,
+    transport: Transport,
     query: &str,
     headers: &HeaderMap,
     body: Body,
 ) -> Result<StatusCode, Response> {
     let refused = |refusal| api.problem(&refusal);
     let ingest = &*http.ingest;
-    let (device, token) = authenticate(ingest, headers, query).map_err(refused)?;
+    let (device, token) = authenticate(ingest, headers, query, transport).map_err(refused)?;
     let invalid = |cause, detail: String| {
         ingest.problems.note(&device, Mishap::Refused(Defect::Invalid(cause)));
         problem_text(StatusCode::BAD_REQUEST, "format", &detail, None)
@@ -199,13 +202,14 @@ impl Api {
 }
 
 /// Finds the device by its token.
-fn authenticate(
+pub(super) fn authenticate(
     ingest: &Ingest,
     headers: &HeaderMap,
     query: &str,
+    transport: Transport,
 ) -> Result<(DeviceName, String), Refusal> {
     let (name, token) = credentials(ingest, headers, query);
-    Ok((ingest.authenticate(&name, token.as_bytes())?, token))
+    Ok((ingest.authenticate(&name, token.as_bytes(), transport)?, token))
 }
 
 /// The device whose valid token a request has. Counts no refusal for the token of a reader.

@@ -27,6 +27,7 @@ use weft_core::{
 use weft_registry::parse_address;
 
 use super::{Http, device, problem, problem_text};
+use crate::hosted::plain::Transport;
 
 const CURSOR: &str = "weft-cursor";
 const READER_TOKEN: &str = "weft-reader-token";
@@ -103,9 +104,10 @@ pub(super) async fn next(
     State(http): State<Arc<Http>>,
     Path(name): Path<String>,
     RawQuery(query): RawQuery,
+    transport: Transport,
     headers: HeaderMap,
 ) -> Result<Response, Response> {
-    device(&http, &name, &headers).map_err(|refusal| problem(&refusal))?;
+    device(&http, &name, &headers, transport).map_err(|refusal| problem(&refusal))?;
     let Some(query) = Query::parse(&query.unwrap_or_default()) else {
         let detail = "invalid query: use account=ADDRESS, and optionally after=CURSOR, \
                       from_commit=INDEX and trust=EPOCH";

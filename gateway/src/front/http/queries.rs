@@ -19,9 +19,13 @@ use axum::{
 use weft_client::host::{SeriesParams, StreamFilter};
 use weft_influxql::{Answer, OTHER_LANGUAGE, OTHER_LANGUAGE_PATHS, REQUEST_BYTES_MAX, Request};
 
-use super::{Http, influx::find_writer, problem_text, read_body};
+use super::{
+    Http,
+    influx::{authenticate, find_writer},
+    problem_text, read_body,
+};
 use crate::{
-    hosted::{HostedReader, access::WriterQuery},
+    hosted::{HostedReader, access::WriterQuery, plain::Transport},
     ingest::Ingest,
     private::{PrivateSeries, QueryError},
 };
@@ -42,10 +46,13 @@ pub(super) fn routes(http: &Http) -> Router<Arc<Http>> {
 /// Marks a query that has the token of a device, for the front of a site.
 pub(super) async fn mark_writer(
     State(ingest): State<Arc<Ingest>>,
+    transport: Transport,
     mut request: extract::Request,
 ) -> extract::Request {
     let query = request.uri().query().unwrap_or_default();
-    if request.uri().path() == "/query" && find_writer(&ingest, request.headers(), query).is_some()
+    if request.uri().path() == "/query"
+        && find_writer(&ingest, request.headers(), query).is_some()
+        && authenticate(&ingest, request.headers(), query, transport).is_ok()
     {
         request.extensions_mut().insert(WriterQuery);
     }

@@ -24,6 +24,7 @@ use crate::{
     decode::{Declared, FormatError, detect_content_type},
     device::Mishap,
     final_wait::requested_wait,
+    hosted::plain::Transport,
     ingest::secrets::mask_text,
     receipt::{Receipt, Stage},
     upload::{Defect, Delivery, Upload, UploadKind, delivery_key},
@@ -34,6 +35,7 @@ pub(super) async fn post(
     State(http): State<Arc<Http>>,
     Path((name, topic)): Path<(String, String)>,
     RawQuery(query): RawQuery,
+    transport: Transport,
     headers: HeaderMap,
     body: Body,
 ) -> Result<Response, Response> {
@@ -42,7 +44,8 @@ pub(super) async fn post(
     let in_header = login::header_token(&headers, &name);
     let token = if in_header.is_empty() { in_url.as_bytes() } else { in_header.as_bytes() };
     // Authenticates before the body is read, so that strangers cannot send one.
-    let device = http.ingest.authenticate(&name, token).map_err(|refusal| problem(&refusal))?;
+    let device = http.ingest.authenticate(&name, token, transport);
+    let device = device.map_err(|refusal| problem(&refusal))?;
     let note = |mishap| http.ingest.problems.note_at(&device, &mask_text(&topic, token), mishap);
     let limit = http.ingest.size_limit(&device).payload;
     let too_long = |actual| problem(&FormatError::TooLong { actual, limit }.into());
@@ -84,6 +87,7 @@ pub(super) async fn get(
     State(http): State<Arc<Http>>,
     Path((name, topic)): Path<(String, String)>,
     RawQuery(query): RawQuery,
+    transport: Transport,
     headers: HeaderMap,
 ) -> Result<Response, Response> {
     if login::is_from_page(&headers) {
@@ -95,7 +99,8 @@ pub(super) async fn get(
     let token = token.as_bytes();
     let topic = &topic;
     let payload = values.as_bytes();
-    let device = http.ingest.authenticate(&name, token).map_err(|refusal| problem(&refusal))?;
+    let device = http.ingest.authenticate(&name, token, transport);
+    let device = device.map_err(|refusal| problem(&refusal))?;
     if payload.is_empty() {
         let detail = "no reading in the URL; add it, as in ?token=TOKEN&temperature=21.4";
         return Err(problem_text(StatusCode::BAD_REQUEST, "format", detail, None));

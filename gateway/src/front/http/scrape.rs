@@ -5,6 +5,7 @@
 use std::sync::Arc;
 
 use axum::{
+    Extension,
     extract::State,
     http::header::CONTENT_TYPE,
     response::{IntoResponse as _, Response},
@@ -13,18 +14,26 @@ use tokio::task::spawn_blocking;
 use weft_core::time::Time;
 
 use super::{Http, problem};
-use crate::{device::DeviceName, lock::lock, queue::StoreError, upload::Refusal};
+use crate::{
+    device::DeviceName, hosted::AnonymousRequest, lock::lock, queue::StoreError, upload::Refusal,
+};
 
 const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
-pub(super) async fn metrics(State(http): State<Arc<Http>>) -> Response {
+pub(super) async fn metrics(
+    State(http): State<Arc<Http>>,
+    anonymous: Option<Extension<AnonymousRequest>>,
+) -> Response {
+    let is_anonymous = anonymous.is_some();
     let guard = http.scraping.clone().lock_owned().await;
     let text = spawn_blocking(move || {
         let _guard = guard;
         // The other metrics must stay available while the disk fails.
-        let devices = last_messages(&http).unwrap_or_default();
+        let devices =
+            if is_anonymous { Vec::new() } else { last_messages(&http).unwrap_or_default() };
         let now = http.clock.date(http.clock.now());
-        http.metrics.expiries.update(http.certificate.as_ref(), now);
+        http.metrics.expiries.update(http.certificate.as_ref(), is_anonymous, now);
+        http.metrics.withheld(is_anonymous);
         http.metrics.resources.update(http.current.dir());
         let stats = lock(&http.backlog).stats();
         http.metrics.text(stats, devices, http.clock.now())

@@ -13,9 +13,10 @@ use axum::{
 use futures_util::{SinkExt as _, StreamExt as _, future::ready};
 use tokio_util::io::{CopyToBytes, SinkWriter, StreamReader};
 use weft_durable::OpenFiles;
-use weft_tls::{Accepted, Client, ConnectionHandler as _, admit_device};
+use weft_tls::{Accepted, Client, admit_device};
 
 use super::{Http, no_connection};
+use crate::hosted::plain::Transport;
 
 /// Maximum length of a WebSocket message, in bytes. A longer one ends the connection, and the owner
 /// learns of it. It is far above the limit of a reading, so that a long reading blocks no others.
@@ -51,11 +52,11 @@ pub(super) async fn upgrade(
             .with::<Bytes, _, _, io::Error>(|bytes| ready(Ok(Message::Binary(bytes))));
         let reader = StreamReader::new(Box::pin(stream));
         let writer = SinkWriter::new(CopyToBytes::new(Box::pin(sink)));
+        let transport = Transport::of(&accepted);
         // Reverse proxies, and any web page in a browser on this machine, have a loopback address.
         accepted.client = Client::of(Ipv4Addr::UNSPECIFIED.into());
-        http.mqtt
-            .handle_accepted(tokio::io::join(reader, writer), accepted, http.stop.clone())
-            .await;
+        let io = tokio::io::join(reader, writer);
+        http.mqtt.serve(io, accepted, transport, http.stop.clone()).await;
         drop((slot, file));
     })
 }

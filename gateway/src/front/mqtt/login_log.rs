@@ -30,8 +30,17 @@ struct RefusedLogin {
 
 impl LoginLog {
     pub(super) fn warn(&self, devices: &DeviceDirectory, user: &str, password: &[u8]) {
-        let login = RefusedLogin::examine(devices, user, password);
-        if self.admit(&login, Instant::now()) {
+        self.log(&RefusedLogin::examine(devices, user, password));
+    }
+
+    pub(super) fn warn_insecure(&self) {
+        let cause = "the client is outside of the site's networks; it needs the port with TLS, or \
+                     the setting access.plain";
+        self.log(&RefusedLogin { device: None, cause });
+    }
+
+    fn log(&self, login: &RefusedLogin) {
+        if self.admit(login, Instant::now()) {
             let device = login.device.as_ref().map(DeviceName::as_str);
             tracing::warn!(device, cause = login.cause, "MQTT login refused");
         }

@@ -56,7 +56,7 @@ use crate::{
     clock::Clock,
     control::Control,
     device::DeviceName,
-    hosted::{RewindTest, access::HostRules},
+    hosted::{RewindTest, access::HostRules, plain::Transport},
     ingest::Ingest,
     live::LiveReadings,
     lock::lock,
@@ -142,6 +142,19 @@ impl Mqtt {
             wills,
             login_log: LoginLog::default(),
             rules,
+        }
+    }
+
+    /// Serves a connection until it ends.
+    pub(crate) async fn serve<Io: AsyncRead + AsyncWrite + Unpin + Send>(
+        &self,
+        io: Io,
+        accepted: Accepted,
+        transport: Transport,
+        stop: watch::Receiver<bool>,
+    ) {
+        if let Err(reason) = session::run(self, io, accepted, transport, stop).await {
+            tracing::debug!(reason, "connection closed");
         }
     }
 }
@@ -271,13 +284,17 @@ impl ConnectionHandler for Mqtt {
         self.handle_accepted(io, client.into(), stop).await;
     }
 
-    async fn handle_accepted<Io>(&self, io: Io, accepted: Accepted, stop: watch::Receiver<bool>)
+    fn handle_accepted<Io>(
+        &self,
+        io: Io,
+        accepted: Accepted,
+        stop: watch::Receiver<bool>,
+    ) -> impl Future<Output = ()> + Send
     where
         Io: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     {
-        if let Err(reason) = session::run(self, io, accepted, stop).await {
-            tracing::debug!(reason, "connection closed");
-        }
+        let transport = Transport::of(&accepted);
+        self.serve(io, accepted, transport, stop)
     }
 }
 

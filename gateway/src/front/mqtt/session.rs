@@ -39,7 +39,10 @@ use crate::{
     commands::TOKEN_PREFIX,
     control::{Control, ControlMessage, Inbox},
     device::{DeviceName, Mishap, TokenHash},
-    hosted::access::{MQTT_DEVICE, MQTT_READER, MQTT_SENDER},
+    hosted::{
+        access::{MQTT_DEVICE, MQTT_READER, MQTT_SENDER},
+        plain::Transport,
+    },
     ingest::Ingest,
     live::LiveReadings,
     upload::{Defect, Refusal, UploadKind},
@@ -83,6 +86,7 @@ pub(super) async fn run<Io: AsyncRead + AsyncWrite + Unpin + Send>(
     mqtt: &Mqtt,
     io: Io,
     accepted: Accepted,
+    transport: Transport,
     mut stop: watch::Receiver<bool>,
 ) -> Result<(), CloseReason> {
     let opened = timeout(CONNECT_TIME, Box::pin(Link::open(io))).await;
@@ -90,23 +94,33 @@ pub(super) async fn run<Io: AsyncRead + AsyncWrite + Unpin + Send>(
     if connect.password.starts_with(TOKEN_PREFIX.as_bytes()) && mqtt.rules.is_open(MQTT_SENDER) {
         return Box::pin(sender::run(mqtt, link, connect, accepted.is_confidential, stop)).await;
     }
-    if !mqtt.ingest.devices.is_registered(&connect.user)
-        && mqtt.rules.is_open(MQTT_READER)
-        && let Some(credential) =
-            mqtt.readers.credential(&connect, accepted.client.is_this_machine())
-    {
-        return Box::pin(readers::session::run(mqtt, link, connect, credential, stop)).await;
+    if let Some(credential) = mqtt.readers.credential(&connect, accepted.client.is_this_machine()) {
+        // Before the look at the user name, so that the refusal does not tell whether it is known.
+        if !mqtt.ingest.devices.plain.takes_tokens(transport) {
+            mqtt.ingest.refused(&Refusal::Insecure);
+            mqtt.login_log.warn_insecure();
+            link.send(Outbound::ConnectRefused(Refusal::Insecure)).await?;
+            return Err("a reader needs TLS");
+        }
+        if !mqtt.ingest.devices.is_registered(&connect.user) && mqtt.rules.is_open(MQTT_READER) {
+            return Box::pin(readers::session::run(mqtt, link, connect, credential, stop)).await;
+        }
     }
     if !mqtt.rules.is_open(MQTT_DEVICE) {
         link.send(Outbound::ConnectRefused(Refusal::Login)).await?;
         return Err("the site has closed this kind of session");
     }
     let changes = mqtt.ingest.devices.changes();
-    let device = match mqtt.ingest.authenticate(&connect.user, &connect.password) {
+    let device = match mqtt.ingest.authenticate(&connect.user, &connect.password, transport) {
         Ok(device) => device,
         Err(refusal) => {
+            let is_insecure = refusal == Refusal::Insecure;
             link.send(Outbound::ConnectRefused(refusal)).await?;
-            mqtt.login_log.warn(&mqtt.ingest.devices, &connect.user, &connect.password);
+            if is_insecure {
+                mqtt.login_log.warn_insecure();
+            } else {
+                mqtt.login_log.warn(&mqtt.ingest.devices, &connect.user, &connect.password);
+            }
             return Err("authentication failed");
         }
     };

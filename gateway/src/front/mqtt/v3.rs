@@ -85,6 +85,9 @@ pub(super) fn sent(sent: Outbound) -> Option<MqttPacket> {
         Outbound::ConnectRefused(Refusal::Login) | Outbound::BadAuthenticationMethod => {
             connack(ConnectAckReason::BadUserNameOrPassword, false)
         }
+        Outbound::ConnectRefused(Refusal::Insecure) => {
+            connack(ConnectAckReason::NotAuthorized, false)
+        }
         Outbound::ConnectRefused(_) => connack(ConnectAckReason::ServiceUnavailable, false),
         Outbound::Acknowledged { id: packet_id, is_exact, .. }
         | Outbound::ReadOnly { id: packet_id, is_exact }

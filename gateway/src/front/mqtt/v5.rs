@@ -117,6 +117,11 @@ pub(super) fn sent(sent: Outbound) -> MqttPacket {
                 ..connack(ConnectAckReason::Success)
             }))
         }
+        Outbound::ConnectRefused(Refusal::Insecure) => {
+            let reason_string = Some(Refusal::Insecure.to_string().into());
+            let refused = ConnectAck { reason_string, ..connack(ConnectAckReason::NotAuthorized) };
+            Packet::ConnectAck(Box::new(refused))
+        }
         Outbound::ConnectRefused(refusal) => Packet::ConnectAck(Box::new(connack(match refusal {
             Refusal::Login => ConnectAckReason::BadUserNameOrPassword,
             _ => ConnectAckReason::ServerUnavailable,
@@ -228,7 +233,9 @@ const fn filter_reason(result: FilterResult) -> SubscribeAckReason {
 const fn reason(refusal: &Refusal) -> PublishAckReason {
     match refusal {
         // 0x87
-        Refusal::Login | Refusal::NotAllowed { .. } => PublishAckReason::NotAuthorized,
+        Refusal::Login | Refusal::Insecure | Refusal::NotAllowed { .. } => {
+            PublishAckReason::NotAuthorized
+        }
         // 0x99
         Refusal::Format(_) => PublishAckReason::PayloadFormatInvalid,
         // 0x97

@@ -2,6 +2,7 @@
 
 mod delivery;
 mod rights;
+mod strangers;
 mod tokens;
 
 use serde::de::DeserializeOwned;

@@ -23,7 +23,7 @@ use crate::api::{
         params::{LIMIT_DEFAULT, Paging, Params},
         problem::{ApiResult, Problem},
     },
-    services::{members::count_members, reader::Reader},
+    services::{members::count_members, reader::Reader, visitors::Visitor},
 };
 
 /// Keys of one index after which a page ends.
@@ -98,6 +98,7 @@ struct IdPage {
 async fn ids(
     State(api): State<SharedApi>,
     Extension(reader): Extension<Reader>,
+    visitor: Option<Extension<Visitor>>,
     Params(IdParams { prefix, kind: only }): Params<IdParams>,
     Params(paging): Params<Paging>,
 ) -> ApiResult<Json<IdPage>> {
@@ -106,9 +107,14 @@ async fn ids(
     let (after, limit) = paging.read_text()?;
     let after = parse_cursor(after)?;
     let limit = limit.unwrap_or(LIMIT_DEFAULT);
-    let is_searched = move |kind| {
-        let is_content = matches!(kind, IdKind::Agreement | IdKind::Transaction);
-        only.is_none_or(|only| only == kind) && (!is_content || reader.reads_all())
+    let is_searched = move |kind: IdKind| {
+        let is_open = match kind {
+            IdKind::Agreement | IdKind::Transaction => reader.reads_all(),
+            // The id of a Grant is that of a body, whose status tells when it was given.
+            IdKind::Grant => visitor.is_none(),
+            IdKind::Offer | IdKind::Channel => true,
+        };
+        is_open && only.is_none_or(|only| only == kind)
     };
     let names_members = prefix.len() > 2 * TxId::BUNDLE_PREFIX_BYTES;
     let page = api.read_ledger(move |ledger| {

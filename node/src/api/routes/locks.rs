@@ -71,7 +71,9 @@ async fn locks(
         } else {
             search.is_complete = false;
         }
-        search.add_publications();
+        if visitor.is_none() {
+            search.add_publications();
+        }
         AccountLocks::new(
             account.text(ledger.kind),
             ledger.commit,

@@ -3,19 +3,20 @@
 use std::time::{Duration, UNIX_EPOCH};
 
 use axum::{
-    Json,
+    Extension, Json,
     extract::State,
     http::{HeaderValue, StatusCode, header},
     response::{IntoResponse, Response},
 };
 use serde::Serialize;
-use weft_client::host::Readiness;
+use weft_client::host::{Readiness, expiry::ExpiryKind};
 
 use super::table::{Routes, routes};
 use crate::{
     api::{
         context::{Api, SharedApi},
         http::problem::ApiResult,
+        services::visitors::Visitor,
     },
     ops::{
         health::HealthSnapshot,
@@ -67,8 +68,14 @@ async fn readyz(State(api): State<SharedApi>) -> (StatusCode, Json<Readiness>) {
     get, path = "/metrics", tag = "node",
     responses((status = 200, body = String, content_type = "application/openmetrics-text"))
 ))]
-async fn metrics(State(api): State<SharedApi>) -> ApiResult<Response> {
-    let expiries = api.earliest_expiries().await;
+async fn metrics(
+    State(api): State<SharedApi>,
+    visitor: Option<Extension<Visitor>>,
+) -> ApiResult<Response> {
+    let mut expiries = api.earliest_expiries().await;
+    if visitor.is_some() {
+        expiries.retain(|(kind, _)| *kind == ExpiryKind::Certificate);
+    }
     let text = api.metrics.encode(&Gauges { expiries, ..api.gauges() });
     let kind = "application/openmetrics-text; version=1.0.0; charset=utf-8";
     Ok(([(header::CONTENT_TYPE, HeaderValue::from_static(kind))], text).into_response())

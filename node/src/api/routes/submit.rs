@@ -102,9 +102,9 @@ async fn post_transaction(
     let body = candidate.body_id();
     api.require_one_history()?;
     api.submitter.joined().await?;
-    if visitor.is_some() {
+    if let Some(Extension(visitor)) = &visitor {
         let tx = Transaction::from_bytes(candidate.bytes()).map_err(Refusal::from)?;
-        api.check_visitor(&SealedBody { body: tx.body, seal: tx.seal }).await?;
+        api.check_visitor(visitor, &SealedBody { body: tx.body, seal: tx.seal }).await?;
     }
     let kept = api.read(move |store| store.entry(&id).filter(|entry| is_kept(store, entry)));
     if let Some(entry) = kept.await?
@@ -147,8 +147,8 @@ async fn post_body(
 ) -> Acknowledged {
     let finality = FinalityWait::begin(&api, wait);
     let sealed = SealedBody::from_bytes(&bytes).map_err(Refusal::from)?;
-    if visitor.is_some() {
-        api.check_visitor(&sealed).await?;
+    if let Some(Extension(visitor)) = &visitor {
+        api.check_visitor(visitor, &sealed).await?;
     }
     let slot = api.post_slot()?;
     let acknowledged = api.post_body(client, &sealed).await;

@@ -1,8 +1,15 @@
-//! Visitors: the buyers of a site, who may post only what a purchase needs, within a budget.
+//! Visitors: the callers of a site without a credential, who post within a budget.
+//!
+//! A buyer may post only what a purchase needs. On the site's local network, a funded key may post
+//! any body, unless it is that of a removed member.
 //!
 //! Invariant: the budget pays for each new body of a visitor before the node stores that body.
 
-use std::time::{Duration, Instant};
+use std::{
+    collections::BTreeSet,
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
 use weft_client::tiny::REGISTRATION_STREAM;
 use weft_core::{
@@ -30,9 +37,23 @@ const ACCOUNTS_MAX: usize = 4_096;
 /// Offers per read, and channels that a search examines.
 const PAGE: usize = 1_024;
 
-/// Extension of a request that a site passes on only because it sells.
-#[derive(Clone, Copy, Debug)]
-pub struct Visitor;
+/// Extension of a request that a site passes on without a credential. The default may post nothing.
+#[derive(Clone, Debug, Default)]
+pub struct Visitor {
+    /// Whether the site sells.
+    pub is_buyer: bool,
+    /// Whether the caller is on the site's local network.
+    pub is_local: bool,
+    /// The accounts of removed and blocked members, which do not count as local.
+    pub removed: Arc<BTreeSet<Address>>,
+}
+
+impl Visitor {
+    /// Whether `issuer` may post more than purchases.
+    pub(crate) fn may_post_any(&self, issuer: &Address) -> bool {
+        self.is_local && !self.removed.contains(issuer)
+    }
+}
 
 /// Extension of each request that a site passes on. `weft dev` sets none.
 #[derive(Clone, Copy, Debug)]

@@ -41,7 +41,9 @@ type LastMessages = BTreeMap<DeviceName, Option<u64>>;
 pub(super) async fn run(registry: &ManageArgs, args: Args, output: Output) -> Result<(), Failure> {
     let client = args.signer.managing(registry, output)?;
     let gateway = match &args.gateway {
-        Some(url) => Some(fetch_last_messages(url, args.signer.authorities()?).await?),
+        Some(url) => {
+            Some(fetch_last_messages(url, args.signer.authorities()?, client.node()).await?)
+        }
         None => None,
     };
     let listed = client.internal().all_devices().await?.into_iter();
@@ -124,8 +126,13 @@ fn quota_text(quota: &Quota) -> String {
     )
 }
 
-/// Reads the metrics of a gateway, which serves them on the same route as a node.
-async fn fetch_last_messages(url: &str, authorities: Authorities) -> Result<LastMessages, Failure> {
+/// Reads the metrics of a gateway, which serves them on the same route as a node. At a site, the
+/// `selected` node has the same URL, and the login.
+async fn fetch_last_messages(
+    url: &str,
+    authorities: Authorities,
+    selected: &NodeClient,
+) -> Result<LastMessages, Failure> {
     let failure = |exit, cause: &str| {
         Failure::new(exit, format!("cannot query the gateway at {url}: {cause}"))
             .next("pass the HTTP address that `weft gateway` prints, such as http://127.0.0.1:4880")
@@ -136,8 +143,14 @@ async fn fetch_last_messages(url: &str, authorities: Authorities) -> Result<Last
         other => failure(Exit::Unreachable, &other.to_string()),
     };
 
-    let client = NodeClient::with_authorities(url, authorities);
-    let metrics = client.map_err(explain)?.metrics().await.map_err(explain)?;
+    let named = NodeClient::with_authorities(url, authorities).map_err(explain)?;
+    let client = if named.url() == selected.url() { selected } else { &named };
+    let metrics = client.metrics().await.map_err(explain)?;
+    if metrics.lines().any(|line| line == "weft_gateway_withheld 1") {
+        let cause = format!("the site at {url} shows its devices only to a login");
+        let next = "log in with `weft login CODE`, and pass the URL of that login";
+        return Err(Failure::new(Exit::Refused, cause).next(next));
+    }
     // A gateway without devices omits the metric; its count of readers is of the same version.
     if !metrics.contains("weft_gateway_readers") {
         return Err(failure(Exit::Unreachable, "the server is not a gateway, or an older version"));

@@ -131,3 +131,27 @@ fn a_buyer_pays_at_the_port_of_a_sale_and_posts_nothing_else() {
     let posted = buyer.run(&format!("post notes/hello --data 1 --public {node}"));
     assert!(posted.err.contains("only purchases"), "{}", posted.err);
 }
+
+#[test]
+#[ignore = "long"]
+fn without_a_login_only_a_funded_key_of_no_removed_member_posts() {
+    let site = TestSite::start("");
+    let mut former = site.add_partner("former", "");
+    former.await_output("balance --json", "\"100000000\"");
+    former.kill();
+    site.run("invite former --end").ok();
+
+    let user = TestSite::stopped();
+    let node = format!("--node http://127.0.0.1:{}", site.port);
+    let post = |key: &str| user.run(&format!("post notes/hello --data 1 --key {key} {node}"));
+    user.run("key new funded.key").ok();
+    user.run("key new empty.key").ok();
+    let funded = user.value(&format!("address --key funded.key {node}"));
+    site.run(&format!("send {} 50000", funded["address"].as_str().unwrap())).ok();
+    post("funded.key").ok();
+    let removed = former.folder().join("owner.key").display().to_string();
+    for (key, cause) in [("empty.key", "has no money"), (removed.as_str(), "removed")] {
+        let refused = post(key);
+        assert!(refused.code != 0 && refused.err.contains(cause), "{refused:?}");
+    }
+}

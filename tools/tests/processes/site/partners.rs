@@ -47,6 +47,7 @@ fn check_published_sensor(acme: &TestSite, freezer: &Sensor, carrier: &TestSite)
     acme.run("key new board.key").ok();
     let board = acme.run("address --key board.key").ok();
     acme.run(&format!("device name freezer --signed-by {board}")).ok();
+    acme.run(&format!("send {board} 50000")).ok();
     // Straight to the node, because a site refuses a post below the name of a private device.
     let node = format!("--node http://127.0.0.1:{}", acme.port);
     acme.run(&format!("post freezer/temp --data 7.25 --public --key board.key {node}")).ok();

@@ -14,6 +14,7 @@ use crate::{
     device::{DeviceName, TokenHash},
     epcis::{Company, EpcisError, Scope, blocking},
     front::http::{Http, login},
+    hosted::plain::Transport,
 };
 
 /// An authenticated request.
@@ -66,7 +67,9 @@ impl FromRequestParts<Arc<Http>> for Caller {
         // A command may have changed a file just now. The periodic reload logs the errors.
         let devices = http.ingest.devices.clone();
         blocking(move || Ok(devices.reload())).await?;
-        let device = http.ingest.authenticate(&name, &token).map_err(EpcisError::from)?;
+        let Ok(transport) = Transport::from_request_parts(parts, http).await;
+        let device = http.ingest.authenticate(&name, &token, transport);
+        let device = device.map_err(EpcisError::from)?;
         let (company, settings) = http.epcis.company(&device, TokenHash::of(&token)).await?;
         let partners = settings.map(|settings| settings.partners).unwrap_or_default();
         let stream_of = |name: String| {

@@ -111,7 +111,9 @@ impl From<EpcisError> for Problem {
             ..Self::new(kind, refusal)
         };
         match &error {
-            EpcisError::Refused(it @ Refusal::Login) => refused(ProblemKind::Login, it),
+            EpcisError::Refused(it @ (Refusal::Login | Refusal::Insecure)) => {
+                refused(ProblemKind::Login, it)
+            }
             EpcisError::Refused(it @ Refusal::Quota { .. }) => refused(ProblemKind::Quota, it),
             EpcisError::Refused(it @ Refusal::Full { .. }) => refused(ProblemKind::Full, it),
             EpcisError::FormerToken(_) => Self::new(ProblemKind::Login, error),

@@ -65,9 +65,9 @@ pub(super) async fn post_bodies(
     Octets(bytes): Octets<BYTES_MAX>,
 ) -> ApiResult<Json<SubmittedBodies>> {
     let bodies: Vec<SealedBody> = parse(&bytes, "bodies")?;
-    if visitor.is_some() {
+    if let Some(Extension(visitor)) = &visitor {
         for sealed in &bodies {
-            api.check_visitor(sealed).await?;
+            api.check_visitor(visitor, sealed).await?;
         }
     }
     let mut ids: Vec<BodyId> = bodies.iter().map(|sealed| sealed.body.id()).collect();
@@ -123,9 +123,9 @@ pub(super) async fn post_transactions(
     let transactions: Vec<Transaction> = parse(&bytes, "transactions")?;
     api.require_one_history()?;
     api.submitter.joined().await?;
-    if visitor.is_some() {
+    if let Some(Extension(visitor)) = &visitor {
         for Transaction { body, seal, .. } in transactions.clone() {
-            api.check_visitor(&SealedBody { body, seal }).await?;
+            api.check_visitor(visitor, &SealedBody { body, seal }).await?;
         }
     }
     let keyless = transactions.iter().filter(|tx| tx.seal.key.is_none());

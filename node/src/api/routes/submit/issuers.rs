@@ -21,7 +21,7 @@ use weft_core::{
 
 use super::{Api, ApiResult, Problem};
 use crate::{
-    api::services::visitors::is_of_buyer,
+    api::services::visitors::{Visitor, is_of_buyer},
     ops::retention::share::{EXEMPT_FILE, FUNDED_MIN, ShareCharge},
 };
 
@@ -67,25 +67,38 @@ impl Api {
         payer.map(|payer| self.charge_share(payer, sealed)).transpose()
     }
 
-    /// Admits the body of a site's visitor, if a purchase needs it and the budget has room.
-    pub(super) async fn check_visitor(&self, sealed: &SealedBody) -> ApiResult<()> {
+    /// Admits the body of a site's visitor, if that visitor may post it and the budget has room.
+    pub(super) async fn check_visitor(
+        &self,
+        visitor: &Visitor,
+        sealed: &SealedBody,
+    ) -> ApiResult<()> {
         let refuse = |detail: String| {
             self.count_refusal(Problem::new(StatusCode::FORBIDDEN, codes::FORBIDDEN, detail))
         };
         self.whole_ledger()?;
-        let body = sealed.body.clone();
-        if !self.read(move |store| is_of_buyer(Archive::new(store), &body)).await? {
-            let detail = "this site takes only purchases from visitors, and payments to accounts \
-                          that exist; post at your own site, or ask this one's owner for a login";
-            return Err(refuse(detail.to_owned()));
+        let issuer = sealed.body.issuer;
+        if !visitor.may_post_any(&issuer) {
+            if !visitor.is_buyer {
+                let detail = "this site takes no posts of a removed or blocked member; ask its \
+                              owner for a new ticket";
+                return Err(refuse(detail.to_owned()));
+            }
+            let body = sealed.body.clone();
+            if !self.read(move |store| is_of_buyer(Archive::new(store), &body)).await? {
+                let detail = "this site takes only purchases from visitors, and payments to \
+                              accounts that exist; post at your own site, or ask this one's owner \
+                              for a login";
+                return Err(refuse(detail.to_owned()));
+            }
         }
         if self.is_stored(sealed).await? {
             return Ok(());
         }
-        let issuer = sealed.body.issuer;
         if !self.is_of_funded_account(sealed.body.clone()).await? {
             return Err(refuse(format!(
-                "{} has no money, or the key is not its own; ask the seller to send it some units",
+                "{} has no money, or the key is not its own; ask the site's owner to send it some \
+                 units, or for a login",
                 issuer.text(self.genesis.kind)
             )));
         }

@@ -86,7 +86,10 @@ fn a_sale_opens_purchases_and_nothing_else() {
     site.call(&site.owner, "POST /site/v1/sales", r#"{"stream":"meter/temp","price":2}"#);
     check_outsider(site.port, open, open, "login");
     let buyers = site.call(&site.owner, "GET /site/v1/ports", "")["ports"]["buyers"].as_u64();
-    check_outsider(u16::try_from(buyers.unwrap()).unwrap(), closed, open, "unauthorized");
+    let buyers = u16::try_from(buyers.unwrap()).unwrap();
+    check_outsider(buyers, closed, open, "unauthorized");
+    // This port has no TLS, so a reader token must not work there in any form.
+    check(buyers, &[("", "GET /v1/market/offers?access%5Ftoken=a.b", "", 401, "unauthorized")]);
 }
 
 #[test]
@@ -123,6 +126,39 @@ fn one_route_has_the_metrics_of_node_and_gateway() {
     for part in ["\nweft_commit_index ", "\nweft_gateway_waiting_messages ", "# EOF"] {
         assert_eq!(metrics.matches(part).count(), 1, "{part} in {metrics}");
     }
+}
+
+#[test]
+fn without_a_credential_the_local_network_learns_no_name() {
+    let site = TestSite::start(&[]);
+    let owner = site.owner.as_str();
+    site.call(&site.add_sensor("front-door"), "POST /up/front-door/contact", "open");
+    site.call(owner, "POST /site/v1/flush", "");
+    let listed = site.call(owner, "GET /v1/devices", "");
+    let mut devices = listed["devices"].as_array().unwrap().iter();
+    let device = devices.find(|device| device["name"] == "front-door").unwrap();
+    let address = device["address"].as_str().unwrap();
+    let account = device["owner"].as_str().unwrap();
+    let grants = site.call(owner, &format!("GET /v1/grants?giver={account}"), "");
+    let grant = grants["grants"][0]["id"].as_str().unwrap();
+
+    for (path, secret, status) in [
+        ("/metrics".to_owned(), "front-door", 200),
+        (format!("/v1/accounts/{account}/locks"), "front-door", 200),
+        (format!("/v1/ids?prefix={grant}"), grant, 200),
+        ("/v1/devices".to_owned(), "front-door", 401),
+        (format!("/v1/devices/{address}"), "front-door", 401),
+        (format!("/v1/grants?giver={account}"), grant, 401),
+        (format!("/v1/grants/{grant}"), grant, 401),
+    ] {
+        let request = format!("GET {path}");
+        assert!(send(site.port, owner, &request, "").1.contains(secret), "{path}");
+        let (found, answer) = send(site.port, "", &request, "");
+        assert!(found == status && !answer.contains(secret), "{path}: {found} {answer}");
+    }
+    let reader = site.call(owner, "POST /site/v1/tokens", r#"{"name":"prometheus","all":true}"#);
+    let (_, metrics) = send(site.port, reader["token"].as_str().unwrap(), "GET /metrics", "");
+    assert!(metrics.contains("front-door") && metrics.contains("\nweft_gateway_withheld 0\n"));
 }
 
 #[test]
