@@ -18,6 +18,8 @@ from program import StepError, ask, poll
 COAP = 5683
 COAP_PING = bytes([0x40, 0, 0, 7])
 PROXY = 8080
+# Public addresses in no subnet of a site.
+REMOTES = ("198.51.100.77", "3fff::77")
 
 
 def _send(host: str, device: str, token: str, value: str) -> None:
@@ -147,6 +149,63 @@ def proxies(program: Path) -> None:
     site.server.stop()
 
 
+def _ask_from(source: str, url: str, token: str, *flags: str) -> str:
+    """Returns the answer to a request from this address of the visitor."""
+    curl = ["curl", "-sS", "--max-time", "5", "--interface", source, "--oauth2-bearer", token]
+    return subprocess.check_output([*curl, *flags, url], text=True)
+
+
+def _add_remote(site: Machine, address: str) -> None:
+    """Gives the visitor an address outside of the site's subnets."""
+    rest = "/128 dev switch nodad preferred_lft 0" if ":" in address else "/32 dev switch"
+    shell(f"ip address replace {address}{rest}")
+    site.shell(f"ip route add {address} dev eth0")
+
+
+def plain(program: Path) -> None:
+    """The plain ports take tokens only from the networks that a site has now, or has opened."""
+    site = Machine("rented", program, "192.0.2.80", "2001:db8::80")
+    site.up()
+    device = site.weft.value("device", "new", "modem")["token"]
+    reader = site.weft.value("token", "new", "panel", "--read", "*")["token"]
+
+    def takes(source: str) -> tuple[bool, bool]:
+        """Whether the token of the device counts, and that of the reader."""
+        url = f"http://{'[2001:db8::80]' if ':' in source else '192.0.2.80'}:{HTTP}"
+        sent = _ask_from(source, f"{url}/up/modem/temp", device, "--data", "4.5")
+        read = _ask_from(source, f"{url}/v1/access", reader)
+        return '"accepted"' in sent, '"panel"' in read
+
+    for source in (*REMOTES, "100.64.0.9"):
+        _add_remote(site, source)
+    for source in "192.0.2.1", "2001:db8::1", "100.64.0.9":
+        expect(takes(source) == (True, True), f"a plain port takes tokens from {source}")
+    for source in REMOTES:
+        expect(takes(source) == (False, False), f"a plain port takes no token from {source}")
+    site.await_output("status", "modem sends without TLS")
+    site.add_address("198.51.100.80")
+    poll("the new subnet", lambda: takes(REMOTES[0]) == (True, True))
+    site.shell("ip address delete 198.51.100.80/24 dev eth0")
+    poll("the end of that subnet", lambda: takes(REMOTES[0]) == (False, False))
+    expect(True, "the subnets follow the addresses of the machine")
+    site.restart("--set=access.plain=devices")
+    expect(all(takes(it) == (True, False) for it in REMOTES), "the owner opens it to devices")
+    site.restart("--set=access.plain=all")
+    expect(all(takes(it) == (True, True) for it in REMOTES), "the owner opens it to readers")
+    site.server.stop()
+
+
+def _check_earlier_modem(site: Machine, url: str, token: str) -> None:
+    """A sensor from before the upgrade keeps sending from outside, until it gets a new token."""
+    _add_remote(site, REMOTES[0])
+    sent = _ask_from(REMOTES[0], url, token, "--data", "4.5")
+    expect('"accepted"' in sent, "an upgrade locks out no sensor that sends from outside")
+    site.await_output("incident", "modem")
+    token = site.weft.value("device", "token", "modem")["token"]
+    sent = _ask_from(REMOTES[0], url, token, "--data", "4.5")
+    expect('"insecure"' in sent, "an incident names it, and its next token needs TLS")
+
+
 def released(program: Path) -> None:
     """Sites, codes, logins, buyers and the authority of 0.3.0, with a supplied certificate too."""
     old = Path(os.environ["RELEASED"])
@@ -178,6 +237,7 @@ def released(program: Path) -> None:
 
     early = Machine("early", program, "192.0.2.53")
     early_ticket = acme.ticket(early)
+    modem = acme.weft.value("device", "new", "modem")["token"]
     acme.server.stop()
     acme.install(program)
     with subprocess.Popen(
@@ -189,6 +249,7 @@ def released(program: Path) -> None:
         other.stdout.readline()
         acme.up()
     expect(socket.create_connection(("192.0.2.50", 1883)), "a port that is taken for IPv6 stays")
+    _check_earlier_modem(acme, f"http://192.0.2.50:{HTTP}/up/modem/temp", modem)
     for laptop in laptops:
         laptop.run("device", "list").ok()
     expect(acme.authority.read_text() == authority, "an upgrade keeps authority and logins")
@@ -213,6 +274,7 @@ PARTS = {
     "sensors": sensors,
     "browsers": browsers.check,
     "proxies": proxies,
+    "plain": plain,
     "public": outside.public,
     "tunnel": outside.tunnel,
     "released": released,

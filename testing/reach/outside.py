@@ -253,6 +253,17 @@ def _check_bare_proxy(site: Machine, address: str) -> None:
     expect(visitor == REFUSED and local == 200, "without a public URL, nginx makes nobody local")
     proxy.kill()
     proxy.wait()
+
+    # With HTTP/1.1, nothing tells the site of the proxy.
+    site.weft.run("device", "new", "front-gate").ok()
+    silent = lan.nginx("silent", server.replace("proxy_pass", "proxy_http_version 1.1; proxy_pass"))
+    proxy = subprocess.Popen(["ip", "netns", "exec", site.name, *silent.split()])
+    poll("nginx", lambda: _curl(None, authority, f"http://{address}/readyz")[0] == 200)
+    paths = "/metrics", "/v1/devices"
+    answers = [_curl(None, authority, f"http://{address}{path}") for path in paths]
+    expect(all("front-gate" not in body for _, body in answers), "its visitor learns no name")
+    proxy.kill()
+    proxy.wait()
     site.server.stop()
 
 

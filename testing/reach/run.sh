@@ -3,7 +3,7 @@
 #
 #     sh testing/reach/run.sh [PART..]
 #
-# The parts are versions, sensors, browsers, proxies, public, tunnel and released.
+# The parts are versions, sensors, browsers, proxies, plain, public, tunnel and released.
 # WEFT and RELEASED name the program and that of 0.3.0, and MBEDTLS3 a prefix with Mbed TLS 3.6.
 # Each machine is a network namespace, so no packet leaves the test. Needs iproute2, openssl, a C
 # compiler, libmbedtls-dev 2.28, chromium, firefox-esr, nginx, caddy, curl, nftables,

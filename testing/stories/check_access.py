@@ -213,6 +213,28 @@ def check_routes(story: Story, company: Company, principal: Principal, stream: s
         story.check(publish)
 
 
+def check_anonymous(story: Story, company: Company, device: str) -> None:
+    """The local network has the most routes without a credential, and none tells of a device."""
+    with story.lab.transcript.aside():
+        documented = routes.documented(story.get(company, path) for path in routes.DOCUMENTS)
+    # No request has the name, so no answer can repeat it.
+    arguments = _arguments(story, company, "none/air")
+    ask = partial(story.host(company).ask, LOOPBACK)
+
+    def probe(route: str) -> Iterator[Violation]:
+        query = "&".join(f"{name}={arguments[name]}" for name in documented[route])
+        target = f"{route.split()[1].format(**arguments)}?{query}".rstrip("?")
+        if device.encode() in ask("", "GET", target).body:
+            yield Violation(Rule.ANONYMOUS, f"{route} names {device}")
+
+    for route in documented:
+        if route.startswith("GET") and routes.matches(route, routes.LOCAL_NETWORK):
+            story.check(partial(probe, route))
+    known, unknown = (ask("5a" * 20, "GET", f"/time/{name}") for name in (device, f"no-{device}"))
+    if (known.status, known.body) != (unknown.status, unknown.body):
+        story.report(Violation(Rule.ANONYMOUS, f"a wrong token tells that {device} exists"))
+
+
 def mqtt_login(story: Story, company: Company, user: str, principal: Principal) -> list[str]:
     """Returns the options with which a client of mosquitto connects."""
     options = ["-u", user, "-P", principal.secret] if principal.secret else []

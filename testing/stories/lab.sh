@@ -18,6 +18,11 @@ address() {
     ip -n "$1" address flush dev eth0 && ip -n "$1" address add "$2/24" dev eth0
 }
 
+# remote NAME ADDRESS OTHER: gives a machine a further address, outside of the subnet of OTHER.
+remote() {
+    ip -n "$1" address replace "$2/32" dev eth0 && ip -n "$3" route replace "$2" dev eth0
+}
+
 # network NAME SWITCH: moves a machine to `switch` or to `island`, which have no line between them.
 network() {
     ip link set "$1" master "$2"

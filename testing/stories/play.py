@@ -27,6 +27,7 @@ import steps_limits  # noqa: F401
 import steps_money
 import steps_namesakes  # noqa: F401
 import steps_outages
+import steps_ports  # noqa: F401
 import steps_reading
 import steps_renewal  # noqa: F401
 import steps_schedules  # noqa: F401

@@ -104,8 +104,8 @@ MONITORING = (
 LOCAL_NETWORK = (
     *OUTSIDER,
     *BUYER,
-    *OBJECTS,
-    *MONITORING,
+    "GET /metrics",
+    "GET /v1/clock",
     "POST /v1/network*",
     "POST /v1/clock*",
     "GET /v1/market/streams/*",

@@ -11,6 +11,8 @@ class Rule(Enum):
 
     SECRECY = "access: a principal gets only the readings that it may read"
     CLOSED = "access: a route refuses each principal that it is not meant for"
+    ANONYMOUS = "access: without a credential, nobody learns the name of a device"
+    PLAIN = "access: a port without TLS takes no token from outside of the site's networks"
     ENDED = "access: an ended credential opens nothing"
     RENEWED = "access: after a renewal, no secret of an earlier backup opens anything"
     NO_STRANGERS = "access: only members and their logins change a site or its ledger"
@@ -63,6 +65,7 @@ class Rule(Enum):
 # No later answer makes up for a violation of these rules. The others may take a while to hold.
 IMMEDIATE = {Rule.SECRECY, Rule.CLOSED, Rule.ENDED, Rule.NO_STRANGERS, Rule.ONCE, Rule.TIME}
 IMMEDIATE |= {Rule.ONE_HISTORY, Rule.REFUSAL, Rule.RENEWED, Rule.HIDDEN, Rule.NAMESAKE}
+IMMEDIATE |= {Rule.ANONYMOUS}
 
 
 @dataclass(frozen=True)

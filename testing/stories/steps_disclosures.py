@@ -12,7 +12,7 @@ from check_incidents import check_incidents
 from check_network import settle
 from check_readings import FIELD, Expectation, check_stream, prove
 from clock import HOUR, MINUTE
-from lab import HTTP_PORT, LOOPBACK
+from lab import HTTP_PORT, LOOPBACK, SITE
 from model_incidents import COLD, LIMIT
 from program import StepError
 from steps_access import confirmed
@@ -140,7 +140,10 @@ def _signer(board: Board, *, is_published: bool) -> Iterator[None]:
 def _attach(board: Board) -> None:
     post = ("curl", "-sS", "--fail-with-body", "-H", "Content-Type: application/octet-stream")
     body = ("--data-binary", f"@{board.files}.body", f"{URL}/v1/bodies?wait=committed")
-    answer = board.story.host(board.company).run(*post, *body).ok().out.decode()
+    host = board.story.host(board.company)
+    # The sensor has no money, so only a login can post its body at a site.
+    as_owner = ("sh", "-c", f'"$@" --oauth2-bearer "$(cat {SITE}/local.token)"', "sh")
+    answer = host.run(*as_owner, *post, *body).ok().out.decode()
     if '"applied"' not in answer:
         raise StepError(f"the ledger has not applied the kept message: {answer}")
     settle(board.story)

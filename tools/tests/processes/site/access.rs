@@ -139,11 +139,11 @@ fn without_a_login_only_a_funded_key_of_no_removed_member_posts() {
     let mut former = site.add_partner("former", "");
     former.await_output("balance --json", "\"100000000\"");
     former.kill();
-    site.run("invite former --end").ok();
+    site.run("invite former --end --yes").ok();
 
     let user = TestSite::stopped();
     let node = format!("--node http://127.0.0.1:{}", site.port);
-    let post = |key: &str| user.run(&format!("post notes/hello --data 1 --key {key} {node}"));
+    let post = |key: &str| user.run(&format!("post notes/a --public --data 1 --key {key} {node}"));
     user.run("key new funded.key").ok();
     user.run("key new empty.key").ok();
     let funded = user.value(&format!("address --key funded.key {node}"));
