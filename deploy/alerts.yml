@@ -61,6 +61,13 @@ groups:
         annotations:
           summary: "device {{ $labels.device }} is silent: check it, or run `weft device off`"
 
+      - alert: WeftMetricsWithheld
+        # A site names its devices only to a credential, and WeftDeviceSilent needs those names.
+        expr: weft_gateway_withheld == 1
+        for: 5m
+        annotations:
+          summary: "site {{ $labels.instance }} hides its devices: give Prometheus a reader token"
+
       - alert: WeftGatewayClockWrong
         expr: weft_gateway_clock_offset_seconds != 0
         for: 5m

@@ -19,6 +19,17 @@ tests:
           - exp_labels: {device: dead}
             exp_annotations: {summary: "device dead is silent: check it, or run `weft device off`"}
 
+  - name: Prometheus has no token for a site
+    interval: 1m
+    input_series:
+      - {series: 'weft_gateway_withheld{instance="a"}', values: "1x10"}
+      - {series: 'weft_gateway_withheld{instance="fine"}', values: "0x10"}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 7m
+        exp_samples:
+          - {labels: '{alertname="WeftMetricsWithheld", instance="a"}', value: 1}
+
   - name: one gateway is down, one does not deliver, one is healthy
     interval: 1m
     input_series:

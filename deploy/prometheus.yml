@@ -10,5 +10,7 @@ scrape_configs:
       - targets: ["127.0.0.1:4811"]
   # Remove this job if there is no gateway.
   - job_name: weft-gateway
+    # For a site, store the token of `weft token new prometheus --all` in this file.
+    # authorization: {credentials_file: /etc/prometheus/weft.token}
     static_configs:
       - targets: ["127.0.0.1:4880"]
