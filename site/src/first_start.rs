@@ -122,13 +122,7 @@ pub async fn prepare(
 
     if is_new {
         let given_name = create(folder, &mut settings, &access).await?;
-        let joined = access.get();
-        for (inviter, _) in joined.partners.iter().filter(|(_, it)| it.balance == 0) {
-            notes.push(format!(
-                "note: the ticket has brought no balance, which the bonds of devices need; ask \
-                 {inviter} for a payment"
-            ));
-        }
+        note_missing_balance(&access, &mut notes);
         settings.name = options.name.or(given_name).unwrap_or(settings.name);
         settings.joining = None;
         settings.is_created = true;
@@ -173,6 +167,16 @@ pub async fn prepare(
     let mut gateway = settings.gateway(folder)?;
     choose_sockets(&mut node, &mut gateway);
     Ok(Prepared { settings, node, gateway, is_new, notes })
+}
+
+fn note_missing_balance(access: &AccessStore, notes: &mut Vec<String>) {
+    let joined = access.get();
+    for (inviter, _) in joined.partners.iter().filter(|(_, it)| it.balance == 0) {
+        notes.push(format!(
+            "note: the ticket has brought no balance, which the bonds of devices need; ask \
+             {inviter} for a payment"
+        ));
+    }
 }
 
 fn choose_sockets(node: &mut NodeSettings, gateway: &mut GatewaySettings) {
