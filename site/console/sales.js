@@ -19,6 +19,9 @@ import { counted, sentence, topicOf } from "./wording.js";
  *   problem: string | null}[]} streams
  */
 
+/** Readings in a sample that the owner chooses here. */
+const SAMPLE = 10;
+
 /** @param {Sale[]} sales */
 export const saleList = (sales) => list(sales.map(({ terms, suspended, streams }) => {
   const offered = streams.filter(({ offer }) => offer);
@@ -43,7 +46,17 @@ const termFields = ({ price = 1, per, title }) => [
   field("Title of the offer", { name: "title", value: title }, "Optional."),
 ];
 
-/** @param {Sale["terms"]} terms those that the form lacks stay */
+/**
+ * The site keeps each term that a request does not name, so an emptied field needs a reset.
+ * @param {Record<string, unknown> | undefined} terms those of the running sale
+ * @param {Record<string, unknown>} named
+ */
+function sell(terms, named) {
+  const isEmptied = Object.keys(named).some((name) => named[name] === null && terms?.[name]);
+  return post("sales", isEmptied ? { ...terms, ...named, reset: true } : named);
+}
+
+/** @param {Sale["terms"]} terms */
 function askToChange(terms) {
   const description = textBox("Description", { name: "description" }, "Optional.");
   description.querySelector("textarea")?.append(terms.description ?? "");
@@ -53,8 +66,8 @@ function askToChange(terms) {
       note("After a new price, buyers get their deposits back. Subscribers continue if the price"
         + " is within their limit.")],
     action: "Save",
-    submit: async (values) => notices((await post("sales", {
-      ...terms,
+    submit: async (values) => notices((await sell(terms, {
+      stream: terms.stream,
       price: Number(values.price),
       title: values.title || null,
       description: values.description || null,
@@ -76,7 +89,7 @@ export async function askToSell(name, streams) {
   /** @param {string} stream */
   const fieldsOf = (stream) => {
     const sample = termsOf(stream)?.sample ?? 0;
-    const samples = [["0", "None"], [String(sample || ""), "Some older readings"]];
+    const samples = [["0", "None"], [String(sample || SAMPLE), "The first readings"]];
     return [
       ...termFields(termsOf(stream) ?? {}),
       menu("Free sample", "sample", sample === 0 ? samples : samples.toReversed()),
@@ -98,9 +111,7 @@ export async function askToSell(name, streams) {
     ],
     action: "Start selling",
     submit: async ({ stream, price, title, sample, relist }) => {
-      // A running sale keeps the terms that this form lacks.
-      const { notes, streams: sold } = await post("sales", {
-        ...termsOf(stream),
+      const { notes, streams: sold } = await sell(termsOf(stream), {
         stream,
         price: Number(price),
         title: title || null,

@@ -49,9 +49,10 @@ def node(weft: Weft, *more: str) -> Server:
 def sell(weft: Weft, *more: str, readings: str = "") -> Server:
     """Starts the seller of the sample."""
     wait_for_port(SELLER)
-    what = ("hall/price", "-", "--price", "1", "--count", "5", "--sample-delay", "0")
+    what = ("hall/price", "-", "--price", "1", "--count", "5")
+    free = ("--sample", "10", "--sample-delay", "0")
     how = ("--listen", SELLER, "--days", str(DAYS), "--dir", "market", "--key", "net/demo1.key")
-    return weft.serve("open", "market", "sell", *what, *how, *more, stdin=readings)
+    return weft.serve("open", "market", "sell", *what, *free, *how, *more, stdin=readings)
 
 
 def readings(first: int, end: int) -> str:

@@ -28,7 +28,9 @@ def trade(name: str, sales: list[Sale]) -> None:
     before = balance(sales[0].buyer)
     for number, sale in enumerate(sales):
         texts = [f"{number}.{index}" for index in range(READINGS_PER_SALE)]
-        sell = ("market", "sell", stream, "-", f"--price={sale.price}", *place, *SELLER_KEY)
+        # The defaults for the sample differ, which would list a new offer on an early protocol.
+        terms = (f"--price={sale.price}", "--sample=10")
+        sell = ("market", "sell", stream, "-", *terms, *place, *SELLER_KEY)
         order = ["--max=5000", "--from=0", f"--limit={len(texts)}", *folder]
         # Until then, each program takes over an open channel.
         if sale is sales[-1]:

@@ -89,8 +89,8 @@ test("a stranger finds a stream, and pays for each reading of a period once", as
   const time = (/** @type {number} */ at) => new Date(Date.UTC(2026, 0, 1, 0, at));
   const rows = Array.from({ length: COUNT }, (_, at) => `${time(at).toISOString()},${at},=1+1`);
   writeFileSync("air.csv", ["time,temp (°C),note", ...rows].join("\n"));
-  const seller =
-    await sell("roof/air --csv air.csv --time time --place 52.5,13.4 --sample-delay 0");
+  const terms = "--place 52.5,13.4 --sample 10 --sample-delay 0";
+  const seller = await sell(`roof/air --csv air.csv --time time ${terms}`);
   await seller.published(COUNT);
   const buyer = await funded("period.key");
   const find = () => buyer.offers({ words: "temperature", near: [52.4, 13.1] });
@@ -403,6 +403,37 @@ test("a folder buys a stream either with the command line or with this package",
   assert.equal((await purchase("package")).length, 48);
   await assert.rejects(weft(`${command} package`), /a TypeScript program buys/);
   assert.equal(await buyer.balance(), 10000n - 2n * 48n * PRICE);
+  await seller.kill();
+});
+
+test("an account pays once from any folder, also with those of an earlier release", async () => {
+  const buyer = await funded("folders.key");
+  const seller = await sell("cellar -");
+  seller.input.write("1\n2\n3\n");
+  await seller.published(3);
+  const home = process.cwd();
+  /** @type {(folder: string, work: () => Promise<unknown>) => Promise<void>} */
+  const within = async (folder, work) => {
+    mkdirSync(folder, { recursive: true });
+    process.chdir(folder);
+    await work().finally(() => process.chdir(home));
+  };
+  const options = { maxSpend: 2000, onNote() {} };
+  for (const firstChunk of [0, 1]) {
+    await within(`old${firstChunk}`, async () => {
+      const earlier = { ...options, firstChunk, directory: "weft-market" };
+      await take(buyer.purchase(seller.offer, { ...earlier, maxSpend: PRICE }), 9);
+      await buyer.refund(seller.offer, earlier);
+      await buyer.quote(seller.offer);
+    });
+  }
+  for (const folder of ["fresh", "old1", "old0"]) {
+    await within(folder, async () => {
+      const readings = await take(buyer.purchase(seller.offer, { ...options, since: "1h" }), 9);
+      assert.equal(readings.length, 3);
+    });
+  }
+  assert.equal(await buyer.balance(), 10000n - 3n * PRICE);
   await seller.kill();
 });
 

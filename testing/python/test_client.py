@@ -210,7 +210,7 @@ class ClientTest(unittest.TestCase):
         seller.process.terminate()
         self.assertEqual(seller.next("summary")["ticks"], "66")
         self.assertEqual([one.value for one in self.client.read("paid/count")], list(range(20)))
-        shutil.rmtree("weft-market")
+        shutil.rmtree("home/.local/share/weft/market")
         self.assertRaisesRegex(weft.RefusedError, "sealed", self.client.table, "paid/count")
         self.client.post("paid/open", 1)
         with self.assertLogs("weft_client") as notes:
@@ -350,7 +350,7 @@ class ClientTest(unittest.TestCase):
                 await sale.publish(3)
                 return sale.offer
 
-        with seller.sell("sold", 7, listen=address) as sale:
+        with seller.sell("sold", 7, listen=address, title="Sold") as sale:
             sale.publish(1)
             self.assertRaises(weft.UsageError, sale.publish, 9, time="03/04/2026")
             sale.publish({"v": 2})
@@ -359,6 +359,7 @@ class ClientTest(unittest.TestCase):
             self.assertEqual(sale.stop().channels, 1)
         self.assertRaises(weft.RefusedError, sale.publish, 3)
         self.assertEqual(asyncio.run(resume()), sale.offer)
+        self.assertEqual([one.title for one in seller.offers("sold")], ["Sold"])
         self.assertEqual([one.id for one in seller.end_offer("sold")], [sale.offer])
         self.assertEqual(seller.offers("sold"), [])
         self.assertTrue(all(one.ticks >= 2 for one in seller.claim()))

@@ -16,7 +16,7 @@ use crate::caller::{Caller, parse_some};
 pub(crate) struct Args {
     offer: String,
     max_spend: String,
-    directory: PathBuf,
+    directory: Option<PathBuf>,
     first_chunk: Option<u64>,
     limit: Option<NonZeroU64>,
     level: String,
@@ -34,7 +34,7 @@ pub(crate) struct SubscribeArgs {
     max_price: String,
     per: String,
     since: Option<String>,
-    directory: PathBuf,
+    directory: Option<PathBuf>,
     limit: Option<u64>,
     refund: bool,
     sensor_signature: Option<String>,
@@ -53,7 +53,7 @@ pub(crate) struct SearchArgs {
 #[derive(Deserialize)]
 pub(crate) struct QuoteArgs {
     offer: String,
-    directory: PathBuf,
+    directory: Option<PathBuf>,
     since: Option<String>,
     until: Option<String>,
 }
@@ -84,7 +84,7 @@ pub(crate) async fn buy(client: &Client, args: Args, caller: &Caller) -> Result<
     options.budget.level = parse_level(&args.level).map_err(invalid("level"))?;
     options.budget.from = args.first_chunk;
     options.budget.readings = args.limit.map(NonZeroU64::get);
-    options.directory = args.directory;
+    options.directory = args.directory.unwrap_or_default();
     options.committee = args.committee;
     options.since = args.since;
     options.until = args.until;
@@ -106,7 +106,7 @@ pub(crate) async fn subscribe(
     let mut options = SubscribeOptions::new(args.seller, budget, max_price);
     options.per = parse_required("per", &args.per, parse_unit)?.0;
     options.since = args.since;
-    options.directory = args.directory;
+    options.directory = args.directory.unwrap_or_default();
     options.limit = args.limit;
     options.refund = args.refund;
     options.level = parse_required("level", &args.level, parse_level)?;
@@ -130,7 +130,7 @@ pub(crate) async fn offers(client: &Client, args: SearchArgs) -> Result<Vec<Deta
 
 pub(crate) async fn quote(client: &Client, args: QuoteArgs) -> Result<Value, Error> {
     let mut options = BuyOptions::new(0);
-    options.directory = args.directory;
+    options.directory = args.directory.unwrap_or_default();
     options.since = args.since;
     options.until = args.until;
     let price = client.quote(&args.offer, &options).await?;

@@ -61,7 +61,7 @@ enum Call {
     Bill(buy::BillArgs),
     Buy(buy::Args),
     ChangeAgreement(agreements::ChangeArgs),
-    Claim { directory: PathBuf },
+    Claim { directory: Option<PathBuf> },
     Command { command: weft_sdk::Command, gateway: Option<String> },
     Counts { stream: Option<String>, options: CountOptions },
     CountStreams(counts::Args),
@@ -81,7 +81,7 @@ enum Call {
     Quote(buy::QuoteArgs),
     RangeProof(read::Args),
     Read(read::Args),
-    Refund { offer: String, directory: PathBuf },
+    Refund { offer: String, directory: Option<PathBuf> },
     Revoke { id: String },
     Sell(sell::Args),
     Send(wallet::SendArgs),
@@ -128,7 +128,9 @@ async fn dispatch(settings: Settings, call: Call, caller: &Caller) -> Result<(),
         Call::ChangeAgreement(args) => {
             caller.item(agreements::change(&client()?, args).await?).await
         }
-        Call::Claim { directory } => caller.item(sell::claim(&client()?, &directory).await?).await,
+        Call::Claim { directory } => {
+            caller.item(sell::claim(&client()?, &directory.unwrap_or_default()).await?).await
+        }
         Call::Command { command, gateway } => {
             caller.item(client()?.command(&command, gateway.as_deref()).await?).await
         }
@@ -154,7 +156,7 @@ async fn dispatch(settings: Settings, call: Call, caller: &Caller) -> Result<(),
         Call::RangeProof(args) => proofs::range_proof(&client()?, args, caller).await,
         Call::Read(args) => read::read(&client()?, args, caller).await,
         Call::Refund { offer, directory } => {
-            caller.item(buy::refund(&client()?, &offer, directory).await?).await
+            caller.item(buy::refund(&client()?, &offer, directory.unwrap_or_default()).await?).await
         }
         Call::Revoke { id } => caller.item(client()?.revoke(&id).await?.value).await,
         Call::Sell(args) => sell::sell(&client()?, args, caller).await,

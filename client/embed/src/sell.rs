@@ -18,23 +18,24 @@ use crate::{
 pub(crate) struct Args {
     stream: String,
     price: u64,
+    reset: bool,
     per: Option<String>,
     title: Option<String>,
     description: Option<String>,
     from_stream: Option<String>,
     gateway: Option<String>,
-    count: u16,
-    every: u32,
+    count: Option<u16>,
+    every: Option<u32>,
     sample: Option<u16>,
-    sample_delay: u32,
+    sample_delay: Option<u32>,
     listen: Option<SocketAddr>,
     advertise: Vec<SocketAddr>,
-    days: u16,
-    keep: u32,
-    directory: PathBuf,
+    days: Option<u16>,
+    keep: Option<u32>,
+    directory: Option<PathBuf>,
     place: Option<String>,
     licence: Option<String>,
-    describe: bool,
+    describe: Option<bool>,
     http: bool,
     tls_cert: Option<PathBuf>,
     tls_key: Option<PathBuf>,
@@ -111,7 +112,8 @@ impl Args {
         options.days = self.days;
         options.keep_mib = self.keep;
         self.sold_until.iter().try_for_each(|time| options.set_sold_until(time))?;
-        options.directory.clone_from(&self.directory);
+        options.directory = self.directory.clone().unwrap_or_default();
+        options.reset = self.reset;
         Ok(options)
     }
 }

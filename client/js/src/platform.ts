@@ -2,8 +2,8 @@
 
 import { UsageError } from "./errors.js";
 import type { Key } from "./key.js";
-import { listDatabase, openDatabase } from "./market/database.js";
-import type { PurchaseStore, StoreName, StoredRecord } from "./market/types.js";
+import { DIRECTORY_DEFAULT, listDatabase, openDatabase } from "./market/database.js";
+import type { MarketFolders, PurchaseStore, StoreName, StoredRecord } from "./market/types.js";
 
 export type ModuleName = "ledger" | "market";
 
@@ -14,6 +14,10 @@ export interface Platform {
   hasKey(): boolean;
   /** Opens a key file, or the default one. */
   openKey(path: string | undefined): Promise<Key>;
+  /** The folders with the purchases of an account. */
+  findFolders(genesis: string, address: string): Promise<MarketFolders>;
+  /** Whether a store has a record. Only an account with several folders asks. */
+  hasStore(name: StoreName): boolean;
   /** Opens the store of a purchase. Only one user at a time may write. */
   openStore(name: StoreName, writes: boolean, signal?: AbortSignal): Promise<PurchaseStore>;
   /** Reads the records of all stores of an account. */
@@ -30,6 +34,8 @@ export const platform: Platform = {
   async openKey() {
     throw new UsageError("this platform has no key files; pass a Key, as from Key.generate()");
   },
+  findFolders: async () => ({ home: DIRECTORY_DEFAULT, all: [DIRECTORY_DEFAULT] }),
+  hasStore: () => false,
   openStore: openDatabase,
   listStores: listDatabase,
   hasOtherRecords: async () => false,

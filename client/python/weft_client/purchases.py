@@ -37,7 +37,7 @@ class PurchaseCalls(Requests):
         *,
         since: When | None = None,
         until: When | None = None,
-        directory: FilePath = "weft-market",
+        directory: FilePath | None = None,
     ) -> Quote:
         """Asks the seller for the price of a period, or of all stored readings. Locks nothing."""
         line = self._request("quote", **_selection(offer, directory, since, until))
@@ -51,7 +51,7 @@ class PurchaseCalls(Requests):
         *,
         since: When | None = None,
         until: When | None = None,
-        directory: FilePath = "weft-market",
+        directory: FilePath | None = None,
         first_chunk: int | None = None,
         limit: int | None = None,
         level: SealLevel = "gateway",
@@ -60,12 +60,13 @@ class PurchaseCalls(Requests):
     ) -> Iterator[BoughtReading]:
         """Buys a stream from its seller, and yields each verified reading.
 
-        All runs with one `directory` together pay at most `max_spend`, and each chunk once. The
+        All runs of the account together pay at most `max_spend`, and each chunk once. The
         next run repeats a chunk that the loop did not finish. The iterator ends at `max_spend`, or
         with the chunk that has reading number `limit`. Without `first_chunk`, a run continues where
         the last one stopped. `first_chunk`, `level` and `committee` are as for the command.
+        A `directory` has separate records, and pays for its own readings.
 
-        With `since` or `until`, the call buys what the directory lacks of that period, returns the
+        With `since` or `until`, the call buys what the records lack of that period, returns the
         rest of its deposit, and yields all readings of the period. It locks nothing if the price
         is above `max_spend`.
 
@@ -93,7 +94,7 @@ class PurchaseCalls(Requests):
         max_price: int,
         per: str = "reading",
         since: When | None = None,
-        directory: FilePath = "weft-market",
+        directory: FilePath | None = None,
         limit: int | None = None,
         refund: bool = False,
         level: SealLevel = "gateway",
@@ -104,7 +105,7 @@ class PurchaseCalls(Requests):
 
         The payments of a calendar month in UTC and all deposits stay within `budget`. The call
         follows new streams, and new prices up to `max_price` for one unit `per`. At either limit,
-        it logs a note and waits. The first run with a `directory` begins at `since`, or now, and
+        it logs a note and waits. The first run begins at `since`, or now, and
         each later one catches up. After a `break`, the last chunk of each stream can come again.
 
         The iterator ends after `limit` readings and the chunks that are paid by then. With
@@ -127,7 +128,7 @@ class PurchaseCalls(Requests):
         )
         return map(_items.bought, run(subscription))
 
-    def refund(self, offer: str | Offer, *, directory: FilePath = "weft-market") -> list[str]:
+    def refund(self, offer: str | Offer, *, directory: FilePath | None = None) -> list[str]:
         """Asks the seller to return the unused deposits at once. Returns the closed channels."""
         [item] = run(self._request("refund", **_selection(offer, directory)))
         return list(map(str, item))
@@ -142,7 +143,7 @@ class PurchaseCalls(Requests):
         """Lists purchases and sales by month of delivery, partner and stream.
 
         `month` is one month in UTC, such as "2027-01". Without `directory`, the bill covers
-        `weft-market` and the sales of your site.
+        your accounts and the sales of your site.
         """
         line = self._request("bill", month=month, partner=partner, directory=expand_home(directory))
         [item] = run(line)
@@ -186,7 +187,7 @@ class AsyncPurchaseCalls(AsyncRequests):
         *,
         since: When | None = None,
         until: When | None = None,
-        directory: FilePath = "weft-market",
+        directory: FilePath | None = None,
     ) -> Quote:
         """Asks the seller for the price of a period, or of all stored readings. Locks nothing."""
         line = self._request("quote", **_selection(offer, directory, since, until))
@@ -200,7 +201,7 @@ class AsyncPurchaseCalls(AsyncRequests):
         *,
         since: When | None = None,
         until: When | None = None,
-        directory: FilePath = "weft-market",
+        directory: FilePath | None = None,
         first_chunk: int | None = None,
         limit: int | None = None,
         level: SealLevel = "gateway",
@@ -230,7 +231,7 @@ class AsyncPurchaseCalls(AsyncRequests):
         max_price: int,
         per: str = "reading",
         since: When | None = None,
-        directory: FilePath = "weft-market",
+        directory: FilePath | None = None,
         limit: int | None = None,
         refund: bool = False,
         level: SealLevel = "gateway",
@@ -256,7 +257,7 @@ class AsyncPurchaseCalls(AsyncRequests):
         async for item in run_async(subscription):
             yield _items.bought(item)
 
-    async def refund(self, offer: str | Offer, *, directory: FilePath = "weft-market") -> list[str]:
+    async def refund(self, offer: str | Offer, *, directory: FilePath | None = None) -> list[str]:
         """Asks the seller to return the unused deposits at once. Returns the closed channels."""
         [item] = await self._collect(self._request("refund", **_selection(offer, directory)))
         return list(map(str, item))
@@ -290,7 +291,10 @@ class AsyncPurchaseCalls(AsyncRequests):
 
 
 def _selection(
-    offer: str | Offer, directory: FilePath, since: When | None = None, until: When | None = None
+    offer: str | Offer,
+    directory: FilePath | None,
+    since: When | None = None,
+    until: When | None = None,
 ) -> dict[str, object]:
     return {
         "offer": getattr(offer, "id", offer),

@@ -155,29 +155,30 @@ class SaleCalls(Requests):
         description: str | None = None,
         from_stream: str | None = None,
         gateway: str | None = None,
-        count: int = 1,
-        every: int = 1,
+        count: int | None = None,
+        every: int | None = None,
         sample: int | None = None,
-        sample_delay: int = 60,
+        sample_delay: int | None = None,
         listen: str | None = None,
         advertise: str | Iterable[str] = (),
-        days: int = 30,
-        keep: int = 1024,
-        directory: FilePath = "weft-market",
+        days: int | None = None,
+        keep: int | None = None,
+        directory: FilePath | None = None,
         place: Area | None = None,
         licence: str | None = None,
-        describe: bool = True,
+        describe: bool | None = None,
         http: bool = True,
         tls_cert: FilePath | None = None,
         tls_key: FilePath | None = None,
         url: str | None = None,
         sold_until: str | None = None,
+        reset: bool = False,
     ) -> Sale:
         """Offers a stream, which locks a bond, and serves its buyers until the sale stops.
 
         The arguments are those of `weft market sell`. With `from_stream`, the sale takes the
-        readings of a private stream. A sale with the `directory` and the price of an earlier one
-        continues its offer.
+        readings of a private stream. A later sale of the stream keeps each term that it does not
+        name, unless it has `reset`. With the same price, it continues the offer.
         """
         line = self._request(
             "sell",
@@ -203,6 +204,7 @@ class SaleCalls(Requests):
             tls_key=expand_home(tls_key),
             url=url,
             sold_until=sold_until,
+            reset=reset,
             advertise=listed(advertise),
             directory=expand_home(directory),
         )
@@ -220,8 +222,8 @@ class SaleCalls(Requests):
         [item] = run(line)
         return list(map(_items.offer, item))
 
-    def claim(self, directory: FilePath = "weft-market") -> list[Claim]:
-        """Claims the payments in the directory of a sale that did not stop."""
+    def claim(self, directory: FilePath | None = None) -> list[Claim]:
+        """Claims the payments of a sale that did not stop."""
         line = self._request("claim", directory=expand_home(directory))
         [item] = run(line)
         return [Claim(**one) for one in item]
@@ -240,23 +242,24 @@ class AsyncSaleCalls(AsyncRequests):
         description: str | None = None,
         from_stream: str | None = None,
         gateway: str | None = None,
-        count: int = 1,
-        every: int = 1,
+        count: int | None = None,
+        every: int | None = None,
         sample: int | None = None,
-        sample_delay: int = 60,
+        sample_delay: int | None = None,
         listen: str | None = None,
         advertise: str | Iterable[str] = (),
-        days: int = 30,
-        keep: int = 1024,
-        directory: FilePath = "weft-market",
+        days: int | None = None,
+        keep: int | None = None,
+        directory: FilePath | None = None,
         place: Area | None = None,
         licence: str | None = None,
-        describe: bool = True,
+        describe: bool | None = None,
         http: bool = True,
         tls_cert: FilePath | None = None,
         tls_key: FilePath | None = None,
         url: str | None = None,
         sold_until: str | None = None,
+        reset: bool = False,
     ) -> AsyncSale:
         """Offers a stream, which locks a bond, and serves its buyers until the sale stops."""
         line = self._request(
@@ -283,6 +286,7 @@ class AsyncSaleCalls(AsyncRequests):
             tls_key=expand_home(tls_key),
             url=url,
             sold_until=sold_until,
+            reset=reset,
             advertise=listed(advertise),
             directory=expand_home(directory),
         )
@@ -300,8 +304,8 @@ class AsyncSaleCalls(AsyncRequests):
         [item] = await self._collect(line)
         return list(map(_items.offer, item))
 
-    async def claim(self, directory: FilePath = "weft-market") -> list[Claim]:
-        """Claims the payments in the directory of a sale that did not stop."""
+    async def claim(self, directory: FilePath | None = None) -> list[Claim]:
+        """Claims the payments of a sale that did not stop."""
         line = self._request("claim", directory=expand_home(directory))
         [item] = await self._collect(line)
         return [Claim(**one) for one in item]

@@ -9,7 +9,7 @@ use axum::{
 use serde::Deserialize;
 use tokio::time::{Instant, sleep, timeout};
 use weft_sdk::{
-    Error, ErrorKind, SellOptions,
+    DetailedOffer, Error, ErrorKind, SellOptions,
     devices::{PAGE, for_each},
     site::{
         api::Changed,
@@ -42,16 +42,20 @@ pub(super) struct EndParams {
 /// A sale of which no stream starts is taken back.
 pub(super) async fn store(
     State(site): State<Arc<Site>>,
-    JsonBody(terms): JsonBody<SaleTerms>,
+    JsonBody(mut terms): JsonBody<SaleTerms>,
 ) -> Answer<Changed<ListedSale>> {
     site.settings().map_err(|_| {
         Error::usage("`weft dev` stores no sales").next("omit --site, or use `weft up`")
     })?;
-    terms.apply(SellOptions::new(terms.price))?;
+    terms.apply(SellOptions::new(1))?;
     let streams = site.parts()?.live.streams("").await.map_err(Error::failed)?;
     check_streams(&site, &terms, &streams)?;
     require_ledger(&site).await?;
     prove_waiting(&site).await?;
+    if site.sales.get().earlier_terms(&terms.stream).is_none() {
+        let listed = terms_of_other_seller(&site, &terms, &streams).await?;
+        terms = terms.continuing(listed);
+    }
 
     let name = terms.stream.clone();
     let (before, revision) = site.sales.update(|stored| {
@@ -124,6 +128,37 @@ pub(super) async fn end(
 
 pub(super) async fn payments(State(site): State<Arc<Site>>) -> Answer<BTreeMap<String, u32>> {
     Ok(Json(site.client.internal().paid_units(&site.plan.folder.market())))
+}
+
+/// The terms of the offers that a new sale takes over from a seller in a terminal. If its streams
+/// differ in them, the sale only keeps hiding its fields.
+async fn terms_of_other_seller(
+    site: &Site,
+    terms: &SaleTerms,
+    streams: &[String],
+) -> Result<SaleTerms, Error> {
+    let stored = site.sales.get();
+    let covered = Vec::from_iter(streams.iter().filter(|stream| terms.covers(stream)));
+    let node = site.node_client();
+    let page = async |after: Option<String>| {
+        node.detailed_offers(after.as_deref(), PAGE, None, Some(&site.owner)).await
+    };
+    let mut all = Vec::new();
+    for_each(page, |offer: DetailedOffer| {
+        let stream = &offer.listed.offer.stream;
+        if covered.contains(&stream) && !stored.offered.contains(stream) {
+            all.push(SaleTerms::of_offer(&offer));
+        }
+        Ok(())
+    })
+    .await?;
+    let describe = all.iter().find_map(|it| it.describe);
+    Ok(match all.first() {
+        Some(first) if all.len() >= covered.len() && all.iter().all(|it| it == first) => {
+            first.clone()
+        }
+        _ => SaleTerms { describe, ..SaleTerms::default() },
+    })
 }
 
 /// A partner's ledger keeps the offers from after a backup. The site does not end them, because a

@@ -377,7 +377,7 @@ fn sales(site: &Site) -> Facts {
         let mut terms = json!(sale.terms);
         take(&mut terms, "stream");
         let ended = Vec::from_iter(stored.ended.iter().filter(|it| sale.terms.covers(it)));
-        let price = sale.terms.price.to_string();
+        let price = sale.terms.price.unwrap_or_default().to_string();
         let state = json!({ "price": price, "ended": ended, "suspended": sale.is_suspended });
         facts.insert(
             pattern.clone(),

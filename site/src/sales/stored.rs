@@ -7,9 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use weft_sdk::{
-    Error,
+    Error, SellOptions,
     market::pattern_sale::STREAMS_MAX,
-    site::sales::{EndedSales, SaleTerms, device_of, matches},
+    site::sales::{EndedSales, SaleTerms, device_of, includes, matches},
 };
 use weft_text::parse::wildcard_filter;
 
@@ -88,27 +88,40 @@ impl StoredSales {
         self.sales.values().any(|sale| sale.is_suspended)
     }
 
-    /// Adds a sale, or replaces the one with the same name or pattern.
-    pub(crate) fn store(&mut self, mut terms: SaleTerms) -> Result<(), Error> {
-        let relist = std::mem::take(&mut terms.relist);
-        let is_relisted = |name: &str| relist.iter().any(|pattern| includes(pattern, name));
-        let mut withheld = BTreeSet::new();
-        if let Some(earlier) = self.sales.remove(&terms.stream) {
-            withheld = earlier.withheld;
-            terms.except.extend(earlier.terms.except.into_iter().filter(|it| !is_relisted(it)));
-        }
+    /// The terms that a sale of this name or pattern continues: its own, or else those of the
+    /// longest pattern that sells all of its streams.
+    pub(crate) fn earlier_terms(&self, name: &str) -> Option<&SaleTerms> {
+        let sells_it = |sale: &&StoredSale| {
+            includes(&sale.terms.stream, name)
+                && !sale.terms.except.iter().any(|except| includes(except, name))
+                && !sale.withheld.contains(device_of(name))
+        };
+        let wider = self.sales.values().filter(sells_it).max_by_key(|it| it.terms.stream.len());
+        self.sales.get(name).or(wider).map(|sale| &sale.terms)
+    }
+
+    /// Adds a sale, or changes the one with the same name or pattern.
+    pub(crate) fn store(&mut self, named: SaleTerms) -> Result<(), Error> {
+        let earlier = self.earlier_terms(&named.stream).cloned().unwrap_or_default();
+        let terms = named.continuing(earlier);
+        let Some(price) = terms.price else {
+            return Err(Error::usage(format!("the new sale of {:?} has no price", terms.stream))
+                .next("name one, as with --price AMOUNT"));
+        };
+        terms.apply(SellOptions::new(price))?;
+        let replaced = self.sales.remove(&terms.stream);
+        let mut withheld = replaced.map(|sale| sale.withheld).unwrap_or_default();
         // A sale that names its device means the present one.
         withheld.remove(device_of(&terms.stream));
-        withheld.retain(|device| !is_relisted(&format!("{device}/#")));
-        terms.except.sort();
-        terms.except.dedup();
+        withheld.retain(|device| !terms.relists(&format!("{device}/#")));
         if self.sales.len() >= SALES_MAX || terms.except.len() > SALES_MAX {
             let cause = format!("a site has at most {SALES_MAX} sales, with as many exceptions");
             return Err(Error::usage(cause).next("replace several names by one pattern"));
         }
         self.ended.remove(&terms.stream);
-        self.ended.retain(|stream| !(terms.covers(stream) && is_relisted(stream)));
+        self.ended.retain(|stream| !(terms.covers(stream) && terms.relists(stream)));
         self.revision += 1;
+        let terms = terms.lasting();
         let sale = StoredSale { revision: self.revision, is_suspended: false, withheld, terms };
         self.sales.insert(sale.terms.stream.clone(), sale);
         Ok(())
@@ -177,13 +190,6 @@ impl StoredSales {
     }
 }
 
-/// Whether `pattern` certainly matches each stream of `other`, which is a name or a pattern.
-fn includes(pattern: &str, other: &str) -> bool {
-    // A `+` matches the characters `#` and `*`, but not the several levels that they stand for.
-    let may_be_deeper = pattern.contains('+') && other.contains(['#', '*']);
-    pattern == other || (matches(pattern, other) && !may_be_deeper)
-}
-
 /// Whether a stream of `sale`, also a later one, can match `pattern`. True in case of doubt.
 fn may_overlap(sale: &str, pattern: &str) -> bool {
     if wildcard_filter(sale).is_none() {
@@ -203,7 +209,7 @@ mod tests {
     const PATTERNS: [&str; 5] = ["#", "van/#", "+/air", "van/gps", "hall/air"];
 
     fn terms(stream: &str, price: u64) -> SaleTerms {
-        SaleTerms { stream: stream.to_owned(), price, ..SaleTerms::default() }
+        SaleTerms { stream: stream.to_owned(), price: Some(price), ..SaleTerms::default() }
     }
 
     fn sell(stored: &mut StoredSales, terms: SaleTerms) {
@@ -212,7 +218,7 @@ mod tests {
     }
 
     fn prices(stored: &StoredSales) -> [u64; 3] {
-        STREAMS.map(|stream| stored.sale_of(stream).map_or(0, |sale| sale.terms.price))
+        STREAMS.map(|stream| stored.sale_of(stream).map_or(0, |sale| sale.terms.price.unwrap()))
     }
 
     #[test]
@@ -231,7 +237,7 @@ mod tests {
                 }
                 stored.end(ended);
                 for (pattern, sale) in stored.sales.clone() {
-                    sell(&mut stored, terms(&pattern, sale.terms.price * 10));
+                    sell(&mut stored, terms(&pattern, sale.terms.price.unwrap() * 10));
                 }
                 stored.suspend(1);
                 stored = toml::from_str(&toml::to_string(&stored).unwrap()).unwrap();
@@ -278,6 +284,26 @@ mod tests {
 
             stored.store(terms(pattern, 2)).unwrap();
             assert_eq!(is_sold(&stored), pattern.starts_with("van/"), "{pattern}");
+        }
+    }
+
+    #[test]
+    fn a_price_for_some_streams_of_a_sale_keeps_its_other_terms() {
+        let hidden = SaleTerms { describe: Some(false), ..terms("van/#", 2) };
+        for (name, is_kept) in
+            [("van/#", true), ("van/air", true), ("van/gps", false), ("#", false)]
+        {
+            let mut stored = StoredSales::default();
+            stored
+                .store(SaleTerms { except: vec!["van/gps".to_owned()], ..hidden.clone() })
+                .unwrap();
+            let without_price = SaleTerms { price: None, ..terms(name, 0) };
+            assert_eq!(stored.clone().store(without_price).is_ok(), is_kept, "{name}");
+            stored.store(terms(name, 3)).unwrap();
+            assert_eq!(stored.sales[name].terms.describe.is_some(), is_kept, "{name}");
+            stored.store(SaleTerms { reset: true, ..terms(name, 3) }).unwrap();
+            let SaleTerms { describe, reset, .. } = stored.sales[name].terms;
+            assert_eq!((describe, reset), (None, false), "{name}");
         }
     }
 

@@ -1,6 +1,6 @@
 //! Arguments that all market commands share.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use weft_sdk::Client;
 
@@ -9,9 +9,10 @@ use crate::{failure::Failure, output::Output, target::Target};
 /// Arguments for node, account and directory.
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct ContextArgs {
-    /// Directory for the records of sales and purchases; created when first needed
-    #[arg(long, value_name = "DIR", default_value = "weft-market")]
-    pub(crate) dir: PathBuf,
+    /// Separate directory for the records of sales and purchases, which pays for its own readings
+    /// [default: that of the account, below ~/.local/share/weft/market]
+    #[arg(long, value_name = "DIR")]
+    dir: Option<PathBuf>,
     /// Key file of the account [default: ~/.config/weft/key, created when first needed]
     #[arg(long, value_name = "FILE", env = "WEFT_KEY")]
     pub(crate) key: Option<PathBuf>,
@@ -20,6 +21,11 @@ pub(crate) struct ContextArgs {
 }
 
 impl ContextArgs {
+    /// The directory as the library takes it: empty for the folders of the account.
+    pub(crate) fn dir(&self) -> &Path {
+        self.dir.as_deref().unwrap_or(Path::new(""))
+    }
+
     pub(crate) fn client(&self, output: Output) -> Result<Client, Failure> {
         self.target.library(self.key.as_deref(), output)
     }

@@ -58,7 +58,7 @@ struct PrivateArgs {
     #[arg(long)]
     sealed: bool,
     /// Directory of `weft market buy`, whose bought readings open a paid stream [default:
-    /// weft-market]
+    /// those of your accounts]
     #[arg(long, value_name = "DIR")]
     market_dir: Option<PathBuf>,
     /// Require that each private or bought reading is signed by its sensor: `any`, or its address

@@ -115,7 +115,7 @@ async fn payments_and_refund_add_up_to_the_deposit() {
     let market = Market::open();
     let (buyer_before, seller_before) =
         (market.owns(0, "net/demo0.key"), market.owns(0, "net/demo1.key"));
-    let mut seller = market.sell(&["--sample-delay", "0"]);
+    let mut seller = market.sell(&["--sample", "10", "--sample-delay", "0"]);
     let offer = event(&seller, "open")["offer"].as_str().unwrap().to_owned();
     (0..12).for_each(|number| seller.write(&format!("21.{number}")));
     for chunk in 0..12 {
@@ -195,8 +195,16 @@ fn corrected_offer_keeps_its_buyer(mut market: Market, offer: &str, buyer: &Proc
     let seller = market.sell(&["--count", "5"]);
     assert_ne!(event(&seller, "open")["offer"], offer);
     assert!(seller.errors().contains(&format!("offer {offer} has ended")));
-    assert!(seller.errors().contains("no longer has its title"));
-    assert!(seller.errors().contains(", description;"));
+    let terms = || {
+        let listed = json(&market.of_seller("list", &[]).ok());
+        serde_json::json!([listed["title"], listed["sample_readings"], listed["unit"]])
+    };
+    assert_eq!(terms(), serde_json::json!(["Hall 2", 10, "reading"]));
+
+    assert!(seller.terminate().success());
+    let seller = market.sell(&["--reset"]);
+    event(&seller, "open");
+    assert_eq!(terms(), serde_json::json!(["hall/temp", 0, "chunk"]));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,12 +1,12 @@
 //! Tests of a seller with a pattern, of periods and subscriptions, and of both statements.
 
-use std::{fs, process::Command};
+use std::{fs, path::PathBuf, process::Command};
 
 use serde_json::Value;
 use tempfile::TempDir;
 use weft_testing::Wait;
 
-use crate::support::{Ended, Process, base_port, ended, http, json, proxy, run};
+use crate::support::{Ended, Process, base_port, ended, http, json, proxy, run, weft};
 
 /// Most checks run the program, so the pause is longer than usual.
 const WAIT: Wait = weft_testing::WAIT.every_ms(100);
@@ -54,9 +54,25 @@ impl Dev {
 
     fn sell(&self, what: &str) -> Process {
         let line = format!("market sell {what} --price 2 --dir seller --listen {}", self.listen);
-        let mut command = crate::support::weft(self.dir.path(), &self.args(&line, SELLER));
+        let mut command = weft(self.dir.path(), &self.args(&line, SELLER));
         command.env("WEFT_DEVICES", "weft-dev/devices.toml");
         Process::spawn(self.dir.path(), "seller", command)
+    }
+
+    /// The folder of the account of `key`, in the only network.
+    fn records_of(&self, key: &str) -> PathBuf {
+        let root = self.dir.path().join(".local/share/weft/market");
+        let network = fs::read_dir(root).unwrap().next().unwrap().unwrap().path();
+        network.join(self.rows("balance", key)[0]["address"].as_str().unwrap())
+    }
+
+    /// The command with the same home folder, in the current folder `name`.
+    fn command_in(&self, name: &str, line: &str, key: &str) -> Command {
+        let folder = self.dir.path().join(name);
+        fs::create_dir_all(&folder).unwrap();
+        let mut command = weft(self.dir.path(), &self.args(line, &format!("../{key}")));
+        command.current_dir(folder);
+        command
     }
 
     /// The sum of the entries of a cause and a kind, after a check of all balances.
@@ -93,7 +109,8 @@ fn a_stranger_finds_a_stream_and_pays_for_each_reading_of_a_period_once() {
     // The first row is out of order.
     let table = format!("time,temp (°C)\n2026-01-01T07:59:30Z,0\n{}", rows.collect::<String>());
     fs::write(dev.dir.path().join("air.csv"), table).unwrap();
-    let sell = |source| dev.sell(&format!("roof/air {source} --place 52.52,13.4 --sample-delay 0"));
+    let terms = "--place 52.52,13.4 --sample 10 --sample-delay 0";
+    let sell = |source| dev.sell(&format!("roof/air {source} {terms}"));
     fs::write(dev.dir.path().join("bad.csv"), "time,v\n2026-01-01T00:00Z,1\nsoon,2\n").unwrap();
     dev.run("market sell roof/air --csv bad.csv --time time --price 2", SELLER).fails(2, &["soon"]);
     assert!(dev.rows("market list --stream roof/air", BUYER).is_empty());
@@ -355,7 +372,7 @@ fn a_chunk_that_a_killed_purchase_has_paid_is_reported_and_not_paid_again() {
         assert_eq!(buyer.json()["text"], value);
         let notes = buyer.errors();
         buyer.kill();
-        for entry in fs::read_dir(dev.dir.path().join("weft-market")).unwrap().flatten() {
+        for entry in fs::read_dir(dev.records_of(BUYER)).unwrap().flatten() {
             let name = entry.file_name().into_string().unwrap();
             if name.starts_with(prefix) && name.ends_with(".readings") {
                 let bytes = fs::read(entry.path()).unwrap();
@@ -380,6 +397,54 @@ fn a_chunk_that_a_killed_purchase_has_paid_is_reported_and_not_paid_again() {
     let buyer = start(&subscribe, BUYER);
     WAIT.until(|| buyer.errors().contains("are missing: their offer or channel"));
     assert_eq!(dev.stated(BUYER, "channel", "debit"), 15);
+}
+
+#[test]
+#[ignore = "long"]
+fn an_account_pays_once_from_any_folder_and_its_seller_claims_from_any() {
+    let dev = Dev::start();
+    let sale = "market sell van - --listen 127.0.0.1:0 --price 2";
+    let sell = |folder: &str, more: &str| {
+        let command = dev.command_in(folder, &format!("{sale}{more}"), SELLER);
+        let seller = Process::spawn(dev.dir.path(), folder, command);
+        let offer = seller.json()["offer"].as_str().unwrap().to_owned();
+        (seller, offer)
+    };
+    let (mut seller, offer) = sell("plant", " --no-describe --licence internal");
+    for value in ["0", "1", "2", "3"] {
+        seller.write(value);
+    }
+    await_readings(&seller, 4);
+    let buy = |folder: &str, more: &str| {
+        let line = format!("market buy {offer} --max 5000 {more}");
+        ended(&mut dev.command_in(folder, &line, BUYER)).ok().lines().count()
+    };
+    let paid = || dev.stated(BUYER, "channel", "debit");
+
+    // An earlier version has bought one reading in each of two folders.
+    for chunk in 0..2 {
+        let terms = format!("--from {chunk} --limit 1 --refund --dir weft-market");
+        assert_eq!(buy(&format!("old{chunk}"), &terms), 1);
+    }
+    buy("old0", "--quote");
+    buy("old1", "--quote");
+    for folder in ["new", "old1", "old0", "other"] {
+        assert_eq!((buy(folder, "--since 1h"), paid()), (4, 8), "{folder}");
+    }
+    assert_eq!(dev.rows("read van --last 9", BUYER).len(), 4);
+    assert_eq!((buy("new", "--since 1h --dir separate"), paid()), (4, 16));
+
+    // The seller dies, and its next run has the same offer and terms.
+    seller.write("4");
+    await_readings(&seller, 1);
+    assert_eq!(buy("new", "--from 4 --limit 1"), 1);
+    seller.kill();
+    ended(&mut dev.command_in("office", "market claim", SELLER)).ok();
+    WAIT.until(|| paid() == 18);
+    let (_seller, again) = sell("office", "");
+    let listed = dev.rows("market list --stream van", BUYER).remove(0);
+    assert_eq!((again, &listed["sample_readings"]), (offer.clone(), &Value::from(0)));
+    assert_eq!(listed["profile"], serde_json::json!({ "licence": "internal" }));
 }
 
 /// Buys all of `offer` into the buyer's folder. Returns the texts, and all payments so far.
@@ -483,7 +548,7 @@ fn a_finished_file_is_bought_whole_and_its_export_is_proved() {
     let read =
         || dev.run("read roof/air --since 2026-01-01 --committee weft-dev/genesis.toml", BUYER);
     assert_eq!(read().ok().lines().count(), 30);
-    let file = dev.dir.path().join(format!("weft-market/buy-{}.readings", &offer[..16]));
+    let file = dev.records_of(BUYER).join(format!("buy-{}.readings", &offer[..16]));
     let mut bytes = fs::read(&file).unwrap();
     let last_digit = bytes.iter().rposition(|byte| *byte == b'9').unwrap();
     bytes[last_digit] = b'8';

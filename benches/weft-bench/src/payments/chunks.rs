@@ -167,7 +167,7 @@ impl Seller {
         // A description would lock a further bond between the two readings of the balance.
         let line = format!(
             "market sell bench/chunks - --json --price {PRICE} --listen 127.0.0.1:0 \
-             --no-describe --key {SELLER_KEY} --node {}",
+             --no-describe --dir seller --key {SELLER_KEY} --node {}",
             net.client(SELLER_NODE).url()
         );
         let mut command = weft();

@@ -8,7 +8,7 @@ import type { KeptChunk, PurchaseRecord, PurchaseStore, StoreName, StoredRecord 
 
 interface Entry { revision: number; record?: PurchaseRecord }
 
-/** The store of purchases, unless the caller names another one. */
+/** The database of purchases, unless the caller names another one. */
 export const DIRECTORY_DEFAULT = "weft-market";
 
 const [RECORDS, CHUNKS] = ["records", "chunks"];

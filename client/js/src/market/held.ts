@@ -17,24 +17,26 @@ export async function lockStream(
 ): Promise<PurchaseStore> {
   const { source, stream } = (await buyer.listing()).seller.offer;
   const name = await call("plannerStore", `stream ${stores.genesis} ${source} ${stream}`);
-  await refuseOtherRecords(stores.directory, stream, source);
+  await refuseOtherRecords(stores, stream, source);
   const lock = await stores.open(name, "write", signal);
   // Both sides write their file and then look again, so no two of them begin at the same moment.
   let secondLook: Promise<void> | undefined;
   const confirm = async () => {
-    await (secondLook ??= refuseOtherRecords(stores.directory, stream, source));
+    await (secondLook ??= refuseOtherRecords(stores, stream, source));
     await lock.confirm?.();
   };
   return { ...lock, confirm };
 }
 
 /** The command line, Rust and Python have records of their own, which this package cannot use. */
-async function refuseOtherRecords(directory: string, stream: string, source: string) {
-  if (!await platform.hasOtherRecords(directory, stream, source)) return;
-  const cause = `\`weft market\` or a Python or Rust program buys ${JSON.stringify(stream)} into ` +
-    `${directory}, and this purchase would pay for the same readings again`;
-  const next = "continue there, or pass another directory, which pays for its own readings";
-  throw new RefusedError("other_records", `${cause}; ${next}`);
+async function refuseOtherRecords(stores: Stores, stream: string, source: string) {
+  for (const directory of stores.folders.all) {
+    if (!await platform.hasOtherRecords(directory, stream, source)) continue;
+    const cause = `\`weft market\` or a Python or Rust program buys ${JSON.stringify(stream)} ` +
+      `into ${directory}, and this purchase would pay for the same readings again`;
+    const next = "continue there, or pass another directory, which pays for its own readings";
+    throw new RefusedError("other_records", `${cause}; ${next}`);
+  }
 }
 
 /** The stores of one stream and source, as the purchase with the store `own` sees them. */

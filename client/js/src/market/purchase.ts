@@ -23,7 +23,7 @@ export interface TrustOptions extends CallOptions {
 }
 
 export interface PurchaseOptions extends StoreOptions, TrustOptions, PeriodOptions {
-  /** Most that all runs with this `directory` spend on the offer, in base units. */
+  /** Most that all runs together spend on the offer, in base units. */
   maxSpend: bigint | number | string;
   /**
    * Without a period: the first chunk, or the next new one. Default: where the last run ended, or
@@ -52,7 +52,7 @@ export interface PurchaseOptions extends StoreOptions, TrustOptions, PeriodOptio
 /** The price of a period. Its first and last chunk can have readings outside of the period. */
 export interface Quote {
   readings: number;
-  /** Readings that the `directory` has not bought yet, and their price. */
+  /** Readings that the account has not bought yet, and their price. */
   newReadings: number;
   price: bigint;
   /** Further readings, which only a node that has not pruned their batches can prove. */

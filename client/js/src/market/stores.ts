@@ -1,14 +1,21 @@
-// The stores of one account in one directory: one per offer, and further ones for subscriptions.
+// The stores of one account: one per offer, and further ones for subscriptions.
+//
+// If several folders have a store of one name, the first one continues. The others are named
+// `FOLDER/NAME`, and only add their chunks and their bill.
 
 import { UsageError } from "../errors.js";
 import type { CallOptions } from "../http.js";
 import { platform } from "../platform.js";
 import type { Ledger } from "./channels.js";
-import { DIRECTORY_DEFAULT } from "./database.js";
-import type { KeptChunk, PurchaseRecord, PurchaseStore, StoredRecord } from "./types.js";
+import type {
+  KeptChunk, MarketFolders, PurchaseRecord, PurchaseStore, StoreName, StoredRecord,
+} from "./types.js";
 
 export interface StoreOptions extends CallOptions {
-  /** Folder of the records, or in a browser the name of its database. Default: `weft-market`. */
+  /**
+   * Separate folder of the records, which pays for its own readings, or in a browser the name of
+   * its database. Default: the folder of the account in the user's data folder.
+   */
   directory?: string;
 }
 
@@ -16,20 +23,22 @@ export const EMPTY_RECORD: PurchaseRecord = { version: 1, spent: "0", bought: []
 
 export class Stores {
   private constructor(
-    readonly directory: string, readonly address: string, readonly genesis: string,
+    readonly folders: MarketFolders, readonly address: string, readonly genesis: string,
   ) {}
 
   static async of({ nodes, poster }: Ledger, options: StoreOptions): Promise<Stores> {
-    const { directory = DIRECTORY_DEFAULT, signal } = options;
+    const { directory, signal } = options;
     const { genesis } = await nodes.network(signal);
-    return new Stores(directory, await poster.address(signal), genesis);
+    const address = await poster.address(signal);
+    const folders = directory
+      ? { home: directory, all: [directory] }
+      : await platform.findFolders(genesis, address);
+    return new Stores(folders, address, genesis);
   }
 
   /** Only one user at a time may write. */
   async open(name: string, access: "read" | "write", signal?: AbortSignal): Promise<PurchaseStore> {
-    const { directory, address } = this;
-    const store =
-      await platform.openStore({ directory, address, offer: name }, access === "write", signal);
+    const store = await platform.openStore(this.locate(name), access === "write", signal);
     if ((store.record?.version ?? 1) === 1) return store;
     await store.close();
     throw laterRelease();
@@ -37,7 +46,15 @@ export class Stores {
 
   /** The records of this network. An early record names no network. */
   async list(): Promise<StoredRecord[]> {
-    const all = await platform.listStores(this.directory, this.address);
+    const all: StoredRecord[] = [];
+    const seen = new Set<string>();
+    for (const folder of this.folders.all) {
+      for (const { name, record } of await platform.listStores(folder, this.address)) {
+        if (seen.has(name)) delete record.owner;
+        all.push({ name: seen.has(name) ? `${folder}/${name}` : name, record });
+        seen.add(name);
+      }
+    }
     if (all.some(({ record }) => record.version !== 1)) throw laterRelease();
     return all.filter(({ record }) => (record.genesis ?? this.genesis) === this.genesis);
   }
@@ -61,6 +78,14 @@ export class Stores {
         await store.close();
       }
     }
+  }
+
+  private locate(name: string): StoreName {
+    const { folders, address } = this;
+    const cut = name.lastIndexOf("/");
+    if (cut >= 0) return { directory: name.slice(0, cut), address, offer: name.slice(cut + 1) };
+    const within = (directory: string) => ({ directory, address, offer: name });
+    return folders.all.map(within).find((it) => platform.hasStore(it)) ?? within(folders.home);
   }
 }
 

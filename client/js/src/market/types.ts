@@ -127,6 +127,9 @@ export interface KeptChunk {
 
 export interface StoreName { directory: string; address: string; offer: string }
 
+/** The folder for new stores, and all folders in the order of the search for a store. */
+export interface MarketFolders { home: string; all: string[] }
+
 /** Each write is durable at its return. */
 export interface PurchaseStore {
   /** The record at the time of the open. */

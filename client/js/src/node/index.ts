@@ -2,12 +2,15 @@
 
 import { type Platform, platform } from "../platform.js";
 import { hasKey, openKey } from "./key-file.js";
-import { hasOtherRecords, listStores, openStore } from "./purchase-files.js";
+import { findFolders } from "./market-folders.js";
+import { hasOtherRecords, hasStore, listStores, openStore } from "./purchase-files.js";
 
 Object.assign(platform, {
   variable: (name) => process.env[name] || undefined,
   hasKey,
   openKey,
+  findFolders,
+  hasStore,
   openStore,
   listStores,
   hasOtherRecords,

@@ -3,6 +3,7 @@
 // Invariant: a record is replaced whole or not at all. A torn line loses only its own chunk, whose
 // payment the record still shows as open.
 
+import { existsSync } from "node:fs";
 import { type FileHandle, mkdir, open, readFile, readdir, rename } from "node:fs/promises";
 import { join } from "node:path";
 
@@ -36,10 +37,15 @@ class HeldFile {
   }
 }
 
+export function hasStore(name: StoreName): boolean {
+  return existsSync(`${stemOf(name)}.json`);
+}
+
 export async function openStore(
-  { directory, address, offer }: StoreName, writes: boolean, signal?: AbortSignal,
+  name: StoreName, writes: boolean, signal?: AbortSignal,
 ): Promise<PurchaseStore> {
-  const stem = join(directory, `web-${offer.slice(0, 32)}-${address.slice(-16)}`);
+  const { directory } = name;
+  const stem = stemOf(name);
   const fail = (cause: unknown): never => {
     if (cause instanceof WeftError || signal?.aborted) throw cause;
     throw unusable(`${stem}.*`, cause);
@@ -96,6 +102,10 @@ export async function hasOtherRecords(
     if (head.equals(buffer)) return true;
   }
   return false;
+}
+
+function stemOf({ directory, address, offer }: StoreName): string {
+  return join(directory, `web-${offer.slice(0, 32)}-${address.slice(-16)}`);
 }
 
 async function listFiles(directory: string): Promise<string[]> {

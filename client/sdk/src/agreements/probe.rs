@@ -3,7 +3,7 @@
 //! Invariant: only a source that would never count, would mix sensors, quantities or units, or is a
 //! misspelling of another stream of its device, is refused. Doubt gives a warning.
 
-use std::{collections::BTreeSet, mem, time::Duration};
+use std::{collections::BTreeSet, mem, path::Path, time::Duration};
 
 use tokio::time::timeout;
 use weft_client::host::{
@@ -31,6 +31,7 @@ use crate::{
     Error, ErrorKind,
     argument::{FIELD, FIELD_UNIT, SENSOR, START_AT_LOADING, TAG, UNCHECKED, UNIT},
     devices::Ledger,
+    market::folders,
     private::page::PrivateAccess,
 };
 
@@ -210,7 +211,9 @@ impl Probe<'_> {
         let stream = StreamName::parse(stream).ok()?;
         let issuer = Some(self.source.account.text(ledger.kind));
         let query = TimeQuery { issuer, last: Some(TESTED_MAX), ..TimeQuery::default() };
-        let private = PrivateAccess::of_key(ledger.resolver().into_key());
+        let market = folders::of_network(Path::new(""), &ledger.node).await.ok()?;
+        let private =
+            PrivateAccess { market, ..PrivateAccess::of_key(ledger.resolver().into_key()) };
         let all = SeriesFilter::default();
         let opening = Box::pin(private.readings(&ledger.node, &stream, &query, &all, ledger.notes));
         let mut opened = timeout(OPENING_TIME, opening).await.ok()?.ok()??;

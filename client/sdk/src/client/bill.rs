@@ -1,14 +1,21 @@
 //! Bill of a client: its purchases and sales by month, with the names of the partners.
 
-use std::path::PathBuf;
+use std::{
+    collections::BTreeSet,
+    path::{Path, PathBuf},
+};
 
 use weft_client::host::bill::Bill;
 use weft_text::labels;
 
 use super::Client;
-use crate::{Error, ErrorKind, argument::DIRECTORY, market::DIRECTORY_DEFAULT};
+use crate::{
+    Error, ErrorKind,
+    argument::DIRECTORY,
+    market::folders::{LOCAL, MarketFolders},
+};
 
-/// The selection of a bill. The default has all rows of the directory `weft-market`.
+/// The selection of a bill. The default has all rows of the user's accounts.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct BillOptions {
@@ -26,7 +33,10 @@ impl Client {
     /// and works while sellers and buyers use the directory.
     pub async fn bill(&self, options: &BillOptions) -> Result<Bill, Error> {
         let internal = self.internal();
-        let directory = options.directory.clone().unwrap_or_else(|| DIRECTORY_DEFAULT.into());
+        if options.directory.is_none() {
+            self.note_local_folder().await?;
+        }
+        let directory = options.directory.clone().unwrap_or_default();
         let mut found = internal.directory_bill(&directory, options.month.as_deref()).await?;
         if options.directory.is_none()
             && let Some(site) = internal.site()
@@ -37,7 +47,11 @@ impl Client {
             bill.warnings.extend(sales.warnings);
         }
         let mut bill = found.ok_or_else(|| {
-            let cause = format!("{} has no records of sales or purchases", directory.display());
+            let place = match &options.directory {
+                Some(named) => named.display().to_string(),
+                None => "your data folder".to_owned(),
+            };
+            let cause = format!("{place} has no records of sales or purchases");
             Error::new(ErrorKind::NotFound, cause)
                 .next(format!("name the directory of the seller or buyer with {DIRECTORY:#}"))
         })?;
@@ -55,5 +69,17 @@ impl Client {
         });
         bill.currency = self.node.currency().await.name;
         Ok(bill)
+    }
+
+    /// Makes an earlier version's folder below the current one known to the accounts of its bill.
+    async fn note_local_folder(&self) -> Result<(), Error> {
+        let Some(bill) = self.internal().directory_bill(Path::new(LOCAL), None).await? else {
+            return Ok(());
+        };
+        let genesis = self.node.constants().await?.genesis;
+        for account in BTreeSet::from_iter(bill.rows.iter().map(|row| row.account.as_str())) {
+            MarketFolders::of_account(Path::new(""), genesis, account)?;
+        }
+        Ok(())
     }
 }

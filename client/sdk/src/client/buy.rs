@@ -23,7 +23,7 @@ use crate::{
     Error, Notes, SubscribeOptions, Subscription,
     devices::{PAGE, for_each},
     market::{
-        DIRECTORY_DEFAULT, SPENDING_LIMIT, await_release, offers,
+        SPENDING_LIMIT, await_release, offers,
         period::{KeptReading, parse_period},
         period_rows::rows_at,
         purchase::{OfferBuyer, Purchase},
@@ -36,9 +36,11 @@ use crate::{
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct BuyOptions {
-    /// The amount that all runs with one directory may spend, and the chunks to buy.
+    /// The amount that all runs together may spend on the offer, and the chunks to buy.
     pub budget: Budget,
-    /// The directory with the records of the purchase. A later run continues from them.
+    /// The directory with the records of the purchase. A later run continues from them. The default
+    /// is the empty path, which selects the folder of the account in the user's data folder. Any
+    /// other directory pays for its own readings.
     pub directory: PathBuf,
     /// A genesis or committee file. The default is that of [`Settings`](crate::Settings), or else
     /// the genesis that the node reported at first.
@@ -55,14 +57,12 @@ pub struct BuyOptions {
 }
 
 impl BuyOptions {
-    /// Buys from the next chunk on, for at most `max_spend` base units, with the directory
-    /// `weft-market`.
+    /// Buys from the next chunk on, for at most `max_spend` base units.
     pub fn new(max_spend: u64) -> Self {
         let budget = Budget::of(max_spend);
-        let directory = DIRECTORY_DEFAULT.into();
         Self {
             budget,
-            directory,
+            directory: PathBuf::new(),
             committee: None,
             since: None,
             until: None,
@@ -194,13 +194,14 @@ impl Client {
         options: &SubscribeOptions,
     ) -> Result<Subscription, Error> {
         let _turn = self.posts.lock().await;
-        let market = self.market(&options.directory);
+        let market = self.market_of_account(&options.directory).await?;
         let open = || Subscription::open(pattern, options, market.clone(), self.notes);
         Ok(await_release(open).await?.with_proofs(ProofSaver::start(self, &options.directory)))
     }
 
-    /// Asks the seller to close the channels that `directory` has opened for `offer`, which returns
-    /// their rests at once. Returns the closed channels. Each other one ends within 25 hours.
+    /// Asks the seller to close the channels of `offer`, which returns their rests at once. Returns
+    /// the closed channels. Each other one ends within 25 hours. `directory` is that of the
+    /// [`BuyOptions`].
     pub async fn refund(&self, offer: &str, directory: &Path) -> Result<Vec<BodyId>, Error> {
         let options = BuyOptions { directory: directory.to_owned(), ..BuyOptions::new(0) };
         let _turn = self.posts.lock().await;

@@ -5,19 +5,27 @@ use std::path::Path;
 use weft_client::host::{ListedOffer, market::ClaimResult};
 
 use super::Client;
-use crate::{Error, Notes, Sale, SellOptions, Seller, market::context::MarketContext};
+use crate::{
+    Error, Notes, Sale, SellOptions, Seller,
+    account::open_unlocked,
+    market::{
+        context::MarketContext,
+        folders::{MarketFolders, is_named},
+    },
+};
 
 impl Client {
     /// Offers a stream, which locks a bond until the offer ends, and serves its buyers.
     ///
-    /// A sale with the directory and the terms of an earlier one continues its offer and channels.
+    /// A later sale of the stream keeps each term that it does not set. With the same price and
+    /// unit, it continues the offer and its channels.
     pub async fn sell(&self, stream: &str, options: &SellOptions) -> Result<Sale, Error> {
         self.internal().sell(stream, options, true).await
     }
 
     /// Opens a seller for many streams, which share one port, one store and their transactions.
     pub async fn seller(&self, options: &SellOptions) -> Result<Seller, Error> {
-        let market = self.market(&options.directory);
+        let market = self.market_of_account(&options.directory).await?.of_seller();
         let host = self.settings.advertise.as_deref();
         // A site states its addresses itself.
         let notes = if options.is_site { Notes::NONE } else { self.notes };
@@ -33,16 +41,28 @@ impl Client {
         Ok(ended)
     }
 
-    /// Claims the payments in the directory of a sale that did not stop. A running sale claims its
-    /// payments by itself.
+    /// Claims the payments of a sale that did not stop. `directory` is that of its [`SellOptions`].
+    /// A running sale claims its payments by itself.
     pub async fn claim(&self, directory: &Path) -> Result<Vec<ClaimResult>, Error> {
         let mut claimed = Vec::new();
         self.internal().claim(directory, None, &mut claimed).await?;
         Ok(claimed)
     }
 
+    /// The context with exactly this directory.
     pub(crate) fn market(&self, directory: &Path) -> MarketContext {
         let key = self.settings.key.clone();
-        MarketContext { node: self.node.clone(), key, dir: directory.to_owned() }
+        MarketContext::new(self.node.clone(), key, MarketFolders::only(directory))
+    }
+
+    /// The context with the folders of the account, unless the user has `named` one.
+    pub(crate) async fn market_of_account(&self, named: &Path) -> Result<MarketContext, Error> {
+        if is_named(named) {
+            return Ok(self.market(named));
+        }
+        let network = self.node.constants().await?;
+        let address = open_unlocked(self.key(), self.notes)?.0.text(network.kind);
+        let folders = MarketFolders::of_account(named, network.genesis, &address)?;
+        Ok(MarketContext::new(self.node.clone(), self.settings.key.clone(), folders))
     }
 }

@@ -28,7 +28,7 @@ use weft_text::files::beside;
 use super::{
     DIRECTORY_LOCKED, await_release,
     bought_file::BoughtFile,
-    context::{BUYER_PREFIX, SUBSCRIPTION_PREFIX, file_prefix, subscribed_stem},
+    context::{BUYER_PREFIX, SUBSCRIPTION_PREFIX, entries_of, file_prefix, subscribed_stem},
 };
 use crate::Error;
 
@@ -67,15 +67,18 @@ impl AwaitedMark {
     }
 }
 
-/// The chunks of `offer` that a store beside `own_store` has paid and can still receive, as after
+/// The chunks of `offer` that another store in `folders` has paid and can still receive, as after
 /// a kill. The caller has the lock of the stream, so no other purchase pays for further chunks.
 pub(super) async fn awaited_elsewhere(
     own_store: &Path,
+    folders: &[PathBuf],
     offer: BodyId,
     ledger: &HttpLedger,
 ) -> Result<ChunkSet, Error> {
     let mut awaited = ChunkSet::default();
-    for store in stores_beside(own_store) {
+    let mut stores = entries_of(folders);
+    stores.retain(|path| path != own_store && path.is_dir());
+    for store in stores {
         for (channel, chunks) in await_release(|| read_in_turn(store.clone(), offer)).await? {
             if ledger.channel(channel).await.map_err(MarketError::from)?.is_some() {
                 awaited.insert(chunks);
@@ -92,12 +95,6 @@ async fn read_in_turn(store: PathBuf, offer: BodyId) -> Result<Vec<(BodyId, Rang
         read_awaited(&store, offer)
     });
     found.await.map_err(Error::failed)?
-}
-
-fn stores_beside(store: &Path) -> Vec<PathBuf> {
-    let entries = fs::read_dir(store.parent().unwrap_or(Path::new("."))).into_iter().flatten();
-    let paths = entries.flatten().map(|entry| entry.path());
-    paths.filter(|path| path.file_name() != store.file_name() && path.is_dir()).collect()
 }
 
 /// A purchase creates its file before its first payment, so a store without one stays closed.

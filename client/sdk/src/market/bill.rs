@@ -1,4 +1,4 @@
-//! Bill of a market directory: sums the bills of its stores, and asks the node about open channels.
+//! Bill of market folders: sums the bills of their stores, and asks the node about open channels.
 
 use std::{
     fs, io,
@@ -30,23 +30,26 @@ const LOOKUPS_MAX: usize = 8;
 /// The stores of a directory. Those that only earlier versions have opened have no bill.
 type Stores = Vec<(PathBuf, Option<StoredBill>)>;
 
-/// The rows of `month`, or all rows, without names. `None` if the directory has no store.
+/// The rows of `month`, or all rows, without names. `None` if `folders` have no store.
 pub(crate) async fn read_bill(
     node: &NodeClient,
-    directory: &Path,
+    folders: &[PathBuf],
     month: Option<Month>,
 ) -> Result<Option<Bill>, Error> {
-    let path = directory.to_owned();
-    let read = spawn_blocking(move || read_stores(&path, DEPTH_MAX));
-    let stores = read.await.map_err(Error::failed)??;
+    let mut stores = Stores::new();
+    for folder in folders {
+        let path = folder.clone();
+        let read = spawn_blocking(move || read_stores(&path, DEPTH_MAX));
+        stores.extend(read.await.map_err(Error::failed)??);
+    }
     if stores.is_empty() {
         return Ok(None);
     }
     let constants = node.constants().await?;
     let mut bill = Bill::default();
     bill.warnings.extend(describe_older_stores(&stores, month));
-    bill.warnings.extend(restores::describe_for_bill(directory, month));
-    if typescript_records(directory).next().is_some() {
+    bill.warnings.extend(folders.iter().filter_map(|it| restores::describe_for_bill(it, month)));
+    if typescript_records(folders).next().is_some() {
         let warning = "the purchases of TypeScript programs are left out; their `bill()` has them";
         bill.warnings.push(warning.to_owned());
     }

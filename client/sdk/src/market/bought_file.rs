@@ -27,6 +27,7 @@ use weft_core::{
 };
 use weft_text::files::beside;
 
+use super::context::entries_of;
 use crate::{Error, Notes};
 
 const MAGIC: &[u8] = b"weft-bought 1\n";
@@ -71,9 +72,9 @@ impl BoughtFile {
         Self { path: beside(dir, SUFFIX), stream: stream.to_owned(), source }
     }
 
-    /// The files in the market directory `dir` with readings of `stream`, by their first times.
-    pub(crate) fn find(dir: &Path, stream: &str) -> Vec<Self> {
-        let paths = fs::read_dir(dir).into_iter().flatten().flatten().map(|entry| entry.path());
+    /// The files in `folders` with readings of `stream`, by their first times.
+    pub(crate) fn find(folders: &[PathBuf], stream: &str) -> Vec<Self> {
+        let paths = entries_of(folders).into_iter();
         let paths = paths.filter(|path| path.to_string_lossy().ends_with(SUFFIX));
         let mut found: Vec<_> =
             paths.filter_map(Self::open).filter(|it| it.stream == stream).collect();
@@ -87,16 +88,11 @@ impl BoughtFile {
         (fs::metadata(&file.path).ok()?.len() > file.head().len() as u64).then_some(file)
     }
 
-    /// The files of the other offers with the same stream and source.
-    pub(super) fn of_other_offers(&self) -> Vec<Self> {
-        let mut all = Self::find(self.directory(), &self.stream);
+    /// The files of the other purchases in `folders` with the same stream and source.
+    pub(super) fn of_other_purchases(&self, folders: &[PathBuf]) -> Vec<Self> {
+        let mut all = Self::find(folders, &self.stream);
         all.retain(|it| it.source == self.source && !it.is_same(self));
         all
-    }
-
-    /// The market directory.
-    pub(super) fn directory(&self) -> &Path {
-        self.path.parent().unwrap_or(Path::new("."))
     }
 
     /// Whether the store `dir` of a purchase has a file.
@@ -104,9 +100,9 @@ impl BoughtFile {
         beside(dir, SUFFIX).exists()
     }
 
-    /// Compares two files of one directory.
+    /// Compares two files of one list of folders.
     pub(super) fn is_same(&self, other: &Self) -> bool {
-        self.path.file_name() == other.path.file_name()
+        self.path == other.path
     }
 
     /// The file with the blinding of each chunk of this one.
@@ -293,16 +289,28 @@ mod tests {
         fs::write(&file.path, [&first[..], &[0; 99]].concat()).unwrap();
         assert_eq!(add(3), second);
         let mut damaged = add(7);
-        assert_eq!(sequences(&BoughtFile::find(dir.path(), "a/b")[0]).unwrap(), [7, 3]);
+        assert_eq!(sequences(&BoughtFile::find(&[dir.path().into()], "a/b")[0]).unwrap(), [7, 3]);
         damaged[file.head().len() + 44] ^= 2;
         fs::write(&file.path, damaged).unwrap();
         assert!(BoughtWriter::open(file.clone(), Notes::NONE).is_err());
     }
 
     #[test]
+    fn a_purchase_of_the_same_offer_in_another_folder_is_another_purchase() {
+        let roots = [(); 2].map(|()| tempfile::tempdir().unwrap());
+        let folders = roots.each_ref().map(|root| root.path().to_owned());
+        let [own, other] = folders.each_ref().map(|folder| {
+            let file = BoughtFile::of_purchase(&folder.join("buy-1"), "a/b", "source".into());
+            BoughtWriter::open(file, Notes::NONE).unwrap().name
+        });
+        let found = own.of_other_purchases(&folders);
+        assert!(found.len() == 1 && found[0].is_same(&other));
+    }
+
+    #[test]
     fn the_sample_of_version_1_is_read() {
         let dir = concat!(env!("CARGO_MANIFEST_DIR"), "/../../testing/compat/files");
-        assert_eq!(sequences(&BoughtFile::find(dir.as_ref(), "roof/air")[0]).unwrap(), [0]);
+        assert_eq!(sequences(&BoughtFile::find(&[dir.into()], "roof/air")[0]).unwrap(), [0]);
         let file = BoughtFile::of_purchase(&Path::new(dir).join("buy-0"), "", String::new());
         assert_eq!(sequences(&file.blindings()).unwrap(), [0, 1, 2]);
     }

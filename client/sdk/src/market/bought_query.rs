@@ -2,7 +2,7 @@
 
 use std::{
     collections::{HashMap, HashSet},
-    path::Path,
+    path::PathBuf,
 };
 
 use weft_client::host::{
@@ -29,17 +29,17 @@ pub(crate) struct BoughtReadings {
 }
 
 impl BoughtReadings {
-    /// `None` unless `dir` has readings of `stream`. Any account can sell under a name, so a name
+    /// `None` unless `folders` have readings of `stream`. Any account can sell under a name, so one
     /// that means a public stream keeps that meaning. The `owner` of a device sells under its own
     /// account what the issuer of `query` has signed.
     pub(crate) async fn find(
         node: &NodeClient,
-        dir: &Path,
+        folders: &[PathBuf],
         stream: &StreamName,
         query: &TimeQuery,
         owner: Option<&str>,
     ) -> Result<Option<Self>, Error> {
-        let mut files = BoughtFile::find(dir, stream.as_str());
+        let mut files = BoughtFile::find(folders, stream.as_str());
         let named = query.issuer.as_deref();
         let selling_owner = owner.filter(|owner| files.iter().any(|file| file.source == *owner));
         let seller = selling_owner.or(named);

@@ -1,7 +1,9 @@
 //! Context of sales and purchases: node, account, and the directory with the market's records.
 
 use std::{
+    fs,
     path::{Path, PathBuf},
+    slice,
     sync::Arc,
 };
 
@@ -21,7 +23,7 @@ use weft_text::{
     format::hex,
 };
 
-use super::directory_mark::DirectoryMark;
+use super::{directory_mark::DirectoryMark, folders::MarketFolders};
 use crate::{
     Error, Notes,
     account::Account,
@@ -35,14 +37,18 @@ pub const ENDPOINT_FILE: &str = "endpoint.key";
 pub(super) const BUYER_PREFIX: &str = "buy-";
 pub(super) const SUBSCRIPTION_PREFIX: &str = "subscribe-";
 
+/// Name of the store of a seller with many streams.
+const SHARED_STORE: &str = "sell-streams";
+
 /// The node, the key and the directory of a seller or a buyer.
 #[derive(Clone, Debug)]
 pub struct MarketContext {
     pub node: NodeClient,
     /// `None` for the default key file.
     pub key: Option<PathBuf>,
-    /// Directory for the records of sales and purchases; created when first needed.
+    /// The one of `folders` that has the records of this sale or purchase, or gets them.
     pub dir: PathBuf,
+    pub(crate) folders: MarketFolders,
 }
 
 /// Account that can post to the ledger. Holds the lock of its key until the key is shared.
@@ -55,6 +61,37 @@ pub struct AccountContext {
 }
 
 impl MarketContext {
+    /// Begins in the folder for new records.
+    pub fn new(node: NodeClient, key: Option<PathBuf>, folders: MarketFolders) -> Self {
+        Self { node, key, dir: folders.home.clone(), folders }
+    }
+
+    /// The same context in each of its folders.
+    pub(crate) fn in_each_folder(&self) -> Vec<Self> {
+        self.folders.all.iter().map(|dir| Self { dir: dir.clone(), ..self.clone() }).collect()
+    }
+
+    /// The context in the first folder that `has` a record, or else in this one.
+    pub(super) fn continuing(&self, has: impl Fn(&Self) -> bool) -> Self {
+        self.in_each_folder().into_iter().find(has).unwrap_or_else(|| self.clone())
+    }
+
+    /// The context of the purchase of `offer`.
+    pub(super) fn of_purchase(&self, offer: BodyId) -> Self {
+        self.continuing(|it| it.buyer_dir(offer).exists())
+    }
+
+    /// The context of the sale of `stream`.
+    pub(crate) fn of_sale(&self, stream: &StreamName) -> Self {
+        self.continuing(|it| it.store_of(stream).is_some())
+    }
+
+    /// The context of a seller with many streams, which also continues earlier single sales.
+    pub(crate) fn of_seller(&self) -> Self {
+        let with_sales = self.continuing(|it| !seller_dirs(slice::from_ref(&it.dir)).is_empty());
+        with_sales.continuing(|it| it.shared_seller_dir().exists())
+    }
+
     /// Opens the account, and connects it to the node.
     pub async fn open(&self, notes: Notes) -> Result<AccountContext, Error> {
         let node = self.node.clone();
@@ -74,7 +111,7 @@ impl MarketContext {
 
     /// Directory for the records of a seller with many streams.
     pub fn shared_seller_dir(&self) -> PathBuf {
-        self.dir.join("sell-streams")
+        self.dir.join(SHARED_STORE)
     }
 
     /// The file that marks a stream of the shared store. Its cursor lies beside that file.
@@ -95,21 +132,18 @@ impl MarketContext {
         DirectoryMark::new(&self.dir.join(ENDPOINT_FILE), in_directory, beside_key)
     }
 
-    /// Directories of all streams that were ever for sale.
-    pub fn seller_dirs(&self) -> Vec<PathBuf> {
-        let Ok(found) = std::fs::read_dir(&self.dir) else { return Vec::new() };
-        let paths = found.filter_map(Result::ok).map(|entry| entry.path());
-        let is_seller = |path: &PathBuf| {
-            path.file_name().is_some_and(|name| name.to_string_lossy().starts_with("sell-"))
-        };
-        let mut dirs: Vec<_> = paths.filter(|path| path.is_dir() && is_seller(path)).collect();
-        dirs.sort();
-        dirs
+    /// The store with the chunks and payments of `stream`, if this directory has sold that stream.
+    pub(crate) fn store_of(&self, stream: &StreamName) -> Option<PathBuf> {
+        let own = self.seller_dir(stream);
+        if own.exists() {
+            return Some(own);
+        }
+        self.shared_mark(stream).exists().then(|| self.shared_seller_dir())
     }
 
     /// The directory with the records of `channel`, whose offer may have ended.
     pub fn seller_dir_of(&self, channel: &LedgerChannel) -> Result<Option<PathBuf>, MarketError> {
-        let mut dirs = self.seller_dirs();
+        let mut dirs = seller_dirs(&self.folders.all);
         if dirs.len() == 1 {
             return Ok(dirs.pop());
         }
@@ -118,7 +152,7 @@ impl MarketContext {
         for dir in dirs {
             let records = match FjallStore::open(&dir) {
                 // A running seller of many streams can have newer payments of any channel.
-                Err(StoreError::Locked { .. }) if dir != self.shared_seller_dir() => continue,
+                Err(StoreError::Locked { .. }) if !dir.ends_with(SHARED_STORE) => continue,
                 store => SellerRecords::new(Arc::new(store?)),
             };
             if records.offer()?.is_some_and(|offer| offer.body.id() == channel.terms.offer) {
@@ -135,11 +169,8 @@ impl MarketContext {
     /// Records the end of `offer` for a seller of this directory that does not run. After the
     /// expiry, that seller could not tell that the owner has ended the offer.
     pub fn record_end(&self, offer: BodyId, stream: &StreamName) -> Result<(), MarketError> {
-        let is_shared = !self.seller_dir(stream).exists();
-        if is_shared && !self.shared_mark(stream).exists() {
-            return Ok(());
-        }
-        let dir = if is_shared { self.shared_seller_dir() } else { self.seller_dir(stream) };
+        let Some(dir) = self.store_of(stream) else { return Ok(()) };
+        let is_shared = dir.ends_with(SHARED_STORE);
         let records = match FjallStore::open(&dir) {
             // A running seller follows its offers.
             Err(StoreError::Locked { .. }) => return Ok(()),
@@ -174,6 +205,23 @@ impl MarketContext {
     pub fn endpoint_seed(&self) -> Result<[u8; 32], Error> {
         load_endpoint_seed(&self.dir)
     }
+}
+
+/// The stores of all streams that were ever for sale in `folders`.
+pub(crate) fn seller_dirs(folders: &[PathBuf]) -> Vec<PathBuf> {
+    let is_seller = |path: &PathBuf| {
+        path.file_name().is_some_and(|name| name.to_string_lossy().starts_with("sell-"))
+    };
+    let mut dirs = entries_of(folders);
+    dirs.retain(|path| is_seller(path) && path.is_dir());
+    dirs.sort();
+    dirs
+}
+
+/// The paths of the files and stores in `folders`.
+pub(super) fn entries_of(folders: &[PathBuf]) -> Vec<PathBuf> {
+    let entries = folders.iter().flat_map(|dir| fs::read_dir(dir).into_iter().flatten().flatten());
+    entries.map(|entry| entry.path()).collect()
 }
 
 fn load_endpoint_seed(dir: &Path) -> Result<[u8; 32], Error> {

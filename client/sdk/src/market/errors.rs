@@ -124,8 +124,9 @@ fn from_store(error: &StoreError) -> Error {
     match error {
         StoreError::Locked { .. } => {
             Error::failed(error).with_code(DIRECTORY_LOCKED).next(format!(
-                "stop the command that uses it (a running `sell` claims automatically), or choose \
-             another directory with {DIRECTORY:#}"
+                "wait for the command that uses it, or stop that command; `weft export` has what a \
+                 buyer has bought, a running seller claims by itself, and a second seller of a \
+                 pattern needs {DIRECTORY:#}"
             ))
         }
         StoreError::Foreign { .. } | StoreError::Format { .. } => {

@@ -1,5 +1,7 @@
 //! Held chunks: those that a directory has from other purchases of the same stream and source.
 
+use std::path::PathBuf;
+
 use tokio::task::spawn_blocking;
 use weft_client::host::market::{HttpLedger, find_held};
 use weft_core::{market::objects::Listing, time::Time};
@@ -19,8 +21,8 @@ pub(super) struct StreamFiles {
 }
 
 impl StreamFiles {
-    pub(super) fn around(own: BoughtFile) -> Self {
-        Self { others: own.of_other_offers(), own }
+    pub(super) fn around(own: BoughtFile, folders: &[PathBuf]) -> Self {
+        Self { others: own.of_other_purchases(folders), own }
     }
 
     pub(super) fn index_of(&self, file: &BoughtFile) -> Option<usize> {

@@ -8,9 +8,11 @@ pub mod context;
 mod directory_mark;
 mod ended_offer;
 pub(crate) mod errors;
+pub mod folders;
 mod gap_notes;
 mod held_chunks;
 mod kept_marks;
+pub mod kept_terms;
 pub(crate) mod offers;
 pub mod pattern_sale;
 pub(crate) mod payments_file;
@@ -40,9 +42,6 @@ use weft_market::purchase::{Gap, SeenReadings};
 
 use self::gap_notes::GapNote;
 use crate::{Error, Notes};
-
-/// The directory with the records of sales and purchases, unless the user names another one.
-pub const DIRECTORY_DEFAULT: &str = "weft-market";
 
 /// Code of the failure to open records that another sale or purchase uses.
 pub const DIRECTORY_LOCKED: &str = "locked";

@@ -1,11 +1,11 @@
 //! Offers: searches them, and selects those of a seller.
 
 use weft_client::host::{DetailedOffer, ListedOffer, NodeClient, codes, offer_search::OfferSearch};
-use weft_core::{digest::BodyId, tx::StreamName};
+use weft_core::tx::StreamName;
 use weft_text::ids::ShortId;
 
 use crate::{
-    Error, ErrorKind, Notes, SellOptions,
+    Error, ErrorKind, Notes,
     argument::KEY,
     devices::{PAGE, for_each},
     ids::IdKind,
@@ -53,53 +53,17 @@ pub(super) async fn of_stream(
     Ok(offers)
 }
 
-/// Names each offer of `before` that the start of the offer `current` has ended, and the details
-/// that this start has removed.
-pub(super) async fn report_changes(
-    node: &NodeClient,
-    before: Vec<DetailedOffer>,
-    current: BodyId,
-    options: &SellOptions,
-    notes: Notes,
-) {
+/// Names each offer of `before` that the start of a sale has ended.
+pub(super) async fn report_ended(node: &NodeClient, before: Vec<DetailedOffer>, notes: Notes) {
     for earlier in before {
         let id = earlier.listed.id;
-        let has_ended = node.offer(id).await.is_err_and(|error| error.has_code(codes::NOT_FOUND));
-        if has_ended {
+        if node.offer(id).await.is_err_and(|error| error.has_code(codes::NOT_FOUND)) {
             notes.note(&format!(
                 "note: offer {id} has ended, because its terms differ, such as price, unit or size \
                  of a chunk; its buyers must buy the new offer"
             ));
         }
-        let omitted = omitted_details(&earlier, options).join(", ");
-        if (has_ended || id == current) && !omitted.is_empty() {
-            let stream = &earlier.listed.offer.stream;
-            notes.note(&format!(
-                "warning: the offer of {stream:?} no longer has its {omitted}; a sale keeps only \
-                 the details that you state, so repeat it with all of them"
-            ));
-        }
     }
-}
-
-/// The details of `earlier` that `options` do not state.
-fn omitted_details(earlier: &DetailedOffer, options: &SellOptions) -> Vec<String> {
-    let terms = &earlier.listed.offer;
-    let (description, profile) = earlier.described();
-    let mut omitted = Vec::new();
-    if options.title.is_none() && terms.title != terms.stream {
-        omitted.push(format!("title {:?}", terms.title));
-    }
-    if options.description.is_none() && !description.is_empty() {
-        omitted.push("description".to_owned());
-    }
-    if options.place.is_none() && profile.place.is_some() {
-        omitted.push("place".to_owned());
-    }
-    if options.licence.is_none() {
-        omitted.extend(profile.licence.map(|licence| format!("licence {licence:?}")));
-    }
-    omitted
 }
 
 /// The offer with the id `text`, or all offers of `seller` for the stream `text`.

@@ -13,7 +13,7 @@ use tokio::{sync::Notify, task::spawn_blocking, time::sleep};
 use weft_core::digest::BodyId;
 use weft_text::files::beside;
 
-use super::context::MarketContext;
+use super::context::seller_dirs;
 
 const SUFFIX: &str = ".payments.json";
 
@@ -65,11 +65,11 @@ impl PaymentsFile {
     }
 }
 
-/// The payments that the sellers of a directory have noted. The ledger may show them as claimed.
-pub(crate) fn read(market: &MarketContext) -> PaidTicks {
+/// The payments that the sellers in `folders` have noted. The ledger may show them as claimed.
+pub(crate) fn read(folders: &[PathBuf]) -> PaidTicks {
     let text = |dir: &PathBuf| weft_durable::read_text(beside(dir, SUFFIX)).ok();
     let mut all = PaidTicks::new();
-    for text in market.seller_dirs().iter().filter_map(text) {
+    for text in seller_dirs(folders).iter().filter_map(text) {
         for (channel, ticks) in serde_json::from_str::<PaidTicks>(&text).unwrap_or_default() {
             let known = all.entry(channel).or_default();
             *known = ticks.max(*known);

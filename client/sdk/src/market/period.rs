@@ -240,7 +240,7 @@ impl OfferBuyer {
     ) -> Result<Vec<KeptReading>, Error> {
         let batches = HashSet::<BodyId>::from_iter(kept.iter().map(|one| one.batch));
         let mut marks = KeptMarks::default();
-        for file in own.of_other_offers().iter().chain([own]) {
+        for file in own.of_other_purchases(&self.folders).iter().chain([own]) {
             marks.add(file, |batch| batches.contains(&batch))?;
         }
         for one in &mut kept {
@@ -305,7 +305,7 @@ impl OfferBuyer {
     ) -> Result<PeriodTally, Error> {
         let guard = self.held.get().map(|held| held.guard.clone()).unwrap_or_default();
         let mut tally = PeriodTally::new(price.chunks.clone(), price.readings, guard);
-        for file in own.of_other_offers().into_iter().chain([own]) {
+        for file in own.of_other_purchases(&self.folders).into_iter().chain([own]) {
             file.read(|BoughtChunk { sequence: chunk, batch, readings }| {
                 if !tally.admit(chunk, batch, readings.len() as u64) {
                     return Ok(());
@@ -418,7 +418,7 @@ pub async fn withdraw(market: &MarketContext, channel: BodyId, notes: Notes) -> 
     // The withdrawal has taken effect, so no later step may fail the call.
     let refund = async {
         let offer = context.node.channel(channel).await?.terms.offer;
-        match SubscribedChannel::find(&market.dir, offer, channel).await {
+        match SubscribedChannel::find(&market.folders.all, offer, channel).await {
             Ok(Some(subscribed)) => return subscribed.refund(context).await,
             Ok(None) => {}
             // The channel can still be that of a single purchase.
@@ -426,6 +426,7 @@ pub async fn withdraw(market: &MarketContext, channel: BodyId, notes: Notes) -> 
                 notes.note(&format!("note: cannot read a subscription: {}", error.cause()));
             }
         }
+        let market = &market.of_purchase(offer);
         if !market.buyer_dir(offer).exists() {
             return Err(Error::usage(
                 "this directory has not opened the channel, or its subscription still runs",

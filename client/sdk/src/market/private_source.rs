@@ -8,7 +8,8 @@
 //! Invariant: no position counts a reading that is left out, such as a repeat. The cursor has such
 //! readings on disk before a later one is sold, so the count of a start stays right.
 //!
-//! Invariant: each erasure of the owner reaches the chunks of the seller.
+//! Invariant: each erasure of the owner reaches the chunks of the seller, and so does the end of a
+//! device whose name passes to another one.
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -66,6 +67,9 @@ struct Cursor {
     /// Only from an earlier program: lost chunks contain the next readings up to this time, in ms.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     lost_until: Option<u64>,
+    /// The chunks up to this time, in ms, can have readings of an earlier device with the name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    predecessor_until: Option<u64>,
     /// The readings that are left out, from the chunk of `position` on.
     #[serde(default, skip_serializing_if = "LeftOut::is_empty")]
     left_out: LeftOut,
@@ -90,6 +94,17 @@ struct SoldReadings<'a> {
     /// Number of sold readings that are still to come.
     count: u64,
     times: &'a [RangeInclusive<Time>],
+}
+
+impl Cursor {
+    /// The value of `predecessor_until` for a sale that continues the `stored` chunks with `source`.
+    fn predecessor_for(&self, source: &str, stored: &[StoredReadings]) -> Option<u64> {
+        let has_same_stream = self.source.splitn(3, '/').nth(2) == source.splitn(3, '/').nth(2);
+        if self.source == source || !has_same_stream {
+            return self.predecessor_until;
+        }
+        stored.iter().map(|chunk| chunk.times.end().as_millis()).chain(self.predecessor_until).max()
+    }
 }
 
 impl LeftOut {
@@ -163,7 +178,10 @@ impl PrivateSource {
         let stored = records.map_or(Ok(Vec::new()), stored_readings).map_err(MarketError::from)?;
         let next = records.map_or(Ok(0), |records| records.next_after(&[]));
         let is_empty = stored.is_empty() && next.map_err(MarketError::from)? == 0;
-        let earlier = load(&file)?.filter(|cursor| cursor.source == source && !is_empty);
+        let earlier = load(&file)?.filter(|_| !is_empty);
+        let predecessor_until =
+            earlier.as_ref().and_then(|it| it.predecessor_for(&source, &stored));
+        let earlier = earlier.filter(|cursor| cursor.source == source);
         // The cursor is ahead of the stored chunks after skipped numbers.
         let sold = stored.last().map_or(0, |last| last.chunk + 1);
         let sold = sold.max(earlier.as_ref().map_or(0, |cursor| cursor.sold));
@@ -174,7 +192,7 @@ impl PrivateSource {
                 let later = stored.iter().filter(|one| one.chunk >= sold).map(|one| one.count);
                 Position { skip: position.skip + later.sum::<u64>(), ..position }
             });
-        let cursor = Cursor { source, sold, position, lost_until, left_out };
+        let cursor = Cursor { source, sold, position, lost_until, predecessor_until, left_out };
         let progress = Mutex::new(Progress { cursor, pending: Some(VecDeque::new()) });
         Ok(Self { access, file, progress, sold_times: newest_times(&stored, position.skip) })
     }
@@ -283,7 +301,7 @@ impl PrivateSource {
             let (posted, readings) = match event {
                 ReaderEvent::Chunk(posted, readings) => (posted, readings),
                 ReaderEvent::Erased(spans) => {
-                    sale.erase(spans).await?;
+                    sale.erase(self.withheld(spans)).await?;
                     continue;
                 }
             };
@@ -294,6 +312,14 @@ impl PrivateSource {
             self.publish_all(sale, messages, unsold).await?;
         }
         Ok(())
+    }
+
+    /// The spans whose readings are not for sale: the `erased` ones, and that of an earlier device.
+    pub(super) fn withheld(&self, mut erased: Vec<Range<Time>>) -> Vec<Range<Time>> {
+        if let Some(last) = self.progress().cursor.predecessor_until {
+            erased.insert(0, Time::ZERO..Time::from_millis(last.saturating_add(1)));
+        }
+        erased
     }
 
     /// Publishes the `unsold` readings of a chunk. A message keeps its signature only as a whole.
@@ -497,5 +523,32 @@ mod tests {
         let Cursor { source, sold, position, .. } = load(file.as_ref()).unwrap().unwrap();
         assert!(source.ends_with("/1/van-4/air"));
         assert_eq!((sold, position), (3, Position { chunk: 0, skip: 3 }));
+    }
+
+    #[test]
+    fn only_another_device_with_the_same_stream_withholds_the_stored_chunks() {
+        let cursor = |predecessor_until| Cursor {
+            source: "key/1/van/air".to_owned(),
+            sold: 2,
+            position: Position::default(),
+            lost_until: None,
+            predecessor_until,
+            left_out: LeftOut::default(),
+        };
+        let stored = [9, 7].map(|ms| StoredReadings {
+            chunk: 0,
+            count: 1,
+            times: Time::ZERO..=Time::from_millis(ms),
+        });
+        for before in [None, Some(5)] {
+            for (source, expected) in [
+                ("key/1/van/air", before),
+                ("other/1/truck/air", before),
+                ("other/1/van/air", Some(9)),
+                ("key/2/van/air", Some(9)),
+            ] {
+                assert_eq!(cursor(before).predecessor_for(source, &stored), expected, "{source}");
+            }
+        }
     }
 }

@@ -78,6 +78,8 @@ pub struct OfferBuyer {
     pub(super) context: AccountContext,
     pub(super) notes: Notes,
     pub(super) dir: PathBuf,
+    /// The folders with all purchases of the account.
+    pub(super) folders: Vec<PathBuf>,
     pub(super) demand: Option<Demand>,
     dial: Arc<BuyerEndpoint>,
     pub(super) gaps: GapNotes,
@@ -102,6 +104,7 @@ impl OfferBuyer {
         notes: Notes,
     ) -> Result<Self, Error> {
         let offer = IdKind::Offer.resolve(offer, &args.node).await?;
+        let args = &args.of_purchase(offer);
         let context = args.open(notes).await?;
         context.ledger.require_key().await.map_err(MarketError::from)?;
         let trust = trust.load(&context.node, &args.genesis_file(offer)).await?;
@@ -128,7 +131,7 @@ impl OfferBuyer {
         let mut lock = None;
         let mut is_subscribed = false;
         if let Some(listing) = ledger.listing(offer).await.map_err(MarketError::from)? {
-            lock = StreamLock::for_offer(&args.dir, &listing)?.map(Arc::new);
+            lock = StreamLock::for_offer(&args.folders.home, &listing)?.map(Arc::new);
             is_subscribed = lock.is_none();
         }
         let records = BuyerRecords::new(store.clone());
@@ -140,6 +143,7 @@ impl OfferBuyer {
             context,
             notes,
             dir,
+            folders: args.folders.all.clone(),
             demand: None,
             gaps: GapNotes::new(dial.clone(), None),
             dial,
@@ -205,7 +209,7 @@ impl OfferBuyer {
         if let Some(listing) = context.ledger.listing(*offer).await.map_err(MarketError::from)? {
             let file = self.file(&listing);
             if can_pay {
-                refuse_typescript(&file)?;
+                refuse_typescript(&file, &self.folders)?;
             }
             let first = first.unwrap_or(u64::MAX);
             for note in self.gaps.describe_omissions(&listing, &file, held, first).await {
@@ -236,7 +240,7 @@ impl OfferBuyer {
         // Checked again now that this side's file exists. Of two programs that start together, at
         // least one then sees the other.
         if can_pay {
-            refuse_typescript(&file)?;
+            refuse_typescript(&file, &self.folders)?;
         }
         Ok(Purchase {
             stream,
@@ -273,9 +277,9 @@ impl OfferBuyer {
             let awaited = if self.is_subscribed {
                 ChunkSet::default()
             } else {
-                awaited_elsewhere(&self.dir, self.offer, ledger).await?
+                awaited_elsewhere(&self.dir, &self.folders, self.offer, ledger).await?
             };
-            let files = StreamFiles::around(self.file(&listing));
+            let files = StreamFiles::around(self.file(&listing), &self.folders);
             files.find_held(None, awaited, &listing, ledger, &*self.dial).await
         };
         self.held.get_or_try_init(|| Box::pin(find)).await

@@ -105,24 +105,23 @@ impl Sale {
     /// Lists the offer, or continues that of the directory of `market`. `host` is the advertised
     /// host.
     pub(crate) async fn open(
-        name: &str,
+        name: &StreamName,
         options: &SellOptions,
         source: SaleSource<'_>,
         market: &MarketContext,
         host: Option<&str>,
         notes: Notes,
     ) -> Result<Self, Error> {
-        let name = StreamName::parse(name).map_err(Error::usage)?;
         options.check()?;
         let advertiser = Seller::advertiser(market, host, notes).await?;
-        let private = select_source(&name, options, source, market, notes).await?;
+        let private = select_source(name, options, source, market, notes).await?;
         let private = match private {
             Some(source) => Some((source.connect().await?, source)),
             None => None,
         };
-        let seller = Seller::open(Some(&name), options, market, advertiser, notes).await?;
-        let sale = seller.start(&name, private, EndedOffer::Relist).await?;
-        let rows = RowCursor::open(&market.seller_dir(&name), sale.stream.records())?;
+        let seller = Seller::open(Some(name), options, market, advertiser, notes).await?;
+        let sale = seller.start(name, private, EndedOffer::Relist).await?;
+        let rows = RowCursor::open(&market.seller_dir(name), sale.stream.records())?;
         Ok(Self { rows: Some(rows), ..sale })
     }
 

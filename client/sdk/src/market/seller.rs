@@ -25,6 +25,7 @@ use weft_text::files::replace_private_file;
 
 use super::{
     context::MarketContext,
+    kept_terms::TermsFile,
     offers,
     payments_file::PaymentsFile,
     private_source::PrivateSource,
@@ -41,6 +42,7 @@ use crate::{
     clock::{CorrectedClock, clock_correction},
     private::chunks::ChunkReader,
     session::shared_key::SharedKey,
+    site::sales::SaleTerms,
 };
 
 /// Ports that a seller tries for `--listen HOST:0`.
@@ -220,7 +222,18 @@ impl Seller {
         let node = &self.market.node;
         let dir = self.market.seller_dir(name);
         let shared = self.shared_store(name);
-        let mut settings = self.options.settings(name.as_str(), private.is_some());
+        let before = offers::of_stream(node, &ledger.poster().address(), name.as_str()).await?;
+        let terms_file = TermsFile::of(&self.market.dir, name.as_str());
+        let mut terms = SaleTerms::of_options(name.as_str(), &self.options);
+        // A site keeps the terms of its sales itself.
+        if !self.options.is_site {
+            terms = terms_file.complete(terms, before.last())?;
+        }
+        let options = terms.fill(self.options.clone())?;
+        if self.options.describes() && !options.describes() {
+            notes.note(&format!("note: the offer of {name} still hides its fields, until a reset"));
+        }
+        let mut settings = options.settings(name.as_str());
         if shared.is_some() {
             settings.limits.listed = self.options.shared_chunks_max();
             let mark = self.market.shared_mark(name);
@@ -229,15 +242,13 @@ impl Seller {
             }
         }
         let has_history = private.is_some() || shared.is_some();
-        let mut details = self.options.details(has_history, self.listed_url.as_deref());
-        if let Some((reader, _)) = &mut private {
-            details.erased = reader.erased_at_start().await?;
+        let mut details = options.details(has_history, self.listed_url.as_deref());
+        if let Some((reader, source)) = &mut private {
+            details.erased = source.withheld(reader.erased_at_start().await?);
             // The batches of a gateway with the seller's key look like those of an earlier sale.
             details.repeats_readings = reader.issuer() != ledger.account();
         }
         let repeats_readings = details.repeats_readings;
-        let before = offers::of_stream(node, &ledger.poster().address(), name.as_str()).await;
-        let before = before.unwrap_or_default();
         let takes_over = self.options.is_site && !before.is_empty();
         details.keeps_ended = ended == EndedOffer::Keep && !takes_over;
         let genesis = ledger.poster().genesis().to_string();
@@ -254,10 +265,11 @@ impl Seller {
         if stream.start().sealed_until.is_some() && !stream.start().gaps.is_empty() {
             restores::record_other_copy(&self.market.dir)?;
         }
-        offers::report_changes(node, before, stream.listing().id, &self.options, *notes).await;
+        offers::report_ended(node, before, *notes).await;
         if self.options.is_site {
             self.take_over(name, stream.start()).await?;
         } else {
+            terms_file.store(terms)?;
             report_start(stream.start(), *notes);
             if repeats_readings {
                 report_lost_readings(name, stream.start(), *notes);

@@ -7,13 +7,18 @@
 
 use std::{
     fs::{self, File, OpenOptions, TryLockError},
-    path::Path,
+    path::{Path, PathBuf},
+    slice,
 };
 
 use serde_json::Value;
 use weft_core::{codec::Encode as _, market::objects::Listing};
 
-use super::{DIRECTORY_LOCKED, bought_file::BoughtFile, context::file_id};
+use super::{
+    DIRECTORY_LOCKED,
+    bought_file::BoughtFile,
+    context::{entries_of, file_id},
+};
 use crate::{Error, ErrorKind, argument::DIRECTORY};
 
 /// Code of the refusal of a stream that the directory buys with the other kind of records.
@@ -56,18 +61,16 @@ impl StreamLock {
     }
 }
 
-/// Fails if a TypeScript program has bought the stream of `file` into the same directory.
-pub(super) fn refuse_typescript(file: &BoughtFile) -> Result<(), Error> {
+/// Fails if a TypeScript program has bought the stream of `file` into one of `folders`.
+pub(super) fn refuse_typescript(file: &BoughtFile, folders: &[PathBuf]) -> Result<(), Error> {
     let BoughtFile { stream, source, .. } = file;
-    let dir = file.directory();
-    let is_bought = typescript_records(dir).any(|record| {
+    let is_of_stream = |record: Value| {
         let text = |pointer| record.pointer(pointer).and_then(Value::as_str);
         // An early record names no source.
         text("/stream") == Some(stream) && text("/terms/source").is_none_or(|it| it == source)
-    });
-    if !is_bought {
-        return Ok(());
-    }
+    };
+    let has_stream = |dir: &&PathBuf| typescript_records(slice::from_ref(*dir)).any(is_of_stream);
+    let Some(dir) = folders.iter().find(has_stream) else { return Ok(()) };
     let cause = format!(
         "a TypeScript program buys {stream:?} into {}, and this purchase would pay for the same \
          readings again",
@@ -79,14 +82,14 @@ pub(super) fn refuse_typescript(file: &BoughtFile) -> Result<(), Error> {
     )))
 }
 
-/// The records of TypeScript in the market directory `dir` that have a channel or a payment.
-pub(super) fn typescript_records(dir: &Path) -> impl Iterator<Item = Value> {
-    let entries = fs::read_dir(dir).into_iter().flatten().flatten();
-    let files = entries.filter(|entry| {
-        entry.file_name().to_str().is_some_and(|it| it.starts_with("web-") && it.ends_with(".json"))
+/// The records of TypeScript in `folders` that have a channel or a payment.
+pub(super) fn typescript_records(folders: &[PathBuf]) -> impl Iterator<Item = Value> {
+    let files = entries_of(folders).into_iter().filter(|path| {
+        let name = path.file_name().unwrap_or_default().to_string_lossy();
+        name.starts_with("web-") && name.ends_with(".json")
     });
     let records =
-        files.filter_map(|file| serde_json::from_slice::<Value>(&fs::read(file.path()).ok()?).ok());
+        files.filter_map(|file| serde_json::from_slice::<Value>(&fs::read(file).ok()?).ok());
     records.filter(|record| {
         record.get("channel").is_some() || record.get("spent").is_some_and(|spent| spent != "0")
     })

@@ -29,7 +29,7 @@ use crate::{
     Error, ErrorKind, Notes,
     argument::{SINCE, UNTIL},
     devices::names::default_registry,
-    market::{DIRECTORY_DEFAULT, bought_file::BoughtFile, bought_query::BoughtReadings},
+    market::{bought_file::BoughtFile, bought_query::BoughtReadings},
     query::{
         ALL_ISSUERS,
         newest::{NewestRows, group_of},
@@ -62,8 +62,8 @@ pub struct PrivateAccess {
     pub demand: Option<Demand>,
     /// The demands with which the user's site has accepted shares. `demand` replaces them.
     pub(crate) accepted: Option<Arc<AcceptedDemands>>,
-    /// The directory with bought readings.
-    pub market: PathBuf,
+    /// The folders with bought readings.
+    pub market: Vec<PathBuf>,
     /// The owner in a name of the form `OWNER/DEVICE/STREAM`.
     pub owner: Option<String>,
     /// Where a site reads the device of a partner. Replaces the search by name.
@@ -98,7 +98,7 @@ impl PrivateAccess {
             requires_proofs: false,
             demand: None,
             accepted: None,
-            market: DIRECTORY_DEFAULT.into(),
+            market: Vec::new(),
             owner: None,
             place: None,
         }

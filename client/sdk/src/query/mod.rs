@@ -44,7 +44,7 @@ use crate::argument::{AT, Argument, COMMITTEE, ISSUER, KEY, SHARE, SINCE, UNTIL,
 use crate::counts::QueryProver;
 use crate::devices::resolver::full_name;
 use crate::files::committee_file;
-use crate::market::{DIRECTORY_DEFAULT, bought_file::BoughtFile};
+use crate::market::{bought_file::BoughtFile, folders};
 use crate::private::page::PrivateAccess;
 use crate::private::sorted::SortedReadings;
 use crate::signatures::{parse_demand, require};
@@ -132,11 +132,13 @@ impl Query {
             return Err(Error::usage(cause)
                 .next(format!("set {UNTIL} after {SINCE}; {UNTIL} is exclusive")));
         }
+        let named = args.market_directory.clone().unwrap_or_default();
+        let market = folders::of_network(&named, &node).await?;
         let private = PrivateAccess {
             share: args.share.clone(),
             sealed: args.sealed,
             demand: parse_demand(args.sensor_signature.as_deref())?,
-            market: args.market_directory.clone().unwrap_or_else(|| DIRECTORY_DEFAULT.into()),
+            market,
             owner: selector.issuer.as_ref().and_then(|issuer| issuer.owner.clone()),
             ..PrivateAccess::of_key(key)
         };

@@ -40,8 +40,8 @@ pub struct ReadOptions {
     pub series: Selector,
     /// Applies `last` and `at` to each set of tags, in place of each stream.
     pub per_series: bool,
-    /// The directory of purchases, whose bought readings a query opens. The default is
-    /// `weft-market`.
+    /// The directory of purchases, whose bought readings a query opens. The default is those
+    /// of the user's accounts.
     pub market_directory: Option<PathBuf>,
     /// Requires that a sensor has signed each private or bought reading itself: `any`, or its
     /// address. The query fails with the code `sensor_signature` at another reading.

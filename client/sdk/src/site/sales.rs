@@ -1,8 +1,17 @@
-//! JSON types of the routes below `/site/v1/sales`.
+//! JSON types of the routes below `/site/v1/sales`, and the rule by which a sale is repeated.
+
+use std::ops::Not;
 
 use serde::{Deserialize, Serialize};
-use weft_client::host::StreamFilter;
-use weft_core::{market::terms::DESCRIPTION_BYTES_MAX, time::Time, tx::Title};
+use weft_client::host::{DetailedOffer, StreamFilter};
+use weft_core::{
+    market::{
+        details::OfferDetails,
+        terms::{DESCRIPTION_BYTES_MAX, Unit},
+    },
+    time::Time,
+    tx::Title,
+};
 
 use crate::{Error, Place, SellOptions};
 
@@ -12,7 +21,11 @@ use crate::{Error, Place, SellOptions};
 pub struct SaleTerms {
     /// A name or a pattern.
     pub stream: String,
-    pub price: u64,
+    /// A stored sale has one.
+    pub price: Option<u64>,
+    /// Whether the earlier terms end, other than price and exceptions. Never set in a stored sale.
+    #[serde(skip_serializing_if = "Not::not")]
+    pub reset: bool,
     pub per: Option<String>,
     /// Names or patterns that are left out. Those of a replaced sale stay.
     pub except: Vec<String>,
@@ -77,8 +90,99 @@ pub struct EndedSales {
 }
 
 impl SaleTerms {
-    /// Returns `options` with these terms. Refuses terms that no offer can have.
-    pub fn apply(&self, mut options: SellOptions) -> Result<SellOptions, Error> {
+    /// The terms that `options` set.
+    pub(crate) fn of_options(stream: &str, options: &SellOptions) -> Self {
+        let per = match (options.net, options.per) {
+            (Some(true), _) => Some(OfferDetails::NET_UNIT),
+            (None, Unit::Reading) => None,
+            (_, unit) => Some(unit.name()),
+        };
+        Self {
+            stream: stream.to_owned(),
+            price: Some(options.price),
+            reset: options.reset,
+            per: per.map(str::to_owned),
+            except: Vec::new(),
+            relist: Vec::new(),
+            title: options.title.clone(),
+            description: options.description.clone(),
+            place: options.place,
+            licence: options.licence.clone(),
+            describe: options.describe,
+            count: options.count,
+            every_s: options.every_s,
+            sample: options.sample,
+            sample_delay_s: options.sample_delay_s,
+            days: options.days,
+            keep_mib: options.keep_mib,
+            sold_until: options.sold_until.map(Time::as_millis),
+        }
+    }
+
+    /// The terms that the seller of `offer` has evidently named, without stream and price. A sample
+    /// can be the default of an earlier version, and a price per chunk can be one per reading.
+    pub fn of_offer(offer: &DetailedOffer) -> Self {
+        let terms = &offer.listed.offer;
+        let (description, profile) = offer.described();
+        let is_hidden = profile.since.is_none() && profile.fields.is_empty();
+        let unit =
+            Unit::from_name(&terms.unit).filter(|it| ![Unit::Reading, Unit::Chunk].contains(it));
+        Self {
+            per: unit.map(|unit| unit.name().to_owned()),
+            title: (terms.title != terms.stream).then(|| terms.title.clone()),
+            description: (!description.is_empty()).then(|| description.to_owned()),
+            place: profile.place,
+            licence: profile.licence,
+            describe: is_hidden.then_some(false),
+            ..Self::default()
+        }
+    }
+
+    /// Adds each term of the `earlier` sale that this one does not name. The exceptions are kept
+    /// only from a sale with the same pattern, and end only by `relist`.
+    #[must_use]
+    pub fn continuing(mut self, mut earlier: Self) -> Self {
+        if earlier.stream == self.stream {
+            earlier.except.retain(|name| !self.relists(name));
+            self.except.append(&mut earlier.except);
+        }
+        self.except.sort();
+        self.except.dedup();
+        self.price = self.price.or(earlier.price);
+        if self.reset {
+            return self;
+        }
+        Self {
+            per: self.per.or(earlier.per),
+            title: self.title.or(earlier.title),
+            description: self.description.or(earlier.description),
+            place: self.place.or(earlier.place),
+            licence: self.licence.or(earlier.licence),
+            describe: self.describe.or(earlier.describe),
+            count: self.count.or(earlier.count),
+            every_s: self.every_s.or(earlier.every_s),
+            sample: self.sample.or(earlier.sample),
+            sample_delay_s: self.sample_delay_s.or(earlier.sample_delay_s),
+            days: self.days.or(earlier.days),
+            keep_mib: self.keep_mib.or(earlier.keep_mib),
+            // `sold_until` is no term: it would answer for a later loss of the directory too.
+            ..self
+        }
+    }
+
+    /// These terms without the parts that apply to one request.
+    #[must_use]
+    pub fn lasting(self) -> Self {
+        Self { reset: false, relist: Vec::new(), ..self }
+    }
+
+    /// Whether `relist` has each stream of `name`, which can be a pattern.
+    pub fn relists(&self, name: &str) -> bool {
+        self.relist.iter().any(|pattern| includes(pattern, name))
+    }
+
+    /// As [`Self::fill`], but refuses terms that no offer can have.
+    pub fn apply(&self, options: SellOptions) -> Result<SellOptions, Error> {
         for pattern in self.except.iter().chain(&self.relist).chain([&self.stream]) {
             let invalid = |error| Error::usage(format!("invalid stream {pattern:?}: {error}"));
             pattern.parse::<StreamFilter>().map_err(invalid)?;
@@ -91,21 +195,30 @@ impl SaleTerms {
             return Err(Error::usage(format!("description and licence have {bytes} bytes"))
                 .next(format!("shorten them to {DESCRIPTION_BYTES_MAX} bytes")));
         }
-        self.per.iter().try_for_each(|unit| options.set_unit(unit))?;
-        options.price = self.price;
+        let options = self.fill(options)?;
+        options.check().map(|()| options)
+    }
+
+    /// Returns `options` with these terms.
+    pub fn fill(&self, mut options: SellOptions) -> Result<SellOptions, Error> {
+        if let Some(unit) = &self.per {
+            options.set_unit(unit)?;
+        }
+        options.price = self.price.unwrap_or(options.price);
+        options.reset = self.reset;
         options.title.clone_from(&self.title);
         options.description.clone_from(&self.description);
         options.place = self.place;
         options.licence.clone_from(&self.licence);
-        options.describe = self.describe.unwrap_or(options.describe);
-        options.count = self.count.unwrap_or(options.count);
-        options.every_s = self.every_s.unwrap_or(options.every_s);
+        options.describe = self.describe;
+        options.count = self.count;
+        options.every_s = self.every_s;
         options.sample = self.sample;
-        options.sample_delay_s = self.sample_delay_s.unwrap_or(options.sample_delay_s);
-        options.days = self.days.unwrap_or(options.days);
-        options.keep_mib = self.keep_mib.unwrap_or(options.keep_mib);
+        options.sample_delay_s = self.sample_delay_s;
+        options.days = self.days;
+        options.keep_mib = self.keep_mib;
         options.sold_until = self.sold_until.map(Time::from_millis);
-        options.check().map(|()| options)
+        Ok(options)
     }
 
     /// Whether `stream` matches, and is not left out.
@@ -122,4 +235,58 @@ pub fn device_of(stream: &str) -> &str {
 /// Whether `name` is `pattern`, or matches that pattern.
 pub fn matches(pattern: &str, name: &str) -> bool {
     pattern == name || pattern.parse().is_ok_and(|filter: StreamFilter| filter.matches(name))
+}
+
+/// Whether `pattern` certainly matches each stream of `other`, which is a name or a pattern.
+pub fn includes(pattern: &str, other: &str) -> bool {
+    // A `+` matches the characters `#` and `*`, but not the several levels that they stand for.
+    let may_be_deeper = pattern.contains('+') && other.contains(['#', '*']);
+    pattern == other || (matches(pattern, other) && !may_be_deeper)
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+    use serde_json::{Map, Value, json};
+
+    use super::*;
+
+    /// The terms with the value of the sale `number`, as far as `named` has their bits.
+    fn named_terms(number: u16, named: u16) -> Map<String, Value> {
+        let text = format!("text {number}");
+        let unit = if number.is_multiple_of(2) { "minute" } else { "net-reading" };
+        let all = json!({ "per": unit, "title": text, "description": text, "licence": text,
+            "place": { "lat": number, "lon": 1 }, "describe": number.is_multiple_of(2),
+            "count": number, "every_s": number, "sample": number, "sample_delay_s": number,
+            "days": number, "keep_mib": number });
+        let fields = all.as_object().unwrap().clone().into_iter().enumerate();
+        fields.filter(|(bit, _)| (named >> bit) & 1 == 1).map(|(_, field)| field).collect()
+    }
+
+    fn parse(fields: Map<String, Value>) -> SaleTerms {
+        SaleTerms { price: Some(1), ..serde_json::from_value(fields.into()).unwrap() }
+    }
+
+    proptest! {
+        #[test]
+        fn a_sale_has_the_newest_value_of_each_term_that_was_named_since_the_last_reset(
+            sales in prop::collection::vec((any::<u16>(), prop::bool::weighted(0.2)), 1..8),
+        ) {
+            let mut stored = SaleTerms::default();
+            let mut expected = Map::new();
+            for (number, (named, reset)) in (1..).zip(sales) {
+                let fields = named_terms(number, named);
+                if reset {
+                    expected.clear();
+                }
+                expected.extend(fields.clone());
+                // The options of a library state the same as a request does.
+                let request = SaleTerms { reset, ..parse(fields) };
+                let options = request.fill(SellOptions::new(1)).unwrap();
+                prop_assert_eq!(&SaleTerms::of_options("", &options), &request);
+                stored = request.continuing(stored).lasting();
+                prop_assert_eq!(&stored, &parse(expected.clone()));
+            }
+        }
+    }
 }

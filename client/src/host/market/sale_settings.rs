@@ -32,7 +32,7 @@ pub struct SaleSettings {
     pub unit: Unit,
     /// Price of a tick in base units, above 0.
     pub price: u64,
-    /// Free sample. Default: the first readings, up to 10, once they are a minute old.
+    /// Free sample. Default: no readings, with a delay of a minute.
     pub sample: Sample,
     /// Chunk size. Default: one reading.
     pub cut: ChunkLimits,
@@ -55,7 +55,7 @@ impl SaleSettings {
             title: stream.to_owned(),
             unit: Unit::Reading,
             price,
-            sample: Sample { readings: 10, delay_s: 60 },
+            sample: Sample { readings: 0, delay_s: 60 },
             cut: ChunkLimits::default(),
             level: SealLevel::Gateway,
             lasts: Duration::from_secs(30 * 24 * 60 * 60),

@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use serde_json::json;
 use weft_gateway::GatewayFiles;
 use weft_keys::Location;
+use weft_sdk::market::folders;
 use weft_site::{
     Folder, SiteClient,
     archive::{Backup, BackupKey, MARKET_KIND},
@@ -56,13 +57,13 @@ enum Service {
         #[command(flatten)]
         files: FileArgs,
     },
-    /// Back up the directory of a seller or buyer, without the key of the account
+    /// Back up the records of a seller or buyer, without the key of the account
     Market {
         #[command(flatten)]
         target: BackupFile,
-        /// Directory with the records of sales and purchases
-        #[arg(long, value_name = "DIR", default_value = "weft-market")]
-        dir: PathBuf,
+        /// Directory with the records of sales and purchases [default: those of all your accounts]
+        #[arg(long, value_name = "DIR")]
+        dir: Option<PathBuf>,
     },
 }
 
@@ -123,7 +124,9 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
             schedule::show(&status, output)
         }
         Service::Gateway { target, files } => target.write(take_gateway(&files, output)?, output),
-        Service::Market { target, dir } => target.write(take_market(&dir, output)?, output),
+        Service::Market { target, dir } => {
+            target.write(take_market(&dir.unwrap_or_default(), output)?, output)
+        }
     }
 }
 
@@ -209,14 +212,16 @@ fn take_gateway(args: &FileArgs, output: Output) -> Result<Backup, Failure> {
     Ok(backup)
 }
 
-fn take_market(dir: &Path, output: Output) -> Result<Backup, Failure> {
-    let mut names = dir.read_dir().into_iter().flatten().flatten().map(|entry| entry.file_name());
+fn take_market(named: &Path, output: Output) -> Result<Backup, Failure> {
+    let dirs = folders::of_user(named, None);
+    let entries = dirs.iter().flat_map(|dir| dir.read_dir().into_iter().flatten().flatten());
+    let mut names = entries.map(|entry| entry.file_name());
     let is_record =
         |name: &str| ["sell-", "buy-", "subscribe-", "web-"].iter().any(|it| name.starts_with(it));
     if !names.any(|name| is_record(&name.to_string_lossy())) {
-        return Err(Failure::usage(format!("{} has no sale or purchase", dir.display()))
+        return Err(Failure::usage("found no records of a sale or purchase")
             .next("pass the --dir of the seller or buyer"));
     }
     output.note("note: the backup lacks the key of the account; back that key up once");
-    Ok(Backup::take(MARKET_KIND, &[dir.to_owned()])?)
+    Ok(Backup::take(MARKET_KIND, &dirs)?)
 }

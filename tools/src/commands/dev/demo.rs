@@ -34,8 +34,11 @@ use weft_core::{
 use weft_market::ALPN;
 use weft_node::{FaucetRequest, Node};
 use weft_sdk::{
-    Client, Error, Notes, Settings, account::Account, key_source::create_missing_file,
-    market::context::MarketContext, session::payment::Payment,
+    Client, Error, Notes, Settings,
+    account::Account,
+    key_source::create_missing_file,
+    market::{context::MarketContext, folders::MarketFolders},
+    session::payment::Payment,
 };
 
 use super::{folder::MARKET, reach::api_url};
@@ -154,11 +157,10 @@ impl DemoSeller {
         let http = node.p2p_addr();
         let endpoint =
             SellerEndpoint { guests, endpoint: node.id(), addresses: vec![http], door: None };
-        let market = MarketContext {
-            node: sensor.client().node().clone(),
-            key: sensor.client().settings().key.clone(),
-            dir: network.dir().join(MARKET),
-        };
+        let client = sensor.client();
+        let folders = MarketFolders::only(&network.dir().join(MARKET));
+        let market =
+            MarketContext::new(client.node().clone(), client.settings().key.clone(), folders);
         Ok(Self { market, has_posted: sensor.has_posted(), endpoint, http })
     }
 

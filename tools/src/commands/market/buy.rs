@@ -60,14 +60,14 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(15);
 pub(crate) struct Args {
     /// Id of the offer, as shown by `weft market list`
     offer: ShortId,
-    /// Maximum amount to spend on this offer, in base units, over all runs in one directory. The
-    /// unspent part is deposited, so it must reach the minimum balance of an account: 1000 on `weft
-    /// dev`. For a period or a finished file, the stated price suffices
+    /// Maximum amount to spend on this offer, in base units, over all runs. The unspent part is
+    /// deposited, so it must reach the minimum balance of an account: 1000 on `weft dev`. For a
+    /// period or a finished file, the stated price suffices
     #[arg(long, value_name = "AMOUNT", value_parser = value_parser!(u64).range(1..))]
     #[arg(required_unless_present = "quote")]
     max: Option<u64>,
     /// Buy the stored readings from this time on, such as 2026-12-15 or 7d. States their price
-    /// first, buys only what this directory lacks, and returns the rest of the deposit
+    /// first, buys only what you have not bought, and returns the rest of the deposit
     #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
     #[arg(conflicts_with_all = ["from", "limit"])]
     since: Option<String>,
@@ -95,7 +95,7 @@ pub(crate) struct Args {
     /// that an offer promises are verified in any case
     #[arg(long, value_name = "ADDRESS", conflicts_with = "quote")]
     sensor_signature: Option<String>,
-    /// First chunk to buy, if the seller still has it [default: where this directory stopped, or
+    /// First chunk to buy, if the seller still has it [default: where the last run stopped, or
     /// the next one; a finished file is bought whole]
     #[arg(long, value_name = "CHUNK")]
     from: Option<u64>,
@@ -133,7 +133,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     };
     let trust = BatchTrust { committee: args.committee, trust_node: args.trust_node };
     let demand = parse_demand(args.sensor_signature.as_deref())?;
-    let buyer = client.internal().buyer(&args.offer, &args.context.dir, &trust).await?;
+    let buyer = client.internal().buyer(&args.offer, args.context.dir(), &trust).await?;
     let buyer = buyer.demanding(demand);
     if args.quote {
         return quote(&buyer, times, output).await;
@@ -308,7 +308,7 @@ fn describe(price: &PeriodPrice, currency: &Currency) -> String {
     let mut parts = vec![match (all, new) {
         (0, _) if unproved > 0 => "no reading can be bought at this node".to_owned(),
         (0, _) => "the seller has no readings in this period".to_owned(),
-        (_, 0) => format!("this directory has bought all {all} readings before; the price is 0"),
+        (_, 0) => format!("you have bought all {all} readings before; the price is 0"),
         _ if new == all => format!("{all} readings, in whole chunks, cost {amount}"),
         _ => format!("{new} of {all} readings, in whole chunks, are new, and cost {amount}"),
     }];

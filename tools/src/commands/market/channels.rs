@@ -97,7 +97,7 @@ pub(crate) struct TopUpArgs {
 pub(crate) async fn claim(args: ClaimArgs, output: Output) -> Result<(), Failure> {
     let client = args.context.client(output)?;
     let mut all = Vec::new();
-    let result = client.internal().claim(&args.context.dir, args.channel.as_ref(), &mut all).await;
+    let result = client.internal().claim(args.context.dir(), args.channel.as_ref(), &mut all).await;
     for claimed in &all {
         let channel = claimed.channel;
         let index = claimed.index;
@@ -113,7 +113,7 @@ pub(crate) async fn claim(args: ClaimArgs, output: Output) -> Result<(), Failure
     }
     result?;
     if all.is_empty() {
-        output.note("no payments found in this directory; --dir DIR selects another");
+        output.note("no payments found; a seller with --dir DIR needs that flag here too");
         if client.internal().sales().await.is_ok_and(|sales| !sales.is_empty()) {
             output.note("your site claims by itself: when a buyer leaves, and every six hours");
         }
@@ -123,7 +123,7 @@ pub(crate) async fn claim(args: ClaimArgs, output: Output) -> Result<(), Failure
 
 pub(crate) async fn close(args: CloseArgs, output: Output) -> Result<(), Failure> {
     let client = args.context.client(output)?;
-    let closed = client.internal().close_channel(&args.context.dir, &args.channel).await?;
+    let closed = client.internal().close_channel(args.context.dir(), &args.channel).await?;
     output.show(&closed, || {
         let id = closed.id;
         let paid_out = closed.paid_out;
@@ -134,7 +134,7 @@ pub(crate) async fn close(args: CloseArgs, output: Output) -> Result<(), Failure
 
 pub(crate) async fn withdraw(args: WithdrawArgs, output: Output) -> Result<(), Failure> {
     let client = args.context.client(output)?;
-    show_rest(&client.internal().withdraw_channel(&args.context.dir, &args.channel).await?, output)
+    show_rest(&client.internal().withdraw_channel(args.context.dir(), &args.channel).await?, output)
 }
 
 pub(crate) async fn top_up(args: TopUpArgs, output: Output) -> Result<(), Failure> {

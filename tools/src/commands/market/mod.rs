@@ -1,9 +1,9 @@
 //! `weft market`: commands to sell and buy paid streams.
 //!
-//! Each command has its own file. The records of sellers and buyers are in one directory, by stream
-//! and by offer, so a repeated command resumes after a crash.
+//! Each command has its own file. The records of sellers and buyers are in the folder of their
+//! account, by stream and by offer, so a repeated command resumes after a crash.
 //!
-//! Invariant: all runs of a buyer in one directory together spend at most `--max` on an offer.
+//! Invariant: all runs of a buyer together spend at most `--max` on an offer.
 
 mod bill;
 mod buy;
@@ -125,5 +125,5 @@ async fn keeping_proofs(
     purchase: impl Future<Output = Result<(), Failure>>,
     output: Output,
 ) -> Result<(), Failure> {
-    context.client(output)?.internal().keeping_proofs(&context.dir, purchase).await
+    context.client(output)?.internal().keeping_proofs(context.dir(), purchase).await
 }

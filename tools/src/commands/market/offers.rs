@@ -275,7 +275,7 @@ pub(crate) async fn end(args: EndArgs, output: Output) -> Result<(), Failure> {
         None => result = client.internal().end_offers(&args.offer, &mut ended).await,
     }
     for listed in ended {
-        if let Err(error) = client.internal().record_end(&args.context.dir, &listed) {
+        if let Err(error) = client.internal().record_end(args.context.dir(), &listed).await {
             let cause = error.cause();
             output.note(&format!(
                 "warning: cannot record the end in the seller's directory: {cause}; a seller with \

@@ -16,7 +16,7 @@ pub(crate) struct Args {
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let client = args.context.client(output)?;
-    let proofs = client.internal().payment_proofs(&args.context.dir).await?;
+    let proofs = client.internal().payment_proofs(args.context.dir()).await?;
     for proof in &proofs {
         output.show(proof, || {
             let state = match proof.on_ledger {

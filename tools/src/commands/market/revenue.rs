@@ -1,6 +1,9 @@
 //! `weft market revenue`: shows what the channels of an account have paid, and still owe.
 
-use std::{collections::BTreeSet, path::PathBuf};
+use std::{
+    collections::BTreeSet,
+    path::{Path, PathBuf},
+};
 
 use serde_json::json;
 use weft_client::host::{LedgerChannel, codes, statement::StatementQuery};
@@ -14,9 +17,9 @@ use crate::{account::AccountArgs, failure::Failure, output::Output, target::Targ
 pub(crate) struct Args {
     #[command(flatten)]
     whose: AccountArgs,
-    /// Directory of the seller, which has the unclaimed payments
-    #[arg(long, value_name = "DIR", default_value = "weft-market")]
-    dir: PathBuf,
+    /// Directory of the seller, which has the unclaimed payments [default: that of the account]
+    #[arg(long, value_name = "DIR")]
+    dir: Option<PathBuf>,
     #[command(flatten)]
     target: Target,
 }
@@ -42,9 +45,9 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let ticks = sum(&|channel| channel.claimed.into());
     let open = sold.iter().map(|channel| channel.id.to_string()).collect();
     let ended = ended(&client, &address, &open, output).await?;
-    let mut paid = client.internal().paid_units(&args.dir);
+    let mut paid = client.internal().paid_units(args.dir.as_deref().unwrap_or(Path::new("")));
     let at_site = client.internal().paid_units_at_site().await?;
-    let place = if at_site.is_empty() { "in this directory" } else { "by your site" };
+    let place = if at_site.is_empty() { "on this machine" } else { "by your site" };
     paid.extend(at_site);
     let unclaimed = sum(&|channel| {
         let ticks =

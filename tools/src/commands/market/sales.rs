@@ -29,7 +29,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let mut list = List::new(["STREAM", "SALE", "PRICE", "OFFER", "STATE"], output);
     for sale in &sales {
         let pattern = &sale.terms.stream;
-        let price = sale.terms.price.to_string();
+        let price = sale.terms.price.unwrap_or_default().to_string();
         let amount = currency.amount(&price);
         for sold in &sale.streams {
             let (state, detail) = match (&sold.offer, &sold.problem) {

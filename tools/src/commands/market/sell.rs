@@ -48,6 +48,7 @@ use weft_sdk::{
     Client, Error, Measurement, Place, Sale, SaleEvent, SaleSummary, SellOptions, Seller, Share,
     internal::sales::{ListedSale, SaleTerms},
     market::{
+        kept_terms::TermsFile,
         pattern_sale::{PatternSource, STREAMS_MAX},
         row_cursor::FileRows,
         sell_options::{DAYS_MAX, parse_unit},
@@ -101,9 +102,14 @@ pub(crate) struct Args {
     stream: String,
     /// Price of one reading, or of what --per names, in base units (the smallest amount)
     #[arg(long, value_name = "AMOUNT", value_parser = value_parser!(u64).range(1..))]
-    price: u64,
+    #[arg(required_unless_present = "site")]
+    price: Option<u64>,
+    /// Remove the terms that this command does not repeat; otherwise a repeated sale keeps them.
+    /// The price and each --except stay
+    #[arg(long)]
+    reset: bool,
     /// Let your site sell the private stream or the pattern from now on, also after a restart, and
-    /// return. A repeat replaces the terms, and keeps each --except unless --relist names it
+    /// return. A repeat needs no --price
     #[arg(long, conflicts_with_all = ["source", "content_type", "gateway", "dir", "once"])]
     #[arg(conflicts_with_all = ["listen", "advertise", "no_http", "tls_cert", "url"])]
     site: bool,
@@ -113,8 +119,8 @@ pub(crate) struct Args {
     /// readings, or else reading]
     #[arg(long, value_name = "UNIT", value_parser = parse_unit)]
     per: Option<(Unit, bool)>,
-    /// With a pattern, leave out the streams with this name or pattern; can be repeated. A listed
-    /// offer stays until `weft market end`
+    /// With a pattern, leave out the streams with this name or pattern; can be repeated. That
+    /// lasts until --relist. A listed offer stays until `weft market end`
     #[arg(long, value_name = "PATTERN", conflicts_with = "source")]
     except: Vec<StreamFilter>,
     /// With a pattern, sell the streams with this name or pattern again after `weft market end`;
@@ -161,24 +167,18 @@ pub(crate) struct Args {
     #[arg(long, value_name = "TYPE", value_parser = parse_content_type)]
     content_type: Option<ContentType>,
     /// Readings per paid delivery (chunk). Buyers pay for a chunk before they can read it, so a
-    /// larger one increases their risk, but needs fewer transactions
-    #[arg(
-        long,
-        value_name = "COUNT",
-        default_value_t = 1,
-        value_parser = value_parser!(u16).range(1..=4096),
-    )]
-    count: u16,
-    /// Maximum time to fill a chunk, in seconds
-    #[arg(long, value_name = "SECONDS", default_value_t = 1)]
-    every: u32,
-    /// Maximum number of readings in a free sample; 0 = no sample [default: 10, and 0 for a private
-    /// stream]
+    /// larger one increases their risk, but needs fewer transactions [default: 1]
+    #[arg(long, value_name = "COUNT", value_parser = value_parser!(u16).range(1..=4096))]
+    count: Option<u16>,
+    /// Maximum time to fill a chunk, in seconds [default: 1]
+    #[arg(long, value_name = "SECONDS")]
+    every: Option<u32>,
+    /// Give away the first readings, up to this number, as a free sample [default: 0]
     #[arg(long, value_name = "COUNT")]
     sample: Option<u16>,
-    /// Minimum age of sample readings, in seconds
-    #[arg(long, value_name = "SECONDS", default_value_t = 60)]
-    sample_delay: u32,
+    /// Minimum age of sample readings, in seconds [default: 60]
+    #[arg(long, value_name = "SECONDS")]
+    sample_delay: Option<u32>,
     /// UDP address for connections from buyers [default: 127.0.0.1:4812, and all interfaces with an
     /// advertised host]
     #[arg(long, value_name = "HOST:PORT")]
@@ -202,18 +202,14 @@ pub(crate) struct Args {
     #[arg(long, value_name = "URL")]
     url: Option<String>,
     /// Lifetime of the offer, in days: 1 to 365. The command renews the offer while it runs; below
-    /// protocol 8 it ends with the offer
-    #[arg(
-        long,
-        value_name = "DAYS",
-        default_value_t = 30,
-        value_parser = value_parser!(u16).range(1..=i64::from(DAYS_MAX)),
-    )]
-    days: u16,
+    /// protocol 8 it ends with the offer [default: 30]
+    #[arg(long, value_name = "DAYS")]
+    #[arg(value_parser = value_parser!(u16).range(1..=i64::from(DAYS_MAX)))]
+    days: Option<u16>,
     /// Maximum size of stored chunks for buyers of older readings, in MiB. At most the newest
-    /// 65,536 chunks are kept
-    #[arg(long, value_name = "MIB", default_value_t = 1024)]
-    keep: u32,
+    /// 65,536 chunks are kept [default: 1024]
+    #[arg(long, value_name = "MIB")]
+    keep: Option<u32>,
     /// If the node does not show what a lost directory has sold: sell only the stored readings
     /// after this time, a span such as 2d or a time in UTC
     #[arg(long, value_name = "TIME", value_parser = parse_start)]
@@ -267,8 +263,8 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let file = args.csv.as_deref().filter(|path| path.is_file());
     let file = file.map(|path| TableFile::open(path, &args.format, output)).transpose()?.flatten();
     let rows = file.as_ref().map_or(0, |file| file.rows.count() as u64);
-    let sale =
-        client.internal().sell(&args.stream, &args.options(), names_input || has_input()).await?;
+    let options = args.terms().fill(args.resources())?;
+    let sale = client.internal().sell(&args.stream, &options, names_input || has_input()).await?;
     if !sale.is_private() && !names_input {
         output.note("reading standard input; --from-stream NAME sells a private stream");
     }
@@ -281,10 +277,10 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         }
         pending().await
     };
-    let mut burst = (args.count == 1 && !sale.is_net()).then(Burst::default);
+    let mut burst = (!sale.is_net()).then(Burst::default);
     let serving = sale.serve(|event| {
-        let is_chunk = matches!(event, SaleEvent::Published { .. });
-        if burst.take_if(|burst| is_chunk && burst.add(Instant::now())).is_some() {
+        let is_single = matches!(event, SaleEvent::Published { readings: 1, .. });
+        if burst.take_if(|burst| is_single && burst.add(Instant::now())).is_some() {
             output.note(
                 "note: each reading takes one transaction; for stored data, --per net-reading or \
                  --count 256 is about 70 times as fast. That lists a new offer",
@@ -322,7 +318,7 @@ async fn sell_at_site(terms: &SaleTerms, client: &Client, output: Output) -> Res
     let url = status.shop.clone().unwrap_or(plain);
     let partners = client.internal().partners().await.unwrap_or_default();
     let has_partners = partners.iter().any(|partner| partner.card.is_some());
-    let price = terms.price;
+    let price = terms.price.unwrap_or_default();
     let currency = client.node().currency().await;
     let amount = currency.amount(price);
     let mut failures = Vec::new();
@@ -404,32 +400,18 @@ impl Burst {
 }
 
 impl Args {
-    fn options(&self) -> SellOptions {
-        let mut options = SellOptions::new(self.price);
-        options.per = self.per.map_or(Unit::Reading, |(unit, _)| unit);
-        options.net = self.per.map(|(_, is_net)| is_net);
+    /// The options that are no terms.
+    fn resources(&self) -> SellOptions {
+        let mut options = SellOptions::new(self.price.unwrap_or_default());
         options.sells_file = self.csv.as_ref().is_some_and(|it| it.is_file());
-        options.has_history = self.count == 1 && options.sells_file;
-        options.directory.clone_from(&self.context.dir);
-        options.place = self.place;
-        options.licence.clone_from(&self.licence);
-        options.describe = !self.no_describe;
+        options.directory = self.context.dir().to_owned();
         options.http = !self.no_http;
         options.tls = self.tls_cert.clone().zip(self.tls_key.clone());
         options.url.clone_from(&self.url);
-        options.title.clone_from(&self.title);
-        options.description.clone_from(&self.description);
         options.from_stream = self.from_stream.as_ref().map(ToString::to_string);
         options.gateway.clone_from(&self.gateway);
-        options.count = self.count;
-        options.every_s = self.every;
-        options.sample = self.sample;
-        options.sample_delay_s = self.sample_delay;
         options.listen = self.listen;
         options.advertise.clone_from(&self.advertise);
-        options.days = self.days;
-        options.keep_mib = self.keep;
-        options.sold_until = self.sold_until;
         options
     }
 
@@ -438,6 +420,7 @@ impl Args {
         SaleTerms {
             stream: self.stream.clone(),
             price: self.price,
+            reset: self.reset,
             per: self.per.map(unit).map(str::to_owned),
             except: self.except.iter().map(ToString::to_string).collect(),
             relist: self.relist.iter().map(ToString::to_string).collect(),
@@ -445,13 +428,13 @@ impl Args {
             description: self.description.clone(),
             place: self.place,
             licence: self.licence.clone(),
-            describe: Some(!self.no_describe),
-            count: Some(self.count),
-            every_s: Some(self.every),
+            describe: self.no_describe.then_some(false),
+            count: self.count,
+            every_s: self.every,
             sample: self.sample,
-            sample_delay_s: Some(self.sample_delay),
-            days: Some(self.days),
-            keep_mib: Some(self.keep),
+            sample_delay_s: self.sample_delay,
+            days: self.days,
+            keep_mib: self.keep,
             sold_until: self.sold_until.map(Time::as_millis),
         }
     }
@@ -567,10 +550,16 @@ async fn sell_pattern(
     client: &Client,
     output: Output,
 ) -> Result<(), Failure> {
-    let options = args.options();
+    let mut options = args.resources();
+    options.directory = client.internal().seller_directory(args.context.dir()).await?;
+    let terms_file = TermsFile::of(&options.directory, &args.stream);
+    let terms = terms_file.complete(args.terms(), None)?;
+    let options = terms.apply(options)?;
+    let except: Result<Vec<StreamFilter>, _> = terms.except.iter().map(|it| it.parse()).collect();
+    let except = except.map_err(Error::usage)?;
     let notes = output.notes();
     let mut source = PatternSource::new(pattern, client, &args.registry.devices, &options, notes);
-    source.except = &args.except;
+    source.except = &except;
     source.relist = &args.relist;
     let names = source.names().await?;
     let cause = format!("no private stream of your devices matches {:?}", args.stream);
@@ -586,6 +575,7 @@ async fn sell_pattern(
     output.note(&format!("{} streams match; each keeps its newest {kept} chunks", names.len()));
     let source = &source;
     let seller = &client.seller(&options).await?;
+    terms_file.store(terms)?;
     let mut sales = Sales {
         source,
         seller,
@@ -778,7 +768,7 @@ mod tests {
             let line = ["sell", "hall/temp", "--price", "1", "--days", days];
             Cli::try_parse_from(line).map(|cli| cli.args.days)
         };
-        assert_eq!(parse("365").unwrap(), DAYS_MAX);
+        assert_eq!(parse("365").unwrap(), Some(DAYS_MAX));
         for days in ["0", "366"] {
             let error = parse(days).unwrap_err();
             assert_eq!(error.kind(), ErrorKind::ValueValidation);

@@ -65,7 +65,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let mut options = SubscribeOptions::new(args.seller, args.budget, args.max_price);
     options.per = args.per;
     options.since = args.since;
-    options.directory = args.context.dir;
+    options.directory = args.context.dir().to_owned();
     options.limit = args.limit;
     options.refund = args.refund;
     options.level = args.level;

@@ -1,6 +1,6 @@
 //! A shop, as a stranger sees it: its facts, a top-up, and proofs that outlast a restore.
 
-use std::assert_matches;
+use std::{assert_matches, path::PathBuf};
 
 use super::{
     backup::{back_up, restore},
@@ -115,7 +115,8 @@ fn a_stranger_subscribes_by_the_name_of_the_shop_and_keeps_its_proofs() {
     misspelt.fails(2, &["the seller \"coldstore\" is unknown", "\"Coldstore\""]);
     let terms = "--seller Coldstore --budget 2000 --max-price 7 --since 1h --limit 1";
     stranger.run(&format!("market subscribe freezer/# {terms} {node}")).ok();
-    let proofs = stranger.home.path().join("weft-market/proofs");
-    let folder = std::fs::read_dir(proofs).unwrap().next().unwrap().unwrap().path();
+    let only_entry = |dir: PathBuf| std::fs::read_dir(dir).unwrap().next().unwrap().unwrap().path();
+    let network = only_entry(stranger.home.path().join(".local/share/weft/market"));
+    let folder = only_entry(only_entry(network).join("proofs"));
     assert!(std::fs::read_dir(folder).unwrap().count() >= 3, "genesis, top-up and deposit");
 }

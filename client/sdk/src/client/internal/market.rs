@@ -1,6 +1,7 @@
-//! Internal operations of sellers and buyers. Each `directory` has their records.
+//! Internal operations of sellers and buyers. Each `directory` has their records, and an empty
+//! one stands for the folders of the account.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use weft_client::host::{
     ChannelState, LedgerChannel, ListedOffer, machine_time,
@@ -22,8 +23,8 @@ use crate::{
     ids::IdKind,
     market::{
         bill::read_bill,
-        context::AccountContext,
-        offers,
+        context::{AccountContext, seller_dirs},
+        folders, offers,
         payments_file::{self, PaidTicks},
         period,
         purchase::OfferBuyer,
@@ -45,12 +46,18 @@ impl Internal<'_> {
     ) -> Result<Sale, Error> {
         self.refuse_stream_of_site(stream).await?;
         let client = self.client;
-        let market = client.market(&options.directory);
+        let name = StreamName::parse(stream).map_err(Error::usage)?;
+        let market = client.market_of_account(&options.directory).await?.of_sale(&name);
         let host = client.settings.advertise.as_deref();
         let _turn = client.posts.lock().await;
         let registry = client.registry_path();
         let source = SaleSource { registry: &registry, has_input };
-        Sale::open(stream, options, source, &market, host, client.notes).await
+        Sale::open(&name, options, source, &market, host, client.notes).await
+    }
+
+    /// The directory in which a seller with many streams continues.
+    pub async fn seller_directory(&self, directory: &Path) -> Result<PathBuf, Error> {
+        Ok(self.client.market_of_account(directory).await?.of_seller().dir)
     }
 
     /// Ends an offer by its id, or all own offers of a stream. Adds each ended offer to `ended`,
@@ -67,9 +74,12 @@ impl Internal<'_> {
     }
 
     /// Tells the stopped seller of `directory` that its owner has ended `offer`.
-    pub fn record_end(&self, directory: &Path, offer: &ListedOffer) -> Result<(), Error> {
+    pub async fn record_end(&self, directory: &Path, offer: &ListedOffer) -> Result<(), Error> {
         let stream = StreamName::parse(&offer.offer.stream).map_err(Error::failed)?;
-        Ok(self.client.market(directory).record_end(offer.id, &stream)?)
+        for market in self.client.market_of_account(directory).await?.in_each_folder() {
+            market.record_end(offer.id, &stream)?;
+        }
+        Ok(())
     }
 
     /// Claims the stored payments of one channel, or of all. Adds the results to `claimed`, also
@@ -83,15 +93,21 @@ impl Internal<'_> {
         let _turn = self.client.posts.lock().await;
         let context = self.market_account().await?;
         let only = IdKind::Channel.resolve_some(channel, &context.node).await?;
-        for dir in self.client.market(directory).seller_dirs() {
-            claimed.extend(claim(&dir, only, &context.ledger).await?);
+        let market = self.client.market_of_account(directory).await?;
+        // The store of a running seller must not keep the payments of the others unclaimed.
+        let mut result = Ok(());
+        for dir in seller_dirs(&market.folders.all) {
+            match claim(&dir, only, &context.ledger).await {
+                Ok(results) => claimed.extend(results),
+                Err(error) => result = result.and(Err(Error::from(error))),
+            }
         }
-        Ok(())
+        result
     }
 
     /// The units that buyers have paid by the notes of a seller, by the id of their channel.
     pub fn paid_units(&self, directory: &Path) -> PaidTicks {
-        payments_file::read(&self.client.market(directory))
+        payments_file::read(&folders::of_user(directory, None))
     }
 
     /// The bill of one month or of all, without names. `None` if the directory has no records.
@@ -105,7 +121,8 @@ impl Internal<'_> {
                 .map_err(|error| Error::usage(format!("invalid month {text:?}: {error}")))
         };
         let month = month.map(parse).transpose()?;
-        read_bill(&self.client.node, directory, month).await
+        let node = &self.client.node;
+        read_bill(node, &folders::of_network(directory, node).await?, month).await
     }
 
     /// The channels of an account that have not ended.
@@ -128,7 +145,7 @@ impl Internal<'_> {
         directory: &Path,
         channel: &ShortId,
     ) -> Result<LedgerChannel, Error> {
-        let market = self.client.market(directory);
+        let market = self.client.market_of_account(directory).await?;
         let node = &market.node;
         let channel = node.channel(IdKind::Channel.resolve(channel, node).await?).await?;
         // A seller closes the channels of an ended offer by itself.
@@ -138,10 +155,12 @@ impl Internal<'_> {
         // The payments are in one directory of the seller. A close without them would lose them.
         let offer = node.offer(channel.terms.offer).await;
         let stream = offer.ok().and_then(|offer| StreamName::parse(&offer.offer.stream).ok());
-        let dir = match stream {
-            Some(name) if market.seller_dir(&name).exists() => Some(market.seller_dir(&name)),
-            Some(name) => market.shared_mark(&name).exists().then(|| market.shared_seller_dir()),
-            None => market.seller_dir_of(&channel)?,
+        let stores = stream.map(|name| {
+            Vec::from_iter(market.in_each_folder().iter().filter_map(|it| it.store_of(&name)))
+        });
+        let dir = match stores {
+            Some(mut stores) if stores.len() <= 1 => stores.pop(),
+            _ => market.seller_dir_of(&channel)?,
         };
         let Some(dir) = dir.filter(|dir| dir.exists()) else {
             let cause = "the payments of this channel are not in this directory";
@@ -162,7 +181,7 @@ impl Internal<'_> {
         directory: &Path,
         channel: &ShortId,
     ) -> Result<LedgerChannel, Error> {
-        let market = self.client.market(directory);
+        let market = self.client.market_of_account(directory).await?;
         let channel = IdKind::Channel.resolve(channel, &market.node).await?;
         let _turn = self.client.posts.lock().await;
         period::withdraw(&market, channel, self.client.notes).await?;
@@ -200,7 +219,8 @@ impl Internal<'_> {
         directory: &Path,
         trust: &BatchTrust,
     ) -> Result<OfferBuyer, Error> {
-        OfferBuyer::open(offer, &self.client.market(directory), trust, self.client.notes).await
+        let market = self.client.market_of_account(directory).await?;
+        OfferBuyer::open(offer, &market, trust, self.client.notes).await
     }
 
     async fn market_account(&self) -> Result<AccountContext, Error> {

@@ -9,7 +9,7 @@
 //! the only evidence of a payment that a restore of the shop has undone.
 
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     fs,
     path::{Path, PathBuf},
     time::Duration,
@@ -38,6 +38,7 @@ use crate::{
     Client, Error, ErrorKind, Notes,
     account::{address_of, open_unlocked},
     devices::resolver,
+    market::folders::MarketFolders,
     query::proof,
     session::once,
     site::{
@@ -224,14 +225,20 @@ impl Internal<'_> {
                  `weft proof`",
             )
         })?;
-        let folder = folder_of(directory, &node, &address).await?;
+        let ProofFolders { current, all } = ProofFolders::find(directory, &node, &address).await?;
         let payments = self.own_payments(&node, &address, None).await?;
-        store_missing(&node, &folder, &payments).await?;
-        let genesis = folder.join(GENESIS_FILE);
+        store_missing(&node, &current, &payments).await?;
+        let mut stored = BTreeMap::new();
+        for folder in &all {
+            for payment in stored_payments(folder) {
+                stored.entry(payment).or_insert(folder);
+            }
+        }
         let mut kept = Vec::new();
-        for (time, body) in stored_payments(&folder) {
+        for ((time, body), folder) in stored {
+            let genesis = folder.join(GENESIS_FILE);
             let network = genesis_file::load(&genesis)?;
-            let file = proof_file(&folder, time, body);
+            let file = proof_file(folder, time, body);
             let invalid = |error: Error| error.during(file.display());
             let bytes = weft_durable::read_file(&file).map_err(Error::failed).map_err(invalid)?;
             let proof = InclusionProof::from_bytes(&bytes).map_err(not_proven).map_err(invalid)?;
@@ -240,7 +247,7 @@ impl Internal<'_> {
             let is_known = is_listed || payments.pruned_before.is_none_or(|start| time >= start);
             kept.push(KeptProof {
                 file,
-                genesis: genesis.clone(),
+                genesis,
                 body: body.to_string(),
                 time,
                 summary: summary(&proof.linked.proof.body.payload, network.kind),
@@ -252,7 +259,7 @@ impl Internal<'_> {
 
     async fn keep_new_proofs(&self, directory: &Path) -> Result<(), Error> {
         let Some((node, address)) = self.node_of_customer().await? else { return Ok(()) };
-        let folder = folder_of(directory, &node, &address).await?;
+        let folder = ProofFolders::find(directory, &node, &address).await?.current;
         // Proofs are stored in the order of their times, so none is missing before the newest.
         let since = stored_payments(&folder).last().map(|(time, _)| Time::from_millis(*time));
         store_missing(&node, &folder, &self.own_payments(&node, &address, since).await?).await
@@ -288,10 +295,23 @@ async fn keep_regularly(client: Client, directory: PathBuf) {
     }
 }
 
-async fn folder_of(directory: &Path, node: &NodeClient, address: &str) -> Result<PathBuf, Error> {
-    let genesis = node.constants().await?.genesis.to_string();
-    let account = String::from_iter(address.chars().skip(address.len().saturating_sub(8)));
-    Ok(directory.join("proofs").join(format!("{genesis:.8}-{account}")))
+/// The places of the proofs of one account.
+struct ProofFolders {
+    /// The one that gets further proofs.
+    current: PathBuf,
+    all: Vec<PathBuf>,
+}
+
+impl ProofFolders {
+    async fn find(directory: &Path, node: &NodeClient, address: &str) -> Result<Self, Error> {
+        let genesis = node.constants().await?.genesis;
+        let market = MarketFolders::of_account(directory, genesis, address)?;
+        let network = genesis.to_string();
+        let account = String::from_iter(address.chars().skip(address.len().saturating_sub(8)));
+        let name = Path::new("proofs").join(format!("{network:.8}-{account}"));
+        let current = market.select(|dir| dir.join(&name).exists()).join(&name);
+        Ok(Self { current, all: market.all.iter().map(|dir| dir.join(&name)).collect() })
+    }
 }
 
 fn proof_file(folder: &Path, time: u64, body: BodyId) -> PathBuf {

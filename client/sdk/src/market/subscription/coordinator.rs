@@ -91,13 +91,15 @@ impl Coordinator {
         })?;
 
         let demand = parse_demand(options.sensor_signature.as_deref())?;
-        restores::warn_buyer(&market.dir, notes);
         let account = market.open(notes).await?;
         account.ledger.require_key().await.map_err(MarketError::from)?;
         // A subscription runs for months, and must not keep other commands from the key.
         account.lock.share().await?;
         let buyer = account.ledger.poster().address();
-        let store_dir = market.subscription_dir(&buyer, &catalogue.seller, pattern);
+        let store_in = |it: &MarketContext| it.subscription_dir(&buyer, &catalogue.seller, pattern);
+        let market = market.continuing(|it| store_in(it).exists());
+        let store_dir = store_in(&market);
+        restores::warn_buyer(&market.dir, notes);
         let path = store_dir.clone();
         let store =
             spawn_blocking(move || FjallStore::open_small(&path)).await.map_err(Error::failed)?;
@@ -130,7 +132,7 @@ impl Coordinator {
         }
         let (funds_sender, funds) = mpsc::channel(STREAMS_MAX);
         let context = TaskContext {
-            market_dir: market.dir,
+            folders: market.folders,
             store_dir,
             records,
             writer: GroupCommitWriter::start(store),

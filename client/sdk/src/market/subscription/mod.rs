@@ -40,7 +40,7 @@ use self::{
     coordinator::Coordinator,
     reports::{NoteQueue, Reports},
 };
-use super::{DIRECTORY_DEFAULT, context::MarketContext};
+use super::context::MarketContext;
 use crate::{BoughtReading, Error, Notes, client::internal::shop::ProofSaver};
 
 /// The seller and the limits of a subscription.
@@ -58,8 +58,8 @@ pub struct SubscribeOptions {
     /// The time of the first wanted measurement, in the forms of
     /// [`ReadOptions`](crate::ReadOptions). Only the first run sets it; the default is that run.
     pub since: Option<String>,
-    /// The directory with the records and the readings. A later run with the same account, seller
-    /// and pattern continues from them.
+    /// As in [`BuyOptions`](crate::BuyOptions). A later run with the same account, seller and
+    /// pattern continues from its records.
     pub directory: PathBuf,
     /// Stops the subscription after this number of readings. Paid chunks still arrive.
     pub limit: Option<u64>,
@@ -108,8 +108,7 @@ struct DeliveredChunk {
 }
 
 impl SubscribeOptions {
-    /// Buys from `seller` for at most `budget` base units per month and `max_price` per reading,
-    /// with the directory `weft-market`.
+    /// Buys from `seller` for at most `budget` base units per month and `max_price` per reading.
     pub fn new(seller: impl Into<String>, budget: u64, max_price: u64) -> Self {
         Self {
             seller: seller.into(),
@@ -117,7 +116,7 @@ impl SubscribeOptions {
             max_price,
             per: Unit::Reading,
             since: None,
-            directory: DIRECTORY_DEFAULT.into(),
+            directory: PathBuf::new(),
             limit: None,
             refund: false,
             level: SealLevel::Gateway,

@@ -2,7 +2,7 @@
 //!
 //! Invariant: a channel stays open while a paid chunk lacks its key, which a close would give up.
 
-use std::{fs, path::Path, sync::Arc};
+use std::{path::PathBuf, sync::Arc};
 
 use tokio::task::spawn_blocking;
 use weft_client::host::market::{BuyerEndpoint, MarketBuyer, MarketError};
@@ -16,7 +16,7 @@ use crate::{
     Error,
     market::{
         bought_file::BoughtFile,
-        context::{AccountContext, SUBSCRIPTION_PREFIX, subscribed_stem},
+        context::{AccountContext, SUBSCRIPTION_PREFIX, entries_of, subscribed_stem},
     },
 };
 
@@ -28,14 +28,14 @@ pub(crate) struct SubscribedChannel {
 }
 
 impl SubscribedChannel {
-    /// Searches the stopped subscriptions of the market directory `dir`.
+    /// Searches the stopped subscriptions in `folders`.
     pub(crate) async fn find(
-        dir: &Path,
+        folders: &[PathBuf],
         offer: BodyId,
         channel: BodyId,
     ) -> Result<Option<Self>, Error> {
-        let dir = dir.to_owned();
-        let found = spawn_blocking(move || Self::search(&dir, offer, channel)).await;
+        let paths = entries_of(folders);
+        let found = spawn_blocking(move || Self::search(paths, offer, channel)).await;
         Ok(found.map_err(Error::failed)?.map_err(MarketError::from)?)
     }
 
@@ -62,11 +62,14 @@ impl SubscribedChannel {
         Ok(results.into_iter().try_for_each(|(_, closed)| closed)?)
     }
 
-    fn search(dir: &Path, offer: BodyId, channel: BodyId) -> Result<Option<Self>, StoreError> {
-        let entries = fs::read_dir(dir).into_iter().flatten().flatten();
-        let paths = entries
-            .filter(|entry| entry.file_name().to_string_lossy().starts_with(SUBSCRIPTION_PREFIX))
-            .map(|entry| entry.path());
+    fn search(
+        paths: Vec<PathBuf>,
+        offer: BodyId,
+        channel: BodyId,
+    ) -> Result<Option<Self>, StoreError> {
+        let paths = paths.into_iter().filter(|path| {
+            path.file_name().unwrap_or_default().to_string_lossy().starts_with(SUBSCRIPTION_PREFIX)
+        });
         for path in paths.filter(|path| BoughtFile::exists(&subscribed_stem(path, offer))) {
             let store: Arc<dyn Store> = match FjallStore::open_small(&path) {
                 Err(StoreError::Locked { .. }) => continue,

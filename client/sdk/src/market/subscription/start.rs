@@ -28,8 +28,8 @@ impl<'a> StartSearch<'a> {
 
     /// The held chunks of the stream, and the first chunk to buy.
     pub(super) async fn find_held(&self, awaited: ChunkSet) -> Result<Held, TaskError> {
-        let TaskContext { records, since, ledger, dial, .. } = self.context;
-        let files = StreamFiles::around(self.context.file(self.listing));
+        let TaskContext { folders, records, since, ledger, dial, .. } = self.context;
+        let files = StreamFiles::around(self.context.file(self.listing), &folders.all);
         let progress =
             records.progress(self.listing, *since, |it| files.index_of(&self.context.file(it)))?;
         Ok(files

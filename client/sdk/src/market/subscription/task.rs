@@ -47,6 +47,7 @@ use crate::{
         awaited_chunks::{AwaitedMark, awaited_elsewhere},
         bought_file::BoughtFile,
         context::subscribed_stem,
+        folders::MarketFolders,
         gap_notes::{GapNote, GapNotes},
         purchase::{ChunkFiles, describe_chunk_demand, file_of, partly_signed_warning},
         stream_lock::{OTHER_RECORDS, StreamLock, refuse_typescript},
@@ -68,7 +69,7 @@ const WRITE_POLL: Duration = Duration::from_millis(10);
 
 /// The resources that all tasks of a subscription share.
 pub(super) struct TaskContext {
-    pub(super) market_dir: PathBuf,
+    pub(super) folders: MarketFolders,
     /// Directory of the store. The names of the files with the readings begin like it.
     pub(super) store_dir: PathBuf,
     pub(super) records: SubscriptionRecords,
@@ -203,7 +204,7 @@ impl Task {
         let files = ChunkFiles::open(file.clone(), self.context.notes)?;
         // Checked again now that this side's file exists, because a TypeScript program can have
         // started meanwhile.
-        refuse_typescript(&file)?;
+        refuse_typescript(&file, &self.context.folders.all)?;
         let delivered = self.deliver(purchase, files).await;
         // The planner asks for no refund of an empty channel, but its close completes the bill.
         if matches!(delivered, Err(TaskError::Regular))
@@ -222,9 +223,11 @@ impl Task {
         }
         let listing = self.listing().await?;
         let file = context.file(&listing);
-        refuse_typescript(&file)?;
+        let folders = &context.folders.all;
+        refuse_typescript(&file, folders)?;
         self.lock_stream(&listing).await?;
-        let awaited = awaited_elsewhere(&context.store_dir, self.offer, &context.ledger).await?;
+        let awaited =
+            awaited_elsewhere(&context.store_dir, folders, self.offer, &context.ledger).await?;
         let held =
             within(ANSWER_TIME, StartSearch::new(context, &listing).find_held(awaited)).await?;
         if held.is_waiting {
@@ -263,7 +266,7 @@ impl Task {
         let mut locks = self.context.locks.lock().await;
         let lock = match locks.values().find(|(it, _)| it.stream_key() == self.terms.stream_key()) {
             Some((_, lock)) => lock.clone(),
-            None => Arc::new(StreamLock::for_subscription(&self.context.market_dir, listing)?),
+            None => Arc::new(StreamLock::for_subscription(&self.context.folders.home, listing)?),
         };
         locks.insert(self.offer, (self.terms.clone(), lock));
         Ok(())
