@@ -4,7 +4,7 @@ import { el } from "../shared/dom.js";
 import { pill, untrusted } from "../shared/words.js";
 import { get, post, remove } from "./api.js";
 import {
-  ask, button, checkbox, field, item, linkToPass, list, menu, note, notices, toast,
+  ask, button, checkbox, confirm, field, item, linkToPass, list, menu, note, notices, toast,
 } from "./forms.js";
 import { choiceButton, copyPill } from "./received.js";
 import { deviceHref, when } from "./wording.js";
@@ -43,10 +43,12 @@ export const shareList = (shares, device) => list(shares.map((share) => {
     since !== null && (since ? `readings from ${when(since)}` : "all readings"),
     commands && (commands === "*" ? "all switches" : `switch ${commands}`),
   ];
-  const end = async () => {
-    await remove("shares", { device: share.device, with: partner });
-    toast(`${who} no longer has access.`);
-  };
+  const effect = share.link ? "The link stops working for good." : "The partner loses its copy.";
+  const end = () => confirm(`End the access of ${share.link ? share.guest ?? "this guest" : who}?`,
+    effect, "End access", async () => {
+      await remove("shares", { device: share.device, with: partner });
+      toast(`${who} no longer has access.`);
+    });
   const isShown = copy && !["unaccepted", "declined"].includes(copy.state) && !device;
   const link = isShown && el("a", { href: deviceHref(fullName) }, untrusted(title));
   return item(link || untrusted(title), [rights.filter(Boolean).join(" · ")],

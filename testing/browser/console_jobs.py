@@ -102,6 +102,7 @@ def host_guest(tab: Tab, site: Site, token: str) -> None:
         guest.sees("off: sent at")
         guest.look("guest")
         tab.click("End")
+        tab.click("End access")
         guest.sees("This link has ended")
     guest.look("guest-ended")
     guest.page.close()

@@ -219,6 +219,10 @@ def check_return(screen: Screen, address: str) -> None:
     """The visitor takes the rest back, and the statement ends with nothing."""
     page = screen.page
     page.get_by_label("Send the balance").fill(address)
+    page.once("dialog", lambda question: question.dismiss())
+    page.get_by_label("Send the balance").press("Enter")
+    expect(page.locator("main")).to_contain_text("Nothing was sent.")
+    page.once("dialog", lambda question: question.accept())
     click(page, "Send all")
     expect(page.locator("main")).to_contain_text("Sent ")
     page.locator(".trade header a").click()

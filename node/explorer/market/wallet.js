@@ -2,7 +2,7 @@
 
 import { isKeySaved, requestPersistence, restoreKey, saveKey } from "./backup.js";
 import { sentence } from "./buyer.js";
-import { currencyName, howToGet, money, shop } from "./currency.js";
+import { currencyName, howToGet, money, moneyWithValue, shop } from "./currency.js";
 import { el, panel, replace } from "../shared/dom.js";
 import { at, json, often } from "../shared/node.js";
 import { readerToken } from "../shared/token.js";
@@ -97,6 +97,9 @@ async function fund(address) {
 async function sendAll(client, to) {
   const units = await client.balance();
   if (units === 0n) return "The balance is 0. Stop a purchase first, which returns its deposit.";
+  const question = `Send your whole balance of ${moneyWithValue(units)} to ${to}? ` +
+    "You cannot undo this.";
+  if (!confirm(question)) return "Nothing was sent.";
   await client.send(to, units);
   return `Sent ${money(units)}.`;
 }
