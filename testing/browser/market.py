@@ -31,13 +31,14 @@ def check(program: Path, screens: Callable[[str], Iterator[Screen]]) -> None:
             account = dev.ready["accounts"][1]
             sell = ("market", "sell", "roof/air", "-", "--price", "3", "--key", account["key"])
             terms = ("--title", MARKUP, "--description", MARKUP, "--place", "52.5,13.4")
-            more = ("--listen=127.0.0.1:0", "--sample=10", "--sample-delay=0", f"--licence={MARKUP}")
+            free = ("--sample", "10", "--sample-delay", "0")
+            more = ("--listen", "127.0.0.1:0", "--licence", MARKUP)
             readings = "".join(f'{{"temp (°C)":{at * 7 % 5}}}\n' for at in range(20))
             rows = "".join(f"{START_S + hour * 3600},{hour}\n" for hour in range(72))
             (weft.folder / "well.csv").write_text(f"time,level\n{rows}")
             file = "market sell well --csv well.csv --time time --price 2 --listen 127.0.0.1:0"
             with (
-                weft.serve("open", *sell, *terms, *more, stdin=readings),
+                weft.serve("open", *sell, *terms, *free, *more, stdin=readings),
                 weft.serve("open", *file.split(), "--key", account["key"]),
             ):
                 for screen in screens(url):

@@ -72,8 +72,8 @@ impl MarketFolders {
             return Ok(Self::only(local));
         }
         let next = format!(
-            "set HOME, or StateDirectory= in a systemd unit, or pass the same {DIRECTORY:#} to each \
-             run"
+            "set HOME, or StateDirectory= in a systemd unit, or pass the same {DIRECTORY:#} to \
+             each run"
         );
         Err(Error::usage(format!("no folder for the records of the market: {cause}")).next(next))
     }

@@ -97,7 +97,7 @@ struct SoldReadings<'a> {
 }
 
 impl Cursor {
-    /// The value of `predecessor_until` for a sale that continues the `stored` chunks with `source`.
+    /// The `predecessor_until` of a sale that continues the `stored` chunks with `source`.
     fn predecessor_for(&self, source: &str, stored: &[StoredReadings]) -> Option<u64> {
         let has_same_stream = self.source.splitn(3, '/').nth(2) == source.splitn(3, '/').nth(2);
         if self.source == source || !has_same_stream {

@@ -22,7 +22,7 @@ pub(crate) struct Args {
     /// Write the rows to this CSV file; `-` = standard output
     #[arg(long, value_name = "FILE")]
     csv: Option<PathBuf>,
-    /// Directory of the seller or buyer [default: those of your accounts, and the sales of your site]
+    /// Directory of the seller or buyer [default: those of your accounts, and your site's sales]
     #[arg(long, value_name = "DIR")]
     dir: Option<PathBuf>,
     #[command(flatten)]
