@@ -20,7 +20,6 @@ export function showAdd(context) {
   /** @param {Record<string, string>} values */
   const submit = async ({ title, signs }) => {
     const name = plainName(title) || `device-${crypto.randomUUID().slice(0, 4)}`;
-    // The site would bring a removed device back, with its old readings.
     const known = await findDevice(name);
     if (known) {
       return inform("This name is taken", el("p", {}, `A ${known.removed ? "removed " : ""}device`

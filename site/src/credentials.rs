@@ -207,17 +207,6 @@ async fn remove_token(site: &Site, kind: CredentialKind, key: &str) -> Result<()
     })
 }
 
-/// Removes the query tokens of an earlier device at `address`, which open nothing any more.
-pub(crate) async fn remove_query_tokens(site: &Site, address: &str) -> Result<(), Error> {
-    for TokenGroup { device, login, .. } in query_groups(site).await? {
-        if device.address.text(site.plan.kind) == address {
-            let key = query_key(site, device.address, &login);
-            remove_token(site, CredentialKind::Query, &key).await?;
-        }
-    }
-    Ok(())
-}
-
 /// The node checks reader tokens by itself, also for MQTT.
 pub(crate) fn note_reader_uses(site: &Site) {
     for (name, time) in site.node.take_token_uses() {

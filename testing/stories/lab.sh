@@ -44,6 +44,11 @@ unfill() {
     mount -o remount,size=16g --options-mode ignore "$1/home" && rm -f "$1/home/filler"
 }
 
+# wipe NAME: empties the home of a machine. Its purchases stay, as from a backup of their own.
+wipe() {
+    find "$1/home" -mindepth 1 ! -path '*/share/weft/market*' '(' ! -type d -o -empty ')' -delete
+}
+
 # phone NAME: starts a webhook on port 9000 of a machine, which writes its reports to NAME.phone.
 phone() {
     : >"$1.phone"

@@ -81,7 +81,7 @@ def with_disclosed(readings: list[Reading], stored: list[Reading]) -> list[Readi
 
 @dataclass
 class Device:
-    """A sensor. A new device with the name of a removed one has another generation."""
+    """A sensor. Each claim on the ledger has another generation."""
 
     name: str
     generation: int
@@ -99,12 +99,12 @@ class Right:
     since: int = 0
 
     def select(self, readings: Collection[Reading]) -> list[Reading]:
-        """Returns the readings that the right opens. A device keeps those of its predecessors."""
+        """Returns the readings that the right opens."""
         return [
             reading if reading.is_within(self.since, NEVER) else reading.optional()
             for reading in readings
             if reading.device == self.device
-            and reading.generation <= self.generation
+            and reading.generation == self.generation
             and reading.touches(self.since, NEVER)
         ]
 
@@ -184,8 +184,6 @@ class Folder:
     # The names of the credentials that have not ended.
     valid: set[str] = field(default_factory=set)
     sales: dict[str, Right] = field(default_factory=dict)
-    # For each reader token that a later device has inherited: the generation of that device.
-    inherited: dict[str, int] = field(default_factory=dict)
     # Whether the ledger can have offers from after the copy, until the owner confirms the sales.
     has_lost_sales: bool = False
     # The values in a copy that came back. A seller may omit them, so that nobody pays twice.
@@ -437,17 +435,15 @@ class Company:
         if not right or credential.kind != Kind.READER:
             return right
         device = self.folder.devices.get(right.device)
-        generation = self.folder.inherited.get(credential.name, right.generation)
-        is_present = device and device.generation == generation
-        return replace(right, generation=generation) if is_present else None
+        return right if device and device.generation == right.generation else None
 
     def lose_proofs(self, published: set[float]) -> None:
         """Notes that the chunks since an undone renewal name bodies that the ledger lacks."""
         folder = self.folder
         folder.damaged |= {it.stream for it in folder.readings if it.value not in published}
 
-    def succeed(self, device: Device, *, inherits: bool) -> None:
-        """Adds a device. Earlier sales and reader tokens cover it only at the owner's request."""
+    def add_device(self, device: Device) -> None:
+        """Adds a device, which no earlier description covers."""
         folder = self.folder
         folder.devices[device.name] = device
         folder.units = {
@@ -455,14 +451,6 @@ class Company:
             for pattern, unit in folder.units.items()
             if not pattern.startswith(f"{device.name}/")
         }
-        if inherits and device.name in folder.sales:
-            folder.sales[device.name] = Right(device.name, device.generation)
-        for credential in self.credentials.values():
-            if credential.right and credential.right.device == device.name:
-                if credential.kind == Kind.QUERY:
-                    self.end(credential.name)
-                elif inherits:
-                    folder.inherited[credential.name] = device.generation
 
 
 @dataclass

@@ -17,6 +17,8 @@ class Rule(Enum):
     RENEWED = "access: after a renewal, no secret of an earlier backup opens anything"
     NO_STRANGERS = "access: only members and their logins change a site or its ledger"
     OFFERS = "access: only the streams that the owner sells are on offer"
+    NEW_DEVICE = "access: no new device gets the name of a removed one, and so its readings"
+    TERMS = "access: a sale has no unnamed sample, and its repeat keeps each unnamed term"
     ENCRYPTED = "access: only its key opens the backup of a site that has one"
     LEAST = "access: no role, public post or plain backup comes about unless a flag names it"
     HIDDEN = "access: no list, error or journal has the URL of a receiver"

@@ -38,7 +38,7 @@ def import_devices(story: Story) -> None:
     for name in names:
         claimed[company.name, name] = story.number()
         device = Device(name, claimed[company.name, name], is_public=False)
-        company.succeed(device, inherits=False)
+        company.add_device(device)
         user.run("sh", "-c", f"grep ^{name}, {file}-tokens.csv > token.txt").ok()
         device.token = user.extract("token", "token.txt", r"[0-9a-f]\{40\}")
         number = sum(it.startswith(name) for it in company.credentials)

@@ -51,30 +51,29 @@ def private_devices(company: Company) -> list[Device]:
 
 @step("always", 3)
 def add_device(story: Story) -> None:
-    """The owner adds a device, which may have the name of a removed one."""
+    """The owner adds a device. A removed one keeps its name, and returns with its rights."""
     company = story.pick_site(story.world.live())
+    host = story.host(company)
     taken = [device.name for device in active_devices(company)]
     name = story.pick("device", [it for it in DEVICES if it not in taken])
-    removed = company.folder.devices.get(name)
-    # A private device stays private when it returns.
-    kinds = ["private"] * 4 + ([] if removed and not removed.is_public else ["public"])
-    kind = story.pick("kind", kinds)
-    inherits = bool(removed) and story.pick("inherit", ["no", "yes"]) == "yes"
+    kind = story.pick("kind", ["private"] * 4 + ["public"])
     flags = ["--public"] if kind == "public" else [*story.optional("private", "--private")]
-    flags += ["--inherit"] if inherits else []
+    if removed := company.folder.devices.get(name):
+        ended = host.weft("device", "new", name, *flags, *story.optional("inherit", "--inherit"))
+        if ended.code == 0 or f"weft device on {name}" not in ended.err:
+            story.report(Violation(Rule.NEW_DEVICE, f"{ended.command} tells: {ended.err}"))
+        removed.is_removed = False
+        _replace_token(story, company, removed, host.weft("device", "on", name, "--json"))
+        return
     claimed = story.world.ledger.devices
     # A device from after the backup is still on the ledger, and the site asks to link it again.
-    is_lost = not removed and (company.name, name) in claimed
-    if is_lost:
-        story.host(company).weft("device", "name", name).ok()
-    ended = story.host(company).weft("device", "new", name, *flags, "--json")
-    may_be_offered = removed and company.folder.has_lost_sales
-    if ended.code == REFUSED and (may_be_offered or _is_shared(story, company, name)):
-        return
-    if not is_lost:
+    if (company.name, name) in claimed:
+        host.weft("device", "name", name).ok()
+    else:
         claimed[company.name, name] = story.number()
+    ended = host.weft("device", "new", name, *flags, "--json")
     device = Device(name, claimed[company.name, name], is_public=kind == "public")
-    company.succeed(device, inherits=inherits)
+    company.add_device(device)
     _replace_token(story, company, device, ended)
 
 
@@ -83,18 +82,8 @@ def create_device(story: Story, company: Company, name: str) -> None:
     ended = story.host(company).weft("device", "new", name, "--json")
     device = Device(name, story.number(), is_public=False)
     story.world.ledger.devices[company.name, name] = device.generation
-    company.succeed(device, inherits=False)
+    company.add_device(device)
     _replace_token(story, company, device, ended)
-
-
-def _is_shared(story: Story, company: Company, device: str) -> bool:
-    """Whether a site may refuse the name, so that no Grant passes to a new device."""
-    rights = [share.right for share in story.world.ledger.shares if share.owner == company.name]
-    for credential in company.credentials.values():
-        # The Grant of a link can outlast the link, such as after a restore.
-        if credential.right and credential.kind == Kind.LINK:
-            rights.append(credential.right)
-    return any(right.device == device for right in rights)
 
 
 @step("devices", 3)

@@ -137,6 +137,33 @@ def sell(story: Story) -> None:
     company.has_sold = True
 
 
+@step("sales", 1.5)
+def change_sale(story: Story) -> None:
+    """The owner hides the fields of a sale and gives it a licence, and later repeats the sale."""
+    company = story.pick_site(confirmed(story))
+    sold = [it.name for it in private_devices(company) if it.name in company.folder.sales]
+    pattern = story.pick("device", sold) + "/#"
+    user = story.pick("by", story.users(company))
+    reset = story.optional("reset", "--reset")
+    named = (*story.optional("price", f"--price={PRICE}"), *story.optional("title", "--title=Air"))
+    licence = f"licence{story.number()}"
+    user.weft("market", "sell", pattern, "--site", "--no-describe", f"--licence={licence}").ok()
+    user.weft("market", "sell", pattern, "--site", *named, *reset).ok()
+
+    def probe() -> Iterator[Violation]:
+        sales = story.get(company, "/site/v1/sales")
+        [streams] = [it["streams"] for it in sales if it["terms"]["stream"] == pattern]
+        for offer in [it["offer"] for it in streams if it["offer"]]:
+            listed = story.get(company, f"/v1/market/offers/{offer}")
+            profile = listed.get("profile", {})
+            is_kept = profile.get("licence") == licence and "fields" not in profile
+            is_right = "licence" not in profile if reset else is_kept
+            if not is_right or listed["sample_readings"] or int(listed["price"]) != PRICE:
+                yield Violation(Rule.TERMS, f"{company.name} offers {listed}")
+
+    story.check(probe)
+
+
 @step("sales", 0.7)
 def end_sale(story: Story) -> None:
     """The owner takes a device off the market."""
@@ -160,6 +187,8 @@ def buy(story: Story) -> None:
     if not seller.is_on_island:
         buyers.append(VISITOR)
     buyer = story.lab.machines[story.pick("by", buyers)]
+    # The records belong to the account, so the current folder makes no difference.
+    weft = ("env", "-C", story.pick("folder", [".", "home"]), "weft")
     prove(story, seller)
     check_offers(story, seller)
     host = story.host(seller)
@@ -182,11 +211,11 @@ def buy(story: Story) -> None:
     kept = [world.sent[value].optional() for value in bought]
     expected = Expectation(f"{stream} as {buyer.name} buys it", kept + offered)
     file = buyer.folder / f"bought{story.number()}.csv"
-    command += ["--csv", file.name]
+    command += ["--csv", str(file)]
 
     def probe() -> Iterator[Violation]:
         file.unlink(missing_ok=True)
-        ended = buyer.weft(*command)
+        ended = buyer.run(*weft, *command)
         rows = csv_rows(file.read_text()) if file.exists() else []
         new = Counter(row.value for row in rows) - bought
         world.ledger.transfer(buyer.name, seller.name, PRICE * sum(new.values()))
@@ -196,4 +225,4 @@ def buy(story: Story) -> None:
         yield from expected.compare_rows(rows)
 
     story.check(probe)
-    story.lab.transcript.add("at", buyer.name, "weft", *command)
+    story.lab.transcript.add("at", buyer.name, *weft, *command)

@@ -239,7 +239,7 @@ def restore(story: Story) -> None:
     host = story.host(company)
     host.down("KILL")
     if is_new:
-        story.lab.shell("find", f"{company.name}/home", "-mindepth", "1", "-delete")
+        story.lab.shell("wipe", company.name)
     key = company.backup.folder.backup_key
     flags = [f"--backup-key={key}"] if key else []
     host.weft("restore", f"../{company.name}.backup", "--replace", *flags).ok()

@@ -367,6 +367,9 @@ pub enum ChangeError {
     /// The name has an entry with another token.
     #[error("device {0} already exists")]
     Exists(DeviceName),
+    /// The name is that of a removed device, whose readings a new device would get.
+    #[error("a removed device has the name {0}, and keeps its readings under that name")]
+    Removed(DeviceName),
     /// The name has no entry.
     #[error("{registry} does not contain device {name}")]
     Unknown {
@@ -397,6 +400,8 @@ pub enum ChangeError {
 impl ChangeError {
     /// Code of [`Self::Exists`].
     pub const EXISTS: &str = "device_exists";
+    /// Code of [`Self::Removed`].
+    pub const REMOVED: &str = "device_removed";
     /// Code of [`Self::Unknown`].
     pub const UNKNOWN: &str = "unknown_device";
     /// Code of [`Self::NameTaken`].
@@ -419,6 +424,7 @@ impl ChangeError {
     pub const fn code(&self) -> &'static str {
         match self {
             Self::Exists(_) => Self::EXISTS,
+            Self::Removed(_) => Self::REMOVED,
             Self::Unknown { .. } => Self::UNKNOWN,
             Self::NameTaken { .. } => Self::NAME_TAKEN,
             Self::Private(_) => Self::PRIVATE,

@@ -39,8 +39,8 @@ pub struct Profile {
     /// Whether the device has ever changed from public to private.
     #[serde(skip_serializing_if = "Not::not")]
     pub was_public: bool,
-    /// How often the name has passed from a removed device to a new one. A site that was stopped
-    /// meanwhile learns of the new device from this number.
+    /// How often 0.4.0 has passed the name from a removed device to a new one. A site that was
+    /// stopped meanwhile learns of the new device from this number.
     #[doc(hidden)]
     #[serde(skip_serializing_if = "is_zero")]
     pub reuses: u64,

@@ -14,7 +14,7 @@ use weft_client::host::devices::GrantInfo;
 use weft_client::host::names::PublishedName;
 use weft_client::host::{Readers, StreamSummary, TimeQuery};
 use weft_core::address::{Address, NetworkKind};
-use weft_core::device::{Actions, Grant, GrantState, Purpose, Receiver, Rights, Scope};
+use weft_core::device::{Actions, Grant, Purpose, Receiver, Rights, Scope};
 use weft_core::digest::BodyId;
 use weft_core::time::Time;
 use weft_core::tx::{GrantIssuance, GrantUpdate, Payload};
@@ -200,13 +200,6 @@ fn inherited_start(parent: &Scope) -> Option<Time> {
 /// The earliest reading time that a Grant opens; `None` for all history, and for other actions.
 pub fn start_of(rights: &Rights) -> Option<Time> {
     ReadScope::of(&rights.scope).since.filter(|_| rights.actions.includes(Actions::READ))
-}
-
-/// Whether a Grant gives its rights at `now`.
-pub fn is_in_force(info: &GrantInfo, now: Time) -> bool {
-    let grant = info.decoded();
-    let has_expired = grant.expiry.is_some_and(|expiry| expiry <= now);
-    !has_expired && !info.void && grant.state != GrantState::Requested
 }
 
 /// Whether a Grant opens readings or commands to its receiver.

@@ -190,9 +190,11 @@ async fn step_of(
         if [token.hash(), PrivateDevices::token_hash(token)].contains(&hash) {
             return Ok(Ok(Step::Added));
         }
-        // Its successor gets its readings and can get its shares, which nobody decides in bulk.
         if record.is_some_and(|record| record.removed) {
-            return alone("a removed device has this name");
+            return Ok(Err(format!(
+                "a removed device has this name; select another one, or continue that device: \
+                 weft device on {name}"
+            )));
         }
         return Ok(
             Err("the device exists already, with another token; remove its line".to_owned()),

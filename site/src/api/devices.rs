@@ -57,7 +57,6 @@ pub(super) async fn add(
     site.require_progress()?;
     let lock = ClaimLock::take(&site).await?;
     login.may_add(&site, &device).await?;
-    super::rights::check_name(&site, &device.name).await?;
     device.claim = true;
     device.private = !device.public;
     device.input.keep_levels.get_or_insert(true);
@@ -66,12 +65,6 @@ pub(super) async fn add(
         false => site.client.add_device(&device).await?,
     };
     drop(lock);
-    // No failure may hide a token that is in force already.
-    if let Some(address) = &token.address
-        && let Err(error) = credentials::remove_query_tokens(&site, address).await
-    {
-        tracing::warn!(%error, "ended query tokens stay in the list of credentials");
-    }
     hand_over(&site, &login, token)
 }
 

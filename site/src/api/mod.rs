@@ -33,7 +33,7 @@ mod receivers;
 mod renewal;
 mod report_schedules;
 mod reports;
-pub(crate) mod rights;
+mod rights;
 mod sales;
 pub(crate) mod shares;
 mod stamps;

@@ -14,7 +14,7 @@ use weft_core::{
 use weft_gateway::hosted::{DeviceRights as _, TokenGroup, TokenRules as _};
 use weft_registry::{DeviceName, DeviceRecord, parse_address};
 use weft_sdk::{
-    Error, ErrorKind,
+    Error,
     devices::{PAGE, for_each},
     grants::is_share,
     site::{
@@ -22,10 +22,7 @@ use weft_sdk::{
         sales::device_of,
     },
 };
-use weft_text::{
-    format::{exact_span, quote},
-    ids::short,
-};
+use weft_text::{format::exact_span, ids::short};
 
 use super::{
     Answer, JsonBody,
@@ -67,26 +64,6 @@ pub(super) async fn inherit(
     rights.retain(|right| right.withheld && request.rights.iter().any(|it| is_same(it, right)));
     site.rights.inherit(&[(name.clone(), DeviceRights { added: request.added, rights })])?;
     list(State(site), Path(name)).await
-}
-
-/// Refuses the name of a removed device if the site could not leave its successor out of a right.
-pub(crate) async fn check_name(site: &Site, name: &str) -> Result<(), Error> {
-    if !find_record(site, name).await.is_ok_and(|record| record.removed) {
-        return Ok(());
-    }
-    for ListedRight { kind, name: right, text, .. } in rights_of(site, name).await?.rights {
-        let end = match kind {
-            RightKind::Offer => format!("`weft market end {}`", quote(&right)),
-            RightKind::Agreement => format!("`weft agree settle {}`", short(&right)),
-            _ => continue,
-        };
-        let cause =
-            format!("a new device with the name of the removed {name} would be open to {text}");
-        return Err(Error::new(ErrorKind::Refused, cause).next(format!(
-            "choose another name, or first run {end}; `weft device on {name}` brings it back"
-        )));
-    }
-    Ok(())
 }
 
 /// The rights that leave out each of the devices, for those that have some.

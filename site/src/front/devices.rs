@@ -11,7 +11,7 @@ use weft_sdk::{Error, site::credentials::CredentialKind};
 use super::{GatewayRoutes, read_while_logged_in};
 use crate::{
     access::caller::LoggedIn,
-    api::{devices::find_record, rights},
+    api::devices::find_record,
     credentials, journal,
     site::{Site, stalled_since},
 };
@@ -39,9 +39,6 @@ pub(super) async fn pass_on(
     if !login.role.is_owner() {
         login.may_send_change(&body)?;
         login.may_change(site, &find_record(site, &name).await?)?;
-    }
-    if head.method == Method::PUT {
-        rights::check_name(site, &name).await?;
     }
     let has_token = serde_json::from_slice(&body).is_ok_and(|it: TokenMember| it.token.is_some());
     let mut request = Request::from_parts(head, Body::from(body));

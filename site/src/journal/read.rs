@@ -60,7 +60,7 @@ pub(crate) async fn read(
     let journal = &site.parts()?.journal;
     let streams = select_streams(site, query, role).await?;
     let limit = if query.limit == 0 { LIMIT_DEFAULT } else { query.limit.min(LIMIT_MAX) };
-    // A device that takes the name of a removed one continues its claim, and so its stream.
+    // Under 0.4.0, a new device could continue the claim of a removed one, and so its stream.
     let taken_over = query.device.as_ref().map_or(0, |device| site.rights.taken_over(device));
     let mut found = Vec::new();
     let mut seen = BTreeSet::new();

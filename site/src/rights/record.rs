@@ -1,7 +1,7 @@
 //! Record of devices: the content of `rights.toml`, and the rule by which a right covers a device.
 //!
 //! A name gets a *new* device when it first appears, when its claim passes to another device or
-//! owner, when it is reused, and when a removed device returns without the owner's request.
+//! owner, when 0.4.0 has reused it, and when a removed device returns without the owner's request.
 //!
 //! Invariant: a right that is older than a device covers it only after [`Record::inherit`].
 

@@ -1,4 +1,4 @@
-# A unit reaches a partner, outlasts a kill and a restore, and does not pass to a later device.
+# A unit reaches a partner, and outlasts a kill, a restore and the removal of its device.
 invite site=acme company=bolt
 add_device site=acme device=truck kind=private
 add_device site=acme device=freezer kind=private
@@ -18,7 +18,7 @@ forget_description site=acme stream=truck/air by=acme
 read site=acme stream=truck/air
 describe_value site=acme device=freezer stream=air by=acme
 remove_device site=acme device=freezer by=acme
-add_device site=acme device=freezer kind=private inherit=yes
+add_device site=acme device=freezer kind=private inherit=given
 back_up site=acme by=acme waiting=no
 describe_value site=acme device=truck stream=wall by=acme
 restore site=acme machine=new partners=awaited

@@ -16,5 +16,5 @@ add_note site=acme device=truck by=acme
 remove_device site=acme device=truck by=acme
 restore site=acme machine=new partners=awaited
 remove_device site=acme device=truck by=acme
-add_device site=acme device=truck kind=private inherit=no
+add_device site=acme device=truck kind=private inherit=omitted
 add_note site=acme device=truck by=acme

@@ -2,20 +2,22 @@
 //!
 //! Invariant: the input settings and `private.toml` name a device before the registry has its
 //! token, so they apply to its first message.
+//!
+//! Invariant: a removed device keeps its name. Streams, Grants and offers follow the name, so no
+//! later rule could keep its readings apart from those of a new device.
 
 use std::{collections::BTreeMap, net::SocketAddr, path::Path};
 
 use serde::{Deserialize, Serialize};
-use weft_client::host::machine_time;
 
 use super::{
     ChangeError,
-    privacy::{add_private, check_listen, check_no_report},
+    privacy::{add_private, check_listen},
     token_taken,
 };
 use crate::{
-    Claim, Claims, Device, DeviceName, InputSettings, Inputs, PrivateDevices, Profile, Profiles,
-    Quota, Registrar, Registry, RegistryError, Token,
+    Claim, Claims, Device, DeviceName, InputSettings, Inputs, PrivateDevices, Profiles, Quota,
+    Registrar, Registry, RegistryError, Token,
 };
 
 /// An enabled device to add.
@@ -59,7 +61,7 @@ impl NewEntry {
     }
 
     /// Adds the device `name` to the files of `registry`, durably. An entry with the same token
-    /// stays as it is. A removed device returns with its claim, its shown name and its readings.
+    /// stays as it is. The name of a removed device is refused.
     pub fn apply(&self, registry: &Path, name: &DeviceName) -> Result<(), ChangeError> {
         let named = NamedEntry { name: name.clone(), entry: self.clone(), shown_name: None };
         add_entries(registry, &[named])
@@ -86,23 +88,15 @@ pub fn add_entries(registry: &Path, entries: &[NamedEntry]) -> Result<(), Change
         let mut profile = profiles.of(name);
         match registrar.registry.devices.get(name) {
             Some(old) if old.token == hash => continue,
-            Some(old) if old.enabled || !profile.removed => {
-                return Err(ChangeError::Exists(name.clone()));
-            }
-            Some(_) if entry.private && !was_private => {
-                check_no_report(registry, name, machine_time())?;
-                profile.was_public = true;
-            }
-            _ => {}
+            Some(_) if profile.removed => return Err(ChangeError::Removed(name.clone())),
+            Some(_) => return Err(ChangeError::Exists(name.clone())),
+            None => {}
         }
         let device = Device { batch: entry.batch, quota: entry.quota, ..Device::new(hash) };
-        let is_returning = registrar.registry.devices.insert(name.clone(), device).is_some();
-        let mut input = entry.input.clone().or(InputSettings::default());
-        if is_returning {
-            // The device continues its streams under their names.
-            input.keep_levels = inputs.devices.get(name).and_then(|old| old.keep_levels);
-            profile.reuses = profile.reuses.saturating_add(1);
-        }
+        registrar.registry.devices.insert(name.clone(), device);
+        let input = entry.input.clone().or(InputSettings::default());
+        // Somebody may have deleted the entry of a removed device from the file.
+        profile.removed = false;
         profile.shown_name = shown_name.clone().or(profile.shown_name);
         has_new_inputs |= inputs.set(name, input);
         has_new_profiles |= profiles.set(name, profile);
@@ -124,14 +118,6 @@ pub fn add_entries(registry: &Path, entries: &[NamedEntry]) -> Result<(), Change
         add_private(&registrar, registry, new_private, listen)?;
     }
     registrar.write_registry(&[])?;
-    // The mark of a removal ends last, so that a repeat after a crash still finds it.
-    let mut has_returned = false;
-    for NamedEntry { name, .. } in added {
-        has_returned |= profiles.set(name, Profile { removed: false, ..profiles.of(name) });
-    }
-    if has_returned {
-        registrar.store_profiles(&profiles)?;
-    }
     Ok(())
 }
 

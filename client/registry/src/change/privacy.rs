@@ -124,11 +124,7 @@ fn check_claimed(registry: &Path, name: &DeviceName) -> Result<(), ChangeError> 
 }
 
 /// Refuses a public device whose readings go to an agreement at `now`.
-pub(super) fn check_no_report(
-    registry: &Path,
-    name: &DeviceName,
-    now: Time,
-) -> Result<(), ChangeError> {
+fn check_no_report(registry: &Path, name: &DeviceName, now: Time) -> Result<(), ChangeError> {
     let prefix = format!("{name}/");
     let mut reports = Reports::load(registry)?.streams.into_iter();
     let running =

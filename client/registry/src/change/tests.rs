@@ -143,10 +143,11 @@ fn a_removed_device_loses_its_token_and_returns_with_its_claim() {
     assert_eq!(error.code(), ChangeError::EXISTS);
 
     remove();
-    let private = NewEntry { private: true, ..entry(&token()) };
-    private.apply(&files.registry, &files.name).unwrap();
-    let record = files.record();
-    assert!(!record.removed && record.private && record.was_public && record.claim.is_some());
+    for private in [false, true] {
+        let refused = NewEntry { private, ..entry(&token()) }.apply(&files.registry, &files.name);
+        assert_eq!(refused.unwrap_err().code(), ChangeError::REMOVED);
+        assert!(files.record().removed && !files.record().private);
+    }
 }
 
 #[test]
@@ -175,8 +176,6 @@ fn no_change_of_a_device_renames_its_streams() {
         let opposite = DeviceChange { input: Some(input(!is_set)), ..DeviceChange::default() };
         assert!(opposite.apply(&files.registry, &files.name).is_err());
         files.change(&DeviceChange { reset_input: true, ..DeviceChange::default() });
-        ProfileChange::removing().apply(&files.registry, &files.name).unwrap();
-        add(input(!is_set)).unwrap();
         assert_eq!(files.record().input.keep_levels, is_set.then_some(true));
     }
 }

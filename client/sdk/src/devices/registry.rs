@@ -276,10 +276,14 @@ impl RegistryAccess {
     /// Fails if [`Self::add`] would refuse the name, so that the caller can stop before a claim.
     pub async fn check_new(&self, name: &DeviceName) -> Result<(), Error> {
         self.conflict.clone().map_or(Ok(()), Err)?;
-        if self.is_listed(name).await? && self.record(name).await?.is_none_or(|one| !one.removed) {
-            return Err(explain(&ChangeError::Exists(name.clone()), name));
+        if !self.is_listed(name).await? {
+            return Ok(());
         }
-        Ok(())
+        let error = match self.record(name).await? {
+            Some(record) if record.removed => ChangeError::Removed(name.clone()),
+            _ => ChangeError::Exists(name.clone()),
+        };
+        Err(explain(&error, name))
     }
 
     /// Adds a device. A running gateway accepts its token after the return.
@@ -372,6 +376,10 @@ fn refusal(code: &str, cause: &str, name: &DeviceName) -> Option<Error> {
         ChangeError::EXISTS => {
             error.next(format!("replace its token with `weft device token {name}`"))
         }
+        ChangeError::REMOVED => error.next(format!(
+            "choose another name, or continue that device and its readings with `weft device on \
+             {name}`, which gives a new token"
+        )),
         ChangeError::UNKNOWN => error.next(format!(
             "list the devices with `weft device list`, add it with `weft device new {name}`, or \
              select its gateway with {DEVICES}"

@@ -43,7 +43,7 @@ fn a_device_is_renamed_made_private_made_public_and_removed() {
     assert!(!dev.run("device list").ok().contains("kichen"));
     assert!(dev.run("device list --all").ok().contains("removed"));
     assert_eq!(read("--since 1h"), "123");
-    dev.run(&format!("device new kichen {ANN}")).fails(4, &["still shared", "weft grant revoke"]);
+    dev.run(&format!("device new kichen {ANN}")).fails(2, &["removed device", "weft device on"]);
     dev.run(&format!("device retire kitchen {ANN}")).fails(2, &["deletes its private readings"]);
     let sell = format!("device sell kitchen --price 5 {ANN}");
     dev.run(&sell).fails(2, &["deletes its private readings", "--yes"]);

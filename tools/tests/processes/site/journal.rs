@@ -93,7 +93,7 @@ fn notes_are_proved_belong_to_one_device_and_match_no_wildcard() {
     }
 
     site.run("device remove journal").ok();
-    site.add_sensor("journal");
-    assert_eq!(entries(&site, "journal --kind note").len(), 0);
+    site.run("device on journal").ok();
+    assert_eq!(entries(&site, "journal --kind note").len(), 1);
     assert_eq!(entries(&site, "--kind note").len(), 1);
 }

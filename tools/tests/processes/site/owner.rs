@@ -133,11 +133,11 @@ fn a_link_opens_only_the_final_readings_of_its_own_grant() {
     site.run("share freezer --end").ok();
     assert_eq!(site.run("share freezer").ok(), "");
 
-    // A new device inherits no share of a removed device with its name.
-    site.run("device remove freezer").ok();
-    site.run("device new freezer").ok();
-    site.run("device remove vault").ok();
-    site.run("device new vault").fails(4, &["still shared", "weft share vault --end"]);
+    // A removed device keeps its name, whether it is shared or not.
+    for device in ["freezer", "vault"] {
+        site.run(&format!("device remove {device}")).ok();
+        site.run(&format!("device new {device}")).fails(2, &["removed device", "weft device on"]);
+    }
 }
 
 #[test]

@@ -1,8 +1,5 @@
 //! No earlier token, Grant or sale opens a new device, in whatever way its name has got it.
 
-use serde_json::json;
-use weft_registry::{NewEntry, ProfileChange};
-
 use super::*;
 
 const ONLY_YOU: &str = "only you read it";
@@ -57,43 +54,27 @@ fn tokens_and_sales_leave_out_a_new_device_until_the_owner_agrees() {
     let later = token_of(&site, "grant token --private * --device hall --all-devices");
     assert!(reads(&site, &later, "cam", "22.125") && !reads(&site, &query, "cam", "22.125"));
 
-    // The owner's undo keeps the rights, and a new device with the name has none.
+    // The owner's undo keeps the rights, and no new device gets the name.
     site.run("device remove hall").ok();
     assert!(!site.run("device on hall").ok().contains(ONLY_YOU));
     assert!(reads(&site, &reader, "hall", "11.125") && reads(&site, &query, "hall", "11.125"));
     assert!(site.run("journal hall").ok().contains("Calibrated"));
     site.run("device remove hall").ok();
-    assert!(site.run("device new hall").ok().contains(ONLY_YOU));
-    site.run("note hall Mounted").ok();
-    let notes = site.run("journal hall --kind note").ok();
-    assert!(notes.contains("Mounted") && !notes.contains("Calibrated"), "{notes}");
-    assert!(!reads(&site, &reader, "hall", "11.125") && !reads(&site, &later, "cam", "22.125"));
+    site.run("device new hall").fails(2, &["removed device", "weft device on hall"]);
+    assert!(site.run("device new attic").ok().contains(ONLY_YOU));
     assert!(!site.run("device new shed --inherit").ok().contains(ONLY_YOU));
 
     site.kill();
     let registry = site.folder().join("devices/devices.toml");
-    let shed = "shed".parse().unwrap();
-    ProfileChange::removing().apply(&registry, &shed).unwrap();
-    let entry = json!({ "token": "6b3269a4f5047e3025aeb081b5b3f61bcd20f43c", "private": true });
-    serde_json::from_value::<NewEntry>(entry).unwrap().apply(&registry, &shed).unwrap();
+    site.run(&format!("device new hall --devices {}", registry.display())).fails(2, &["removed"]);
     site.run(&format!("device new roof --devices {}", registry.display())).ok();
     site.up("");
-    for (device, withheld) in [("roof", true), ("hall", true), ("cam", false), ("shed", true)] {
+    // The later query token opens only `cam`.
+    for (device, withheld, count) in
+        [("roof", true, 2), ("attic", true, 2), ("cam", false, 3), ("shed", false, 2)]
+    {
         let rights = site.value(&format!("device rights {device}"))["rights"].take();
         let states = Vec::from_iter(rights.as_array().unwrap().iter().map(|it| &it["withheld"]));
-        assert_eq!(states, [withheld; 2], "{device}: {rights}");
+        assert_eq!(states, vec![withheld; count], "{device}: {rights}");
     }
-}
-
-#[test]
-fn the_offer_of_another_program_keeps_a_name_from_a_new_device() {
-    let site = TestSite::start("");
-    site.publish(&site.add_sensor("door"), "33.125");
-    site.flush();
-    // The site cannot narrow that offer.
-    let sale = "market sell door/# --price 1 --listen 127.0.0.1:0 --no-http --json";
-    let seller = Process::start(site.home.path(), "seller", &Vec::from_iter(sale.split(' ')));
-    seller.json();
-    site.run("device remove door").ok();
-    site.run("device new door").fails(4, &["outside of the site", "weft market end"]);
 }

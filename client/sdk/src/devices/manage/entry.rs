@@ -5,23 +5,16 @@
 use std::{fmt, net::SocketAddr};
 
 use serde::{Deserialize, Serialize};
-use weft_client::host::machine_time;
-use weft_core::device::Actions;
-use weft_registry::{
-    DeviceChange, DeviceName, InputSettings, NewEntry, Quota, Token, parse_address,
-};
-use weft_text::ids::short;
+use weft_registry::{DeviceChange, DeviceName, InputSettings, NewEntry, Quota, Token};
 
 use super::{Manager, NameState, parse_name};
 use crate::{
-    Error, ErrorKind,
+    Error,
     advertise::Advertiser,
     devices::{
-        PAGE, for_each,
         private::no_randomness,
         registry::{RegistryAccess, explain},
     },
-    grants::{is_in_force, is_share},
 };
 
 /// A device of [`Client::add_device`](crate::Client::add_device).
@@ -104,7 +97,6 @@ impl Manager {
         let input = device.input.clone();
         let mut entry = NewEntry { token: token.clone(), batch, quota, private, listen, input };
         entry.check(name).map_err(|error| explain(&error, name))?;
-        self.refuse_inherited_shares(name).await?;
         // The claim comes first: a refused claim leaves no entry whose token nobody has seen.
         if device.claim {
             self.registry.check_new(name).await.map_err(|error| match error.code() {
@@ -123,44 +115,6 @@ impl Manager {
         }
         self.registry.add(name, entry).await?;
         Ok(DeviceToken::describe(&self.registry, name, &token, Some(advertiser)).await)
-    }
-
-    /// A new entry takes over the claim of a removed device with its name. The Grants on that claim
-    /// would open the readings and commands of a sensor that nobody has shared.
-    async fn refuse_inherited_shares(&self, name: &DeviceName) -> Result<(), Error> {
-        if !self.registry.is_listed(name).await? {
-            return Ok(());
-        }
-        let removed = self.registry.record(name).await?.filter(|record| record.removed);
-        let Some(claim) = removed.and_then(|record| record.claim) else { return Ok(()) };
-        let ledger = self.ledger().await?;
-        let address = parse_address(&claim.address).map_err(Error::failed)?;
-        let Some(device) = ledger.claimed_device(&address).await? else { return Ok(()) };
-        let owner = &device.owner.text(ledger.kind);
-        let page = |after: Option<String>| async move {
-            self.node.grants_by(owner, after.as_deref(), PAGE).await
-        };
-        for_each(page, |info| {
-            let grant = info.decoded();
-            let is_on_device = grant.rights.device.is_some_and(|it| it.address == address);
-            let allows = |action| grant.rights.actions.includes(action);
-            let gives_access =
-                is_share(grant) || allows(Actions::MANAGE) || allows(Actions::DISABLE);
-            if !(is_on_device && gives_access && is_in_force(&info, machine_time())) {
-                return Ok(());
-            }
-            let cause = format!(
-                "the removed device {name} is still shared, and a new device with its name would \
-                 be shared too"
-            );
-            Err(Error::new(ErrorKind::Refused, cause).next(format!(
-                "choose another name, or end each share and wait until that is final: \
-                 `weft share {name} --end` at a site, or `weft grant revoke {}`; \
-                 `weft device on {name}` brings the device back with its shares",
-                short(grant.id)
-            )))
-        })
-        .await
     }
 }
 

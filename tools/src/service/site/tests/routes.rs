@@ -6,7 +6,7 @@ use std::{
 };
 
 use weft_node::Setting;
-use weft_testing::{DEADLINE, WAIT};
+use weft_testing::DEADLINE;
 
 use super::{Row, TestSite, check, send};
 
@@ -93,30 +93,18 @@ fn a_sale_opens_purchases_and_nothing_else() {
 }
 
 #[test]
-fn a_link_leaves_out_a_sensor_that_the_management_route_adds_under_its_name() {
+fn no_route_gives_the_name_of_a_removed_device_to_a_new_one() {
     let site = TestSite::start(&[]);
     let owner = site.owner.as_str();
-    let token = site.add_sensor("door");
-    site.call(&token, "POST /up/door/temp", "33.125");
-    site.call(owner, "POST /site/v1/flush", "");
-    let link = site.call(owner, "POST /site/v1/links", r#"{"device":"door"}"#);
-    let (_, secret) = link["url"].as_str().unwrap().split_once('#').unwrap();
-    let guest = || send(site.port, secret, "GET /site/v1/guest/series?stream=door/temp", "");
-    // The gateway begins to serve readers a moment after it has got its first private device.
-    WAIT.until(|| guest().0 == 200);
-
+    site.call(&site.add_sensor("door"), "POST /up/door/temp", "33.125");
     let entry = format!(r#"{{"token":"{DEVICE_TOKEN}","private":true}}"#);
     let rows: &[Row<'_>] = &[
         (owner, "DELETE /site/v1/devices/door", "", 200, ""),
-        (owner, "PUT /admin/devices/door", &entry, 201, ""),
-        (DEVICE_TOKEN, "POST /up/door/temp", "44.125", 201, ""),
-        (owner, "POST /site/v1/flush", "", 200, ""),
+        (owner, "PUT /admin/devices/door", &entry, 409, "device_removed"),
+        (owner, "POST /site/v1/devices", r#"{"name":"door"}"#, 400, "device_removed"),
+        (owner, "POST /site/v1/devices/door/tokens", "", 200, ""),
     ];
     check(site.port, rows);
-    assert!(!guest().1.contains("44.125"));
-    let rights = site.call(owner, "GET /site/v1/devices/door/rights", "");
-    site.call(owner, "POST /site/v1/devices/door/rights", &rights.to_string());
-    assert!(guest().1.contains("44.125"), "{:?}", guest());
 }
 
 #[test]
