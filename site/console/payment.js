@@ -152,7 +152,7 @@ export class Payer {
   }
 
   /**
-   * After a restore, the site can know a similar payment without its id.
+   * After a restore, the site can know a payment that may have had this id.
    * @param {Payment} payment
    * @param {string} cause
    */

@@ -1,12 +1,13 @@
 //! Later payments: the owner's payments that the ledger has and a restored folder lacks.
 //!
-//! Their ids are lost, so a new id with the same receiver and amount needs a confirmation. A scan
-//! examines each sequence once, after the ledger has used it.
+//! Their ids are lost, so a new id needs a confirmation if one of them has its tag. A payment without
+//! a readable tag is compared by receiver and amount. A scan examines each sequence once, after the
+//! ledger has used it.
 //!
 //! Invariant: a payment is in `later-payments.toml` before `scanned.toml` passes its sequence.
 
 use std::{
-    collections::{BTreeSet, VecDeque},
+    collections::{BTreeMap, BTreeSet, VecDeque},
     ops::Range,
     sync::{Mutex, MutexGuard, OnceLock, PoisonError},
 };
@@ -17,7 +18,7 @@ use weft_client::host::{
 };
 use weft_core::{
     codec::Decode as _,
-    digest::BodyId,
+    digest::{BodyId, KeyId},
     time::Time,
     tx::{Payload, SealedBody, Transaction},
 };
@@ -31,8 +32,10 @@ use weft_sdk::{
 };
 use weft_text::format::date;
 
+use super::id_tag::IdTag;
 use crate::{
     folder::Folder,
+    renewal::replaced_key,
     site::Site,
     state_file::{State, StateFile},
 };
@@ -106,7 +109,15 @@ struct LaterPayment {
     summary: String,
     signed_at: u64,
     found_at: u64,
+    /// The expiry and the id of the signing key, for the tag. Version 0.4.0 listed neither.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    expires: Option<u64>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    key: Option<String>,
 }
+
+/// The tags of one call id, by the id of the signing key. `None` if the site lacks that key.
+type Tags = BTreeMap<String, Option<IdTag>>;
 
 /// A payment that a scan has met.
 struct Found {
@@ -201,9 +212,23 @@ impl LaterPayments {
         })
     }
 
-    /// Fails if a later payment has this summary, or can have it.
-    pub(super) fn require_none(&self, summary: &str) -> Result<(), Error> {
-        let Some(cause) = self.listed.get().doubt(summary, machine_time().as_millis()) else {
+    /// Fails if a later payment can have had `id`. The owner's present key is `own_key`.
+    pub(super) fn require_none(
+        &self,
+        site: &Site,
+        own_key: KeyId,
+        id: &str,
+        summary: &str,
+    ) -> Result<(), Error> {
+        let listed = self.listed.get();
+        let keys = BTreeSet::from_iter(listed.payments.iter().filter_map(|it| it.key.clone()));
+        let mut tags = Tags::new();
+        for key in keys {
+            let is_own = key == own_key.to_string();
+            let replaced = replaced_key(&site.plan.folder, &key);
+            tags.insert(key, IdTag::of(if is_own { &site.plan.owner_key } else { &replaced }, id));
+        }
+        let Some(cause) = listed.doubt(summary, &tags, machine_time().as_millis()) else {
             return Ok(());
         };
         Err(Error::new(ErrorKind::Refused, format!("this id may be paid already: {cause}"))
@@ -313,6 +338,8 @@ async fn read_payment(site: &Site, entry: &HistoryEntry) -> Result<Option<Found>
         summary: summary.clone(),
         signed_at: body.time.as_millis().min(INTEGER_MAX),
         found_at: machine_time().as_millis(),
+        expires: Some(body.expires.as_millis().min(INTEGER_MAX)),
+        key: Some(body.signing_key().to_string()),
     };
     let credit = super::credit::call_id_of(&body).map(|id| {
         let mut record = Record::new(SealedBody { body, seal }, Some(summary), Some(id));
@@ -324,6 +351,18 @@ async fn read_payment(site: &Site, entry: &HistoryEntry) -> Result<Option<Found>
 
 /// The highest integer of TOML.
 const INTEGER_MAX: u64 = i64::MAX.unsigned_abs();
+
+impl LaterPayment {
+    /// Whether this can be the payment of a call with `summary`, whose id has `tags`.
+    fn may_have_id(&self, summary: &str, tags: &Tags) -> bool {
+        let tag = self.key.as_ref().and_then(|key| *tags.get(key)?);
+        let (Some(tag), Some(expires)) = (tag, self.expires) else {
+            return self.summary == summary;
+        };
+        tag.is_in(expires)
+            || (self.summary == summary && !IdTag::is_carried(self.signed_at, expires))
+    }
+}
 
 impl Listed {
     fn add(&mut self, found: impl Iterator<Item = LaterPayment>, is_pruned: bool, now: u64) {
@@ -338,10 +377,12 @@ impl Listed {
         self.payments.truncate(LISTED_MAX);
     }
 
-    /// The reason for which a new id with this summary needs a confirmation.
-    fn doubt(&self, summary: &str, now: u64) -> Option<String> {
-        let is_same = |it: &&LaterPayment| it.summary == summary && is_kept(it.found_at, now);
-        if let Some(LaterPayment { body, signed_at, .. }) = self.payments.iter().rfind(is_same) {
+    /// The reason for which a new id needs a confirmation.
+    fn doubt(&self, summary: &str, tags: &Tags, now: u64) -> Option<String> {
+        let is_same =
+            |it: &&LaterPayment| it.may_have_id(summary, tags) && is_kept(it.found_at, now);
+        if let Some(payment) = self.payments.iter().rfind(is_same) {
+            let LaterPayment { body, summary, signed_at, .. } = payment;
             return Some(format!(
                 "the ledger has a {summary} from {}, transaction {body}, whose id this site lacks, \
                  as after a restore",
@@ -436,9 +477,39 @@ mod tests {
         let text = include_str!("../../../testing/compat/files/later-payments.toml");
         let listed: Listed = toml::from_str(text).unwrap();
         let LaterPayment { summary, found_at, .. } = &listed.payments[0];
-        assert!(listed.doubt(summary, *found_at).is_some());
-        assert!(listed.doubt(summary, found_at + KEPT_MS).is_none());
-        assert!(listed.doubt("payment of 1 to another account", *found_at).is_none());
+        let tags = Tags::new();
+        assert!(listed.doubt(summary, &tags, *found_at).is_some());
+        assert!(listed.doubt(summary, &tags, found_at + KEPT_MS).is_none());
+        assert!(listed.doubt("payment of 1 to another account", &tags, *found_at).is_none());
+    }
+
+    #[test]
+    fn a_lost_id_is_doubtful_with_any_amount_and_another_id_only_without_a_tag() {
+        let tag = |id| IdTag::with_secret(&[1; 32], id);
+        let signed_at = 1_800_000_000_000;
+        let usual = Time::from_millis(signed_at) + weft_sdk::session::LIFETIME;
+        let tagged = tag("invoice-17").expiry(usual);
+        for (expires, own_tag, summary, is_doubtful) in [
+            (tagged, Some(tag("invoice-17")), "7000", true),
+            (tagged, Some(tag("invoice-17")), "6860", true),
+            (tagged, Some(tag("invoice-18")), "7000", false),
+            // The site lacks the key.
+            (tagged, None, "7000", true),
+            // An earlier version has signed.
+            (usual, Some(tag("invoice-18")), "7000", true),
+            (usual, Some(tag("invoice-18")), "6860", false),
+        ] {
+            let payment = LaterPayment {
+                body: String::new(),
+                summary: "7000".to_owned(),
+                signed_at,
+                found_at: 0,
+                expires: Some(expires.as_millis()),
+                key: Some("key".to_owned()),
+            };
+            let tags = Tags::from([("key".to_owned(), own_tag)]);
+            assert_eq!(payment.may_have_id(summary, &tags), is_doubtful, "{own_tag:?} {summary}");
+        }
     }
 
     #[test]
@@ -449,6 +520,8 @@ mod tests {
                 summary: "rent".to_owned(),
                 signed_at: 0,
                 found_at: 0,
+                expires: None,
+                key: None,
             })
         };
         for (count, is_pruned, is_doubtful) in
@@ -456,7 +529,7 @@ mod tests {
         {
             let mut listed = Listed::default();
             listed.add(payments(count), is_pruned, 0);
-            assert_eq!(listed.doubt("invoice", 0).is_some(), is_doubtful);
+            assert_eq!(listed.doubt("invoice", &Tags::new(), 0).is_some(), is_doubtful);
             assert!(listed.payments.len() <= LISTED_MAX);
         }
     }

@@ -4,6 +4,7 @@
 //! change   a change of the site itself, such as the Grant of a share
 //! claims   the claims and names of many devices, which wait for the ledger together
 //! credit   a top-up of a customer, under the id of its payment provider
+//! id_tag   the trace of a call id in its body, for a site that has lost the id
 //! ids      the rule that decides what a call with an id does
 //! later    the payments that the ledger has and this folder lacks
 //! sweep    records the results for which no caller has waited
@@ -21,6 +22,7 @@
 mod change;
 pub(crate) mod claims;
 pub(crate) mod credit;
+mod id_tag;
 mod ids;
 mod later;
 mod sweep;
@@ -64,6 +66,7 @@ use weft_sdk::{
 pub(crate) use self::{change::change, later::UsedSequences, sweep::run};
 use self::{
     claims::OpenClaims,
+    id_tag::IdTag,
     ids::{Attempt, Claim, Decision},
     later::{LaterPayments, moves_money},
 };
@@ -257,8 +260,11 @@ async fn sign(site: &Site, mut order: Order) -> Result<Signed, Error> {
         lock.await_foreign().await?;
         // The sequence follows from the same state, so a later body of a lost site collides.
         site.signer.later.scan(site, &lock.state.account.ledger).await?;
-        if !order.confirm_unpaid {
-            site.signer.later.require_none(summary.as_deref().unwrap_or_default())?;
+        if !order.confirm_unpaid
+            && let (Some(id), Some(summary)) = (&order.once, &summary)
+        {
+            let key = lock.account.key().public_key().id();
+            site.signer.later.require_none(site, key, id, summary)?;
         }
     }
     lock.sign_new(&order).await
@@ -399,11 +405,9 @@ impl<'a> SigningLock<'a> {
             let commit = self.poster.node().commit(None).await.ok();
             if !lasting {
                 let ledger_time = Time::from_millis(commit.as_ref().map_or(0, |it| it.time));
-                let is_credit = order.once.as_deref().is_some_and(credit::is_id);
-                let lifetime = if is_credit { credit::LIFETIME } else { LIFETIME };
                 // The ledger judges the expiry, so a clock that is behind must not shorten the
                 // lifetime.
-                draft = draft.expires(machine_time().max(ledger_time) + lifetime);
+                draft = draft.expires(expiry(self.site, order, machine_time().max(ledger_time)));
             }
             if needs_beacon && let Some(beacon) = commit.and_then(|commit| commit.beacon()) {
                 draft = draft.beacon(beacon);
@@ -514,6 +518,20 @@ impl<'a> SigningLock<'a> {
         }
         *self.foreign = None;
         Ok(())
+    }
+}
+
+/// The expiry of the body for `order`, which carries the tag of its id.
+fn expiry(site: &Site, order: &Order, now: Time) -> Time {
+    let usual = now + LIFETIME;
+    match order.once.as_deref() {
+        Some(id) if credit::is_id(id) => now + credit::LIFETIME,
+        // No id is empty, so a payment without an id causes no question after a restore.
+        id if moves_money(&order.payload) => {
+            let tag = IdTag::of(&site.plan.owner_key, id.unwrap_or_default());
+            tag.map_or(usual, |tag| tag.expiry(usual))
+        }
+        _ => usual,
     }
 }
 

@@ -56,7 +56,7 @@ pub(super) fn key_file(folder: &Folder, secret: Secret) -> Option<PathBuf> {
 }
 
 /// The place of a replaced key. A second history can put that key in force again.
-pub(super) fn replaced_key(folder: &Folder, key: impl Display) -> PathBuf {
+pub(crate) fn replaced_key(folder: &Folder, key: impl Display) -> PathBuf {
     folder.path().join("replaced").join(format!("{key}.key"))
 }
 

@@ -30,7 +30,7 @@ pub(crate) use self::{
     accounts::return_to_keys_in_force,
     files::{
         EarlierKeys, announced_node_key, earlier_keys, has_replaced, install, next_node,
-        resume_restored, running_node_key,
+        replaced_key, resume_restored, running_node_key,
     },
     plan::plan,
 };
