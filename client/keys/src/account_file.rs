@@ -88,9 +88,14 @@ pub fn stem(uri: &Path, key: KeyId) -> Option<PathBuf> {
     if Location::of(uri).is_file() {
         return Some(uri.to_owned());
     }
+    Some(keys_folder()?.join(key.to_string()))
+}
+
+/// The folder with the files of the keys that are no files.
+#[doc(hidden)]
+pub fn keys_folder() -> Option<PathBuf> {
     let of_service = env::var_os("STATE_DIRECTORY").and_then(|all| env::split_paths(&all).next());
-    let folder = of_service.filter(|path| path.is_absolute()).or_else(user_folder)?;
-    Some(folder.join("keys").join(key.to_string()))
+    Some(of_service.filter(|path| path.is_absolute()).or_else(user_folder)?.join("keys"))
 }
 
 /// The folder with the files of the user, such as `~/.config/weft`.

@@ -20,6 +20,7 @@ pub struct Argument {
 }
 
 pub const ADVERTISE: Argument = Argument::new("advertise", "--advertise HOST:PORT");
+pub const AGAIN: Argument = Argument::new("again", "--again");
 pub const ALL_ISSUERS: Argument = Argument::new("issuer=\"all\"", "--all-issuers");
 pub const AT: Argument = Argument::new("at", "--at TIME");
 pub const BUDGET: Argument = Argument::new("budget", "--budget AMOUNT");

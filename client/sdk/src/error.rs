@@ -48,7 +48,7 @@ pub enum ChangeResult {
     Applied,
     /// The body can never take effect.
     Refused,
-    /// The body may have taken effect, or still can. Repeat the call only under [`crate::once`].
+    /// The body may have taken effect, or still can. An equal call continues it.
     Open,
 }
 

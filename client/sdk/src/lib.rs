@@ -59,8 +59,9 @@
 //! | [`ChangeResult::Open`] | The body may have taken effect, or still can. |
 //! | [`ChangeResult::Applied`] | The body took effect, and a later step failed. |
 //!
-//! Run a call that moves money under [`once()`], with your own id. A repeat is then safe after each
-//! of these results, and after a crash.
+//! A call that moves money is safe to repeat after each error, a cancellation or a crash: it
+//! continues the equal call whose result never arrived. [`again()`] makes it a new one. Under
+//! [`once()`], with your own id, a repeat is also safe after a success.
 //!
 //! # Notes
 //!
@@ -179,6 +180,7 @@ pub use self::{
     session::{
         Applied,
         once::{confirm_unpaid, once},
+        unanswered::again,
     },
     statement::StatementOptions,
 };

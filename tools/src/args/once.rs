@@ -1,6 +1,9 @@
-//! Argument `--once` of the commands that move money.
+//! Arguments `--once` and `--again` of the commands that move money.
 
-use weft_sdk::{confirm_unpaid, session::once::track};
+use weft_sdk::{
+    Client, again, confirm_unpaid,
+    session::{once::track, unanswered},
+};
 
 use crate::failure::Failure;
 
@@ -13,8 +16,12 @@ pub(crate) struct Once<A: clap::Args> {
     /// with the same id and key or site moves no money again, and reports the first result
     #[arg(long, global = true, value_name = "ID")]
     once: Option<String>,
+    /// Make this a new operation. Without it, a command continues an equal one whose result never
+    /// arrived
+    #[arg(long, global = true, conflicts_with = "once")]
+    again: bool,
     /// Confirm that the id of --once is not paid yet. A restored site asks for this if a payment
-    /// after its backup has the same receiver and amount
+    /// after its backup may have had that id
     #[arg(long, global = true)]
     confirm_unpaid: bool,
 }
@@ -26,6 +33,9 @@ impl<A: clap::Args> Once<A> {
         command: impl AsyncFnOnce(A) -> Result<(), Failure>,
     ) -> Result<(), Failure> {
         let call = Box::pin(run_as(self.once.as_deref(), command(self.args)));
+        if self.again {
+            return again(call).await;
+        }
         if self.confirm_unpaid { confirm_unpaid(call).await } else { call.await }
     }
 }
@@ -36,6 +46,16 @@ pub(crate) async fn tracked(
     command: impl Future<Output = Result<(), Failure>>,
 ) -> Result<(), Failure> {
     run_as(None, command).await
+}
+
+/// Runs a command that can fail for lack of a node before it calls the library.
+pub(crate) async fn repeatable<T>(
+    client: &Client,
+    arguments: &str,
+    command: impl Future<Output = Result<T, Failure>>,
+) -> Result<T, Failure> {
+    let call = async { command.await.map_err(|failure| failure.0) };
+    Ok(unanswered::repeatable(client.settings().key.as_deref(), arguments, call).await?)
 }
 
 async fn run_as(

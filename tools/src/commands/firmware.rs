@@ -23,7 +23,7 @@ use weft_core::{
     epoch::PROTOCOL_RECOVERY,
     keys::HostVerifier,
     time::{Span, Time},
-    tx::{GrantIssuance, Payload},
+    tx::GrantIssuance,
 };
 use weft_sdk::{
     Error, addresses,
@@ -129,7 +129,7 @@ async fn publish(
         return Err(Failure::new(Exit::Refused, cause).next("select a higher version"));
     }
     let issuance = GrantIssuance::New { rights: release.rights(root), expiry };
-    let applied = session.apply(Payload::GrantIssuance(Box::new(issuance))).await?;
+    let applied = session.issue(issuance).await?;
     let fields = [
         ("release", release.to_string()),
         ("grant", applied.body.to_string()),

@@ -104,7 +104,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
             let text = format!("{name} as {role}, {}", until_text(expiry));
             let rights = Rights::new(Receiver::Account(member), Actions::MEMBER, role);
             let issuance = GrantIssuance::New { rights, expiry };
-            let applied = session.apply(Payload::GrantIssuance(Box::new(issuance))).await?;
+            let applied = session.issue(issuance).await?;
             let member = member.address.text(session.ledger.kind);
             let fields = [("member", member), ("grant", applied.body.to_string())];
             output.applied(&applied, "added", &text, &fields)

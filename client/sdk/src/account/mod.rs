@@ -321,8 +321,7 @@ impl Account {
                 journal.report(node, self.notes, true).await;
                 match &self.site {
                     Some(site) => journal.hand_over(&**site).await?,
-                    None if self.is_of_site() => journal.forget_abandoned(node).await?,
-                    None => {}
+                    None => journal.forget_abandoned(node).await?,
                 }
             }
             self.recall(poster).await?;
@@ -338,6 +337,10 @@ impl Account {
             }
             Ok(())
         })
+    }
+
+    pub(crate) const fn notes(&self) -> Notes {
+        self.notes
     }
 
     pub(crate) fn is_of_site(&self) -> bool {

@@ -11,7 +11,11 @@ use super::{
     probe::probe_sources, rules::LocalStep, session::AgreementSession, summary::AgreementChange,
     view::Overview,
 };
-use crate::{Error, ErrorKind, argument::KEY};
+use crate::{
+    Error, ErrorKind,
+    argument::KEY,
+    session::unanswered::{Stake, continued_payload},
+};
 
 /// A checked acceptance that is not signed yet.
 pub struct Acceptance {
@@ -35,6 +39,10 @@ impl AgreementSession {
             return Err(refusal(&cause));
         };
         let role = rules.role(member);
+        session.resume(&format!("acceptance of agreement {}", agreement.id), Stake::Bond).await?;
+        if let Some(payload) = continued_payload() {
+            return Ok(Acceptance { role, payment: None, warnings: Vec::new(), payload });
+        }
         let accepted = LocalStep::take(agreement, now, Action::Accept(index)).map_err(|_| {
             Error::new(ErrorKind::Refused, format!("{role} has accepted already"))
                 .next("`weft agree show` lists the parties that have not")
@@ -79,6 +87,8 @@ impl AgreementSession {
         if !matches!(member, Member::Party(index) if self.agreement.has_accepted(index)) {
             return Err(refusal("only a party that has accepted can top up"));
         }
+        let terms = format!("top-up of {amount} for agreement {}", self.agreement.id);
+        self.session.resume(&terms, Stake::Money).await?;
         let more = AgreementTopUp { agreement: self.agreement.id, amount: Amount(amount) };
         self.post(Payload::AgreementTopUp(more)).await
     }

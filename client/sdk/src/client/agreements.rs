@@ -20,7 +20,7 @@ use crate::{
     },
     argument::{parse_optional, parse_required},
     devices::Ledger,
-    session::once::tracked,
+    session::{once::tracked, unanswered::repeatable},
 };
 
 /// The doubts despite which [`Client::accept`] signs. The default tolerates none.
@@ -45,13 +45,21 @@ impl Client {
     ) -> Result<ProposedAgreement, Error> {
         let draft =
             |now, kind| Draft::of_template(terms.clone(), now, proposal.devices.len(), kind);
-        self.internal().propose(proposal, draft).await
+        self.internal().propose(&format!("{terms:?}"), proposal, draft).await
     }
 
     /// Accepts a proposal, which locks the own deposit. Check its terms with [`Self::agreement`].
     ///
     /// A proposal with warnings fails with the code `warnings`, and the error lists them.
     pub async fn accept(&self, id: &str, options: AcceptOptions) -> Result<AgreementChange, Error> {
+        tracked(self.review_and_accept(id, options)).await
+    }
+
+    async fn review_and_accept(
+        &self,
+        id: &str,
+        options: AcceptOptions,
+    ) -> Result<AgreementChange, Error> {
         let review = self.internal().review(id, options.unchecked).await?;
         let warnings = &review.acceptance.warnings;
         if !options.despite_warnings && !warnings.is_empty() {
@@ -97,11 +105,14 @@ impl Client {
 
     /// As a party, adds base units to the own deposit. The rest returns at the end.
     pub async fn top_up(&self, id: &str, amount: u64) -> Result<AgreementChange, Error> {
-        let _turn = self.posts.lock().await;
-        let mut open = self.open_agreement(id).await?;
-        let more = grouped(Amount(amount));
-        self.ask(&format!("Lock {more} more, which the agreement can pay out?"))?;
-        tracked(open.top_up(amount)).await
+        repeatable(self.key(), &format!("top-up of {amount} for agreement {id}"), async {
+            let _turn = self.posts.lock().await;
+            let mut open = self.open_agreement(id).await?;
+            let more = grouped(Amount(amount));
+            self.ask(&format!("Lock {more} more, which the agreement can pay out?"))?;
+            open.top_up(amount).await
+        })
+        .await
     }
 
     /// As a party or an arbiter, votes to end an agreement.

@@ -8,7 +8,7 @@ use super::Client;
 use crate::{
     Error,
     account::{Account, open_unlocked},
-    session::{Applied, payment::Payment},
+    session::{Applied, payment::Payment, unanswered::repeatable},
     statement::StatementOptions,
 };
 
@@ -80,8 +80,8 @@ impl Client {
 
     /// Pays, and returns once the payment took effect.
     ///
-    /// After an error, [`Error::result`] tells whether the payment is refused or open. Under
-    /// [`once`](crate::once), the call can be repeated in each case.
+    /// After an error, [`Error::result`] tells whether the payment is refused or open. A repeat of
+    /// a call that has failed or was dropped pays at most once: see [`again`](crate::again).
     pub async fn send(&self, transfer: &Transfer) -> Result<Applied, Error> {
         self.pay(transfer, true).await
     }
@@ -95,6 +95,10 @@ impl Client {
     }
 
     pub(super) async fn pay(&self, transfer: &Transfer, waits: bool) -> Result<Applied, Error> {
+        repeatable(self.key(), &format!("{transfer:?}"), self.try_payment(transfer, waits)).await
+    }
+
+    async fn try_payment(&self, transfer: &Transfer, waits: bool) -> Result<Applied, Error> {
         if let Some(member) = self.internal().unconfirmed_receiver(&transfer.to).await? {
             self.notes.note(&member.introduction());
             self.internal().confirm_receiver(&member).await?;

@@ -8,14 +8,16 @@ use std::path::Path;
 use weft_client::host::{Attach, NodeClient, Poster, codes, machine_time};
 use weft_core::{
     address::{Address, NetworkKind},
+    codec::Encode as _,
     device::{AccountRef, Device},
     epoch::PROTOCOL_DEVICES,
     keys::KeyError,
     time::Time,
-    tx::{Payload, SealedBody},
+    tx::{GrantIssuance, Payload, SealedBody},
     units::Sequence,
 };
 use weft_registry::DeviceName;
+use weft_text::format::hex;
 
 use super::{
     Resolver,
@@ -33,6 +35,7 @@ use crate::{
         once,
         owner::{Order, Signed},
         refill,
+        unanswered::{self, Stake},
     },
 };
 
@@ -185,6 +188,22 @@ impl Session {
         self.funds.announce(payloads).await
     }
 
+    /// Continues an unanswered call with these `terms`. The next payload that moves money then
+    /// stands for the body of that call.
+    pub(crate) async fn resume(&self, terms: &str, stake: Stake) -> Result<(), Error> {
+        unanswered::resume(&self.account, &self.poster, terms, stake).await
+    }
+
+    /// Issues a Grant, unless a call without an answer has issued the same one.
+    pub async fn issue(&mut self, issuance: GrantIssuance) -> Result<Applied, Error> {
+        let terms = format!("issuance {}", hex(&issuance.to_bytes()));
+        once::tracked(async {
+            self.resume(&terms, Stake::Bond).await?;
+            self.apply(Payload::GrantIssuance(Box::new(issuance))).await
+        })
+        .await
+    }
+
     /// Posts a payload and waits until it took effect.
     pub async fn apply(&mut self, payload: Payload) -> Result<Applied, Error> {
         let mut collisions = change::Collisions::default();
@@ -235,10 +254,8 @@ impl Session {
         payload: Payload,
         reserved: Option<Sequence>,
     ) -> Result<Signed, Error> {
-        if self.account.site().is_none()
-            && let Some(sealed) = change::signed_before(&self.account, &self.poster, &payload)?
-        {
-            return Ok(sealed.into());
+        if let Some(signed) = change::signed_before(&self.account, &self.poster, &payload)? {
+            return Ok(signed);
         }
         self.funds.check(&payload).await?;
         let order = Order { sequence: reserved.map(|it| it.0), ..Order::new(payload.clone()) };

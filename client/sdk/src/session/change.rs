@@ -2,25 +2,27 @@
 //!
 //! Invariant: each try sends the same body, so a change takes effect at most once.
 
-use std::{fmt::Display, sync::Arc, time::Duration};
+use std::{fmt::Display, mem, sync::Arc, time::Duration};
 
 use serde_json::json;
 use tokio::time::{Instant, sleep, timeout_at};
-use weft_client::host::{ClientError, FinalOutcome, Finding, Poster, machine_time};
+use weft_client::host::{ClientError, FinalOutcome, Finding, Poster, codes, machine_time};
 use weft_core::{
     digest::{BodyId, TxId},
     outcome::Outcome,
     time::Time,
-    tx::{Payload, SealedBody},
+    tx::Payload,
     units::Sequence,
 };
 use weft_delivery::{Origin, Verdict};
 
 use super::{
-    Applied,
+    Applied, expiry,
     journal::{Journal, Record, Settled},
     once,
     owner::{Delivered, Delivery, OwnerSigner, Signed},
+    refill::filler,
+    unanswered,
 };
 use crate::{ChangeResult, Error, ErrorKind, account::Account, argument::ONCE};
 
@@ -56,16 +58,21 @@ pub struct Change {
     deadline: Option<Instant>,
 }
 
-/// The body that an earlier call with the same id has signed in the place of `payload`.
+/// The body that an earlier call has signed in the place of `payload`: an unanswered one, or one
+/// with the same id. A site looks an id up by itself.
 pub(crate) fn signed_before(
     account: &Account,
     poster: &Poster,
     payload: &Payload,
-) -> Result<Option<SealedBody>, Error> {
+) -> Result<Option<Signed>, Error> {
     let Some(summary) = once::summary(payload, poster.kind()) else { return Ok(None) };
+    let continued = unanswered::take_continued();
+    if continued.is_some() || account.site().is_some() {
+        return Ok(continued);
+    }
     let Some(record) = Journal::of(account.stem(), poster).find()? else { return Ok(None) };
     if record.summary.as_ref() == Some(&summary) {
-        return Ok(Some(record.sealed));
+        return Ok(Some(record.sealed.into()));
     }
     // The recalled body is that of another call, so its result must not appear in this error.
     once::record(None);
@@ -129,7 +136,7 @@ impl Change {
     }
 
     /// Writes the next sequence and the body to disk. Without a call id, a key in a read-only
-    /// folder can still post.
+    /// folder can still post, and keeps only its unanswered calls, in the folder of the user.
     pub(super) async fn store(
         account: &mut Account,
         poster: &Poster,
@@ -143,6 +150,7 @@ impl Change {
         let mut record = Record::new(sealed, summary, id);
         let mut is_repeat = repeat;
         record.settled = settled;
+        unanswered::keep(poster.node(), &record).await?;
         match &journal {
             // The copy of a login serves its reports, older programs, and a site that is restored.
             Some(journal) if site.is_some() => account.keep(false, || journal.replace(&record))?,
@@ -151,7 +159,7 @@ impl Change {
                 // with it.
                 account.remember(poster).await?;
                 let earlier = record.once.as_deref().map_or(Ok(None), |id| journal.find_id(id))?;
-                is_repeat = earlier.is_some();
+                is_repeat |= earlier.is_some();
                 record = earlier.unwrap_or(record);
                 if !is_repeat {
                     journal.require_room()?;
@@ -163,6 +171,20 @@ impl Change {
         record.announce();
         let deadline = poster.node().outcome_timeout().map(|time| Instant::now() + time);
         Ok(Self { journal, site, record, is_repeat, begun: machine_time(), id: None, deadline })
+    }
+
+    /// The change of an earlier call, which has stored `record`.
+    pub(super) fn of_record(account: &Account, poster: &Poster, record: Record) -> Self {
+        record.announce();
+        Self {
+            journal: account.journal(poster),
+            site: account.site().cloned(),
+            record,
+            is_repeat: true,
+            begun: machine_time(),
+            id: None,
+            deadline: poster.node().outcome_timeout().map(|time| Instant::now() + time),
+        }
     }
 
     /// The change of `delivery`, for the site that delivers it.
@@ -237,10 +259,7 @@ impl Change {
                 "the ledger refused transaction {body}, so it had no effect: {}",
                 refusal.detail
             );
-            // Only a site signs a second body under one id. A key file would report this refusal
-            // again.
-            let is_void = self.site.is_some() && settled.is_some_and(|settled| settled.void);
-            let id = if is_void { "the same" } else { "a new" };
+            let id = if self.is_void() { "the same" } else { "a new" };
             let again = self.record.once.as_ref().map(|_| format!("; try again with {id} {ONCE}"));
             return Err(Error::new(ErrorKind::Refused, cause)
                 .with_code(&refusal.code)
@@ -262,6 +281,19 @@ impl Change {
             applied.describe(json!({ "repeat": true }));
         }
         Ok(applied)
+    }
+
+    /// Whether an earlier call has signed the body, and its refusal has freed the id.
+    pub(super) fn is_void_repeat(&self) -> bool {
+        self.is_repeat && self.is_void()
+    }
+
+    /// Whether the body is refused, and its id gets another one. A key file reports a refusal
+    /// again, unless a restore has caused it.
+    fn is_void(&self) -> bool {
+        let Some(settled) = &self.record.settled else { return false };
+        let is_free = if self.site.is_some() { settled.void } else { self.record.undone };
+        is_free && settled.refusal().is_some()
     }
 
     pub(super) fn body(&self) -> BodyId {
@@ -322,6 +354,8 @@ impl Change {
             }
         }
         let mut tries = 0;
+        // A site registers its owner by itself.
+        let mut may_register = self.journal.is_some();
         while self.record.settled.is_none() && self.id.is_none() {
             let error = match poster.send(&self.record.sealed).await {
                 Ok(posted) => {
@@ -334,6 +368,12 @@ impl Change {
             if let Ok(known) = poster.node().body(self.body()).await {
                 self.id = Some(known.id);
                 break;
+            }
+            if error.has_code(codes::UNKNOWN_KEY)
+                && mem::take(&mut may_register)
+                && register_again(poster).await.unwrap_or(false)
+            {
+                continue;
             }
             // A declined body has not used its sequence, and can still apply after a change of the
             // key or of the members. So its result is open, and not refused.
@@ -427,4 +467,20 @@ impl Change {
             None => error,
         }
     }
+}
+
+/// Registers the account if a restore has undone that, since no node takes a later body without it.
+/// At a node that only lags, the first registration wins. Returns whether a body was sent.
+async fn register_again(poster: &Poster) -> Result<bool, Error> {
+    let known = poster.node().account(&poster.address()).await?;
+    if known.next > 0 || !known.ledger.exists {
+        return Ok(false);
+    }
+    let expires = expiry(poster.node()).await;
+    let sealed = poster.seal_draft(|builder, _| {
+        let draft = builder.payload(Sequence::ZERO, filler(poster.issuer()))?;
+        Ok(draft.time(machine_time()).expires(expires))
+    });
+    poster.send(&sealed.await?).await?;
+    Ok(true)
 }

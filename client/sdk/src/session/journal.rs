@@ -50,7 +50,7 @@ const REPORT_TIME: Duration = Duration::from_secs(3);
 
 /// A call id is deleted once it has this age and so many newer ones exist. The count also protects
 /// the ids from a clock that is wrong by years.
-const DONE_AGE_MIN: Duration = Duration::from_secs(90 * 24 * 3_600);
+pub(super) const DONE_AGE_MIN: Duration = Duration::from_secs(90 * 24 * 3_600);
 const DONE_COUNT_MIN: usize = 10_000;
 
 /// Start of the call ids of a shop's top-ups. No argument of a program can contain it. These ids
@@ -71,6 +71,10 @@ pub struct Record {
     pub once: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub settled: Option<Settled>,
+    /// Whether the body took effect in a history that the ledger has left. Its caller was not told
+    /// to take a new id, so a refusal frees the id.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub undone: bool,
     #[serde(with = "encoded")]
     pub sealed: SealedBody,
 }
@@ -104,6 +108,7 @@ impl Record {
             summary,
             once,
             settled: None,
+            undone: false,
             sealed,
         }
     }
@@ -251,6 +256,9 @@ impl Journal {
 
     /// Frees or reopens the running call's id if its body took effect only in a history that `node`
     /// has left. A site that signs the change itself decides that by its own rule.
+    ///
+    /// A node that lags shows the body as open, which then is only sent again. One that has pruned
+    /// the outcome leaves the stored result.
     pub(crate) async fn forget_abandoned(&self, node: &NodeClient) -> Result<(), Error> {
         let Some(record) = self.find()? else { return Ok(()) };
         let (Some(id), Some(settled)) = (&record.once, &record.settled) else { return Ok(()) };
@@ -260,7 +268,9 @@ impl Journal {
             let found = node.examine(&self.address, &record.sealed.body, Origin::Journal).await?;
             match found.verdict {
                 Verdict::Refused(_) => self.forget(id)?,
-                Verdict::Open => self.replace(&Record { settled: None, ..record })?,
+                Verdict::Open | Verdict::Obstructed => {
+                    self.replace(&Record { settled: None, undone: true, ..record })?;
+                }
                 _ => {}
             }
         }
@@ -379,7 +389,9 @@ impl Journal {
 
     /// Ends the reports of a record. After a failure it stays open, and the next call closes it.
     pub fn close(&self, record: &Record) {
-        if record.once.is_none() || self.write(DONE, record).is_ok() {
+        let is_freed =
+            record.undone && record.settled.as_ref().and_then(Settled::refusal).is_some();
+        if record.once.is_none() || is_freed || self.write(DONE, record).is_ok() {
             let _ = fs::remove_file(self.folder.join(OPEN).join(record.name()));
         }
         // One call in 256 pays for the listing.
@@ -427,7 +439,7 @@ impl Journal {
 }
 
 /// A link to a key file has the journal of that file, so that a repeat through it pays nothing.
-fn folder_of(stem: &Path) -> PathBuf {
+pub(super) fn folder_of(stem: &Path) -> PathBuf {
     let target = stem.is_symlink().then(|| fs::canonicalize(stem).ok()).flatten();
     beside(target.as_deref().unwrap_or(stem), ENDING)
 }

@@ -7,6 +7,7 @@
 //! owner      the requests by which a site signs and delivers for its owner
 //! readings   the outcomes of acknowledged readings
 //! refill     the sequences whose bodies only an abandoned history has
+//! unanswered the calls whose result never arrived, which an equal call continues
 //! ```
 //! Invariants: a change is on disk before it is sent. It is reported as refused only if the
 //! delivery machine says so. Each other failure after the signature is open, and names the body.
@@ -23,6 +24,7 @@ pub mod readings;
 pub mod refill;
 pub mod sender;
 pub mod shared_key;
+pub mod unanswered;
 
 use serde_json::Value;
 use weft_client::host::NodeClient;
@@ -52,7 +54,7 @@ pub struct Applied {
     pub sequence: Sequence,
     /// The index of the commit.
     pub commit: u64,
-    /// Whether an earlier call with the same id of [`once`](crate::once) signed the body.
+    /// Whether an earlier call signed the body: an equal one, or one with the same id.
     pub is_repeat: bool,
     /// Ids and status, as the commands print them.
     #[doc(hidden)]

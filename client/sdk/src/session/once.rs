@@ -17,6 +17,7 @@ use weft_core::{
 use weft_market::access::ReadScope;
 use weft_text::format::hex;
 
+use super::unanswered;
 use crate::{ChangeResult, Error, ErrorKind, argument::ONCE};
 
 /// Length of an id, which names a file.
@@ -55,15 +56,16 @@ pub async fn once<T>(id: &str, call: impl Future<Output = Result<T, Error>>) -> 
 
 /// Runs a call of [`once`] that a site has refused with the code `unconfirmed`.
 ///
-/// A restored site lacks the ids of payments after its backup. So it refuses a new id with the
-/// receiver and amount of such a payment. This confirms that the id is not paid yet. An id that the
-/// site knows still pays only once.
+/// A restored site lacks the ids of payments after its backup. So it refuses an id that such a
+/// payment may have had. This confirms that the id is not paid yet. An id that the site knows still
+/// pays only once.
 pub async fn confirm_unpaid<T>(call: impl Future<Output = T>) -> T {
     UNPAID.scope((), Box::pin(call)).await
 }
 
 /// Runs a call with at most one body that moves money. An error of a later step, such as the
-/// display of the new state, gets the result of that body.
+/// display of the new state, gets the result of that body. The caller has got that result once
+/// `call` has ended without such an error.
 pub async fn track<T>(
     id: Option<&str>,
     call: impl Future<Output = Result<T, Error>>,
@@ -72,7 +74,7 @@ pub async fn track<T>(
     let state =
         Call { id: id.map(str::to_owned), change: Cell::default(), is_recalled: Cell::default() };
     let call = Box::pin(call);
-    CALL.scope(state, async { call.await.map_err(add_result) }).await
+    CALL.scope(state, unanswered::scope(async { call.await.map_err(add_result) })).await
 }
 
 /// Fails for an id of an invalid length.
@@ -135,9 +137,16 @@ pub(crate) fn is_confirmed_unpaid() -> bool {
     UNPAID.try_with(|()| ()).is_ok()
 }
 
-/// Whether the body of the call's id is signed already. Checks of the ledger's state then mislead.
+/// Whether an earlier call has signed the body of this one. Checks of the ledger then mislead.
 pub fn is_repeat() -> bool {
-    CALL.try_with(|call| call.id.is_some() && call.change.get().is_some()).unwrap_or(false)
+    let is_recalled = CALL.try_with(|call| call.id.is_some() && call.change.get().is_some());
+    is_recalled.unwrap_or(false) || unanswered::continued_payload().is_some()
+}
+
+/// Whether the running call has a body that moves money, and that is not refused.
+pub(super) fn may_have_paid() -> bool {
+    let change = CALL.try_with(|call| call.change.get()).ok().flatten();
+    change.is_some_and(|(_, result)| result != ChangeResult::Refused)
 }
 
 /// Records the state of the body that moves the money of the running call.

@@ -1,5 +1,7 @@
 //! Payments: one transfer to one address.
 
+use std::mem;
+
 use serde_json::json;
 use weft_client::{
     Builder,
@@ -17,8 +19,9 @@ use super::{
     change::{Change, Collisions, signed_before},
     expiry,
     key_check::require_in_force,
-    last_commit,
+    last_commit, once,
     owner::{Order, Signed},
+    unanswered::{self, Stake},
 };
 use crate::{Error, ErrorKind, account::Account, addresses, clock::now_ms};
 
@@ -44,12 +47,17 @@ impl Payment<'_> {
         let builder = Builder::new(poster.network(), poster.issuer());
         let planned = builder.transfer(Sequence::ZERO, outputs, self.reference);
         let planned = planned.map_err(ClientError::from)?;
+        let summary = once::summary(&planned.body().payload, kind).unwrap_or_default();
+        let terms = format!("{summary}\n{}", self.reference);
+        unanswered::resume(account, &poster, &terms, Stake::Money).await?;
         let mut collisions = Collisions::default();
+        let mut may_renew = true;
         let mut paid = loop {
             let signed = self.sign(account, &poster, &planned.body().payload).await?;
             let mut change = Change::post(account, &poster, signed).await?;
             match if waits { change.settle(&poster).await } else { change.acknowledged() } {
                 Ok(paid) => break paid,
+                Err(_) if change.is_void_repeat() && mem::take(&mut may_renew) => {}
                 Err(error) => collisions.pass(error, account, &poster).await?,
             }
         };
@@ -64,12 +72,9 @@ impl Payment<'_> {
         poster: &Poster,
         payload: &Payload,
     ) -> Result<Signed, Error> {
-        // A repeat skips the checks below, whose failure would hide that the first call has paid. A
-        // site looks the id up by itself.
-        if account.site().is_none()
-            && let Some(sealed) = signed_before(account, poster, payload)?
-        {
-            return Ok(sealed.into());
+        // A repeat skips the checks below, whose failure would hide that the first call has paid.
+        if let Some(signed) = signed_before(account, poster, payload)? {
+            return Ok(signed);
         }
         self.check_supply(poster.node(), poster).await?;
         match account.order(poster, Order::new(payload.clone())).await? {

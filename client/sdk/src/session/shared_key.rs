@@ -22,6 +22,7 @@ use super::{
     change::{Change, signed_before},
     funds::Funds,
     owner::{Order, Signed},
+    unanswered::{self, Stake},
 };
 use crate::{
     Error, ErrorKind, Notes,
@@ -81,6 +82,12 @@ impl SharedKey {
         self.state.lock().await.account.stem().to_owned()
     }
 
+    /// Continues an unanswered call with these `terms`. The key must not be shared yet.
+    pub(crate) async fn resume(&self, terms: &str) -> Result<(), Error> {
+        let state = self.state.lock().await;
+        unanswered::resume(&state.account, &self.poster, terms, Stake::Money).await
+    }
+
     async fn lock(&self, account: &mut Account) -> Result<(), Error> {
         let mut tries = 0;
         while !account.try_lock(&self.poster).await? {
@@ -100,6 +107,11 @@ impl SharedKey {
         payload: &Payload,
         seal: LedgerFuture<'_, SealedBody>,
     ) -> Result<Signed, LedgerError> {
+        if let Some(signed) =
+            signed_before(account, &self.poster, payload).map_err(|it| local(&it))?
+        {
+            return Ok(signed);
+        }
         let expires = matches!(payload, Payload::ChannelTopUp(more) if more.amount > Amount::ZERO);
         let order = Order { lasting: !expires, ..Order::new(payload.clone()) };
         if let Some(signed) = account.order(&self.poster, order).await.map_err(|it| local(&it))? {
@@ -113,10 +125,7 @@ impl SharedKey {
         {
             self.poster.count_from(Sequence(known.next)).await;
         }
-        match signed_before(account, &self.poster, payload).map_err(|error| local(&error))? {
-            Some(sealed) => Ok(sealed.into()),
-            None => Ok(seal.await?.into()),
-        }
+        Ok(seal.await?.into())
     }
 
     async fn seal(

@@ -2,14 +2,14 @@
 
 use serde_json::{Value, json};
 use weft_core::digest::BodyId;
-use weft_sdk::{AgreementStatus, AgreementSummary, Proposal, ProposedAgreement};
+use weft_sdk::{AgreementStatus, AgreementSummary, Client, Proposal, ProposedAgreement};
 use weft_templates::Template;
 
 use super::{
     change::{ConsentArgs, LockArgs, show_applied},
     terms::{FieldArgs, TemplateArgs, TermsArgs},
 };
-use crate::{devices::SignerArgs, failure::Failure, output::Output};
+use crate::{args::once::repeatable, devices::SignerArgs, failure::Failure, output::Output};
 
 #[derive(Debug, clap::Args)]
 #[command(subcommand_value_name = "TEMPLATE", subcommand_help_heading = "Templates")]
@@ -57,6 +57,16 @@ pub(super) async fn run(
     output: Output,
 ) -> Result<Option<BodyId>, Failure> {
     let client = args.consent.client(signer, output)?;
+    let arguments = format!("{:?} {:?}", args.terms, args.proposal());
+    repeatable(&client, &arguments, propose(args, &client, signer, output)).await
+}
+
+async fn propose(
+    args: &Args,
+    client: &Client,
+    signer: &SignerArgs,
+    output: Output,
+) -> Result<Option<BodyId>, Failure> {
     let proposal = args.proposal();
     let ProposedAgreement { agreement, applied, .. } = match &args.terms {
         TermsArgs::Template(template) => {
@@ -73,12 +83,13 @@ pub(super) async fn run(
         }
         TermsArgs::Module(module) => {
             let draft = module.load(signer, output).await?;
-            client.internal().propose(&proposal, |now, _| draft(now)).await?
+            let terms = format!("{module:?}");
+            client.internal().propose(&terms, &proposal, |now, _| draft(now)).await?
         }
     };
     let id = agreement.id;
     let devices: Vec<_> = agreement.devices.iter().map(|device| device.address.clone()).collect();
-    args.lock.check(agreement.template, &devices, &client, output).await;
+    args.lock.check(agreement.template, &devices, client, output).await;
     let mut text = format!("proposed   {id}\n{}", agreement.text);
     if agreement.status == AgreementStatus::Proposed {
         text += &format!("next       each other party runs `weft agree accept {id}`");

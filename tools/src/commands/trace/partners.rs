@@ -204,7 +204,7 @@ impl ShareArgs {
             return Ok(old.id);
         }
         let issuance = GrantIssuance::New { rights, expiry };
-        Ok(session.apply(Payload::GrantIssuance(issuance.into())).await?.body)
+        Ok(session.issue(issuance).await?.body)
     }
 }
 

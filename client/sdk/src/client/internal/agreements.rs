@@ -29,7 +29,7 @@ use crate::{
     argument::parse_required,
     client::post::PostState,
     devices::Session,
-    session::once::tracked,
+    session::unanswered::{Stake, repeatable},
 };
 
 /// A checked acceptance that is not signed yet. It holds the lock of the key.
@@ -55,16 +55,20 @@ impl<'a> Internal<'a> {
         Ok(self.client.agreement_ledger().await?.kind)
     }
 
-    /// Proposes the agreement that `draft` creates for the time of the next commit.
+    /// Proposes the agreement that `draft` creates for the time of the next commit. `terms` has the
+    /// input of `draft`, whose times and salts differ in each repeat.
     pub async fn propose(
         &self,
+        terms: &str,
         proposal: &Proposal,
         draft: impl FnOnce(Time, NetworkKind) -> Result<Draft, Error>,
     ) -> Result<ProposedAgreement, Error> {
         let client = self.client;
-        let (_turn, mut session) = self.agreement_account().await?;
-        let draft = draft(next_commit_time(&session.ledger).await, session.ledger.kind)?;
-        tracked(async {
+        let arguments = format!("{terms} {:?}", Proposal { unchecked: false, ..proposal.clone() });
+        repeatable(client.key(), &arguments, async {
+            let (_turn, mut session) = self.agreement_account().await?;
+            let draft = draft(next_commit_time(&session.ledger).await, session.ledger.kind)?;
+            session.resume(&format!("{} {arguments}", draft.rules.id), Stake::Money).await?;
             let prepared = proposal.prepare(draft, &session).await?;
             if let Some(consent) = client.consent {
                 let (overview, question) = prepared.preview(&session.ledger).await?;
@@ -88,7 +92,8 @@ impl<'a> Internal<'a> {
         proposal.for_partner(draft, &session).await
     }
 
-    /// Checks a proposal, and reports its terms, warnings and costs as notes.
+    /// Checks a proposal, and reports its terms, warnings and costs as notes. One tracked call must
+    /// span this and the acceptance.
     pub async fn review(&self, id: &str, is_unchecked: bool) -> Result<Review<'a>, Error> {
         let _turn = self.client.posts.lock().await;
         let open = self.client.open_agreement(id).await?;
@@ -222,7 +227,7 @@ impl<'a> Internal<'a> {
 
 impl Review<'_> {
     pub async fn accept(mut self) -> Result<AgreementChange, Error> {
-        tracked(self.open.post(self.acceptance.payload)).await
+        self.open.post(self.acceptance.payload).await
     }
 }
 

@@ -31,6 +31,7 @@ use crate::{
         source_choice::SaleSource,
         trust::BatchTrust,
     },
+    session::unanswered::repeatable,
 };
 
 /// Number of channels per request.
@@ -195,12 +196,17 @@ impl Internal<'_> {
         amount: Amount,
         lifetime: Span,
     ) -> Result<LedgerChannel, Error> {
-        let _turn = self.client.posts.lock().await;
-        let context = self.market_account().await?;
-        let channel = IdKind::Channel.resolve(channel, &context.node).await?;
-        let top_up = ChannelTopUp { channel, amount, expiry: machine_time() + lifetime };
-        post(&context.ledger, Payload::ChannelTopUp(top_up)).await?;
-        Ok(context.node.channel(channel).await?)
+        let terms = format!("top-up of {} for {} ms, channel", amount.0, lifetime.as_millis());
+        repeatable(self.client.key(), &format!("{terms} {channel}"), async {
+            let _turn = self.client.posts.lock().await;
+            let context = self.market_account().await?;
+            let channel = IdKind::Channel.resolve(channel, &context.node).await?;
+            context.lock.resume(&format!("{terms} {channel}")).await?;
+            let top_up = ChannelTopUp { channel, amount, expiry: machine_time() + lifetime };
+            post(&context.ledger, Payload::ChannelTopUp(top_up)).await?;
+            Ok(context.node.channel(channel).await?)
+        })
+        .await
     }
 
     /// The stream of an offer, and the terms of its seller with the free chunks.

@@ -30,7 +30,7 @@ use crate::{
         change, expiry,
         journal::Journal,
         key_check::{OwnAccount, is_in_force, require_in_force},
-        last_commit,
+        last_commit, unanswered,
     },
 };
 
@@ -127,6 +127,7 @@ impl Internal<'_> {
         next.keep_address(file, kind)?;
         // Before the rotation, so that the new key is never in force without the ids that are paid.
         Journal::of(account.stem(), &poster).copy_to(&Journal::of(next.stem(), &poster))?;
+        unanswered::copy_files(account.stem(), next.stem())?;
         let sealed = poster.seal_draft(|builder, sequence| {
             let draft = builder.rotation(sequence, next.key())?;
             Ok(draft.time(machine_time()).beacon(beacon).expires(expires))
