@@ -1,8 +1,8 @@
 //! Later payments: the owner's payments that the ledger has and a restored folder lacks.
 //!
-//! Their ids are lost, so a new id needs a confirmation if one of them has its tag. A payment without
-//! a readable tag is compared by receiver and amount. A scan examines each sequence once, after the
-//! ledger has used it.
+//! Their ids are lost, so a new id needs a confirmation if one of them has its tag. A payment
+//! without a readable tag is compared by receiver and amount. A scan examines each sequence once,
+//! after the ledger has used it.
 //!
 //! Invariant: a payment is in `later-payments.toml` before `scanned.toml` passes its sequence.
 

@@ -12,7 +12,7 @@ use crate::{
     argument::{parse_optional, parse_required},
     devices::{Feature, Ledger, Session},
     grants::{self, GrantDraft, select_actions},
-    session::once::tracked,
+    session::unanswered::{Stake, repeatable},
 };
 
 /// The content of a Grant for [`Client::grant`]. A pattern ends with `*` or `/#`.
@@ -97,12 +97,18 @@ impl NewGrant {
 impl Client {
     /// Gives a Grant, which locks a bond until its end. Returns once the Grant is in force.
     pub async fn grant(&self, grant: &NewGrant) -> Result<GivenGrant, Error> {
+        let terms = format!("{grant:?}");
+        repeatable(self.key(), &terms, self.try_grant(grant, &terms)).await
+    }
+
+    async fn try_grant(&self, grant: &NewGrant, terms: &str) -> Result<GivenGrant, Error> {
         let draft = grant.check()?;
         let ledger = self.grant_ledger().await?;
         let advertiser = self.advertiser(ledger.kind)?;
         let _turn = self.posts.lock().await;
         let mut session = Session::open(ledger, self.key()).await?;
-        let given = tracked(draft.give(&mut session, &self.settings, &advertiser)).await?;
+        session.resume(terms, Stake::Money).await?;
+        let given = draft.give(&mut session, &self.settings, &advertiser).await?;
         drop(session);
         if grant.read.is_some() {
             // A chunk with readings from both sides of the start could not be proved.

@@ -1,8 +1,8 @@
 //! Unanswered calls: an equal call continues the body whose result its caller never got.
 //!
 //! A call that moves money has a file in the folder `unanswered`, and locks it while the caller
-//! waits. The result deletes the file. So a file without a lock is that of a caller that was killed,
-//! cancelled, or left with an open result. Such a file takes the place of a call id.
+//! waits. The result deletes the file. So a file without a lock is that of a caller that was
+//! killed, cancelled, or left with an open result. Such a file takes the place of a call id.
 //!
 //! ```text
 //! CHANGE-CALL.json    the signed body; CHANGE is a digest of network, account and terms
@@ -67,12 +67,12 @@ tokio::task_local! {
     static IS_ANEW: ();
 }
 
-/// The harm of a second body with the terms of a call.
+/// The care that a call takes against a second body with its terms.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Stake {
-    /// The call takes [`again`]. It fails rather than guess, or run without a file.
+    /// The call takes [`again`], and fails rather than guess or run without a file.
     Money,
-    /// The ledger refuses a second body, or that body only locks a bond.
+    /// The call has no such choice. The ledger refuses a second body, or it only locks a bond.
     Bond,
 }
 

@@ -18,6 +18,7 @@ use crate::{
         select_start, shared_streams, start_of, warn_of_no_match, warn_of_public,
     },
     ids::IdKind,
+    session::unanswered::{Stake, repeatable},
 };
 
 /// Revoked Grants of one call that are examined for public readings.
@@ -26,11 +27,21 @@ const EXAMINED_MAX: usize = 8;
 impl Internal<'_> {
     /// Asks the owner of the device for `grant`. Returns the request and its expiry.
     pub async fn request_grant(&self, grant: &NewGrant) -> Result<(Applied, Option<Time>), Error> {
+        let arguments = format!("request {grant:?}");
+        repeatable(self.client.key(), &arguments, self.try_request(grant, &arguments)).await
+    }
+
+    async fn try_request(
+        &self,
+        grant: &NewGrant,
+        arguments: &str,
+    ) -> Result<(Applied, Option<Time>), Error> {
         let GrantDraft { device, actions, scope, purpose, terms, since, until, .. } =
             grant.check()?;
         let ledger = self.client.grant_ledger().await?;
         let _turn = self.client.posts.lock().await;
         let mut session = Session::open(ledger, self.client.key()).await?;
+        session.resume(arguments, Stake::Money).await?;
         let device = session.ledger.device(&device.unwrap_or_default()).await?;
         warn_of_no_match(&session.ledger, Some(device.id), actions, &scope).await;
         let since = select_start(&session.ledger, Some(device.id), actions, since).await?;
