@@ -179,12 +179,13 @@ def check_load(site: Site, receiver: str) -> None:
 
 
 def check_restore(site: Site, receiver: str) -> None:
-    """The backup lacks two ids. One user still has a record, and the other machine is lost."""
+    """The backup lacks three ids. One user still has a record, and the other machine is lost."""
     ticket = site.weft.value("invite", "bolt")["code"]
     partner = Site(site.weft.program, site.weft.folder.with_name("bolt"), 20_100, "--join", ticket)
     laptop = site.log_in("laptop")
     site.weft.run("backup", "site", "site.backup", "--unencrypted").ok()
     pay(laptop, receiver, "remembered").ok()
+    pay(site.weft, receiver, "confirmed").ok()
     pay(site.weft, receiver, "lost").ok()
     poll("the partner's ledger", lambda: partner.references(receiver)["lost"])
     site.server.kill()
@@ -195,8 +196,11 @@ def check_restore(site: Site, receiver: str) -> None:
     # The validator first waits for its partner, and then begins a new epoch.
     poll("a new commit", lambda: pay_error(site.weft, receiver, "lost") != "stalled")
     require("a known id", pay(site.weft, receiver, "invoice-7").ok().lines()[0]["repeat"], True)
-    for invoice in ("lost", "remembered", "new"):
+    for invoice in ("lost", "remembered", "confirmed"):
         require(f"the code for {invoice}", pay_error(site.weft, receiver, invoice), "unconfirmed")
+    corrected = site.weft.run("--json", "send", receiver, str(AMOUNT - 1), "--once=lost")
+    require("the code of another amount", error_of(corrected).get("code"), "unconfirmed")
+    pay(site.weft, receiver, "new").ok()
     key_file = f"--key={site.weft.folder}/home/.local/share/weft/site/owner.key"
     asked = error_of(pay(site.weft, receiver, "lost", key_file))
     require("the code with the key file", asked.get("code"), "unconfirmed")
@@ -204,12 +208,13 @@ def check_restore(site: Site, receiver: str) -> None:
     for user in (laptop, site.weft):
         require("a repeat", pay(user, receiver, "remembered").ok().lines()[0]["repeat"], True)
     for key in ([key_file], [key_file], []):
-        pay(site.weft, receiver, "new", "--confirm-unpaid", *key).ok()
+        pay(site.weft, receiver, "confirmed", "--confirm-unpaid", *key).ok()
     site.weft.run("send", receiver, str(AMOUNT + 1), "--once=another amount").ok()
     reused = site.weft.run("--json", "send", receiver, str(AMOUNT + 1), "--once=new")
     require("the code of a reused id", error_of(reused).get("code"), "id_used")
     paid = site.references(receiver)
-    require("the payments", [paid[it] for it in ("lost", "remembered", "new")], [1, 1, 1])
+    counts = [paid[it] for it in ("lost", "remembered", "new", "confirmed")]
+    require("the payments", counts, [1, 1, 1, 2])
     print("ok  a restored site asks before it repeats a payment that its backup lacks", flush=True)
 
 

@@ -287,12 +287,13 @@ class Folder:
 
 @dataclass(frozen=True)
 class Invoice:
-    """A payment with its id."""
+    """A payment with its id, or else with its reference."""
 
     name: str
     payer: str
     receiver: str
     amount: int
+    has_id: bool = True
 
 
 @dataclass(frozen=True)

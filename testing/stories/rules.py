@@ -30,6 +30,7 @@ class Rule(Enum):
     STATISTICS = "readings: statistics follow from the readings"
     BALANCE = "money: balances follow the reported results, and an id pays once"
     PAYS = "money: a covered payment succeeds, unless the site has lost the id of that paid invoice"
+    REPEAT = "money: a repeat continues a lost result, and a deliberate equal payment pays again"
     TOP_UPS = "money: a top-up is credited within the limit, and otherwise waits for the owner"
     NAMED = "money: once a member sells units, an invitation needs its amount"
     UNIT = "money: an agreement counts a sensor in its described unit, or is refused"

@@ -38,19 +38,20 @@ def _pick_new_invoice(story: Story, payer: Company, label: str) -> Invoice:
     return Invoice(name, payer.name, story.pick("to", [VISITOR, *members]), AMOUNTS[name])
 
 
-def _send(story: Story, invoice: Invoice, receiver: str = "") -> list[str]:
+def send_command(story: Story, invoice: Invoice, receiver: str = "") -> list[str]:
     """Returns the command that pays an invoice, to the address unless `receiver` is a name."""
     receiver = receiver or story.accounts[invoice.receiver]
-    command = ["weft", "send", receiver, str(invoice.amount), "--once", invoice.name, "--json"]
+    name = ("--once" if invoice.has_id else "--reference", invoice.name)
+    command = ["weft", "send", receiver, str(invoice.amount), *name, "--json"]
     is_live = story.world.companies[invoice.payer] in story.world.live()
     return command if is_live else [*command, "--timeout", "1"]
 
 
-def _book(story: Story, invoice: Invoice, user: Machine, ended: Ended) -> None:
+def book(story: Story, invoice: Invoice, user: Machine, ended: Ended) -> None:
     """Tells the model the result that a payer was given."""
     world = story.world
     payer = world.companies[invoice.payer]
-    if invoice not in world.invoices:
+    if invoice.has_id and invoice not in world.invoices:
         world.invoices.append(invoice)
     if ended.code == 0:
         payer.folder.ids.add(invoice.name)
@@ -60,6 +61,10 @@ def _book(story: Story, invoice: Invoice, user: Machine, ended: Ended) -> None:
         world.open_payments[invoice] = user.name
     else:
         error = json.loads(ended.err.splitlines()[-1])["error"]
+        if error.get("code") == "repeated" and "it took effect" in error["cause"]:
+            # Over an hour has passed since the last try without an id.
+            world.ledger.pay(invoice)
+            return
         # A restored site asks before it pays an id that it lacks, if the ledger has that payment.
         is_lost = invoice in world.ledger.paid and invoice.name not in payer.folder.ids
         if not is_lost or error.get("code") != "unconfirmed":
@@ -74,7 +79,7 @@ def repeat_open_payments(story: Story) -> None:
         if world.companies[invoice.payer] in world.live():
             del world.open_payments[invoice]
             user = story.lab.machines[name]
-            _book(story, invoice, user, user.run(*_send(story, invoice)))
+            book(story, invoice, user, user.run(*send_command(story, invoice)))
 
 
 @step("payments", 3)
@@ -89,11 +94,11 @@ def pay(story: Story) -> None:
     if is_live and invoice.receiver != VISITOR:
         name = story.name_at(payer, invoice.receiver)
         payer.folder.reserve(invoice.receiver, name)
-    ended = user.run(*_send(story, invoice, name))
+    ended = user.run(*send_command(story, invoice, name))
     if name and ended.code in UNKNOWN_NAME_CODES and name in ended.err:
         # The repeat would use the address.
         ended.ok()
-    _book(story, invoice, user, ended)
+    book(story, invoice, user, ended)
 
 
 @step("payments", 3)
@@ -103,7 +108,7 @@ def pay_again(story: Story) -> None:
     payer = story.pick_site(world.live() if not world.open_payments else [])
     invoice = story.pick("id", [it for it in world.invoices if it.payer == payer.name])
     user = story.pick("by", story.users(payer))
-    _book(story, invoice, user, user.run(*_send(story, invoice)))
+    book(story, invoice, user, user.run(*send_command(story, invoice)))
     check_balances(story, payer)
 
 
@@ -116,11 +121,11 @@ def pay_at_once(story: Story) -> None:
     invoices = [_pick_new_invoice(story, payer, label) for label in ("id", "other")]
     transcript = story.lab.transcript
     with transcript.aside() as lines:
-        processes = [user.spawn(*_send(story, it)) for user, it in zip(users, invoices)]
+        processes = [user.spawn(*send_command(story, it)) for user, it in zip(users, invoices)]
     transcript.lines.append(f"({' & '.join(lines)}; wait)")
     results = [finish(process) for process in processes]
     for invoice, user, ended in zip(invoices, users, results):
-        _book(story, invoice, user, ended)
+        book(story, invoice, user, ended)
     check_balances(story, payer)
 
 

@@ -31,6 +31,19 @@ fn warm_goods_are_refunded_and_a_dispute_is_settled() {
     let listed = dev.lines(&format!("agree list {ACME}"));
     assert_eq!(Vec::from_iter(listed.iter().map(|one| &one["role"])), ["arbiter 0"; 2]);
     decline(&dev, &new);
+    repeat(&dev, &new);
+}
+
+/// The times of the terms differ in each call.
+fn repeat(dev: &Dev, new: &str) {
+    dev.run(&format!("{new} --timeout 0")).fails(4, &["repeat it unchanged"]);
+    let id = dev.field(new, "agreement");
+    assert_eq!(dev.lines(&format!("agree list {ACME}")).len(), 3);
+    for change in [format!("accept {id} --yes {BOB}"), format!("top-up {id} 5 {ANN}")] {
+        dev.run(&format!("agree {change} --timeout 0")).fails(4, &["repeat it unchanged"]);
+        dev.run(&format!("agree {change}")).fails(0, &["whose result never arrived"]);
+    }
+    assert!(dev.run(&format!("agree show {id}")).ok().contains("120,005"));
 }
 
 fn decline(dev: &Dev, new: &str) {

@@ -11,6 +11,7 @@ mod labels;
 mod logs;
 mod posts;
 mod queries;
+mod repeats;
 mod results;
 mod series;
 mod shows;

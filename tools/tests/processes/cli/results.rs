@@ -7,7 +7,7 @@ use serde_json::Value;
 use super::posts::SingleNode;
 use crate::support::{CUT, Ended, TIMEOUT, json, proxy, run};
 
-const PAYER: [&str; 2] = ["--key", "net/demo0.key"];
+pub(super) const PAYER: [&str; 2] = ["--key", "net/demo0.key"];
 
 /// Answers of a proxy.
 const GARBAGE: &str = "HTTP/1.1 200 OK\r\nconnection: close\r\n\r\n<html>";
@@ -16,7 +16,7 @@ const DECLINED: &str =
     "HTTP/1.1 403 Forbidden\r\nconnection: close\r\n\r\n{\"code\":\"not_member\"}";
 
 /// A proxy that gives `failure` to each request from the first submission on.
-fn failing(node: &SingleNode, delivers: bool, failure: &'static str) -> String {
+pub(super) fn failing(node: &SingleNode, delivers: bool, failure: &'static str) -> String {
     let has_failed = Mutex::new(false);
     proxy(&node.url, move |line, forward| {
         let mut has_failed = has_failed.lock().unwrap();
@@ -31,13 +31,13 @@ fn failing(node: &SingleNode, delivers: bool, failure: &'static str) -> String {
     })
 }
 
-struct Receiver {
-    node: SingleNode,
-    address: String,
+pub(super) struct Receiver {
+    pub(super) node: SingleNode,
+    pub(super) address: String,
 }
 
 impl Receiver {
-    fn open() -> Self {
+    pub(super) fn open() -> Self {
         let node = SingleNode::start();
         run(node.nodes.dir(), &["key", "new", "shop.key"]).ok();
         let address = run(node.nodes.dir(), &["address", "--key", "shop.key"]).ok();
@@ -45,20 +45,20 @@ impl Receiver {
         Self { node, address: address.trim().to_owned() }
     }
 
-    fn pay(&self, url: &str, more: &[&str]) -> Ended {
+    pub(super) fn pay(&self, url: &str, more: &[&str]) -> Ended {
         let send = ["--json", "send", &self.address, "--node", url];
         let key = if more.contains(&"--key") { &[][..] } else { &PAYER };
         run(self.node.nodes.dir(), &[&send, more, key].concat())
     }
 
-    fn balance(&self) -> Value {
+    pub(super) fn balance(&self) -> Value {
         json(&self.node.run(&["--json", "balance", &self.address]).ok())["balance"].clone()
     }
 }
 
 /// Returns the body of an error with exit code 4 and `result`.
 #[track_caller]
-fn body_of(ended: &Ended, result: &str) -> Value {
+pub(super) fn body_of(ended: &Ended, result: &str) -> Value {
     let error = &json(ended.err.lines().last().unwrap_or("null"))["error"];
     assert_eq!((ended.code, &error["result"]), (4, &result.into()), "{ended:?}");
     assert!(error["body"].is_string(), "{ended:?}");

@@ -222,3 +222,29 @@ fn a_restore_over_another_site_does_not_take_its_backup_key() {
 
     TestSite::stopped().run(&format!("restore {}", back_up(&trial))).ok();
 }
+
+#[test]
+#[ignore = "long"]
+fn the_ids_of_a_customer_pay_once_after_a_restore_has_undone_their_payments() {
+    let mut lost = TestSite::start("");
+    let customer = TestSite::stopped();
+    let node = format!("--node http://127.0.0.1:{}", lost.port);
+    let owner = lost.run("address").ok();
+    let own = customer.value(&format!("address {node}"))["address"].take();
+    let own = own.as_str().unwrap();
+    lost.run(&format!("send {own} 100000")).ok();
+    let file = back_up(&lost);
+    let pay = |id: &str| customer.run(&format!("send {} 20000 --once {id} {node}", owner.trim()));
+    for id in ["first", "second"] {
+        pay(id).ok();
+    }
+    lost.kill();
+
+    let mut site = restore(&file, &lost, "the restore undoes all payments");
+    site.up("");
+    // The first payment has also registered the account.
+    for (id, balance) in [("second", "80000"), ("first", "60000"), ("second", "60000")] {
+        pay(id).ok();
+        assert_eq!(site.value(&format!("balance {own}"))["balance"], balance, "{id}");
+    }
+}
