@@ -83,16 +83,16 @@ def read_with_released(old: Weft, new: Weft) -> None:
     with new.serve("ready", "gateway", *ports) as gateway:
         url = gateway.ready["http"]
         values = [(name, f"{name}{number}") for number in range(8) for name in STREAMS]
-        places = [upload(url, token, f"/up/bundled/{name}", value) for name, value in values]
-        for place in places:
-            wait(url, place, {"Authorization": f"Bearer {token}"}, "final")
+        # A repeated member would take the place of the last reading.
+        for messages in (values, [(STREAMS[-1], "end")]):
+            places = [upload(url, token, f"/up/bundled/{name}", value) for name, value in messages]
+            for place in places:
+                wait(url, place, {"Authorization": f"Bearer {token}"}, "final")
     await_bundle(new, "bundled/*", len(values))
     # Patterns came with f9514399, and the export with 7eac6116.
     has_patterns = b"pattern" in old.run("tail", "--help").out
     names = STREAMS if has_patterns else STREAMS[-1]
     followed = "bundled/*" if has_patterns else f"bundled/{names}"
-    # A repeated member would take the place of this reading.
-    old.run("post", "bundled/end" if has_patterns else followed, "--data", "end").ok()
     expected = sorted([*(value for name, value in values if name in names), "end"])
     commands: list[tuple[str, ...]] = [("tail", "--from", "0", "--limit", str(len(expected)))]
     if old.run("export", "--help").code == 0:

@@ -51,7 +51,8 @@ export async function* follow(
     try {
       // The ids of `certified` keep the position of a quiet stream ahead of pruning.
       const kinds = "readings,certified";
-      const query = { stream, kinds, after, caller, issuer: issuer === "all" ? undefined : issuer };
+      // The follower selects the sensor itself, so that it can report the other issuers.
+      const query = { stream, kinds, after, caller, issuer: issuer ?? (stream && "all") };
       const request = { path: "/v1/events", query, waits: true, signal };
       [node, events] = await nodes.retry((next) => subscribe(next, request), signal);
       for await (const { event, id, data } of parseEvents(events)) {
@@ -140,6 +141,10 @@ async function subscribe(node: Endpoint, request: Request): Promise<[Endpoint, C
   try {
     return [node, await node.open(request)];
   } catch (error) {
+    // Nodes before 0.5.0 send all issuers by default, and refuse that word.
+    if (hasCode(error, "parameter") && request.query?.issuer === "all") {
+      return subscribe(node, { ...request, query: { ...request.query, issuer: undefined } });
+    }
     if (hasCode(error, "cursor")) {
       // Transient: this node may still fetch the commit, and another node may have the commit.
       const cause = `${node.url} has not reached the cursor; check that its network is the same`;

@@ -43,7 +43,8 @@ const START_PATIENCE: Duration = Duration::from_secs(5);
 pub struct EventFilter {
     /// Stream name; `None` for all streams.
     pub stream: Option<String>,
-    /// Address of the issuer; `None` for all issuers.
+    /// Address of the issuer, or `all`. `None` selects the sensor that `stream` means, and all
+    /// issuers without a stream.
     pub issuer: Option<String>,
     /// Cursor of the same node to start after; `None` for new events only.
     pub after: Option<Cursor>,

@@ -129,6 +129,22 @@ impl NodeClient {
         query: &[(&'static str, String)],
         last: Option<&str>,
     ) -> Result<Response, ClientError> {
+        let others = query.iter().filter(|(name, value)| *name != "issuer" || value != "all");
+        let others = Vec::from_iter(others.cloned());
+        match self.request_events(query, last).await {
+            // Nodes before 0.5.0 send all issuers by default, and refuse that word.
+            Err(error) if error.has_code(super::codes::PARAMETER) && others.len() < query.len() => {
+                self.request_events(&others, last).await
+            }
+            opened => opened,
+        }
+    }
+
+    async fn request_events(
+        &self,
+        query: &[(&'static str, String)],
+        last: Option<&str>,
+    ) -> Result<Response, ClientError> {
         let mut request = self.request(Method::GET, self.route(&["v1", "events"], query));
         request = request.header(ACCEPT, "text/event-stream");
         if let Some(last) = last {

@@ -50,8 +50,8 @@ impl NameScope {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Resolution {
-    /// The deciding rule: `request`, `caller`, `oldest_name` or `only_issuer`. Without a sensor:
-    /// `ambiguous` or `unknown`.
+    /// The deciding rule: `request`, `caller`, `site`, `oldest_name` or `only_issuer`. Without a
+    /// sensor: `ambiguous` or `unknown`.
     pub by: String,
     /// Address of the owner, if a published name is selected.
     pub owner: Option<String>,

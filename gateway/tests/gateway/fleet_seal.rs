@@ -42,7 +42,7 @@ async fn queued_readings_of_several_devices_form_one_batch_after_a_restart() {
     let body = Transaction::from_bytes(&bytes).unwrap().body;
     let batch = body.payload.reading().unwrap().sealed_batch().unwrap();
     assert_eq!(batch.count, 4, "three readings and the blinding");
-    assert_eq!(client.readings("a/t", Cursor(0), 1, None).await.unwrap().items, []);
+    assert_eq!(client.readings("a/t", Cursor(0), 1, Some("all")).await.unwrap().items, []);
     gateway.shutdown().await;
     node.shutdown().await;
 }

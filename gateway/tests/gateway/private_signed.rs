@@ -182,7 +182,8 @@ async fn each_reading_is_stored_once_with_its_signature_over_lost_answers_and_an
     (0..2).for_each(|_| board.record("200", time));
     site.sync(&mut board).await;
 
-    let on_ledger = site.api.readings("hall/temp", Cursor(0), 1_000, None).await.unwrap().items;
+    let on_ledger =
+        site.api.readings("hall/temp", Cursor(0), 1_000, Some("all")).await.unwrap().items;
     assert!(on_ledger.iter().all(|it| it.content.content_type == ContentType::SEALED_BATCH.0));
     let expected = (0..=200).chain([200, 200]).map(|number| (number.to_string(), mark));
     assert_eq!(site.stop().await, Vec::from_iter(expected));

@@ -36,7 +36,7 @@ async fn queue(gateway: &Gateway, stream: &str, token: &str, text: &str) -> Stri
 }
 
 async fn chunks(node: &NodeClient, stream: &str) -> Vec<u64> {
-    let posted = node.readings(stream, Cursor::START, 100, None).await.unwrap().items;
+    let posted = node.readings(stream, Cursor::START, 100, Some("all")).await.unwrap().items;
     let posted =
         posted.iter().filter(|one| one.content.content_type == ContentType::SEALED_BATCH.0);
     posted

@@ -169,7 +169,7 @@ pub(crate) fn unreachable_node() -> String {
 /// Returns the readings of `stream` once a node has at least `count` of them.
 pub(crate) async fn readings(node: &NodeClient, stream: &str, count: usize) -> Vec<Reading> {
     let found = WAIT.retry_async(async || {
-        let found = node.readings(stream, Cursor(0), 1_000, None).await.unwrap().items;
+        let found = node.readings(stream, Cursor(0), 1_000, Some("all")).await.unwrap().items;
         if found.len() < count {
             return Err(format!("{} of {count} readings", found.len()));
         }

@@ -272,6 +272,28 @@ async fn a_grant_token_opens_the_streams_of_a_gateway_that_has_confirmed_the_nam
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_running_feed_follows_a_name_to_its_device_and_its_next_signer() {
+    let fleet = Fleet::start().await;
+    let Fleet { api, ann, bob: gateway, governor: stranger, sensor, .. } = &fleet;
+    let token = ReaderToken::generate("reader".parse().unwrap()).unwrap();
+    let all = tokens::Scope { all: true, ..tokens::Scope::default() };
+    TokenStore::new(&fleet.world.data_dir("a")).add(&token, &all).unwrap();
+    let query = format!("stream=hall/temp&access_token={}", token.as_str());
+    let mut running = api.events(&query, None).await;
+    let device = AccountRef { address: sensor.address(), generation: 1 };
+    for (signer, other, text) in [(gateway, stranger, "first"), (ann, gateway, "second")] {
+        let rights = PublishedName::rights("hall", device, signer.address()).unwrap();
+        let issuance = GrantIssuance::New { rights, expiry: None };
+        fleet.apply(ann, Payload::GrantIssuance(Box::new(issuance))).await;
+        assert_eq!(fleet.post(other, "hall/temp", "foreign").await, "applied");
+        assert_eq!(fleet.post(signer, "hall/temp", text).await, "applied");
+        assert_eq!(running.next().await.unwrap().data["text"], text);
+    }
+    let mut replayed = api.events(&query, Some("0")).await;
+    assert_eq!(replayed.next().await.unwrap().data["text"], "first");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_state_proof_follows_a_change_on_an_idle_network() {
     let fleet = Fleet::start().await;
     let Fleet { operator, sensor, world, .. } = &fleet;

@@ -77,7 +77,7 @@ async fn filters_apply_to_replayed_and_live_events() {
     post(&theirs, "x", "theirs x 0").await;
     post(&ours, "y y", "ours y 0").await;
     let issuer = ours.address_text();
-    let mut by_stream = api.events("after=0&stream=x", None).await;
+    let mut by_stream = api.events("after=0&stream=x&issuer=all", None).await;
     let mut by_issuer = api.events(&format!("after=0&issuer={issuer}"), None).await;
     let mut by_both = api.events(&format!("after=0&stream=y%20y&issuer={issuer}"), None).await;
     post(&theirs, "y y", "theirs y 1").await;
@@ -88,7 +88,7 @@ async fn filters_apply_to_replayed_and_live_events() {
     assert_eq!(texts(&by_issuer.take(4).await), expected);
     assert_eq!(texts(&by_both.take(2).await), ["ours y 0", "ours y 1"]);
     // The header takes precedence over the query.
-    let mut resumed = api.events("after=0&stream=x", Some("2")).await;
+    let mut resumed = api.events("after=0&stream=x&issuer=all", Some("2")).await;
     assert_eq!(texts(&resumed.take(1).await), ["ours x 1"]);
     let page = api.get(&format!("/v1/streams/x/readings?issuer={issuer}&limit=1")).await;
     assert_eq!((page.json["readings"].as_array().unwrap().len(), page.text("next")), (1, "1"));

@@ -24,6 +24,7 @@ mod live;
 mod lost_store;
 mod market;
 mod missing_keys;
+mod namesakes;
 mod peers;
 mod pruned;
 mod reattach;

@@ -93,7 +93,7 @@ async fn selects_by_time_and_issuer_with_any_page_size() {
         let refused = api.get(&format!("/v1/readings?stream=hall/temp&{query}")).await;
         assert_eq!(refused.code(), (400, "parameter"), "{query}");
     }
-    let by_cursor = get(&api, "/v1/readings?stream=hall/temp&from=1h").await;
+    let by_cursor = get(&api, &format!("/v1/readings?stream=hall/temp&from=1h&{caller}")).await;
     assert_eq!(by_cursor["ignored"], json!(["from"]));
     let decoded = &by_cursor["readings"][0]["decoded"][1];
     assert_eq!(decoded["values"], json!([{ "name": "temp", "value": 10.0 }]));

@@ -28,11 +28,11 @@ pub(crate) struct Args {
     /// reading [default: new readings only]
     #[arg(long, value_name = "CURSOR")]
     from: Option<Cursor>,
-    /// Only readings posted by this address, label or device [default on a terminal: your device,
-    /// the oldest published name, or the only issuer]
+    /// Only readings posted by this address, label or device [default: your device, the oldest
+    /// published name, or the only issuer]
     #[arg(long, value_name = "ADDRESS")]
     issuer: Option<String>,
-    /// Readings of all accounts that post to the stream [default in a pipe and with --json]
+    /// Readings of all accounts that post to the stream
     #[arg(long, conflicts_with = "issuer")]
     all_issuers: bool,
     /// Read the name as a pattern, even if a stream of yours has exactly this name
@@ -76,8 +76,6 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let options = TailOptions {
         after: args.from,
         issuer: if args.all_issuers { Some(ALL_ISSUERS.to_owned()) } else { args.issuer },
-        // Programs receive the readings of all issuers, which is a released interface.
-        hides_others: output.is_for_terminal() || is_live,
         is_pattern: args.pattern,
         limit: args.limit,
         share: args.share,

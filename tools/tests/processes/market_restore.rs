@@ -66,7 +66,8 @@ async fn a_restored_seller_continues_above_its_batches_and_reports_the_gap() {
     shell("rm -r seller/sell-*");
     let (_seller, same) = sell(&nodes, port, 4, &["e"]);
     assert_eq!((same, &buyer.json()["text"]), (offer, &"e".into()));
-    let readings = nodes.client(0).readings("s", Cursor::START, 100, None).await.unwrap().items;
+    let readings =
+        nodes.client(0).readings("s", Cursor::START, 100, Some("all")).await.unwrap().items;
     let commitment = |one: &weft_client::host::Reading| one.content.bytes().unwrap().split_off(91);
     assert_eq!(readings.iter().map(commitment).collect::<BTreeSet<_>>().len(), 5);
 }

@@ -120,9 +120,9 @@ impl Client {
             }
         };
         let pattern = selector.pattern(false, self.notes).await;
-        let mut filter = FollowFilter::new(selector, pattern, true);
+        let mut filter = FollowFilter::new(selector, pattern);
         filter.begin().await?;
-        let feed = node.final_feed(filter.single(), filter.selector.account(), first).await?;
+        let feed = node.final_feed(filter.single(), filter.feed_issuer(), first).await?;
         let opener = self.opener(&mut filter, options.share.clone()).await?;
         Ok(Follower {
             client: self.clone(),

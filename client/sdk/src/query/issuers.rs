@@ -2,11 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use weft_client::host::{SignerCache, StreamFilter, TimePage};
+use weft_client::host::{Reading, SignerCache, StreamFilter, TimePage};
+use weft_core::digest::BodyId;
 use weft_text::labels::labelled;
 
 use super::{
-    RETRY_PAUSE, Selector,
+    ALL_ISSUERS, RETRY_PAUSE, Selector, retry,
     selector::{ambiguity, selection_advice},
 };
 use crate::{Error, Notes};
@@ -23,25 +24,26 @@ pub(crate) struct FollowFilter {
     /// The gateway of the named device, which need not be its published signer.
     pub(crate) gateway: Option<String>,
     pattern: Option<StreamFilter>,
-    /// Whether the readings of further issuers are omitted.
-    hides_others: bool,
     signers: SignerCache,
     reported: BTreeSet<String>,
 }
 
 impl FollowFilter {
-    pub(crate) fn new(
-        selector: Selector,
-        pattern: Option<StreamFilter>,
-        hides_others: bool,
-    ) -> Self {
+    pub(crate) fn new(selector: Selector, pattern: Option<StreamFilter>) -> Self {
         let signers = SignerCache::default();
-        Self { selector, gateway: None, pattern, hides_others, signers, reported: BTreeSet::new() }
+        Self { selector, gateway: None, pattern, signers, reported: BTreeSet::new() }
     }
 
     /// The name of the stream, unless it is a pattern.
     pub(crate) fn single(&self) -> Option<String> {
         self.pattern.is_none().then(|| self.selector.name.clone())
+    }
+
+    /// The parameter `issuer` of the feed. This filter selects the sensor itself, because only it
+    /// knows the gateway of a private device, and names the accounts that it omits.
+    pub(crate) fn feed_issuer(&self) -> Option<String> {
+        let all = self.pattern.is_none().then(|| ALL_ISSUERS.to_owned());
+        self.selector.account().or(all)
     }
 
     /// Selects the sensor of a single stream before its first reading. Refuses an ambiguous name.
@@ -51,7 +53,7 @@ impl FollowFilter {
         }
         let stream = self.selector.name.as_str();
         let Ok(page) = self.selector.look_up(stream).await else { return Ok(()) };
-        if page.is_ambiguous() && self.hides_others {
+        if page.is_ambiguous() {
             return Err(ambiguity(stream, &page));
         }
         self.signers.insert(stream, &page);
@@ -65,6 +67,28 @@ impl FollowFilter {
 
     fn matches(&self, stream: &str) -> bool {
         self.pattern.as_ref().is_none_or(|it| it.matches(stream) && self.selector.covers(stream))
+    }
+
+    /// As [`Self::admit`], for a reading that can lack its commit.
+    pub(crate) async fn admit_attached(&mut self, reading: &Reading, notes: Notes) -> bool {
+        let stream = &reading.content.stream;
+        let issuer = &reading.issuer;
+        if !self.admit(stream, issuer, 0, notes).await {
+            return false;
+        }
+        let is_present_signer = self.signers.verdict(stream, issuer, u64::MAX) == Some(true);
+        if is_present_signer || !self.selector.needs_resolution() {
+            return true;
+        }
+        // A replaced signer counts for the readings that were final before its replacement.
+        let committed = self.commit_time(reading.body, notes).await.unwrap_or(u64::MAX);
+        self.admit(stream, issuer, committed, notes).await
+    }
+
+    async fn commit_time(&self, body: BodyId, notes: Notes) -> Option<u64> {
+        let node = &self.selector.node;
+        let index = retry(true, notes, || node.body(body)).await.ok()?.fate.commit?;
+        Some(retry(true, notes, || node.commit(Some(index))).await.ok()?.time)
     }
 
     /// Whether to show a reading of the ledger time `committed`. Can ask the node.
@@ -82,7 +106,7 @@ impl FollowFilter {
             return true;
         }
         if let Some(is_selected) = self.signers.verdict(stream, issuer, committed) {
-            return is_selected || !self.hides_others;
+            return is_selected;
         }
         let page = self.look_up(stream, notes).await;
         if let (None, Some(named)) = (&page, &self.selector.issuer) {
@@ -101,14 +125,13 @@ impl FollowFilter {
                 Some(signer) => format!("{} is the default issuer of {stream}", labelled(&signer)),
                 None => format!("several accounts post to {stream}"),
             };
-            let effect = if self.hides_others { "hidden" } else { "included" };
             let advice = selection_advice() + for_owner.as_deref().unwrap_or_default();
             notes.note(&format!(
-                "note: {cause}; readings of {} are {effect}; {advice}",
+                "note: {cause}; readings of {} are hidden; {advice}",
                 labelled(issuer)
             ));
         }
-        !self.hides_others
+        false
     }
 
     /// Outlasts an outage, because a guessed issuer would hide the readings of the true one. `None`
@@ -116,11 +139,7 @@ impl FollowFilter {
     async fn look_up(&self, stream: &str, notes: Notes) -> Option<TimePage> {
         loop {
             match self.selector.look_up(stream).await {
-                Err(error)
-                    if self.hides_others
-                        && error.is_transient()
-                        && !error.has_code(INDEX_DAMAGED) =>
-                {
+                Err(error) if error.is_transient() && !error.has_code(INDEX_DAMAGED) => {
                     notes.note(&format!("waiting: {error}"));
                     tokio::time::sleep(RETRY_PAUSE).await;
                 }
@@ -161,12 +180,10 @@ mod tests {
         });
         let issuer = Issuer { owner: Some("o".to_owned()), ..Issuer::of_address("a".to_owned()) };
         let selector = Selector::of_issuer(&node, "s", Some(issuer), None);
-        let mut filter = FollowFilter::new(selector, None, true);
+        let mut filter = FollowFilter::new(selector, None);
         assert!(!filter.admit("s", "b", 0, Notes::NONE).await);
         assert!(filter.admit("s", "a", 0, Notes::NONE).await);
         filter.gateway = Some("b".to_owned());
         assert!(filter.admits_batch("s", "b") && !filter.admits_batch("s", "c"));
-        filter.hides_others = false;
-        assert!(filter.admit("s", "b", 0, Notes::NONE).await);
     }
 }

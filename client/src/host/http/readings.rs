@@ -85,8 +85,9 @@ pub struct CsvDownload {
 }
 
 impl NodeClient {
-    /// Returns at most `limit` (1 to 1,000) readings of `stream` after the cursor `after`, of one
-    /// issuer or of all. Further members of the last bundle can exceed the limit.
+    /// Returns at most `limit` (1 to 1,000) readings of `stream` after the cursor `after`. `issuer`
+    /// is an address or `all`; `None` selects the sensor that the name means. Further members of
+    /// the last bundle can exceed the limit.
     pub async fn readings(
         &self,
         stream: &str,

@@ -68,12 +68,13 @@ pub(super) fn routes() -> Routes {
 struct EventParams {
     /// Stream name, or `OWNER/DEVICE/STREAM` with the address of the owner.
     stream: Option<String>,
-    /// Address of the issuer, or a published name as `DEVICE` or `OWNER/DEVICE`. A name follows
-    /// changes of its signer; `attached` has the present signer alone. Default: all issuers.
+    /// Address of the issuer, a published name as `DEVICE` or `OWNER/DEVICE`, or `all`. A name
+    /// follows changes of its signer. Default: the sensor that `stream` means, as in
+    /// `/v1/readings`; without `stream`, all issuers.
     issuer: Option<String>,
     /// Address of the owner who has published the device of `stream` or `issuer`.
     owner: Option<String>,
-    /// Up to four addresses, separated by commas, whose devices take precedence for `issuer`.
+    /// Up to four addresses, separated by commas, whose devices and readings take precedence.
     caller: Option<String>,
     /// Address that the agreements of `agreements` events name as a party, an arbiter, a device, or
     /// the account of a source.
@@ -153,6 +154,7 @@ enum EventData {
         (status = 200, body = EventData, content_type = "text/event-stream"),
         (status = 400, body = Problem),
         (status = 404, description = "`pruned`", body = Problem),
+        (status = 409, description = "`ambiguous`", body = Problem),
         (status = 503, body = Problem),
     )
 ))]

@@ -1,8 +1,8 @@
 //! Name resolution: the one rule that selects the sensor of a stream name, for all routes.
 //!
 //! A name means, in this order: the owner or issuer of the request; the caller's own device; at a
-//! site, the device of its owner; the oldest published name; the only issuer. Otherwise the name is
-//! ambiguous, and selects nothing.
+//! site, the device or the readings of its owner; the oldest published name; the only issuer.
+//! Otherwise the name is ambiguous, and selects nothing.
 //!
 //! Invariant: the meaning of a published name depends on ledger state alone, never on readings.
 
@@ -72,6 +72,8 @@ pub(crate) enum ResolvedBy {
     Request,
     /// The caller owns or is the device, or has posted to the stream.
     Caller,
+    /// The owner of this site has posted to the stream, and has no device of that name.
+    Site,
     /// The oldest published name.
     OldestName,
     /// The name is not published, and one account posts to the stream.
@@ -184,6 +186,11 @@ impl NameRequest {
         self.owner.is_some() || matches!(self.issuers, Issuers::Device(_))
     }
 
+    /// Whether the request leaves the choice of the sensor to the node.
+    pub(crate) const fn is_default(&self) -> bool {
+        self.owner.is_none() && matches!(self.issuers, Issuers::Default)
+    }
+
     /// The address that the request names as issuer.
     pub(crate) const fn issuer(&self) -> Option<Address> {
         if let Issuers::One(issuer) = self.issuers { Some(issuer) } else { None }
@@ -242,7 +249,14 @@ impl Resolver<'_> {
                 return of_account(ResolvedBy::Caller, Some(*caller));
             }
         }
-        if let Some(device) = self.default_device(name) {
+        let device = self.default_device(name);
+        if let Some(owner) = self.site_owner
+            && device.as_ref().is_none_or(|device| device.owner != owner)
+            && self.index.series(stream, &owner)?.is_some()
+        {
+            return of_account(ResolvedBy::Site, Some(owner));
+        }
+        if let Some(device) = device {
             return Ok(Some(of_device(ResolvedBy::OldestName, device)));
         }
         match self.index.issuers(stream, 2)?.as_slice() {

@@ -188,15 +188,20 @@ fn tail_starts_at_a_cursor_and_filters_by_issuer() {
         let text = node.run(&[&["tail", "s"], more].concat()).ok();
         text.lines().map(|line| serde_json::from_str(line).unwrap()).collect::<Vec<Value>>()
     };
-    let all = tail(&["--from", "0", "--limit", "3"]);
+    let all = tail(&["--from", "0", "--limit", "3", "--all-issuers"]);
     let texts: Vec<_> = all.iter().map(|reading| reading["text"].as_str().unwrap()).collect();
     assert_eq!(texts, ["1", "2", "3"]);
-    let behind = tail(&["--from", all[1]["cursor"].as_str().unwrap(), "--limit", "1"]);
+    let cursor = all[1]["cursor"].as_str().unwrap();
+    let behind = tail(&["--from", cursor, "--limit", "1", "--all-issuers"]);
     assert_eq!(behind, all[2..]);
     let issuer = all[0]["issuer"].as_str().unwrap();
     let of_one = tail(&["--from", "0", "--limit", "2", "--issuer", issuer]);
     assert_eq!(of_one, [all[0].clone(), all[2].clone()]);
-    assert!(tail(&["--limit", "0"]).is_empty());
+    // This read waits until the readings are final, and a name follows from those.
+    node.run(&["read", "s"]).fails(2, &["ambiguous"]);
+    node.run(&["tail", "s", "--from", "0"]).fails(2, &["ambiguous", "--all-issuers"]);
+    assert_eq!(tail(&["--from", "0", "--limit", "2", "--key", "one.key"]), of_one);
+    assert!(tail(&["--limit", "0", "--all-issuers"]).is_empty());
     node.run(&["tail", "s", "--from", "x"]).fails(2, &["cursor"]);
     node.run(&["tail", "s", "--issuer", "me"]).fails(4, &["address", "parameter"]);
     node.run(&["tail", ""]).fails(4, &["stream"]);

@@ -151,7 +151,7 @@ fn indexes_a_store_of_the_first_release() {
         let name = stream["name"].as_str().unwrap();
         let by_time = lines(&["read", name, "--since", "0", "--all-issuers"]);
         let mut by_time: Vec<_> = by_time.iter().map(|row| row["body"].to_string()).collect();
-        let path = format!("/v1/readings?limit=1000&stream={name}");
+        let path = format!("/v1/readings?limit=1000&issuer=all&stream={name}");
         let page = json(&http(&url, "GET", &path, "", "").unwrap().1);
         let rows =
             |it: &Value| vec![it["body"].to_string(); it["decoded"].as_array().unwrap().len()];

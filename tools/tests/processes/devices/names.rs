@@ -144,9 +144,16 @@ fn change_signer(dev: &Dev) {
     assert_eq!(found, json!(["oldest_name", ann, 1]));
     assert_eq!(get(&format!("stream={acme}/box-7/door"))["readings"].as_array().unwrap().len(), 1);
     assert_eq!(get(&format!("stream={acme}/box-8/door"))["code"], "parameter");
-    for (command, text) in
-        [("read ann/box-7/door", "1"), ("tail acme/box-7/d* --from 0 --limit 1", "98")]
-    {
+    let by_cursor = get("stream=box-7/door&after=0");
+    assert_eq!(
+        json!([by_cursor["readings"][0]["text"], by_cursor["readings"][1]]),
+        json!(["1", null])
+    );
+    for (command, text) in [
+        ("read ann/box-7/door", "1"),
+        ("tail box-7/door --from 0 --limit 1", "1"),
+        ("tail acme/box-7/d* --from 0 --limit 1", "98"),
+    ] {
         assert_eq!(dev.field(command, "text"), text, "{command}");
     }
 }

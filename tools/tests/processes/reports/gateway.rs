@@ -187,7 +187,7 @@ async fn loses_no_reading_without_fuel(shipment: &mut Shipment, gateway: &Gatewa
 async fn applied(shipment: &Shipment, count: usize) -> Vec<String> {
     let node = shipment.nodes.client(0);
     let applied = WAIT.every_ms(100).retry_async(async || {
-        let all = node.readings("box/load", Cursor::START, 10, None).await.unwrap().items;
+        let all = node.readings("box/load", Cursor::START, 10, Some("all")).await.unwrap().items;
         let mut texts = Vec::new();
         for reading in all {
             let outcome = node.body(reading.body).await.unwrap().fate.outcome;

@@ -40,8 +40,6 @@ pub struct TailOptions {
     pub after: Option<Cursor>,
     /// An address, a label, a device, or [`ALL_ISSUERS`].
     pub issuer: Option<String>,
-    /// Without `issuer`: whether a name means one sensor, as in a query, or all its issuers.
-    pub hides_others: bool,
     /// Reads the name as a pattern, even if a stream has exactly this name.
     pub is_pattern: bool,
     /// Ends after this number of readings, and the rest of their transaction.
@@ -88,7 +86,7 @@ impl Internal<'_> {
         if !options.is_sealed {
             opener = Some(self.client.opener(&mut selected, options.share.clone()).await?);
         }
-        let issuer = selected.selector.account();
+        let issuer = selected.feed_issuer();
         let filter = EventFilter { stream, issuer, after: options.after, ..EventFilter::default() };
         let mut events = pin!(self.client.node.events_with_continuation(filter));
         let mut left = options.limit.unwrap_or(u64::MAX);
@@ -107,8 +105,7 @@ impl Internal<'_> {
                     }
                     let name = &reading.content.stream;
                     let is_batch = is_sealed && selected.admits_batch(name, &reading.issuer);
-                    // A reading may lack its commit, so only the present signer counts.
-                    if !is_batch && !selected.admit(name, &reading.issuer, u64::MAX, notes).await {
+                    if !is_batch && !selected.admit_attached(&reading, notes).await {
                         continue;
                     }
                     for (reading, copy) in unseal(*reading, opener.as_mut()).await? {
@@ -158,9 +155,8 @@ impl Internal<'_> {
         {
             notes.note(&format!("note: this node deleted readings before {}", date(before)));
         }
-        let hides_others = options.hides_others || selector.issuer.is_some();
         let pattern = selector.pattern(options.is_pattern, notes).await;
-        let mut filter = FollowFilter::new(selector, pattern, hides_others);
+        let mut filter = FollowFilter::new(selector, pattern);
         filter.begin().await?;
         Ok(filter)
     }

@@ -160,7 +160,7 @@ impl CommitEvents<'_> {
         let effects = effects.into_iter().filter(|event| {
             event.leaf >= self.first
                 && filter.takes_all_payloads()
-                && filter.issuer.is_none_or(|issuer| issuer.text(network) == event.issuer)
+                && filter.sensor.issuer.is_none_or(|issuer| issuer.text(network) == event.issuer)
         });
         Some(posted.chain(effects).filter_map(|event| encode(event.leaf, &event)).collect())
     }

@@ -1,6 +1,6 @@
 //! Event subscriber: replays the store, then follows the live feed.
 
-use std::{collections::VecDeque, pin::pin, sync::Arc, time::Duration};
+use std::{collections::VecDeque, pin::pin, sync::Arc};
 
 use axum::response::sse::Event;
 use futures_util::future;
@@ -30,6 +30,7 @@ use crate::{
     api::{
         context::SharedApi,
         http::{ClientProtocol, params::Cursor},
+        routes::readings::followed::NAMES_PATIENCE,
         services::authenticity::{OUTCOME_POLL, Undecided, stored_body},
         views::Reading,
     },
@@ -43,9 +44,6 @@ const REPLAY_PAGE: usize = 64;
 
 /// Commits without events that one read skips.
 const COMMITS_PER_READ: usize = 64;
-
-/// Longest wait for the name index. The stream then ends, and the client resumes it.
-const NAMES_PATIENCE: Duration = Duration::from_secs(10);
 
 pub(super) enum Phase {
     /// Reading the store until its end.
@@ -114,6 +112,7 @@ impl Subscriber {
 
     /// Reads one page from the store. A failed read ends the stream.
     async fn replay(&mut self) -> Option<()> {
+        self.filter.follow_name(&self.api).await.ok()?;
         let filter = self.filter.clone();
         let next = self.next;
         let kind = self.api.genesis.kind;
@@ -145,14 +144,16 @@ impl Subscriber {
                     || store.attachments(&entry.body).first() == Some(&entry.id);
                 let is_known = floor.is_some_and(|floor| is_ordered_by(store, &entry.body, floor));
                 let sealed = if first && !is_known { stored_body(store, &entry) } else { None };
+                let committed = filter.sensor.commit_time(store, &entry.body);
                 if let Some(sealed) = sealed
                     && sealed.body.payload.has_readings()
-                    && filter.matches(&sealed.body, None)
+                    && filter.matches(&sealed.body, committed)
                 {
                     let Ok(body) = lists.check(store, &status, &entry, &sealed.body) else {
                         return (bodies, last, Err(Undecided));
                     };
-                    let selects = |one: &BodyReading<'_>| filter.selects(&sealed.body, one, None);
+                    let selects =
+                        |one: &BodyReading<'_>| filter.selects(&sealed.body, one, committed);
                     let readings = body.map(|body| Reading::stored(&entry, body, kind, selects));
                     bodies.extend(readings.map(|readings| (entry.position, readings)));
                 }
@@ -181,10 +182,7 @@ impl Subscriber {
         let reached = *self.reached.borrow_and_update();
         if self.kinds.attached {
             match self.live.try_recv() {
-                Ok(attachment) => {
-                    self.handle_attachment(&attachment);
-                    return Some(());
-                }
+                Ok(attachment) => return self.take_attachment(&attachment).await,
                 Err(TryRecvError::Empty) => {}
                 Err(TryRecvError::Lagged(_)) => {
                     self.lagged(has_received);
@@ -221,11 +219,20 @@ impl Subscriber {
             changed = pin!(finality) => changed.ok().map(|()| None)?,
         };
         match received {
-            Some(Ok(attachment)) => self.handle_attachment(&attachment),
+            Some(Ok(attachment)) => self.take_attachment(&attachment).await?,
             Some(Err(RecvError::Lagged(_))) => self.lagged(has_received),
             Some(Err(RecvError::Closed)) => return None,
             None => {}
         }
+        Some(())
+    }
+
+    /// A name that cannot be resolved ends the stream, and the client resumes it.
+    async fn take_attachment(&mut self, attachment: &Attachment) -> Option<()> {
+        if self.filter.names_stream_of(&attachment.tx.transaction().body) {
+            self.filter.follow_name(&self.api).await.ok()?;
+        }
+        self.handle_attachment(attachment);
         Some(())
     }
 
@@ -284,6 +291,7 @@ impl Subscriber {
     /// Sends the events of the next commit up to `last` that has any. A failed read ends the
     /// stream, and so do pruned steps and readings.
     async fn show_commit(&mut self, kind: CommitKind, last: CommitIndex) -> Option<()> {
+        self.filter.follow_name(&self.api).await.ok()?;
         let filter = self.filter.clone();
         let from = self.shown;
         let network = self.api.genesis.kind;
@@ -291,7 +299,7 @@ impl Subscriber {
         let skips_pruned = !self.kinds.is_gapless();
         // Archive nodes have the pruned commits.
         let start = if skips_pruned { next.max(self.api.status.borrow().lowest.0) } else { next };
-        if filter.device.is_some() {
+        if filter.sensor.device.is_some() {
             // These commits can name a new signer.
             let coverage =
                 self.api.index.times.wait_for(|it| it.examined >= last, NAMES_PATIENCE).await;

@@ -1,12 +1,9 @@
 //! Query by cursor: the bodies of a stream in the order of their arrival at this node.
 
 use tokio::time::sleep;
-use weft_core::{
-    address::Address,
-    tx::{BodyReading, SealedBody, StreamName},
-};
+use weft_core::tx::{BodyReading, SealedBody, StreamName};
 
-use super::{PAGE_BYTES, PageItem, ReadingPage};
+use super::{PAGE_BYTES, PageItem, ReadingPage, followed::FollowedSensor};
 use crate::api::{
     context::Api,
     http::{
@@ -16,7 +13,7 @@ use crate::api::{
     services::{
         authenticity::{OUTCOME_POLL, Undecided, stored_body},
         pruned::pruned_before,
-        resolution::{NameRequest, NamedDevice},
+        resolution::NameRequest,
     },
     views::Reading,
 };
@@ -28,11 +25,11 @@ impl Api {
         request: &NameRequest,
         paging: &Paging,
     ) -> ApiResult<ReadingPage> {
-        let device = self.named_device(Some(stream.as_str()), request).await?;
+        let (after, limit) = paging.read()?;
+        let sensor =
+            self.followed_sensor(Some(stream.as_str()), request, FollowedSensor::default()).await?;
         loop {
-            let issuer = request.issuer();
-            let (after, limit) = paging.read()?;
-            let page = self.page_by_cursor(stream.clone(), issuer, device.clone(), after, limit);
+            let page = self.page_by_cursor(stream.clone(), sensor.clone(), after, limit);
             if let Ok(page) = page.await? {
                 return Ok(page);
             }
@@ -45,8 +42,7 @@ impl Api {
     async fn page_by_cursor(
         &self,
         name: StreamName,
-        issuer: Option<Address>,
-        device: Option<NamedDevice>,
+        sensor: FollowedSensor,
         after: Cursor,
         limit: usize,
     ) -> ApiResult<Result<ReadingPage, Undecided>> {
@@ -55,10 +51,6 @@ impl Api {
         let status = self.status.borrow().clone();
         let stream = name.id();
         let page = self.read(move |store| {
-            let is_selected = |SealedBody { body, .. }: &SealedBody| {
-                issuer.is_none_or(|issuer| issuer == body.issuer)
-                    && device.as_ref().is_none_or(|it| it.admits(name.as_str(), body.issuer, None))
-            };
             let is_of_stream = |reading: &BodyReading<'_>| reading.data.stream == name;
             let mut readings = Vec::new();
             let mut next = after;
@@ -67,6 +59,13 @@ impl Api {
                 if bytes > PAGE_BYTES || readings.len() >= limit {
                     break;
                 }
+                let is_selected = |SealedBody { body, .. }: &SealedBody| {
+                    sensor.admits(
+                        name.as_str(),
+                        body.issuer,
+                        sensor.commit_time(store, &entry.body),
+                    )
+                };
                 let sealed = stored_body(store, &entry).filter(is_selected);
                 let checked =
                     sealed.as_ref().map(|it| lists.check(store, &status, &entry, &it.body));

@@ -148,25 +148,25 @@ impl Api {
         &self,
         read: impl FnOnce(&mut IndexedStore<'_>) -> ApiResult<T> + Send + 'static,
     ) -> ApiResult<T> {
-        self.await_times().await?;
+        self.await_times(PATIENCE).await?;
         self.read_index_as_is(read).await
     }
 
     /// Returns the last commit that the time index has completely.
-    async fn await_times(&self) -> ApiResult<CommitIndex> {
+    pub(super) async fn await_times(&self, patience: Duration) -> ApiResult<CommitIndex> {
         let status = self.status.borrow().clone();
         if status.sync.is_some() {
             return Err(SubmitRefusal::Behind.into());
         }
         let last = status.anchor.index;
-        let coverage = self.index.times.wait_for(|it| it.examined >= last, PATIENCE).await;
+        let coverage = self.index.times.wait_for(|it| it.examined >= last, patience).await;
         let coverage = coverage.map_err(index_failure)?;
         require_commit("time", coverage.examined, last).map(|()| coverage.indexed)
     }
 
     /// Waits until the series index has all that the time index has.
     pub(super) async fn await_series(&self) -> ApiResult<()> {
-        let last = self.await_times().await?;
+        let last = self.await_times(PATIENCE).await?;
         let is_decided = |it: &Coverage| it.indexed >= last || it.indexed.0 + BEHIND_MAX < last.0;
         let coverage = self.index.series.wait_for(is_decided, PATIENCE).await;
         require_commit("series", coverage.map_err(index_failure)?.indexed, last)

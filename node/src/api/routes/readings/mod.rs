@@ -4,6 +4,7 @@ mod activity;
 mod by_cursor;
 mod by_time;
 mod download;
+pub(in crate::api::routes) mod followed;
 mod indexed;
 mod selection;
 mod sensor;
@@ -91,16 +92,21 @@ struct StreamParam {
 /// `indexing`.
 ///
 /// The stream name means one sensor, in this order: the owner or issuer of the request; a device
-/// or the readings of `caller`; the oldest published name; the only issuer. Otherwise the name is
-/// ambiguous: the page has no readings, and `issuers` lists the candidates.
+/// or the readings of `caller`, and then of the owner of a site; the oldest published name; the
+/// only issuer. Otherwise the name is ambiguous: the page has no readings, and `issuers` lists the
+/// candidates.
 ///
 /// Each other request is a query by cursor: each body once, in the order of arrival at this
-/// node, final or not. The list ends where `next` no longer changes. An owner or a device selects
-/// the present signer. A page has all members that a bundle has in the stream, so it can exceed
-/// `limit`.
+/// node, final or not. The list ends where `next` no longer changes. The name means the same
+/// sensor, and an ambiguous one gets the code `ambiguous`. A page has all members that a bundle
+/// has in the stream, so it can exceed `limit`.
 #[cfg_attr(test, utoipa::path(
     get, path = "/v1/readings", tag = "query", params(StreamParam, Paging, ReadingParams),
-    responses((status = 200, body = ReadingPage), (status = 400, body = Problem))
+    responses(
+        (status = 200, body = ReadingPage),
+        (status = 400, body = Problem),
+        (status = 409, description = "`ambiguous`", body = Problem),
+    )
 ))]
 async fn readings(
     State(api): State<SharedApi>,
@@ -117,7 +123,11 @@ async fn readings(
 #[cfg_attr(test, utoipa::path(
     get, path = "/v1/streams/{stream}/readings", tag = "query",
     params(Paging, ReadingParams, ("stream" = String,)),
-    responses((status = 200, body = ReadingPage), (status = 400, body = Problem))
+    responses(
+        (status = 200, body = ReadingPage),
+        (status = 400, body = Problem),
+        (status = 409, description = "`ambiguous`", body = Problem),
+    )
 ))]
 async fn readings_of(
     State(api): State<SharedApi>,

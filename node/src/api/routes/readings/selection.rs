@@ -38,8 +38,8 @@ const READ_ELSEWHERE: [&str; 5] = ["protocol", "stream", "after", "limit", "acce
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 pub(super) struct ReadingParams {
-    /// Address of the issuer, a published name as `DEVICE` or `OWNER/DEVICE`, or `all`. Default in
-    /// a query by time: the sensor that the stream name means. Default in a query by cursor: all.
+    /// Address of the issuer, a published name as `DEVICE` or `OWNER/DEVICE`, or `all`. Default:
+    /// the sensor that the stream name means.
     issuer: Option<String>,
     /// Address of the owner who has published the first level of the stream name.
     owner: Option<String>,

@@ -9,11 +9,8 @@ use weft_storage::time_index::{IndexError, Row, RowOrder, Series};
 
 use super::indexed::IndexedStore;
 use crate::api::{
-    context::Api,
     http::problem::{ApiResult, Problem},
-    services::resolution::{
-        Issuers, Meaning, NameRequest, NamedDevice, ResolvedBy, Signer, device_name,
-    },
+    services::resolution::{Issuers, Meaning, NameRequest, ResolvedBy, Signer, device_name},
 };
 
 /// Maximum number of issuers that one query merges. Each issuer costs a search of the index.
@@ -73,25 +70,6 @@ impl Sensor {
             signers: signers.iter().map(signer).collect(),
             other_issuers: self.other_issuers,
         }
-    }
-}
-
-impl Api {
-    /// The device that a request names, for the routes whose default is all issuers.
-    pub(in crate::api::routes) async fn named_device(
-        &self,
-        stream: Option<&str>,
-        request: &NameRequest,
-    ) -> ApiResult<Option<NamedDevice>> {
-        if !request.names_device() {
-            return Ok(None);
-        }
-        let stream = stream.map(str::to_owned);
-        let request = request.clone();
-        self.read_indexed(move |store| {
-            store.resolver().named_device(stream.as_deref(), &request).map(Some)
-        })
-        .await
     }
 }
 
