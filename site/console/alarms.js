@@ -241,12 +241,12 @@ function timeFields(present) {
       { min: 0, placeholder: "When overdue", value: minutes(present?.silence_ms) }));
 }
 
-/** @param {Values} values */
+/** A rule keeps each condition that a request omits. @param {Values} values */
 const readConditions = (values) => ({
-  above: optionalNumber(values.above),
-  below: optionalNumber(values.below),
-  silence_ms: toMs(values.silence),
-  raise_after_ms: toMs(values.delay),
+  above: optionalNumber(values.above) ?? null,
+  below: optionalNumber(values.below) ?? null,
+  silence_ms: toMs(values.silence) ?? null,
+  raise_after_ms: toMs(values.delay) ?? 0,
 });
 
 /** The part of a form that selects the receivers and the reminders. @param {Rule} [present] */

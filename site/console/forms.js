@@ -72,10 +72,10 @@ export function menu(label, name, options, fieldsOf) {
   return el("div", { class: "view" }, labelled(label, select), further);
 }
 
-/** @type {(label: string, fieldsIfChecked: HTMLElement) => HTMLElement} */
-export function checkbox(label, fieldsIfChecked) {
-  const box = el("input", { type: "checkbox" });
-  const further = el("div", { class: "view" });
+/** @type {(label: string, fieldsIfChecked: HTMLElement, checked?: boolean) => HTMLElement} */
+export function checkbox(label, fieldsIfChecked, checked = false) {
+  const box = el("input", { type: "checkbox", checked });
+  const further = el("div", { class: "view" }, checked && fieldsIfChecked);
   box.addEventListener("change", () => replace(further, box.checked && fieldsIfChecked));
   return el("div", { class: "view" }, el("label", { class: "check" }, box, label), further);
 }

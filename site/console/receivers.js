@@ -109,7 +109,8 @@ function askForReceiver(present, handleSaved) {
     ...KINDS.filter(([kind]) => kind !== present?.kind)];
   ask(present ? `Change ${present.name}` : "Add a receiver", {
     fields: [
-      present ? note("The receiver keeps its rules. Enter its address and password again.")
+      present ? note("The receiver keeps its rules. Enter its address again. At the same mail"
+        + " server, it keeps its user, password and certificate unless you enter others.")
         : nameField({ placeholder: "Night shift" }),
       menu("Send by", "kind", kinds, fieldsOf),
     ],

@@ -29,6 +29,13 @@ const DURATIONS = [["3", "In 3 days"], ["1", "In 1 day"], ["7", "In a week"], ["
 const NO_END = ["", "When I end it"];
 const HISTORIES = [["", "From now on"], ["1", "Also the last day"], ["7", "Also the last week"],
   ["30", "Also the last 30 days"], ["all", "All readings"]];
+/** The choice that leaves a term of a share as it is. */
+const KEPT = "kept";
+
+/** @param {number | null} until */
+const endText = (until) => (until ? `ends ${when(until)}` : "no end");
+/** @param {number} since */
+const startText = (since) => (since ? `readings from ${when(since)}` : "all readings");
 
 /** @type {(shares: Share[], device?: string) => HTMLElement} */
 export const shareList = (shares, device) => list(shares.map((share) => {
@@ -39,8 +46,8 @@ export const shareList = (shares, device) => list(shares.map((share) => {
   const title = share.device === device ? who : `${subject} ${received ? "from" : "with"} ${who}`;
   const rights = [
     share.link && "Link",
-    until ? `ends ${when(until)}` : "no end",
-    since !== null && (since ? `readings from ${when(since)}` : "all readings"),
+    endText(until),
+    since !== null && startText(since),
     commands && (commands === "*" ? "all switches" : `switch ${commands}`),
   ];
   const effect = share.link ? "The link stops working for good." : "The partner loses its copy.";
@@ -58,42 +65,58 @@ export const shareList = (shares, device) => list(shares.map((share) => {
 }), "Nothing is shared. A guest needs only a link, which ends when you say so.");
 
 /**
+ * The fields for the terms of a share. Those of a `present` share come first.
+ * @param {import("./api.js").Device} device
+ * @param {string[][]} durations
+ * @param {Share} [present]
+ */
+function termFields(device, durations, present) {
+  const ends = present ? [[KEPT, `As before: ${endText(present.until)}`]] : [];
+  const starts = present && present.since !== null
+    ? [[KEPT, `As before: ${startText(present.since)}`]] : [];
+  const allowed = present?.commands;
+  const patterns = new Set([...(allowed ? [allowed] : []), ...Object.keys(device.commands), "*"]);
+  const switches =
+    [...patterns].map((name) => [name, name === "*" ? "All, also later ones" : `Only ${name}`]);
+  return [
+    menu("Ends", "days", [...ends, ...durations], (days) => days === "date"
+      && field("Date and time", { name: "date", type: "datetime-local", required: true })),
+    menu("Readings", "history", [...starts, ...HISTORIES]),
+    allowed || Object.keys(device.commands).length
+      ? checkbox("Allow switching", menu("Switches", "commands", switches), Boolean(allowed))
+      : note("This share will only show readings. To allow switching, first add a switch."),
+  ];
+}
+
+/**
  * @param {import("./api.js").Device} device
  * @param {import("./api.js").Status} status
  */
 export async function askToShare(device, status) {
-  /** @type {import("./partners.js").Partner[]} */
-  const partners = await get("members");
+  /** @type {[import("./partners.js").Partner[], Share[]]} */
+  const [partners, shares] = await Promise.all([get("members"), get("shares")]);
   const receivers =
     partners.filter(({ card, blocked }) => card && !blocked).map(({ name }) => [name, name]);
-  const commands = Object.keys(device.commands).map((name) => [name, `Only ${name}`]);
-  // A guest stays for some days, and a partner until the owner ends the share.
-  /** @param {string[][]} durations */
-  const endMenu = (durations) => menu("Ends", "days", durations, (days) => days === "date"
-    && field("Date and time", { name: "date", type: "datetime-local", required: true }));
+  const given = shares.filter((it) => it.device === device.name && !it.received && !it.link);
   ask("Share this device", {
-    fields: [
-      menu("With", "partner", [["", "A guest, by link"], ...receivers], (partner) => (partner
-        ? [note("This replaces an earlier share of the device with this partner."),
-          endMenu([NO_END, ...DURATIONS])]
-        : [field("Name of the guest", { name: "guest", maxlength: 64 }, "Only you see it."),
-          endMenu([...DURATIONS, NO_END])])),
-      menu("Readings", "history", HISTORIES),
-      commands.length === 0
-        ? note("This share will only show readings. To allow switching, first add a switch.")
-        : checkbox("Allow switching",
-          menu("Switches", "commands", [...commands, ["*", "All, also later ones"]])),
-    ],
+    // A guest stays for some days, and a partner until the owner ends the share.
+    fields: [menu("With", "partner", [["", "A guest, by link"], ...receivers], (partner) => (partner
+      ? termFields(device, [NO_END, ...DURATIONS], given.find((it) => it.partner === partner))
+      : [field("Name of the guest", { name: "guest", maxlength: 64 }, "Only you see it."),
+        ...termFields(device, [...DURATIONS, NO_END])]))],
     action: "Share",
     submit: async ({ partner, guest, days, date, history, commands }) => {
       const { now } = await get("status");
       /** @type {Record<string, unknown>} */
-      const terms = { device: device.name, commands: commands || undefined };
-      if (days) terms.until = date ? Date.parse(date) : now + Number(days) * DAY_MS;
-      // Without a start, a partner would keep that of its earlier share.
-      terms.since = history === "all" ? 0 : now - Number(history) * DAY_MS;
-      if (partner) return notices((await post("shares", { ...terms, with: partner })).notes);
-      const { url } = await post("links", { ...terms, endless: !days, guest: guest || undefined });
+      const terms = { device: device.name, endless: !days };
+      if (date) terms.until = Date.parse(date);
+      else if (days && days !== KEPT) terms.until = now + Number(days) * DAY_MS;
+      if (history !== KEPT) terms.since = history === "all" ? 0 : now - Number(history) * DAY_MS;
+      if (partner) {
+        const share = { ...terms, with: partner, commands: commands ?? "" };
+        return notices((await post("shares", share)).notes);
+      }
+      const { url } = await post("links", { ...terms, commands, guest: guest || undefined });
       return [
         el("p", {}, "Send this link to your guest. It appears only now, and works for anybody who"
           + " has it."),

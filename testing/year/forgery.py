@@ -168,6 +168,7 @@ def forge(honest: Plant, audit: Audit, backup_time: float, plants: list[Plant]) 
     # An authority of the same name, with the clock of the forger.
     plant = roll_back("backdated", backup_time)
     own = Authority(plant.weft.folder / "authority", ECDSA, 30, plant.clock.environment)
+    plant.weft.run("stamp", "stop").ok()
     plant.weft.run("stamp", "use", own.serve()).ok()
     plant.record((COLD,) * len(AFTER))
     plant.weft.run("stamp", "now").ok()

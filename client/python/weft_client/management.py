@@ -38,6 +38,8 @@ class InputSettings:
     """Paths of members that are tags in later readings."""
     name_fields: Sequence[str] | None = None
     """Members that name the records of a list in later readings."""
+    without: Sequence[str] = field(default_factory=list)
+    """In a change: entries to remove from `topics`, `ignore` and `tag_fields`, which else grow."""
 
 
 @dataclass(frozen=True)

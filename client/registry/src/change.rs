@@ -46,7 +46,7 @@ pub struct DeviceChange {
     pub enabled: Option<bool>,
     /// Replaces the device token.
     pub token: Option<Token>,
-    /// Replaces each input setting that has a value here.
+    /// Replaces each input setting that has a value here, and adds to the lists of topics and tags.
     pub input: Option<InputSettings>,
     /// Removes the input settings that `input` does not repeat, other than `keep_levels`.
     pub reset_input: bool,
@@ -225,7 +225,8 @@ impl DeviceChange {
 #[serde(deny_unknown_fields, default)]
 #[non_exhaustive]
 pub struct CommandChange {
-    /// Defines or replaces each command, or removes it with `None`.
+    /// Defines each command, or removes it with `None`. A present one keeps the parts that its new
+    /// definition lacks.
     pub commands: BTreeMap<CommandName, Option<CommandDefinition>>,
     /// Sets [`DeviceCommands::max_age_ms`].
     pub max_age_ms: Option<u64>,
@@ -256,8 +257,8 @@ impl CommandChange {
         let set = set.or_insert_with(|| DeviceCommands::new(claim.clone()));
         set.max_age_ms = self.max_age_ms.unwrap_or(set.max_age_ms);
         for (command, definition) in &self.commands {
-            set.commands.remove(command);
-            set.commands.extend(definition.clone().map(|one| (command.clone(), one)));
+            let old = set.commands.remove(command).unwrap_or_default();
+            set.commands.extend(definition.clone().map(|new| (command.clone(), new.or(old))));
         }
         set.check(name).map_err(ChangeError::Invalid)?;
         Ok(registrar.store_commands(&all)?)

@@ -76,6 +76,9 @@ pub struct InputSettings {
     /// setting.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub name_fields: Option<Vec<String>>,
+    /// Only in a change: the ignored topics, topic rules and tag fields to remove.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub without: Vec<String>,
 }
 
 /// The messages of a device that MQTT retains for later subscribers.
@@ -139,21 +142,50 @@ impl InputSettings {
         }
     }
 
-    /// Fills each setting without a value from `old`.
-    pub(crate) fn or(self, old: Self) -> Self {
+    /// Whether one of the lists has `entry`, so that [`Self::without`] removes something.
+    #[doc(hidden)]
+    pub fn has_entry(&self, entry: &str) -> bool {
+        let mut rest = self.clone();
+        rest.remove(entry);
+        rest != *self
+    }
+
+    fn remove(&mut self, entry: &str) {
+        self.topics.retain(|rule| !rule.is_named(entry));
+        self.ignore.retain(|pattern| pattern.as_str() != entry);
+        // An empty list would also end the search for numbered probes.
+        self.tag_fields.take_if(|paths| *paths == [entry]);
+        if let Some(paths) = &mut self.tag_fields {
+            paths.retain(|path| path != entry);
+        }
+    }
+
+    /// Applies this change to `old`. A setting without a value stays. Topic rules, ignored topics
+    /// and tag fields are added to the present ones.
+    pub(crate) fn or(self, mut old: Self) -> Self {
+        for entry in &self.without {
+            old.remove(entry);
+        }
+        let tag_fields = match self.tag_fields {
+            Some(paths) if !paths.is_empty() => {
+                Some(add_distinct(old.tag_fields.unwrap_or_default(), paths))
+            }
+            named => named.or(old.tag_fields),
+        };
         Self {
             time_field: self.time_field.or(old.time_field),
             zone: self.zone.or(old.zone),
             reply: self.reply.or(old.reply),
-            topics: if self.topics.is_empty() { old.topics } else { self.topics },
-            ignore: if self.ignore.is_empty() { old.ignore } else { self.ignore },
+            topics: TopicRule::add_all(old.topics, &self.topics),
+            ignore: add_distinct(old.ignore, self.ignore),
             immediate: self.immediate.or(old.immediate).filter(|is_immediate| *is_immediate),
             merge_points: self.merge_points.or(old.merge_points),
             deduplicate: self.deduplicate.or(old.deduplicate).filter(|is_set| *is_set),
             retain: self.retain.or(old.retain),
             keep_levels: self.keep_levels.or(old.keep_levels).filter(|is_set| *is_set),
-            tag_fields: self.tag_fields.or(old.tag_fields),
+            tag_fields,
             name_fields: self.name_fields.or(old.name_fields).filter(|paths| !paths.is_empty()),
+            without: Vec::new(),
         }
     }
 
@@ -176,6 +208,15 @@ impl InputSettings {
         }
         self.declaration().check().map_err(|error| format!("{name} has {error}"))
     }
+}
+
+fn add_distinct<T: PartialEq>(mut list: Vec<T>, new: Vec<T>) -> Vec<T> {
+    for entry in new {
+        if !list.contains(&entry) {
+            list.push(entry);
+        }
+    }
+    list
 }
 
 fn write_zone<S: Serializer>(zone: &Option<TimeZone>, serializer: S) -> Result<S::Ok, S::Error> {

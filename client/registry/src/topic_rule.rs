@@ -28,6 +28,25 @@ impl TopicPattern {
         self.capture(topic).is_some()
     }
 
+    pub(crate) fn as_str(&self) -> &str {
+        &self.0
+    }
+
+    /// Whether this pattern matches each topic of `other`.
+    fn covers(&self, other: &Self) -> bool {
+        let mut levels = other.0.split('/');
+        for wanted in self.0.split('/') {
+            if wanted == "#" {
+                return true;
+            }
+            let is_any = wanted == "+" || is_placeholder(wanted);
+            if !levels.next().is_some_and(|level| level == wanted || (is_any && level != "#")) {
+                return false;
+            }
+        }
+        levels.next().is_none()
+    }
+
     /// Returns each placeholder with its part of `topic`, if the pattern matches.
     fn capture<'a>(&'a self, topic: &'a str) -> Option<Vec<(&'a str, &'a str)>> {
         let mut captures = Vec::new();
@@ -51,6 +70,28 @@ impl TopicPattern {
 }
 
 impl TopicRule {
+    /// Adds `new` to `rules`. The first matching rule applies, so a new rule goes before an earlier
+    /// one that would hide it, and takes the place of one for the same topics.
+    pub(crate) fn add_all(mut rules: Vec<Self>, new: &[Self]) -> Vec<Self> {
+        for rule in new {
+            if rules.contains(rule) {
+                continue;
+            }
+            let hides = |old: &Self| !new.contains(old) && old.pattern.covers(&rule.pattern);
+            let place = rules.iter().position(hides).unwrap_or(rules.len());
+            match rules.get_mut(place) {
+                Some(old) if rule.pattern.covers(&old.pattern) => old.clone_from(rule),
+                _ => rules.insert(place, rule.clone()),
+            }
+        }
+        rules
+    }
+
+    /// Whether `text` is this rule, or its pattern.
+    pub(crate) fn is_named(&self, text: &str) -> bool {
+        self.pattern.0 == text || text.parse::<Self>().is_ok_and(|rule| rule == *self)
+    }
+
     /// Returns the stream of `topic`, if the rule matches and leaves a name.
     pub(crate) fn apply(&self, topic: &str) -> Option<String> {
         let stream = expand(&self.stream, &self.pattern.capture(topic)?)?;
@@ -159,6 +200,25 @@ mod tests {
             let rule: TopicRule = rule.parse().unwrap();
             assert_eq!(rule.apply(topic).as_deref(), stream, "{topic}");
             assert_eq!(String::from(rule.clone()).parse(), Ok(rule));
+        }
+    }
+
+    #[test]
+    fn an_added_rule_applies_to_its_topics_and_keeps_the_narrower_rules() {
+        let parse = |rules: &str| -> Vec<TopicRule> {
+            rules.split(' ').map(|rule| rule.parse().unwrap()).collect()
+        };
+        for (old, new, expected) in [
+            ("a/b=x", "c/d=y", "a/b=x c/d=y"),
+            ("a/b=x", "a/#=y", "a/b=x a/#=y"),
+            ("c=z a/#=y", "a/b=x a=w", "c=z a/b=x a=w a/#=y"),
+            ("a/+=x b=z", "a/{name}", "a/{name} b=z"),
+            ("a/+=x", "a/#=y", "a/+=x a/#=y"),
+            ("a/+=x", "a/b/c=y", "a/+=x a/b/c=y"),
+        ] {
+            let added = TopicRule::add_all(parse(old), &parse(new));
+            assert_eq!(added, parse(expected), "{old} and {new}");
+            assert_eq!(TopicRule::add_all(added, &parse(new)), parse(expected), "repeated {new}");
         }
     }
 

@@ -3,6 +3,7 @@
 //! Invariant: only [`NewRule`] and [`RuleChange`] have secrets, and no answer contains one.
 
 use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 use weft_client::host::StreamFilter;
 use weft_sdk::{Error, SeriesSelector, Tags};
 use weft_text::labels;
@@ -32,15 +33,15 @@ pub struct NewRule {
     pub receivers: Option<Vec<Receiver>>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub quiet: bool,
-    /// Whether the rule may take the place of one with the same name, whose receivers and reminders
-    /// stay unless the request has others.
+    /// Whether the rule may take the place of one with the same name, which keeps all that the
+    /// request omits.
     #[serde(default)]
     pub replace: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reminders: Option<ListedReminders>,
 }
 
-/// Request of `PATCH /alarms/{name}`. Each absent member stays as it is.
+/// Request of `PATCH /alarms/{name}`. Each absent member stays as it is, also inside `rule`.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct RuleChange {
@@ -52,6 +53,12 @@ pub struct RuleChange {
     pub quiet: bool,
     /// Whether the receivers without a name stay beside `receivers`. No answer has their secrets.
     pub keep_unnamed: bool,
+    /// Receivers that get the alarms besides the present ones.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub add_receivers: Vec<Receiver>,
+    /// The listed names of receivers that get no further alarms and reminders.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub remove_receivers: Vec<String>,
     /// With `every_ms` of 0, the reminders end.
     pub reminders: Option<ListedReminders>,
 }
@@ -140,7 +147,35 @@ pub struct ListedReceiver {
 
 impl From<NewRule> for RuleChange {
     fn from(NewRule { rule, receivers, quiet, reminders, .. }: NewRule) -> Self {
-        Self { rule: Some(rule), receivers, quiet, keep_unnamed: false, reminders }
+        Self { rule: Some(rule), receivers, quiet, reminders, ..Self::default() }
+    }
+}
+
+impl ListedRule {
+    /// Fills in what the JSON of a [`NewRule`] or a [`RuleChange`] omits of its rule and its
+    /// reminders. Their types cannot tell an omitted member from one that is `null` or empty.
+    pub(super) fn complete(&self, request: &mut Value) {
+        if let Some(Value::Object(when)) = request.pointer_mut("/rule/when") {
+            // A rule names either the bad states or the good ones.
+            for (named, other) in [("is", "is_not"), ("is_not", "is")] {
+                if when.get(named).and_then(Value::as_array).is_some_and(|it| !it.is_empty()) {
+                    when.entry(other).or_insert(json!([]));
+                }
+            }
+        }
+        let mut parts = vec![("/rule/when", json!(self.rule.when)), ("/rule", json!(self.rule))];
+        if request.pointer("/reminders/every_ms").and_then(Value::as_u64) != Some(0) {
+            parts.push(("/reminders", json!(self.reminders)));
+        }
+        for (path, present) in parts {
+            if let (Some(Value::Object(members)), Value::Object(present)) =
+                (request.pointer_mut(path), present)
+            {
+                for (name, value) in present {
+                    members.entry(name).or_insert(value);
+                }
+            }
+        }
     }
 }
 

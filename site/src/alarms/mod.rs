@@ -79,8 +79,17 @@ pub(crate) async fn add(site: &Site, new: NewRule) -> Result<ListedRule, Error> 
     let ends = Positions::at_end(site).await?;
     let admitted = definition.clone();
     let admit = move |state: &mut State| state.admit(&admitted, may_replace, ends);
-    let named = NamedStates::default().of(definition.states());
+    // The states that a replaced rule keeps go on following their words.
+    let present = site.alarms.state().rule(&definition.name).map(|rule| rule.named.clone());
+    let named = present.unwrap_or_default().of(definition.states());
     store(site, definition, named, new.into(), admit).await
+}
+
+/// Lets the JSON of a change keep all that it omits of the rule `name`, if the site has that rule.
+pub(crate) fn complete(site: &Site, name: &str, request: &mut Value) {
+    if let Ok(present) = show(site, name) {
+        present.complete(request);
+    }
 }
 
 /// Changes a rule. The open incidents that it still checks stay, and are not reported again.
@@ -182,6 +191,7 @@ async fn store(
 ) -> Result<ListedRule, Error> {
     definition.check()?;
     site.receivers.check(change.receivers.as_deref().unwrap_or_default())?;
+    site.receivers.check(&change.add_receivers)?;
     if let Some(reminders) = change.reminders.clone().unwrap_or_default().checked()? {
         site.receivers.check(&reminders.receivers)?;
     }

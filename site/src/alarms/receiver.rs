@@ -88,6 +88,34 @@ impl Receiver {
         }
     }
 
+    /// Whether both reach the same mailbox or URL.
+    pub(super) fn has_address_of(&self, other: &Self) -> bool {
+        match (self, other) {
+            (Self::Webhook { url, .. }, Self::Webhook { url: other, .. }) => url == other,
+            (Self::Email(mailbox), Self::Email(other)) => mailbox.to == other.to,
+            _ => self == other,
+        }
+    }
+
+    /// Takes the settings that this receiver lacks from the one that it replaces. A login and a
+    /// certificate go to no other mail server.
+    pub(super) fn keep_settings_of(&mut self, replaced: &Self) {
+        match (self, replaced.clone()) {
+            (Self::Webhook { secret, .. }, Self::Webhook { secret: kept, .. }) => {
+                *secret = secret.take().or(kept);
+            }
+            (Self::Email(new), Self::Email(old)) if new.server == old.server => {
+                if new.user.is_none() {
+                    new.user = old.user;
+                    new.password = old.password;
+                }
+                new.from = new.from.take().or(old.from);
+                new.certificate = new.certificate.take().or(old.certificate);
+            }
+            _ => {}
+        }
+    }
+
     /// The member `kind` of its JSON.
     pub(super) const fn kind(&self) -> &'static str {
         match self {

@@ -42,8 +42,8 @@ const TEST_TIME: Duration = Duration::from_secs(90);
 pub struct NewReceiver {
     pub name: String,
     pub receiver: Receiver,
-    /// Whether the receiver may take the place of one with the same name. A webhook without a
-    /// secret then keeps the present one.
+    /// Whether the receiver may take the place of one with the same name. It then keeps the
+    /// settings that it omits.
     #[serde(default)]
     pub replace: bool,
     /// Whether the receiver gets no alarms even before a schedule uses it, as for an auditor.
@@ -165,10 +165,8 @@ impl Stored {
     fn insert(&mut self, new: NewReceiver) -> Result<(), Error> {
         let NewReceiver { name, mut receiver, replace, reports_only, .. } = new;
         let present = self.receivers.get(&name);
-        if let Receiver::Webhook { secret: secret @ None, .. } = &mut receiver
-            && let Some(Receiver::Webhook { secret: kept, .. }) = present.map(|it| &it.receiver)
-        {
-            secret.clone_from(kept);
+        if let Some(present) = present {
+            receiver.keep_settings_of(&present.receiver);
         }
         let is_for_reports = reports_only || present.is_some_and(|setup| setup.is_for_reports);
         let revision = match present {
@@ -385,6 +383,31 @@ mod tests {
         stored.insert(new(webhook("new", None))).unwrap();
         let setup = &stored.receivers["n"];
         assert!(setup.receiver == webhook("new", Some("secret")) && setup.is_for_reports);
+    }
+
+    #[test]
+    fn a_new_address_keeps_the_login_only_at_the_same_server() {
+        let mailbox = |to: &str, server: &str| Mailbox {
+            to: to.to_owned(),
+            from: None,
+            server: server.to_owned(),
+            user: None,
+            password: None,
+            certificate: None,
+        };
+        let with_login = |mailbox: Mailbox| {
+            let [from, user, password, certificate] =
+                ["f", "u", "p", "c"].map(|it| Some(it.to_owned()));
+            Receiver::Email(Mailbox { from, user, password, certificate, ..mailbox })
+        };
+        for (server, expected) in [
+            ("one", with_login(mailbox("b", "one"))),
+            ("two", Receiver::Email(mailbox("b", "two"))),
+        ] {
+            let mut new = Receiver::Email(mailbox("b", server));
+            new.keep_settings_of(&with_login(mailbox("a", "one")));
+            assert!(new == expected, "{server}");
+        }
     }
 
     #[test]

@@ -1,13 +1,16 @@
 //! Rule: one stored rule with its monitor and its open incidents, without I/O.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
+use weft_sdk::{Error, ErrorKind};
 use weft_watch::{
     Clock, Event, Monitor, Report, SERIES_MAX, Sample, Sensor,
     incidents::{Context, Dispatch, Ending, Incidents, Log, Watch},
 };
 
 use super::{
-    definition::{Definition, ListedAlarm},
+    definition::{Definition, ListedAlarm, distinct},
     outbox::{IncidentRef, Notification, Outboxes},
     receiver::Receiver,
 };
@@ -89,6 +92,47 @@ impl Rule {
         } else {
             self.receivers.clone()
         }
+    }
+
+    /// Removes and adds single receivers. A rule for all general receivers names them from then on,
+    /// unless nothing changes.
+    pub(super) fn amend_receivers(
+        &mut self,
+        outboxes: &Outboxes,
+        added: Vec<Receiver>,
+        removed: &[String],
+    ) -> Result<(), Error> {
+        let before = BTreeSet::from_iter(self.addressees(outboxes));
+        let mut receivers = before.clone();
+        for name in removed {
+            if before.iter().chain(self.all_receivers()).all(|it| it.name() != *name) {
+                let cause = format!("the rule {} sends nothing to {name:?}", self.definition.name);
+                return Err(Error::new(ErrorKind::NotFound, cause)
+                    .next("`weft alarm list` shows its receivers"));
+            }
+        }
+        receivers.retain(|it| !removed.contains(&it.name()));
+        if let Some(reminders) = &mut self.reminders {
+            reminders.receivers.retain(|it| !removed.contains(&it.name()));
+        }
+        for mut receiver in added {
+            // A corrected password must not double the messages.
+            if let Some(old) = receivers.iter().find(|it| it.has_address_of(&receiver)).cloned() {
+                receivers.remove(&old);
+                receiver.keep_settings_of(&old);
+            }
+            receivers.insert(receiver);
+        }
+        if receivers == before {
+            return Ok(());
+        }
+        if receivers.is_empty() {
+            return Err(Error::usage("the rule would have no receiver left")
+                .next("add another one with --to, or pass --to none"));
+        }
+        self.receivers = distinct(receivers.into_iter())?;
+        self.is_quiet = false;
+        Ok(())
     }
 
     /// The receivers that the rule names, for its alarms or its reminders.

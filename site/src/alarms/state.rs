@@ -249,7 +249,7 @@ impl State {
         change: RuleChange,
         exists: impl Fn(&Sensor) -> bool,
     ) -> Result<(), Error> {
-        let RuleChange { rule: definition, receivers, quiet, keep_unnamed, reminders } = change;
+        let RuleChange { rule: definition, receivers, quiet, keep_unnamed, reminders, .. } = change;
         let mut earlier = self.rule(name)?.addressees(&self.outboxes);
         let (rule, mut common) = self.rule_mut(name)?;
         earlier.extend(rule.all_receivers().cloned());
@@ -268,6 +268,7 @@ impl State {
         if let Some(reminders) = reminders {
             rule.reminders = reminders.checked()?;
         }
+        rule.amend_receivers(common.outboxes, change.add_receivers, &change.remove_receivers)?;
         // Also without a new definition, because a reminder needs the newest value.
         rule.redefine(definition.unwrap_or_else(|| rule.definition.clone()), exists, &mut common);
         let mut own = rule.receivers.clone();

@@ -6,6 +6,8 @@ use axum::{
     Extension, Json,
     extract::{Path, Query, State, rejection::QueryRejection},
 };
+use serde::de::DeserializeOwned;
+use serde_json::Value;
 use weft_sdk::{Error, site::credentials::CredentialKind};
 use weft_watch::{Sensor, incidents::Acknowledgement};
 
@@ -24,8 +26,10 @@ use crate::{
 pub(super) async fn add(
     State(site): State<Arc<Site>>,
     Extension(login): Extension<LoggedIn>,
-    JsonBody(new): JsonBody<NewRule>,
+    JsonBody(request): JsonBody<Value>,
 ) -> Answer<ListedRule> {
+    let name = request.pointer("/rule/name").and_then(Value::as_str).unwrap_or_default().to_owned();
+    let new: NewRule = parse(&site, &name, request)?;
     let added = alarms::add(&site, new).await?;
     credentials::record(&site, &login, CredentialKind::Alarm, &added.rule.name)?;
     Ok(Json(added))
@@ -53,12 +57,20 @@ pub(super) async fn edit(
     State(site): State<Arc<Site>>,
     Path(name): Path<String>,
     Extension(login): Extension<LoggedIn>,
-    JsonBody(change): JsonBody<RuleChange>,
+    JsonBody(request): JsonBody<Value>,
 ) -> Answer<ListedRule> {
+    let change: RuleChange = parse(&site, &name, request)?;
     let edited = alarms::edit(&site, &name, change).await?;
     // The last editor has decided which values go to whom.
     credentials::record(&site, &login, CredentialKind::Alarm, &name)?;
     Ok(Json(edited))
+}
+
+/// Reads a request about the rule `name`, which keeps all that the request omits.
+fn parse<T: DeserializeOwned>(site: &Site, name: &str, mut request: Value) -> Result<T, Error> {
+    alarms::complete(site, name, &mut request);
+    serde_json::from_value(request)
+        .map_err(|error| Error::usage(format!("invalid request: {error}")))
 }
 
 pub(super) async fn pause(

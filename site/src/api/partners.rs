@@ -276,12 +276,14 @@ pub(super) async fn change(
     let member = before.find(&name)?;
     let owner = &member.card.owner;
     let mut notes = Vec::new();
+    if change.blocked.is_some() {
+        site.history.require_rejoined()?;
+    }
     if let Some(name) = &change.name {
         let name = parse_name(name).map_err(|it| Error::usage(format!("invalid name: {it}")))?;
         site.members.set_name(owner, &name)?;
     }
     if let Some(is_blocked) = change.blocked {
-        site.history.require_rejoined()?;
         site.members.set_blocked(site.members.roster().find(owner)?, is_blocked)?;
         site.network.admit();
     }

@@ -51,7 +51,8 @@ pub(super) struct EndParams {
     link: bool,
 }
 
-/// A further share of the same device with the same partner replaces the earlier one.
+/// A further share of the same device with the same partner replaces the earlier one, and keeps the
+/// terms that it does not name.
 pub(super) async fn give(
     State(site): State<Arc<Site>>,
     Extension(login): Extension<LoggedIn>,
@@ -70,16 +71,30 @@ pub(super) async fn give(
     }
     let (record, address) = find_device(&site, &request.device)?;
     let name = &record.name;
+    let mut earlier = grants_to(&site, &partner.card.owner).await?;
+    earlier.retain(|grant| {
+        grant.rights.device.is_some_and(|device| device.address.text(site.plan.kind) == address)
+    });
+    let earlier = group(&site, &earlier, &site.owner, &partner.name).await?;
+    let present = earlier.first();
+    let now = machine_time().as_millis();
+    let since = request.since.or(present.and_then(|share| share.since)).unwrap_or(now);
+    let kept_end = if request.endless { None } else { present.and_then(|share| share.until) };
+    let until = request.until.or(kept_end);
+    let commands = request.commands.or_else(|| present?.commands.clone());
+    let commands = commands.filter(|pattern| !pattern.is_empty());
+    let terms = ShareTerms::new(name.as_str(), since, until, commands.as_deref())?;
+
     let mut notes = Vec::new();
     if !record.private {
         let cause = format!("{name} is public, so each partner has its readings without a share");
         let next = format!("make it private with `weft device set {name} --private`");
-        if !record.was_private && request.commands.is_none() {
+        if !record.was_private && commands.is_none() {
             return Err(Error::usage(cause).next(next).into());
         }
         notes.push(format!("warning: {cause}; {next}"));
     }
-    if request.commands.is_some() && record.commands.is_none() {
+    if commands.is_some() && record.commands.is_none() {
         notes.push(format!("warning: {name} has no commands yet; see `weft command define`"));
     }
     site.require_progress()?;
@@ -89,14 +104,6 @@ pub(super) async fn give(
         site.members.set_name(&partner.card.owner, &partner.name)?;
     }
 
-    let mut earlier = grants_to(&site, &partner.card.owner).await?;
-    earlier.retain(|grant| {
-        grant.rights.device.is_some_and(|device| device.address.text(site.plan.kind) == address)
-    });
-    let earlier = group(&site, &earlier, &site.owner, &partner.name).await?;
-    let now = machine_time().as_millis();
-    let since = request.since.or(earlier.first().and_then(|share| share.since)).unwrap_or(now);
-    let terms = ShareTerms::new(name.as_str(), since, request.until, request.commands.as_deref())?;
     // No chunk then has readings from both sides of the start, which could not be proved.
     prove_waiting(&site).await?;
 
@@ -113,7 +120,6 @@ pub(super) async fn give(
     })?;
     notes.extend(await_revocation(&site, &earlier).await);
 
-    let ShareRequest { until, commands, .. } = request;
     let value = ListedShare {
         device: name.to_string(),
         address,

@@ -2,6 +2,8 @@
 
 use clap::ArgGroup;
 use weft_client::host::time_text;
+use weft_sdk::Tags;
+use weft_site::alarms::Definition;
 use weft_watch::Rules;
 
 use crate::failure::Failure;
@@ -29,14 +31,13 @@ pub(crate) struct RuleArgs {
     /// Without it, a rule of a site reports a sensor that is overdue by its own rhythm
     #[arg(long, value_name = "SPAN", value_parser = parse_silence)]
     silence: Option<u64>,
-    /// Report a value only after it has stayed beyond its limit for this long
-    #[arg(long = "for", value_name = "SPAN", default_value = "0s", value_parser = parse_span)]
-    #[arg(requires = "limit")]
-    raise_after: u64,
+    /// Report a value only after it has stayed beyond its limit for this long [default: 0s]
+    #[arg(long = "for", value_name = "SPAN", value_parser = parse_span, requires = "limit")]
+    raise_after: Option<u64>,
     /// Report the recovery only after the value has stayed within its limit for this long
-    #[arg(long, value_name = "SPAN", default_value = "5m", value_parser = parse_span)]
-    #[arg(requires = "limit")]
-    recover_after: u64,
+    /// [default: 5m]
+    #[arg(long, value_name = "SPAN", value_parser = parse_span, requires = "limit")]
+    recover_after: Option<u64>,
 }
 
 /// The conditions that `weft alarm edit` changes.
@@ -74,32 +75,50 @@ enum Condition {
     Below,
     State,
     Silence,
+    Tags,
+    Fields,
 }
 
 impl RuleArgs {
     pub(crate) fn rules(&self) -> Result<Rules, Failure> {
-        checked(Rules {
+        self.to_change().conditions(Rules::default())
+    }
+
+    pub(crate) fn to_change(&self) -> RuleChangeArgs {
+        RuleChangeArgs {
             above: self.above,
             below: self.below,
             is: self.is.clone(),
             is_not: self.is_not.clone(),
-            silence_ms: self.silence,
-            raise_after_ms: self.raise_after,
-            recover_after_ms: self.recover_after,
-        })
+            silence: self.silence,
+            raise_after: self.raise_after,
+            recover_after: self.recover_after,
+            without: Vec::new(),
+        }
     }
 }
 
 impl RuleChangeArgs {
-    pub(crate) fn apply(self, mut rules: Rules) -> Result<Rules, Failure> {
-        for condition in self.without {
+    /// Changes the given conditions of `rule`, and keeps the others.
+    pub(crate) fn apply(self, rule: &mut Definition) -> Result<(), Failure> {
+        for condition in &self.without {
             match condition {
-                Condition::Above => rules.above = None,
-                Condition::Below => rules.below = None,
-                Condition::State => rules = Rules { is: Vec::new(), is_not: Vec::new(), ..rules },
-                Condition::Silence => rules.silence_ms = None,
+                Condition::Above => rule.when.above = None,
+                Condition::Below => rule.when.below = None,
+                Condition::State => {
+                    rule.when.is.clear();
+                    rule.when.is_not.clear();
+                }
+                Condition::Silence => rule.when.silence_ms = None,
+                Condition::Tags => rule.tags = Tags::default(),
+                Condition::Fields => rule.fields.clear(),
             }
         }
+        rule.when = self.conditions(rule.when.clone())?;
+        Ok(())
+    }
+
+    fn conditions(self, mut rules: Rules) -> Result<Rules, Failure> {
         if !self.is.is_empty() || !self.is_not.is_empty() {
             rules.is = self.is;
             rules.is_not = self.is_not;

@@ -1,7 +1,8 @@
 //! `weft alarm`: adds, changes, lists, tests and removes the alarm rules of a site.
 
+use serde_json::{Value, json};
 use weft_client::host::content::foreign;
-use weft_sdk::{Error, ErrorKind, Settings};
+use weft_sdk::{Error, ErrorKind, Settings, Tags};
 use weft_site::{
     SiteClient,
     alarms::{
@@ -82,8 +83,8 @@ struct AddArgs {
     rules: RuleArgs,
     #[command(flatten)]
     series: SeriesArgs,
-    /// Replace the rule with this name; it keeps its receivers, and the open incidents that it
-    /// still checks
+    /// Replace the given settings of the rule with this name; it keeps the others, and the open
+    /// incidents that it still checks
     #[arg(long)]
     replace: bool,
     #[command(flatten)]
@@ -91,7 +92,7 @@ struct AddArgs {
 }
 
 #[derive(Debug, clap::Args)]
-#[command(after_help = "Any option that names a receiver replaces all receivers of the rule.")]
+#[command(after_help = "Each option that names a receiver adds it; --not-to removes one.")]
 struct EditArgs {
     #[command(flatten)]
     rule: RuleName,
@@ -104,6 +105,10 @@ struct EditArgs {
     series: SeriesArgs,
     #[command(flatten)]
     delivery: DeliveryArgs,
+    /// Stop sending to this receiver, as `weft alarm list` names it; `all` leaves only those that
+    /// this command adds
+    #[arg(long, value_name = "RECEIVER")]
+    not_to: Vec<String>,
 }
 
 #[derive(Debug, clap::Args)]
@@ -115,7 +120,7 @@ struct DeliveryArgs {
     #[arg(long, value_name = "RECEIVER", value_parser = parse_name, value_delimiter = ',')]
     #[arg(requires = "remind_every")]
     remind_to: Vec<String>,
-    /// Send only to this receiver of `weft receiver add`; repeat it for several receivers. `none`
+    /// Send to this receiver of `weft receiver add`; repeat it for several receivers. `none`
     /// sends to nobody, and `all`, as in a new rule, to each one that is not just for reports
     #[arg(long, value_name = "RECEIVER", value_parser = parse_name, value_delimiter = ',')]
     to: Vec<String>,
@@ -154,12 +159,24 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
 
 async fn add(site: &SiteClient, args: AddArgs, output: Output) -> Result<(), Failure> {
     let AddArgs { name, stream, rules, series, replace, delivery } = args;
-    let series = series.selector()?;
-    let when = rules.rules()?;
-    let rule = Definition { name, stream, tags: series.tags, fields: series.fields, when };
+    let present = if replace { find(site, &name).await? } else { None };
+    let mut rule = match present {
+        Some(present) => Definition { stream, ..present.rule },
+        None => {
+            let when = Rules::default();
+            Definition { name, stream, tags: Tags::default(), fields: Vec::new(), when }
+        }
+    };
+    rules.to_change().apply(&mut rule)?;
+    select_series(&mut rule, &series)?;
     let RuleChange { receivers, quiet, reminders, .. } = delivery.into_change(site, output).await?;
     let new = NewRule { rule, receivers, quiet, replace, reminders };
-    let added: ListedRule = site.post(&["alarms"], &new).await?;
+    let mut request = json!(new);
+    // The site keeps the receivers of the reminders, unless the request has a list.
+    if let Some(Value::Object(reminders)) = request.get_mut("reminders") {
+        reminders.retain(|_, value| *value != json!([]));
+    }
+    let added: ListedRule = site.post(&["alarms"], &request).await?;
     output.show(&added, || describe(&added))?;
     note_words(&new.rule.when, &added.rule.when, output);
     if !added.receivers.is_empty() {
@@ -173,32 +190,61 @@ async fn add(site: &SiteClient, args: AddArgs, output: Output) -> Result<(), Fai
 }
 
 async fn edit(site: &SiteClient, args: EditArgs, output: Output) -> Result<(), Failure> {
-    let EditArgs { rule: RuleName { name }, stream, rules, series, delivery } = args;
-    let all: Vec<ListedRule> = site.get(&["alarms"]).await?;
-    let Some(present) = all.into_iter().find(|listed| listed.rule.name == name) else {
+    let EditArgs { rule: RuleName { name }, stream, rules, series, delivery, not_to } = args;
+    let Some(present) = find(site, &name).await? else {
         let error = Error::new(ErrorKind::NotFound, format!("the site has no alarm rule {name:?}"));
         return Err(error.next("`weft alarm list` shows the names").into());
     };
     let mut rule = present.rule;
-    rule.when = rules.apply(rule.when)?;
+    rules.apply(&mut rule)?;
     rule.stream = stream.unwrap_or(rule.stream);
-    let series = series.selector()?;
-    if !series.tags.is_empty() {
-        rule.tags = series.tags;
-    }
-    if !series.fields.is_empty() {
-        rule.fields = series.fields;
-    }
+    select_series(&mut rule, &series)?;
     let mut change = delivery.into_change(site, output).await?;
-    if let Some(new) = change.reminders.as_mut().filter(|new| new.every_ms > 0 && new.to.is_empty())
-    {
-        new.to = present.reminders.unwrap_or_default().to;
+    if let Some(new) = change.reminders.as_mut().filter(|new| new.every_ms > 0) {
+        new.to.extend(present.reminders.unwrap_or_default().to);
+    }
+    if not_to == ["all"] && present.receivers.iter().all(|it| it.name != "all") {
+        // The given receivers are the whole list.
+        change.quiet |= change.receivers.is_none();
+    } else {
+        change.add_receivers = change.receivers.take_if(|it| !it.is_empty()).unwrap_or_default();
+        change.remove_receivers = not_to;
     }
     let asked = rule.when.clone();
     change.rule = Some(rule);
-    let edited: ListedRule = site.patch(&["alarms", &name], &change).await?;
+    let mut request = json!(change);
+    // The site keeps the states that a request omits, and this JSON omits empty lists.
+    if let Some(Value::Object(when)) = request.pointer_mut("/rule/when") {
+        for list in ["is", "is_not"] {
+            when.entry(list).or_insert(json!([]));
+        }
+    }
+    let edited: ListedRule = site.patch(&["alarms", &name], &request).await?;
     note_words(&asked, &edited.rule.when, output);
+    if edited.to_all && !change.add_receivers.is_empty() {
+        output.note("note: the rule sends to all receivers; to send to no other, add --not-to all");
+    }
     output.show(&edited, || describe(&edited))
+}
+
+async fn find(site: &SiteClient, name: &str) -> Result<Option<ListedRule>, Failure> {
+    let all: Vec<ListedRule> = site.get(&["alarms"]).await?;
+    Ok(all.into_iter().find(|listed| listed.rule.name == name))
+}
+
+/// Sets the given tags and fields. The other tags stay, or the rule would watch further sensors.
+fn select_series(rule: &mut Definition, series: &SeriesArgs) -> Result<(), Failure> {
+    let mut series = series.selector()?;
+    for (name, value) in rule.tags.iter() {
+        if series.tags.get(name).is_none() {
+            series.tags.insert(name, value);
+        }
+    }
+    rule.tags = series.tags;
+    if !series.fields.is_empty() {
+        rule.fields = series.fields;
+    }
+    Ok(())
 }
 
 /// Says so if the site has replaced the shown word of a state.
@@ -234,9 +280,8 @@ async fn test(site: &SiteClient, name: &str, output: Output) -> Result<(), Failu
             return Ok(());
         }
     };
-    Err(Failure::failed(cause).next(
-        "check or add it with `weft receiver`, or select another with `weft alarm edit --to`",
-    ))
+    Err(Failure::failed(cause)
+        .next("check or add it with `weft receiver`, or add another with `weft alarm edit --to`"))
 }
 
 impl DeliveryArgs {

@@ -163,7 +163,7 @@ pub(crate) async fn run(mut args: Args, output: Output) -> Result<(), Failure> {
         Action::New(args) => entry::add(gateway, args, output).await,
         Action::Import(args) => import::run(&client()?, args, output.of_change()).await,
         Action::Set(args) => match args.privacy() {
-            Some(privacy) => entry::set_with_privacy(gateway, args, privacy, output).await,
+            Some(_) => entry::set(&args.signer.managing(gateway, output)?, args, output).await,
             None => entry::set(&client()?, args, output).await,
         },
         Action::Rename(args) => correct::rename(&client()?, args, output).await,

@@ -7,12 +7,13 @@ use std::{
 };
 
 use serde_json::json;
+use weft_client::host::machine_time;
 use weft_core::{
     address::Address,
     device::{Actions, Grant, Receiver, Rights, Scope},
     epoch::PROTOCOL_RECOVERY,
     time::Time,
-    tx::{GrantIssuance, Payload},
+    tx::{GrantIssuance, GrantUpdate, Payload},
 };
 use weft_sdk::{
     devices::{Ledger, PAGE, try_for_each},
@@ -41,7 +42,7 @@ pub(crate) struct Args {
 
 #[derive(Debug, clap::Subcommand)]
 enum Action {
-    /// Make an account a member of the organisation of your key
+    /// Make an account a member of the organisation of your key, or change the expiry of its role
     Add {
         /// Address or label of the member
         address: String,
@@ -87,35 +88,26 @@ enum Action {
 
 #[derive(Debug, clap::Args)]
 struct MembershipArgs {
-    /// Role of the member, such as installer
-    #[arg(long, default_value = "member", value_parser = parse_scope)]
-    role: Scope,
-    /// Expiry: a span from now (90d), or a date or time in UTC [default: until removed]
+    /// Role of the member, such as installer [default: its only role so far, or member]
+    #[arg(long, value_parser = parse_scope)]
+    role: Option<Scope>,
+    /// Expiry: a span from now (90d), or a date or time in UTC [default: that of the role so far,
+    /// or until removed]
     #[arg(long, value_name = "TIME", value_parser = parse_expiry)]
     until: Option<Time>,
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     match args.action {
-        Action::Add { address, terms: MembershipArgs { role, until: expiry }, signer } => {
-            let mut session = signer.open(None, output).await?;
-            let member = session.ledger.account_ref(&address).await?;
-            let name = session.ledger.named(&member.address);
-            let text = format!("{name} as {role}, {}", until_text(expiry));
-            let rights = Rights::new(Receiver::Account(member), Actions::MEMBER, role);
-            let issuance = GrantIssuance::New { rights, expiry };
-            let applied = session.issue(issuance).await?;
-            let member = member.address.text(session.ledger.kind);
-            let fields = [("member", member), ("grant", applied.body.to_string())];
-            output.applied(&applied, "added", &text, &fields)
-        }
+        Action::Add { address, terms, signer } => add(&address, terms, &signer, output).await,
         Action::AddSet { file, out, terms, signer } => {
             let mut session = signer.open(None, output).await?;
             session.ledger.require("privacy sets", PROTOCOL_RECOVERY)?;
             let file = &file;
             let out = &out;
             let actions = Actions::MEMBER;
-            let set = AddressList { file, out, actions, scope: terms.role, expiry: terms.until };
+            let scope = terms.role.map_or_else(default_role, Ok)?;
+            let set = AddressList { file, out, actions, scope, expiry: terms.until };
             set.publish("privacy set", &mut session, output).await
         }
         Action::Join { proof, signer } => join(&proof, &signer, output).await,
@@ -126,6 +118,68 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         }
         Action::Remove { address, signer } => remove(&address, &signer, output).await,
     }
+}
+
+fn default_role() -> Result<Scope, Failure> {
+    Scope::parse("member").map_err(Failure::usage)
+}
+
+/// A repeat changes the present Grant of the role. A second one would outlast its expiry.
+async fn add(
+    address: &str,
+    terms: MembershipArgs,
+    signer: &SignerArgs,
+    output: Output,
+) -> Result<(), Failure> {
+    let mut session = signer.open(None, output).await?;
+    let ledger = &session.ledger;
+    let member = ledger.account_ref(address).await?;
+    let mut present = memberships(ledger, session.account.address(), member.address).await?;
+    present.retain(|grant| {
+        grant.member() == Some(member) && grant.expiry.is_none_or(|end| end > machine_time())
+    });
+    let role = match (terms.role, present.as_slice()) {
+        (Some(role), _) => role,
+        (None, [only]) => only.rights.scope.clone(),
+        (None, _) => default_role()?,
+    };
+    present.retain(|grant| grant.rights.scope == role);
+    present.sort_by_key(|grant| grant.id);
+    let longest = present.iter().map(|grant| grant.expiry).collect::<Option<Vec<_>>>();
+    let expiry = terms.until.or(longest.and_then(|ends| ends.into_iter().max()));
+    let text = format!("{} as {role}, {}", ledger.named(&member.address), until_text(expiry));
+    let applied = if present.is_empty() {
+        let rights = Rights::new(Receiver::Account(member), Actions::MEMBER, role);
+        session.issue(GrantIssuance::New { rights, expiry }).await?
+    } else {
+        let grants = present.iter().map(|grant| grant.id).collect();
+        session.apply(Payload::GrantUpdate(GrantUpdate::SetExpiry(grants, expiry))).await?
+    };
+    let grant = present.first().map_or(applied.body, |grant| grant.id);
+    let fields =
+        [("member", member.address.text(session.ledger.kind)), ("grant", grant.to_string())];
+    output.applied(&applied, "added", &text, &fields)
+}
+
+/// The Grants by which `organisation` has made `account` a member, also the expired ones.
+async fn memberships(
+    ledger: &Ledger,
+    organisation: Address,
+    account: Address,
+) -> Result<Vec<Grant>, Failure> {
+    let mut grants = Vec::new();
+    let address = &account.text(ledger.kind);
+    let fetch =
+        async |after: Option<String>| ledger.node.grants_to(address, after.as_deref(), PAGE).await;
+    try_for_each::<_, _, Failure>(fetch, |info| {
+        let grant = info.decoded();
+        if grant.member().is_some() && grant.giver == organisation {
+            grants.push(grant.clone());
+        }
+        Ok(())
+    })
+    .await?;
+    Ok(grants)
 }
 
 /// Checks the proof before the body is sent, because a failed body can use up sequence 0.
@@ -184,17 +238,10 @@ async fn remove(address: &str, signer: &SignerArgs, output: Output) -> Result<()
     let ledger = &session.ledger;
     let organisation = session.account.address();
     let leaving = ledger.account(address).await?;
-    let mut grants = BTreeSet::new();
-    let address = &leaving.text(ledger.kind);
-    let fetch =
-        async |after: Option<String>| ledger.node.grants_to(address, after.as_deref(), PAGE).await;
-    try_for_each::<_, _, Failure>(fetch, |info| {
-        let grant = info.decoded();
-        grants.extend(grant.member().filter(|_| grant.giver == organisation).map(|_| grant.id));
-        Ok(())
-    })
-    .await?;
+    let present = memberships(ledger, organisation, leaving).await?;
+    let grants = BTreeSet::from_iter(present.iter().map(|grant| grant.id));
     if grants.is_empty() {
+        let address = leaving.text(ledger.kind);
         let cause = format!("{address} is not a member of {}", ledger.named(&organisation));
         return Err(Failure::new(Exit::NotFound, cause).next("check --key and `weft org list`"));
     }

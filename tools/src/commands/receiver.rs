@@ -43,7 +43,8 @@ struct AddArgs {
     /// Name of the receiver, such as night-shift
     #[arg(value_parser = parse_name)]
     name: String,
-    /// Replace the receiver with this name; it keeps its rules and its waiting reports
+    /// Replace the receiver with this name; it keeps its rules, its waiting reports, and the
+    /// settings that you leave out
     #[arg(long)]
     replace: bool,
     /// Send it no alarms, also before a schedule of reports uses it, as for an auditor

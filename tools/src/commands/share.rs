@@ -14,7 +14,8 @@ pub(crate) struct Args {
     /// Name of your device. Without --with, --link or --end, its shares are listed [default: list
     /// all shares, also those of partners with you]
     device: Option<String>,
-    /// The partner, as in `weft invite`. An earlier share with this partner is replaced
+    /// The partner, as in `weft invite`. An earlier share with this partner keeps the terms that
+    /// you leave out
     #[arg(long, value_name = "PARTNER")]
     with: Option<String>,
     /// Print a new link, with which anybody sees the device in a browser
@@ -25,17 +26,20 @@ pub(crate) struct Args {
     #[arg(long, value_name = "NAME", requires = "guest_action", conflicts_with = "with")]
     guest: Option<String>,
     /// Also open the readings from this time on: a span such as 30d, a time in UTC, or `all`
-    /// [default: now]
+    /// [default: as before, or now]
     #[arg(long, value_name = "TIME", requires = "receiver", allow_hyphen_values = true)]
     since: Option<String>,
-    /// End of the share: a span such as 3d, a time in UTC, or for a link `never` [default: 30d for
-    /// a link, and else none]
+    /// End of the share: a span such as 3d, a time in UTC, or `never` [default: 30d for a link;
+    /// for a partner as before, or never]
     #[arg(long, value_name = "TIME", requires = "receiver")]
     until: Option<String>,
     /// Also allow the commands of the device, or those with a name or pattern
     #[arg(long, value_name = "PATTERN", requires = "receiver", num_args = 0..=1)]
     #[arg(default_missing_value = "*")]
     commands: Option<String>,
+    /// With --with: end the commands that the earlier share allows
+    #[arg(long, requires = "with", conflicts_with_all = ["commands", "end"])]
+    no_commands: bool,
     /// End the shares of the device at once: that of --with, which can also name a link or a
     /// guest, all links with --link, or all
     #[arg(long, requires = "device", conflicts_with_all = ["since", "until", "commands"])]
@@ -44,8 +48,8 @@ pub(crate) struct Args {
     /// no acceptance
     #[arg(long, requires = "device", conflicts_with_all = ["receiver", "end", "decline"])]
     accept: bool,
-    /// With --accept: copy only readings that are signed by their sensor: `any`, or its address.
-    /// The copy begins again, and your queries leave out other readings too
+    /// With --accept: copy only readings that are signed by their sensor: `any`, its address, or
+    /// `none` to end that. The copy begins again, and your queries leave out other readings too
     #[arg(long, value_name = "ADDRESS", requires = "accept")]
     sensor_signature: Option<String>,
     /// With PARTNER/DEVICE: delete this site's copy of that shared device, and keep none
@@ -102,7 +106,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
             let mut share = NewGrant::new(device, with.or(guest).unwrap_or_default());
             share.since = since;
             share.until = until;
-            share.command = commands;
+            share.command = if args.no_commands { Some(String::new()) } else { commands };
             match link {
                 true => give_link(&client, share, output).await,
                 false => give(&client, share, output).await,

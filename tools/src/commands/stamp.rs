@@ -27,7 +27,8 @@ enum Action {
     Use {
         /// Address of a service for RFC 3161, such as `https://tsa.example.com/tsr`
         url: String,
-        /// Refuse answers that are not signed under this root certificate, in PEM
+        /// Refuse answers that are not signed under this root certificate, in PEM [default: the
+        /// present one]
         #[arg(long, value_name = "FILE")]
         certificate: Option<PathBuf>,
     },

@@ -2,13 +2,17 @@
 
 use clap::builder::NonEmptyStringValueParser;
 use serde_json::{Value, json};
-use weft_client::host::{content::foreign, series::Selector};
+use weft_client::host::{
+    content::{NamedValue, foreign},
+    series::Selector,
+};
 use weft_sdk::Settings;
 use weft_site::{
     SiteClient, SiteStatus,
     values::api::{Description, DescriptionPatch, ListedValue, SiteZone, ValueKind},
 };
 use weft_text::format::exact_span;
+use weft_watch::has_state;
 
 use crate::{
     args::{rules::parse_span, series::SeriesArgs},
@@ -79,7 +83,7 @@ struct Properties {
     /// Whether the value gets a chart or a timeline
     #[arg(long, value_parser = ["number", "state"])]
     kind: Option<String>,
-    /// Words for the states, such as true=closed,false=open
+    /// Words for the states, such as true=closed,false=open; the other states keep theirs
     #[arg(long, value_name = "STATE=WORD", value_delimiter = ',', value_parser = parse_word)]
     words: Vec<(String, String)>,
     /// Whether Home shows the value; without --field, all values
@@ -197,13 +201,19 @@ async fn set(site: &SiteClient, args: SetArgs, output: Output) -> Result<(), Fai
     of_value.extend(given(json!({ "home": home.map(|choice| choice == "show") })));
     let of_sensor = given(json!({ "sensor": sensor, "overdue_after_ms": overdue_after }));
 
-    let patches = if selector.fields.is_empty() {
+    let mut patches = if selector.fields.is_empty() {
         of_value.extend(of_sensor);
         patches(&stream, &selector, &of_value)
     } else {
         let sensor = Selector::new(selector.tags.clone(), Vec::new());
         [patches(&stream, &sensor, &of_sensor), patches(&stream, &selector, &of_value)].concat()
     };
+    if has_words {
+        let present: Vec<Description> = site.get(&["descriptions"]).await?;
+        for patch in &mut patches {
+            keep_other_words(patch, &present)?;
+        }
+    }
     let stored: Vec<Description> = site.post(&["descriptions"], &patches).await?;
     stored.iter().try_for_each(|one| output.show(one, || describe(one)))?;
     if !values.iter().any(|it| selector.matches_tags(&it.tags) && selector.matches_field(&it.field))
@@ -214,6 +224,27 @@ async fn set(site: &SiteClient, args: SetArgs, output: Output) -> Result<(), Fai
         );
     }
     Ok(())
+}
+
+/// Adds the present words of the states that the words of `patch` leave out.
+fn keep_other_words(patch: &mut DescriptionPatch, present: &[Description]) -> Result<(), Failure> {
+    let new = description_of(patch)?;
+    let old = present.iter().find(|old| old.has_selector_of(&new));
+    let (Some(old), Some(Value::Object(words))) = (old, patch.get_mut("words")) else {
+        return Ok(());
+    };
+    for (state, word) in &old.words {
+        let sent = NamedValue { text: Some(state.clone()), ..NamedValue::default() };
+        if !new.words.keys().any(|named| has_state(&sent, named)) {
+            words.insert(state.clone(), word.as_str().into());
+        }
+    }
+    Ok(())
+}
+
+fn description_of(patch: &DescriptionPatch) -> Result<Description, Failure> {
+    let properties = given(Value::Object(patch.clone()));
+    serde_json::from_value(Value::Object(properties)).map_err(Failure::usage)
 }
 
 /// Without a field, a name or a unit reaches only a payload that is one bare value.
@@ -238,8 +269,7 @@ async fn unset(site: &SiteClient, args: UnsetArgs, output: Output) -> Result<(),
     let patches = patches(&stream, &series.selector()?, &removed);
     let all: Vec<Description> = site.get(&["descriptions"]).await?;
     for patch in &patches {
-        let wanted = serde_json::from_value(Value::Object(given(Value::Object(patch.clone()))));
-        let wanted: Description = wanted.map_err(Failure::usage)?;
+        let wanted = description_of(patch)?;
         if !all.iter().any(|stored| stored.has_selector_of(&wanted)) {
             return Err(Failure::usage(format!(
                 "the site has no description of {}",

@@ -1,7 +1,8 @@
 //! Tests of removals, shown names, and changes between private and public.
 
-use std::{fs, path::PathBuf};
+use std::{array, fs, path::PathBuf};
 
+use serde_json::{Value, json};
 use tempfile::TempDir;
 use weft_core::{
     address::{Address, NetworkKind},
@@ -57,7 +58,7 @@ fn token() -> Token {
 }
 
 fn entry(token: &Token) -> NewEntry {
-    serde_json::from_value(serde_json::json!({ "token": token })).unwrap()
+    serde_json::from_value(json!({ "token": token })).unwrap()
 }
 
 #[test]
@@ -178,6 +179,53 @@ fn no_change_of_a_device_renames_its_streams() {
         files.change(&DeviceChange { reset_input: true, ..DeviceChange::default() });
         assert_eq!(files.record().input.keep_levels, is_set.then_some(true));
     }
+}
+
+#[test]
+fn a_change_of_the_input_keeps_each_setting_and_entry_that_it_does_not_name() {
+    let changes = [
+        json!({ "ignore": ["door/#"] }),
+        json!({ "ignore": ["homeassistant/#"], "reply": "ok" }),
+        json!({ "topics": ["a/b=x"], "tag_fields": ["bay"] }),
+        json!({ "topics": ["c/#=y"], "tag_fields": ["room"], "time_field": "ts" }),
+    ];
+    let apply = |files: &Files, input: &Value| {
+        let input = Some(serde_json::from_value(input.clone()).unwrap());
+        files.change(&DeviceChange { input, ..DeviceChange::default() });
+        files.record().input
+    };
+    let entries = ["door/#", "homeassistant/#", "a/b=x", "c/#", "bay", "room"];
+    for first in 0..changes.len() {
+        let files = Files::unclaimed();
+        for change in changes.iter().cycle().skip(first).take(2 * changes.len()) {
+            apply(&files, change);
+        }
+        for (count, entry) in entries.iter().enumerate() {
+            let input = files.record().input;
+            assert_eq!(entries.map(|it| input.has_entry(it)), array::from_fn(|at| at >= count));
+            apply(&files, &json!({ "without": [entry] }));
+        }
+        let rest: InputSettings =
+            serde_json::from_value(json!({ "reply": "ok", "time_field": "ts" })).unwrap();
+        assert_eq!(files.record().input, rest);
+    }
+}
+
+#[test]
+fn a_new_definition_keeps_the_other_parts_of_its_command() {
+    let files = Files::claimed();
+    let define = |definition: Value| {
+        let change = json!({ "commands": { "heat": definition } });
+        let change: CommandChange = serde_json::from_value(change).unwrap();
+        change.apply(&files.registry, &files.name).unwrap();
+        files.record().commands.unwrap().commands.into_values().next().unwrap()
+    };
+    let first = define(json!({ "topic": "a/set", "range": "16..24", "answer": "a/state" }));
+    let moved = define(json!({ "topic": "b/set" }));
+    assert_eq!(moved, CommandDefinition { topic: Some("b/set".to_owned()), ..first });
+    let values = vec!["on".to_owned()];
+    let words = define(json!({ "values": values }));
+    assert_eq!(words, CommandDefinition { values, range: None, ..moved });
 }
 
 #[test]

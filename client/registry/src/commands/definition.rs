@@ -57,6 +57,26 @@ impl CommandDefinition {
         self.topic.clone().unwrap_or_else(|| format!("dn/{device}/command/{name}"))
     }
 
+    /// Takes each part without a value from `old`. Words replace a range, and a range the words.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn or(self, old: Self) -> Self {
+        let (values, range, step) = match (self.values.is_empty(), self.range) {
+            (false, _) => (self.values, self.range, self.step),
+            (true, Some(range)) => (self.values, Some(range), self.step.or(old.step)),
+            (true, None) => (old.values, old.range, self.step.or(old.step)),
+        };
+        Self {
+            topic: self.topic.or(old.topic),
+            payload: self.payload.or(old.payload),
+            values,
+            range,
+            step,
+            answer: self.answer.or(old.answer),
+            tenants: self.tenants,
+        }
+    }
+
     /// Describes the allowed values; `None` if the command takes no value.
     pub fn allowed(&self) -> Option<String> {
         let Some(range) = self.range else {

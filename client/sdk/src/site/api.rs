@@ -421,7 +421,7 @@ pub struct MemberChange {
     pub blocked: Option<bool>,
 }
 
-/// Request of `POST /shares`.
+/// Request of `POST /shares`. An earlier share with the partner keeps each term without a value.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct ShareRequest {
@@ -431,7 +431,10 @@ pub struct ShareRequest {
     /// The earliest reading that the share opens. The default is now.
     pub since: Option<u64>,
     pub until: Option<u64>,
-    /// A name or pattern of the commands that the partner may send too.
+    /// Whether a share without `until` loses its earlier end.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub endless: bool,
+    /// A name or pattern of the commands that the partner may send too; empty for none.
     pub commands: Option<String>,
 }
 
@@ -471,6 +474,7 @@ pub struct CopyChoice {
     /// Whether the site keeps a copy.
     pub accepted: bool,
     /// The copy then takes only readings that a sensor has signed: `any`, or its address.
+    /// `none` ends that, and no value keeps the earlier choice.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sensor_signature: Option<String>,
 }

@@ -53,6 +53,9 @@ pub(super) struct DefineArgs {
     /// Let the tenants of a lease send this command
     #[arg(long, alias = "tenant")]
     tenants: bool,
+    /// End --tenants
+    #[arg(long, conflicts_with = "tenants")]
+    no_tenants: bool,
 }
 
 #[derive(Debug, clap::Args)]
@@ -89,7 +92,10 @@ pub(super) async fn define(
     definition.range = args.range;
     definition.step = args.step;
     definition.answer = args.answer;
-    definition.tenants = args.tenants;
+    let record = gateway.device_record(device).await?;
+    let present = record.commands.and_then(|mut set| set.commands.remove(name)).unwrap_or_default();
+    definition.tenants = args.tenants || (present.tenants && !args.no_tenants);
+    let definition = definition.or(present);
     let mut change = CommandChange::default();
     change.commands.insert(name.clone(), Some(definition.clone()));
     gateway.change_commands(device, change).await?;
@@ -107,7 +113,7 @@ pub(super) async fn define(
         format!("{}\ntry      weft command send {device} {name}{value}", lines.join("\n"))
     })?;
     let is_reading = definition.answer.is_some_and(|topic| !topic.starts_with("ctl/"));
-    if is_reading && gateway.device_record(device).await.is_ok_and(|record| !record.private) {
+    if is_reading && !record.private {
         output.note(&format!(
             "note: the answers of {device} are public readings, which show when it was switched; \
              a device of `weft device new --private` keeps them at the gateway"

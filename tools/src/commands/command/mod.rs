@@ -68,7 +68,7 @@ pub(crate) struct Args {
 
 #[derive(Debug, clap::Subcommand)]
 enum Action {
-    /// Add or replace a command of a claimed device, at its gateway
+    /// Add a command of a claimed device at its gateway, or change the given parts of one
     #[command(alias = "add")]
     Define(define::DefineArgs),
     /// Remove a command

@@ -10,8 +10,9 @@ use weft_core::{address::NetworkKind, tx::NetworkId};
 use weft_gateway::device::{
     DeviceName, InputSettings, Quota, QuotaChange, RetainMode, TopicPattern, TopicRule,
 };
+use weft_registry::DeviceRecord;
 use weft_sdk::{
-    Client, DeviceToken, NewDevice, Notes,
+    Client, DeviceToken, Error, NewDevice, Notes,
     addresses::remembered_kind,
     advertise::Advertiser,
     devices::{
@@ -33,7 +34,7 @@ use super::{
 use crate::{
     args::declaration::DeclarationArgs,
     devices::{ManageArgs, SignerArgs},
-    failure::Failure,
+    failure::{Exit, Failure},
     files::platform::canonical_path,
     output::Output,
 };
@@ -442,12 +443,15 @@ pub(super) struct SetArgs {
     /// Remove the settings that this command does not repeat; the quota stays
     #[arg(long)]
     reset: bool,
+    /// Remove this entry of --ignore, --topic or --tag-field, which add to their lists
+    #[arg(long, value_name = "ENTRY", conflicts_with = "reset")]
+    without: Vec<String>,
     #[command(flatten)]
     quota: QuotaArgs,
     #[command(flatten)]
     input: InputArgs,
     #[command(flatten)]
-    signer: SignerArgs,
+    pub(super) signer: SignerArgs,
 }
 
 impl SetArgs {
@@ -477,29 +481,85 @@ impl InputArgs {
     }
 }
 
-/// Changes the settings first, so that they apply to the first reading with the new token.
-pub(super) async fn set_with_privacy(
-    gateway: &ManageArgs,
-    args: SetArgs,
-    privacy: Privacy,
-    output: Output,
-) -> Result<(), Failure> {
-    let name = parse_name(&args.name)?;
-    let client = args.signer.managing(gateway, output)?;
-    let input = args.input.into_settings();
-    if args.reset || input != InputSettings::default() {
-        set_input(&client, &name, input, args.reset, output).await?;
+/// Changes a device. The settings come first, so that they apply to the first reading with a new
+/// token. If a later part fails, they return to what they were.
+pub(super) async fn set(client: &Client, args: SetArgs, output: Output) -> Result<(), Failure> {
+    let privacy = args.privacy();
+    let SetArgs { name, reset, without, quota, input, .. } = args;
+    let name = parse_name(&name)?;
+    let devices = client.internal();
+    let before = devices.device_record(&name).await?;
+    // A typing error must not pass for the removal of an entry.
+    if let Some(entry) = without.iter().find(|entry| !before.input.has_entry(entry)) {
+        let cause = format!("{name} has no ignored topic, topic rule or tag field {entry:?}");
+        return Err(Failure::new(Exit::NotFound, cause)
+            .next(format!("`weft device set {name}` shows the entries")));
     }
-    args.quota.apply(&client, &name).await?;
-    set_privacy(&client, &name, privacy, output).await
+    let mut input = input.into_settings();
+    input.without = without;
+    let mut settings = before.input.clone();
+    if reset || input != InputSettings::default() {
+        settings = devices.set_device_input(&name, input, reset).await?;
+    }
+    let rest = async {
+        let quota = quota.apply(client, &name).await?;
+        if let Some(privacy) = privacy {
+            set_privacy(client, &name, privacy, output).await?;
+        }
+        Ok::<_, Failure>(quota)
+    };
+    let quota = match rest.await {
+        Ok(quota) => quota,
+        Err(failure) => {
+            if let Err(error) = undo(client, &before).await {
+                output.note(&format!("warning: the other settings may have changed: {error}"));
+            }
+            return Err(failure);
+        }
+    };
+    if settings.tag_fields != before.input.tag_fields
+        || settings.name_fields != before.input.name_fields
+    {
+        output.note(
+            "warning: later readings can form new series; an agreement or alarm rule that selects \
+             an earlier tag or record name then gets no readings, and an open alarm stays until \
+             its rule is replaced; check `weft agree list` and `weft alarm list`",
+        );
+    }
+    if privacy.is_some() { Ok(()) } else { show_settings(&name, &settings, quota, output) }
 }
 
-/// Changes and prints the settings of a device.
-pub(super) async fn set(client: &Client, args: SetArgs, output: Output) -> Result<(), Failure> {
-    let SetArgs { name, reset, quota, input, .. } = args;
-    let name = parse_name(&name)?;
-    let settings = json!(set_input(client, &name, input.into_settings(), reset, output).await?);
-    let quota = quota.apply(client, &name).await?.map(|quota| json!(quota));
+/// Restores the settings and the quota of `before`. A device that has become public or private
+/// keeps the new ones, because they can ignore the topics that must not be published.
+async fn undo(client: &Client, before: &DeviceRecord) -> Result<(), Error> {
+    let devices = client.internal();
+    let now = devices.device_record(&before.name).await?;
+    if now.private != before.private {
+        return Ok(());
+    }
+    if now.input != before.input {
+        devices.set_device_input(&before.name, before.input.clone(), true).await?;
+    }
+    if let (Some(old), Some(new)) = (&before.entry, &now.entry)
+        && old.quota != new.quota
+    {
+        let mut change = QuotaChange::default();
+        change.messages_per_day = Some(old.quota.messages_per_day);
+        change.bytes_per_day = Some(old.quota.bytes_per_day);
+        change.work_per_day = Some(old.quota.work_per_day);
+        devices.set_device_quota(&before.name, change).await?;
+    }
+    Ok(())
+}
+
+fn show_settings(
+    name: &DeviceName,
+    settings: &InputSettings,
+    quota: Option<Quota>,
+    output: Output,
+) -> Result<(), Failure> {
+    let settings = json!(settings);
+    let quota = quota.map(|quota| json!(quota));
     let mut fields = vec![("device", json!(name)), ("settings", settings.clone())];
     fields.extend(quota.clone().map(|quota| ("quota", quota)));
     output.show(&serde_json::Value::from_iter(fields), || {
@@ -508,25 +568,4 @@ pub(super) async fn set(client: &Client, args: SetArgs, output: Output) -> Resul
         lines.extend(quota.map(|quota| format!("\n{:<12}{quota}", "quota")));
         format!("{:<12}{name}{lines}", "device")
     })
-}
-
-/// Changes the settings, and warns of the effect of a declaration on existing selectors.
-async fn set_input(
-    client: &Client,
-    name: &DeviceName,
-    input: InputSettings,
-    resets: bool,
-    output: Output,
-) -> Result<InputSettings, Failure> {
-    let declares = input.tag_fields.is_some() || input.name_fields.is_some();
-    let settings = client.internal().set_device_input(name, input, resets).await?;
-    if declares {
-        output.note(
-            "warning: this list replaces the earlier one, and later readings can form new series; \
-             an agreement or alarm rule that selects an earlier tag or record name then gets no \
-             readings, and an open alarm stays until its rule is replaced; check \
-             `weft agree list` and `weft alarm list`",
-        );
-    }
-    Ok(settings)
 }

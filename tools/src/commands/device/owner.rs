@@ -5,10 +5,11 @@ use std::{
     path::PathBuf,
 };
 
+use weft_client::host::machine_time;
 use weft_core::{
     device::{Actions, Sale, Scope},
     keys::Sign as _,
-    time::Time,
+    time::{Span, Time},
     tx::{DeviceOperation, DevicePurchase, KeyRotate, Payload},
     units::Amount,
 };
@@ -37,6 +38,9 @@ use crate::{
     output::Output,
 };
 
+/// Default term of a sale.
+const SALE_TERM: Span = Span::from_secs(7 * 86_400);
+
 #[derive(Debug, clap::Args)]
 pub(super) struct KeyArgs {
     /// Name or address of the device
@@ -59,12 +63,14 @@ pub(super) struct SellArgs {
     /// Price in base units, for the device and its bond; 0 gives the device away and needs --to
     #[arg(long, value_name = "AMOUNT", required_unless_present = "cancel")]
     price: Option<u64>,
-    /// Address or label of the only account that may buy [default: any account]
+    /// Address or label of the only account that may buy, or `anyone` [default: as in the open
+    /// sale, or anyone]
     #[arg(long, value_name = "ADDRESS", required_if_eq("price", "0"))]
     to: Option<String>,
-    /// End of the sale: a span from now, or a date or time in UTC
-    #[arg(long, value_name = "TIME", default_value = "7d", value_parser = parse_expiry)]
-    until: Time,
+    /// End of the sale: a span from now, or a date or time in UTC [default: as in the open sale, or
+    /// 7d]
+    #[arg(long, value_name = "TIME", value_parser = parse_expiry)]
+    until: Option<Time>,
     /// End the sale
     #[arg(long, conflicts_with_all = ["price", "to", "until"])]
     cancel: bool,
@@ -127,7 +133,17 @@ pub(super) async fn sell(
         return output
             .changed_device(&ChangedDevice::new(applied, &session.ledger, &device), "withdrawn");
     };
-    let buyer = args.to.map(|to| session.ledger.address(&to)).transpose()?;
+    let open = device.open_sale(machine_time());
+    let buyer = match args.to.as_deref() {
+        None => open.and_then(|sale| sale.buyer),
+        Some("anyone") if price == Amount::ZERO => {
+            return Err(Failure::usage("a gift needs its receiver").next("name it with --to"));
+        }
+        Some("anyone") => None,
+        Some(to) => Some(session.ledger.address(to)?),
+    };
+    let expiry = args.until.or(open.map(|sale| sale.expiry));
+    let expiry = expiry.unwrap_or_else(|| machine_time() + SALE_TERM);
     let Holdings { balance, channels, offers } = Holdings::of(&device, &session.ledger).await?;
     output.note(&format!(
         "the buyer also gets the account of the device: balance {balance}, {channels} open \
@@ -140,12 +156,12 @@ pub(super) async fn sell(
         client = client.with_consent(confirm);
     }
     client.internal().confirm_device_sale(&device.id.text(session.ledger.kind)).await?;
-    let sale = DeviceOperation::Sell(Some(Sale { buyer, price, expiry: args.until }));
+    let sale = DeviceOperation::Sell(Some(Sale { buyer, price, expiry }));
     let applied = session.apply(update(&device, None, sale)).await?;
     let ledger = &session.ledger;
     let buyer = buyer.map_or("anyone".to_owned(), |buyer| ledger.named(&buyer));
     let name = ledger.named(&device.id);
-    let until = until_text(Some(args.until));
+    let until = until_text(Some(expiry));
     let fields = [("device", device.id.text(ledger.kind)), ("price", price.to_string())];
     output.applied(&applied, "offered", &format!("{name} for {price} to {buyer}, {until}"), &fields)
 }

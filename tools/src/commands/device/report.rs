@@ -34,6 +34,8 @@ use crate::{
     target::Target,
 };
 
+const FUEL_DEFAULT: u32 = 40_000;
+
 #[derive(Debug, clap::Args)]
 pub(super) struct Args {
     /// Stream of a device at this gateway, such as box-7/temp
@@ -46,10 +48,10 @@ pub(super) struct Args {
     #[arg(long, conflicts_with = "id")]
     stop: bool,
     /// Fuel of each transaction, in addition to 7000 per reading and 400 per byte; the default
-    /// suffices for the templates
-    #[arg(long, default_value_t = 40_000, conflicts_with = "stop")]
+    /// suffices for the templates [default: as in the running report, or 40000]
+    #[arg(long, conflicts_with = "stop")]
     #[arg(value_parser = clap::value_parser!(u32).range(..=i64::from(FUEL_MAX)))]
-    fuel: u32,
+    fuel: Option<u32>,
     /// Key file or key URI of the gateway, to check its account [default: weft-gateway.key or
     /// gateway.key beside the registry]
     #[arg(long, value_name = "FILE")]
@@ -119,7 +121,9 @@ pub(super) async fn run(
     }
     let since = now.as_millis();
     let end = agreement.end_in_force().as_millis();
-    let report = Report { agreement: id.to_string(), accounts, since, end, fuel: args.fuel };
+    let running = listed.iter().find(|old| old.agreement == id.to_string());
+    let fuel = args.fuel.or(running.map(|old| old.fuel)).unwrap_or(FUEL_DEFAULT);
+    let report = Report { agreement: id.to_string(), accounts, since, end, fuel };
     // Only the acceptance by its owner reports a private device, so its stop is just removed.
     let resumes = record.as_ref().is_some_and(|record| record.private) && !stopped.is_empty();
     let entry = (!resumes).then(|| report.clone());

@@ -168,8 +168,9 @@ fn a_rule_gets_a_word_that_is_described_after_it() {
         ("new/i*/+ --field contact", "new/+/flap"),
     ] {
         site.run(&format!("value set {described} --words 7=wide")).ok();
-        let added = site.value(&format!("alarm add early {rule} --is wide --replace"));
+        let added = site.value(&format!("alarm add early {rule} --is wide"));
         assert_eq!(added["rule"]["when"]["is"], json(r#"["7"]"#), "{rule}");
+        site.run("alarm remove early").ok();
     }
     let other = site.value("alarm add other new/f --is wide");
     assert_eq!(other["rule"]["when"]["is"], json(r#"["wide"]"#));

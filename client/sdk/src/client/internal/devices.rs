@@ -211,7 +211,7 @@ impl Internal<'_> {
         self.client.ask(question)
     }
 
-    /// Replaces each setting that has a value in `input`, or with `reset` all. Returns the result.
+    /// Applies `input` to the present settings, or with `reset` to none. Returns the result.
     pub async fn set_device_input(
         &self,
         name: &DeviceName,

@@ -269,8 +269,11 @@ impl Internal<'_> {
     pub async fn share(&self, grant: NewGrant) -> Result<ListedShare, Error> {
         self.refuse_name_of_label(&grant.to).await?;
         let since = parse_optional("since", grant.since.as_deref(), parse_grant_start)?;
-        let until = parse_optional("until", grant.until.as_deref(), parse_expiry)?;
+        let endless = grant.until.as_deref() == Some("never");
+        let until = if endless { None } else { grant.until.as_deref() };
+        let until = parse_optional("until", until, parse_expiry)?;
         let request = ShareRequest {
+            endless,
             device: grant.device.unwrap_or_default(),
             with: grant.to,
             since: since.map(Time::as_millis),

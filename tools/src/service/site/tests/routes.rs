@@ -5,6 +5,7 @@ use std::{
     net::{TcpListener, TcpStream, UdpSocket},
 };
 
+use serde_json::{Value, json};
 use weft_node::Setting;
 use weft_testing::DEADLINE;
 
@@ -63,6 +64,52 @@ fn an_omitted_member_gives_the_least() {
     assert_eq!(until - since, 30 * 86_400_000);
     let link = site.call(owner, "POST /site/v1/links", r#"{"device":"door","endless":true}"#);
     assert!(link["until"].is_null(), "{link}");
+}
+
+#[test]
+fn a_change_of_a_rule_keeps_what_it_omits() {
+    let site = TestSite::start(&[]);
+    let owner = site.owner.as_str();
+    site.add_sensor("freezer");
+    // The rule gets no readings, so nothing is sent there.
+    let receiver = json!({ "kind": "ntfy", "url": format!("http://127.0.0.1:{}/a", site.port) });
+    for name in ["day", "night", "office"] {
+        let new = json!({ "name": name, "receiver": receiver });
+        site.call(owner, "POST /site/v1/receivers", &new.to_string());
+    }
+    let named = |name: &str| json!([{ "kind": "named", "name": name }]);
+    let rule = |when: Value| json!({ "name": "warm", "stream": "freezer/temp", "when": when });
+    let add = "POST /site/v1/alarms";
+    let edit = "PATCH /site/v1/alarms/warm";
+    let first = rule(json!({ "above": 5, "below": -30, "raise_after_ms": 9000 }));
+    let replacement = json!({ "rule": rule(json!({ "above": 8 })), "replace": true });
+    let without_below = json!({ "rule": { "when": { "below": null } } });
+
+    for (request, body, above, below, receivers) in [
+        (add, json!({ "rule": first, "receivers": named("day") }), 5.0, Some(-30.0), "day"),
+        (edit, json!({ "add_receivers": named("night") }), 5.0, Some(-30.0), "day night"),
+        (add, replacement, 8.0, Some(-30.0), "day night"),
+        (edit, without_below, 8.0, None, "day night"),
+        (edit, json!({ "remove_receivers": ["day"] }), 8.0, None, "night"),
+    ] {
+        let listed = site.call(owner, request, &body.to_string());
+        let when = &listed["rule"]["when"];
+        let actual = json!([when["above"], when["below"], when["raise_after_ms"]]);
+        assert_eq!(actual, json!([above, below, 9000]), "{body}");
+        let all = listed["receivers"].as_array().unwrap().iter();
+        let names = Vec::from_iter(all.map(|it| it["name"].as_str().unwrap()));
+        assert_eq!(names.join(" "), receivers, "{body}");
+    }
+
+    let before = site.call(owner, "GET /site/v1/alarms", "");
+    for (removed, status) in [("night", 400), ("office", 404)] {
+        let body = json!({ "rule": rule(json!({ "above": 1 })), "remove_receivers": [removed] });
+        assert_eq!(send(site.port, owner, edit, &body.to_string()).0, status, "{removed}");
+    }
+    let after = site.call(owner, "GET /site/v1/alarms", "");
+    for part in ["rule", "receivers"] {
+        assert_eq!(after[0][part], before[0][part]);
+    }
 }
 
 #[test]
