@@ -32,6 +32,7 @@ import steps_reading
 import steps_renewal  # noqa: F401
 import steps_repeats  # noqa: F401
 import steps_schedules  # noqa: F401
+import steps_settings  # noqa: F401
 import steps_signatures  # noqa: F401
 import steps_signed  # noqa: F401
 import steps_stamps  # noqa: F401
