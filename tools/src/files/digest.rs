@@ -6,11 +6,13 @@
 //! ```
 //!
 //! A blinded digest has no size, which could tell two guesses apart. Its salt lies in `FILE.salt`.
+//! A user who has not asked for a salt can move the file without it. So `DATA/weft/salts/SHA256`
+//! then has a copy, which the content of the file finds.
 //!
 //! Invariant: a file is read in pieces, and one that changes meanwhile gives an error.
 
 use std::{
-    fs::{self, File},
+    fs::{self, DirBuilder, File},
     io::{self, Read as _},
     path::{Path, PathBuf},
 };
@@ -19,8 +21,9 @@ use aws_lc_rs::digest::{Context, SHA256, digest};
 use data_encoding::HEXLOWER_PERMISSIVE;
 use rayon::prelude::*;
 use serde::{Deserialize, Serialize};
+use weft_site::finder;
 use weft_text::{
-    files::{create_file, is_taken},
+    files::{beside, create_file, is_taken},
     format::hex,
 };
 
@@ -72,28 +75,59 @@ impl FileDigest {
 }
 
 impl HashedFile {
-    /// Returns the blinded digest with the salt beside the file; `None` without a valid salt.
-    pub(crate) fn blinded(&self) -> Option<String> {
-        let salt = read_salt(&salt_path(&self.path))?;
-        Some(hex(digest(&SHA256, &[salt, self.sha256.clone()].concat()).as_ref()))
+    /// Returns the blinded digests with the salt beside the file, and with the user's copy.
+    pub(crate) fn blinded(&self) -> Vec<String> {
+        let paths = [Some(self.salt_path()), self.copy_path()].into_iter().flatten();
+        paths.filter_map(|path| read_salt(&path)).map(|salt| self.digest_with(&salt)).collect()
     }
 
-    /// As [`Self::blinded`], and first creates a missing salt. An existing one is kept, because an
-    /// earlier digest needs it.
-    pub(crate) fn blind(&self) -> Result<String, Failure> {
-        let path = salt_path(&self.path);
-        let mut salt = [0; 32];
-        if !is_taken(&path) {
+    /// Returns the user's copy of the salt, if the file has no salt beside it.
+    pub(crate) fn only_copy(&self) -> Option<PathBuf> {
+        self.copy_path().filter(|copy| !is_taken(&self.salt_path()) && copy.is_file())
+    }
+
+    /// Returns the blinded digest once its salt is on disk. An existing salt is kept, because an
+    /// earlier digest needs it. A salt that `is_asked` for gets no copy, so its deletion is final.
+    pub(crate) fn blind(&self, is_asked: bool) -> Result<String, Failure> {
+        let path = self.salt_path();
+        let copy = if is_asked { None } else { self.copy_path() };
+        let has_salt = is_taken(&path);
+        let salt = if has_salt {
+            read_salt(&path).ok_or_else(|| {
+                Failure::usage(format!("{} is no salt of 64 hexadecimal digits", path.display()))
+                    .next("restore that file, or move it away to get a new salt")
+            })?
+        } else if let Some(kept) = copy.as_deref().and_then(read_salt) {
+            kept
+        } else {
+            let mut salt = vec![0; 32];
             getrandom::fill(&mut salt).map_err(Failure::failed)?;
-            create_file(&path, &format!("{}\n", hex(&salt))).map_err(|error| {
-                Failure::from(error)
-                    .next("post a copy in a writable folder; for a public file, use --no-blind")
-            })?;
+            salt
+        };
+        if let Some(copy) = &copy {
+            write_copy(copy, &salt);
         }
-        self.blinded().ok_or_else(|| {
-            Failure::usage(format!("{} is no salt of 64 hexadecimal digits", path.display()))
-                .next("restore that file, or move it away to get a new salt")
-        })
+        // The copy is enough for a file in a read-only folder.
+        if !has_salt
+            && let Err(failure) = write_salt(&path, &salt)
+            && copy.as_deref().and_then(read_salt).as_ref() != Some(&salt)
+        {
+            let next = "post a copy in a writable folder; for a public file, use --no-blind";
+            return Err(failure.next(next));
+        }
+        Ok(self.digest_with(&salt))
+    }
+
+    fn digest_with(&self, salt: &[u8]) -> String {
+        hex(digest(&SHA256, &[salt, self.sha256.as_slice()].concat()).as_ref())
+    }
+
+    fn salt_path(&self) -> PathBuf {
+        beside(&self.path, SALT_ENDING)
+    }
+
+    fn copy_path(&self) -> Option<PathBuf> {
+        Some(finder::default_folder()?.with_file_name("salts").join(hex(&self.sha256)))
     }
 }
 
@@ -166,13 +200,24 @@ pub(crate) fn hash_file(path: &Path) -> io::Result<(u64, Vec<u8>)> {
     Ok((size, context.finish().as_ref().to_vec()))
 }
 
-fn salt_path(file: &Path) -> PathBuf {
-    let mut path = file.as_os_str().to_owned();
-    path.push(SALT_ENDING);
-    path.into()
+fn write_salt(path: &Path, salt: &[u8]) -> Result<(), Failure> {
+    Ok(create_file(path, &format!("{}\n", hex(salt)))?)
 }
 
-fn is_salt(path: &Path) -> bool {
+/// Leaves an existing copy as it is, because an earlier digest needs it.
+fn write_copy(path: &Path, salt: &[u8]) {
+    let mut builder = DirBuilder::new();
+    #[cfg(unix)]
+    std::os::unix::fs::DirBuilderExt::mode(&mut builder, 0o700);
+    // A service can lack a writable home folder. It then has only `FILE.salt`.
+    if let Some(folder) = path.parent()
+        && builder.recursive(true).create(folder).is_ok()
+    {
+        let _ = write_salt(path, salt);
+    }
+}
+
+pub(crate) fn is_salt(path: &Path) -> bool {
     path.to_string_lossy().ends_with(SALT_ENDING) && read_salt(path).is_some()
 }
 

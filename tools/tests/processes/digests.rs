@@ -51,6 +51,19 @@ fn a_proof_tells_which_files_are_as_they_were_posted() {
         assert_eq!(shown.contains(&format!(r#"{{"size":3,"sha256":"{sha256}"}}"#)), is_public);
         verify(&format!("{is_public}.proof --content clips/extra.mp4")).fails(6, &["no digest of"]);
     }
+    assert_eq!(post("reports --digest report.salt").ok(), "");
+    assert!(!dir.join("report.salt.salt").exists());
+
+    // The user's copy serves a file that has moved without its salt, and then anybody else.
+    let copy = dir.join(".local/share/weft/salts").join(sha256);
+    fs::rename(dir.join("report"), dir.join("moved")).unwrap();
     fs::remove_file(dir.join("report.salt")).unwrap();
-    verify("false.proof --content report").fails(6, &["FILE.salt"]);
+    assert!(verify("false.proof --content moved").ok().contains(r#"as "moved.salt""#));
+    fs::rename(&copy, dir.join("moved.salt")).unwrap();
+    assert!(!verify("false.proof --content moved").ok().contains("moved.salt"));
+
+    // A salt that the user has asked for has no copy.
+    post("reports --digest moved --blind").ok();
+    fs::remove_file(dir.join("moved.salt")).unwrap();
+    verify("false.proof --content moved").fails(6, &["FILE.salt"]);
 }

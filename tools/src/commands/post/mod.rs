@@ -49,7 +49,7 @@ use self::{
 use crate::{
     args::declaration::DeclarationArgs,
     failure::Failure,
-    files::digest::{FileDigest, hash_all},
+    files::digest::{FileDigest, hash_all, is_salt},
     import::{
         site::{self, Consent},
         source::{self, Items, Source},
@@ -452,8 +452,8 @@ struct DigestArgs {
     /// With --digest: also post the name of each file
     #[arg(long, requires = "digest", alias = "name")]
     names: bool,
-    /// With --digest: also blind the digests of larger files, so that nobody can confirm a guess.
-    /// Keep the new FILE.salt: no check works without it
+    /// With --digest: also blind the digests of larger files, and keep no copy of a salt. No check
+    /// then works without FILE.salt
     #[arg(long, requires = "digest")]
     blind: bool,
     /// With --digest: post size and SHA-256 also of small files, if their content is no secret
@@ -467,12 +467,23 @@ impl DigestArgs {
     }
 
     fn items(&self, output: Output) -> Result<Items, Failure> {
-        let files = hash_all(&self.digest)?;
+        let mut files = hash_all(&self.digest)?;
+        if files.is_empty() {
+            return Err(Failure::usage("--digest found no file").next("check the folder"));
+        }
+        // A script that posts each new file of a folder would post salts of salts without end.
+        files.retain(|file| !is_salt(&file.path));
+        if files.is_empty() {
+            output.note("note: a salt needs no digest, so nothing is posted");
+        }
         let has_salts = files.iter().any(|file| self.blinds(file.size));
         let mut items = Vec::new();
         for file in files {
             let mut digest = match self.blinds(file.size) {
-                true => FileDigest { sha256_blinded: Some(file.blind()?), ..FileDigest::default() },
+                true => FileDigest {
+                    sha256_blinded: Some(file.blind(self.blind)?),
+                    ..FileDigest::default()
+                },
                 false => FileDigest {
                     size: Some(file.size),
                     sha256: Some(hex(&file.sha256)),
@@ -483,11 +494,8 @@ impl DigestArgs {
             let bytes = serde_json::to_vec(&digest).map_err(Failure::failed)?;
             items.push(Ok(Item { place: file.path.display().to_string(), bytes, time: None }));
         }
-        if items.is_empty() {
-            return Err(Failure::usage("--digest found no file").next("check the folder"));
-        }
         if has_salts {
-            output.note("note: keep each FILE.salt with its file; no check works without it");
+            output.note("note: pass each FILE.salt on with its file; a check needs both");
         }
         Ok(stream::iter(items).boxed())
     }

@@ -21,6 +21,8 @@ pub(super) struct Comparison {
     findings: Vec<Finding>,
     /// Whether a digest of the proof is blinded.
     needs_salt: bool,
+    /// The name of each file whose salt only this user has, with the path of that salt.
+    salt_copies: Vec<(String, PathBuf)>,
 }
 
 impl Comparison {
@@ -78,7 +80,12 @@ impl Comparison {
             findings.truncate(1);
         }
         let needs_salt = anchors.iter().any(|anchor| anchor.digest.sha256_blinded.is_some());
-        Ok(Self { path: path.to_owned(), findings, needs_salt })
+        let mut salt_copies = Vec::new();
+        if needs_salt {
+            let copies = files.iter().filter_map(|it| Some((it.name.clone(), it.only_copy()?)));
+            salt_copies.extend(copies);
+        }
+        Ok(Self { path: path.to_owned(), findings, needs_salt, salt_copies })
     }
 
     fn count(&self, state: State) -> usize {
@@ -99,7 +106,11 @@ impl Comparison {
         let shown =
             self.findings.iter().filter(|finding| is_single || finding.state != State::Same);
         let totals = (!is_single).then(|| format!("folder       {}\n", self.totals()));
-        shown.map(Finding::line).chain(totals).collect()
+        let salts = self.salt_copies.iter().map(|(name, copy)| {
+            let target = format!("{name}.salt");
+            format!("salt         others need a copy of {} as {target:?}\n", copy.display())
+        });
+        shown.map(Finding::line).chain(salts).chain(totals).collect()
     }
 
     fn totals(&self) -> String {

@@ -79,9 +79,9 @@ impl<'a> Matcher<'a> {
         let mut by_name = HashMap::<_, Vec<_>>::new();
         let has_salts = anchors.iter().any(|anchor| anchor.digest.sha256_blinded.is_some());
         for (index, file) in files.iter().enumerate() {
-            let blinded =
-                has_salts.then(|| file.blinded()).flatten().map(|it| format!("blinded {it}"));
-            for digest in blinded.into_iter().chain([hex(&file.sha256)]) {
+            let blinded = if has_salts { file.blinded() } else { Vec::new() };
+            let blinded = blinded.iter().map(|digest| format!("blinded {digest}"));
+            for digest in blinded.chain([hex(&file.sha256)]) {
                 by_digest.entry(digest).or_default().push(index);
             }
             by_name.entry(last_name(&file.name)).or_default().push(index);
