@@ -72,7 +72,7 @@ def is_rejoined(owner: Weft) -> bool:
 
 def renew(farm: Weft) -> None:
     """Replaces the farm's keys, so that its readings have two signers."""
-    farm.run("renew", NEWEST_BACKUP, "--yes").ok()
+    farm.run("renew", NEWEST_BACKUP, "--yes", "--unencrypted").ok()
     (farm.folder / NEWEST_BACKUP).unlink()
 
 

@@ -133,6 +133,8 @@ def restore_gateway(plant: Plant, random: Random) -> None:
 def restore_seller(plant: Plant, random: Random) -> None:
     """Backs up the running seller, loses its disk after more sales, and restores the backup."""
     key = "--backup-key=backup.key"
+    if not (plant.weft.folder / "backup.key").exists():
+        plant.weft.run("backup", "key", "backup.key", "--no-site").ok()
     plant.weft.run("backup", "market", "seller.backup", "--dir", "seller", key).ok()
     plant.work(random.randint(2, 4))
     require(plant, lambda: check_buyer(plant) or check_web_buyer(plant))

@@ -70,17 +70,12 @@ pub(super) async fn generate_key() -> Json<GeneratedKey> {
 
 pub(super) async fn set_key(
     State(site): State<Arc<Site>>,
-    JsonBody(NewBackupKey { key, replace }): JsonBody<NewBackupKey>,
+    JsonBody(new): JsonBody<NewBackupKey>,
 ) -> Answer<BackupStatus> {
     require_lasting(&site)?;
-    let earlier = site.backups.state.update(|state| match &state.key {
-        // An unnoticed change would leave the owner with a key that opens none of the later
-        // backups.
-        Some(present) if *present != key && !replace => Err(NewBackupKey::refusal(present)),
-        _ => Ok(state.set_key(&key, machine_time().as_millis())),
-    })?;
+    let earlier = site.backups.state.update(|state| new.apply(state))?;
     site.backups.retry();
-    if earlier.is_some_and(|earlier| earlier != key) {
+    if earlier.is_some_and(|earlier| earlier != new.key) {
         tracing::warn!("the backup key was replaced");
     }
     Ok(Json(backup::status(&site)))

@@ -59,7 +59,7 @@ impl BackupKey {
     /// Reads a file of [`Self::file_text`], or of `age-keygen`.
     pub fn load(path: &Path) -> Result<Self, Error> {
         let name = path.display();
-        let next = "pass the file that `weft backup` or the console has saved";
+        let next = "pass the file that `weft backup key` or the console has saved";
         let mut bytes = Vec::new();
         File::open(path)
             .and_then(|file| file.take(KEY_FILE_BYTES_MAX).read_to_end(&mut bytes))

@@ -26,6 +26,7 @@ use tokio::{
     task::spawn_blocking,
     time::{sleep, timeout},
 };
+use weft_client::host::machine_time;
 use weft_core::time::Time;
 use weft_gateway::{GatewayFiles, hosted::purge_stopped};
 use weft_registry::OperatorToken;
@@ -130,19 +131,46 @@ impl NewBackupKey {
         Error::new(ErrorKind::Refused, format!("the site has the backup key {present}"))
             .next("if that key is lost or stolen, add --replace; nothing was changed")
     }
+
+    /// Makes this the key of a stopped site. Blocks.
+    pub fn store(&self, folder: &Folder) -> Result<(), Error> {
+        folder.as_owner(|| {
+            load_settings(folder)?;
+            let _lock = folder.lock()?;
+            BackupState::open(folder)?.update(|state| self.apply(state)).map(drop)
+        })
+    }
+
+    /// Returns the earlier key.
+    pub(crate) fn apply(&self, state: &mut BackupState) -> Result<Option<PublicBackupKey>, Error> {
+        match &state.key {
+            // An unnoticed change would leave the owner with a key that opens none of the later
+            // backups.
+            Some(present) if *present != self.key && !self.replace => Err(Self::refusal(present)),
+            _ => Ok(state.set_key(&self.key, machine_time().as_millis())),
+        }
+    }
+}
+
+/// The backup key in the folder of a site. Blocks.
+pub fn key_in(folder: &Folder) -> Result<Option<PublicBackupKey>, Error> {
+    folder.as_owner(|| {
+        load_settings(folder)?;
+        Ok(BackupState::open(folder)?.get().key.clone())
+    })
 }
 
 /// Writes and checks the backup of a folder whose site this process cannot ask. The file is
 /// encrypted if the folder has a backup key. Blocks.
 pub fn copy(folder: &Folder, file: &Path, waivers: Waivers) -> Result<WrittenBackup, Error> {
+    let key = key_in(folder)?;
+    if key.is_none() && !waivers.unencrypted {
+        return Err(no_key());
+    }
     if waivers.erased == Erased::Purge {
         folder.as_owner(|| purge(folder))?;
     }
     let backup = folder.as_owner(|| take(folder, waivers.erased, None, || {}))?;
-    let key = folder.as_owner(|| Ok(BackupState::open(folder)?.get().key.clone()))?;
-    if key.is_none() && !waivers.unencrypted {
-        return Err(no_key());
-    }
     let bytes = backup.write(file, key.as_ref())?;
     let recorded = folder.as_owner(|| record(folder, backup.manifest.time));
     Ok(WrittenBackup {
@@ -166,7 +194,7 @@ pub async fn require_key(site: &SiteClient) -> Result<(), Error> {
 /// The refusal of a backup in plain text.
 pub fn no_key() -> Error {
     Error::usage("the site has no backup key, and a backup has the keys to its money")
-        .next("run `weft backup key KEY_FILE` once while the site runs, or add --unencrypted")
+        .next("run `weft backup key KEY_FILE` once, or add --unencrypted")
 }
 
 /// Writes the backup of a running site. The file gets its name only with the right digest.
@@ -302,13 +330,17 @@ fn remove_scratch(folder: &Folder) -> Result<(), Error> {
     }
 }
 
-/// Refuses a site that could not start from its snapshot. Blocks.
-fn snapshot(folder: &Folder) -> Result<Backup, Error> {
+fn load_settings(folder: &Folder) -> Result<SiteSettings, Error> {
     let settings = SiteSettings::load(folder)?.filter(|settings| settings.is_created);
-    let settings = settings.ok_or_else(|| {
+    settings.ok_or_else(|| {
         Error::usage(format!("{} has no site", folder.path().display()))
             .next("pass the folder of `weft up` with --dir DIR")
-    })?;
+    })
+}
+
+/// Refuses a site that could not start from its snapshot. Blocks.
+fn snapshot(folder: &Folder) -> Result<Backup, Error> {
+    let settings = load_settings(folder)?;
     require_files(folder)?;
     // Under this lock, no change of a device is half written.
     let gateway = settings.gateway(folder)?;

@@ -23,7 +23,7 @@ use weft_text::format::{hex, rows};
 
 use crate::{
     failure::{Exit, Failure},
-    files::backup_key,
+    files::backup_key::{self, SelectedSite},
     output::Output,
 };
 
@@ -136,7 +136,7 @@ async fn begin(site: &SiteClient, args: &Args, output: Output) -> Result<Plan, F
     output.require_consent(args.yes, &preview.concat(), "Renew these secrets?")?;
     // Before the new keys exist, so that no backup for a stolen backup key has them.
     if let Some(file) = &args.backup_key {
-        backup_key::install(file, true, site, output).await?;
+        backup_key::install(file, true, &SelectedSite::Running(site.clone()), output).await?;
     }
     let keys: CreatedKeys = site.post(&["renewal"], &request).await?;
     // A purge that fails must not leave stolen keys in force. The final backup replaces this one.

@@ -9,24 +9,37 @@ use std::{
 };
 
 use weft_site::{
-    SiteClient,
+    Folder, SiteClient,
     archive::{BackupKey, PublicBackupKey},
-    backup::{BackupStatus, NewBackupKey},
+    backup::{self, BackupStatus, NewBackupKey},
     finder,
 };
 use weft_text::files::canonical_path;
 
 use crate::{failure::Failure, output::Output};
 
+/// A site, as this command reaches it.
+pub(crate) enum SelectedSite {
+    Running(SiteClient),
+    Stopped(Folder),
+}
+
 /// Lets `site` encrypt for the key in `file`, which is created if it is missing.
 pub(crate) async fn install(
     file: &Path,
     replace: bool,
-    site: &SiteClient,
+    site: &SelectedSite,
     output: Output,
 ) -> Result<PublicBackupKey, Failure> {
-    let present = site.get::<BackupStatus>(&["backups"]).await?.key;
-    require_outside(file, site)?;
+    let (present, folder) = match site {
+        SelectedSite::Running(site) => {
+            (site.get::<BackupStatus>(&["backups"]).await?.key, finder::folder_at(site.url()))
+        }
+        SelectedSite::Stopped(folder) => (backup::key_in(folder)?, Some(folder.path().to_owned())),
+    };
+    if let Some(folder) = folder {
+        require_outside(file, &folder)?;
+    }
     let key = if file.exists() {
         BackupKey::load(file)?
     } else {
@@ -37,18 +50,23 @@ pub(crate) async fn install(
         }
         create(file)?
     };
-    let key = key.public();
-    site.post::<BackupStatus>(&["backup-key"], &NewBackupKey { key: key.clone(), replace }).await?;
-    if let Some(earlier) = present.filter(|present| *present != key) {
+    let new = NewBackupKey { key: key.public(), replace };
+    match site {
+        SelectedSite::Running(site) => {
+            site.post::<BackupStatus>(&["backup-key"], &new).await?;
+        }
+        SelectedSite::Stopped(folder) => new.store(folder)?,
+    }
+    if let Some(earlier) = present.filter(|present| *present != new.key) {
         output.note(&format!("note: keep the key {earlier} as long as its backups"));
     }
-    Ok(key)
+    Ok(new.key)
 }
 
 /// In the site's folder, the key would be lost together with the site.
-fn require_outside(file: &Path, site: &SiteClient) -> Result<(), Failure> {
+fn require_outside(file: &Path, folder: &Path) -> Result<(), Failure> {
     let parent = std::path::absolute(file).ok().and_then(|it| canonical_path(it.parent()?).ok());
-    let folder = finder::folder_at(site.url()).and_then(|it| canonical_path(&it).ok());
+    let folder = canonical_path(folder).ok();
     if parent.zip(folder).is_some_and(|(parent, folder)| parent.starts_with(folder)) {
         return Err(Failure::usage(format!("{} would be a part of the site", file.display()))
             .next("select a file outside of the site's folder"));
@@ -61,7 +79,7 @@ pub(crate) fn create(file: &Path) -> Result<BackupKey, Failure> {
     let key = BackupKey::generate();
     save(&key, file).map_err(|error| {
         Failure::failed(format!("cannot write {}: {error}", file.display()))
-            .next("select a writable folder; nothing was changed")
+            .next("select a new file in a writable folder; nothing was changed")
     })?;
     Ok(key)
 }

@@ -20,7 +20,9 @@ use weft_site::{
 };
 use weft_text::files::beside;
 
-use crate::{failure::Failure, files::backup_key, output::Output, service::gateway::FileArgs};
+use crate::{
+    failure::Failure, files::backup_key::SelectedSite, output::Output, service::gateway::FileArgs,
+};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
@@ -72,7 +74,7 @@ enum Service {
 struct BackupFile {
     /// File to write. An earlier backup is replaced
     file: PathBuf,
-    /// Encrypt for the key in this file, which is created if it is missing. Keep a copy elsewhere
+    /// Encrypt for the key in this file, which `weft backup key FILE --no-site` creates
     #[arg(long, value_name = "FILE")]
     backup_key: Option<PathBuf>,
     /// Write the secrets in plain text
@@ -83,20 +85,14 @@ struct BackupFile {
 impl BackupFile {
     fn write(&self, backup: Backup, output: Output) -> Result<(), Failure> {
         let key = match &self.backup_key {
-            Some(file) if file.exists() => Some(BackupKey::load(file)?.public()),
-            Some(file) => {
-                let key = backup_key::create(file)?;
-                output.note(&format!(
-                    "note: created the backup key {}, without which nobody can restore a backup; \
-                     copy it off this machine, for example into a password manager",
-                    file.display()
-                ));
-                Some(key.public())
-            }
+            // A key that replaced a moved one unasked would be lost together with this machine.
+            Some(file) => Some(BackupKey::load(file)?.public()),
             None if self.unencrypted => None,
             None => {
-                return Err(Failure::usage("the backup would have secrets in plain text")
-                    .next("add --backup-key KEY_FILE, which creates the key, or --unencrypted"));
+                return Err(Failure::usage("the backup would have secrets in plain text").next(
+                    "run `weft backup key KEY_FILE --no-site` once and add --backup-key KEY_FILE, \
+                     or add --unencrypted",
+                ));
             }
         };
         let bytes = backup.write(&self.file, key.as_ref())?;
@@ -111,13 +107,17 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     match args.service {
         Service::Site { file, dir, with_erased, unencrypted } => {
             let erased = if with_erased { Erased::Keep } else { Erased::Purge };
-            let written = write_site(&file, dir, Waivers { erased, unencrypted }, output).await?;
+            let waivers = Waivers { erased, unencrypted };
+            let written = match select_site(dir)? {
+                SelectedSite::Running(site) => download(&site, &file, waivers, output).await?,
+                SelectedSite::Stopped(folder) => backup::copy(&folder, &file, waivers)?,
+            };
             if let Some(error) = &written.unrecorded {
                 output.note(&format!("note: the site has not noted the backup: {}", error.cause()));
             }
             show(&file, &written, output)
         }
-        Service::Key(args) => key::run(args, &running_site()?, output).await,
+        Service::Key(args) => key::run(args, output).await,
         Service::Schedule(args) => schedule::run(args, &running_site()?, output).await,
         Service::Status => {
             let status = running_site()?.get::<BackupStatus>(&["backups"]).await?;
@@ -134,17 +134,12 @@ fn running_site() -> Result<SiteClient, Failure> {
     SiteClient::of(&weft_sdk::Settings::default()).ok_or_else(|| finder::missing().into())
 }
 
-/// Asks a running site for its backup, and copies the folder of a stopped one.
-async fn write_site(
-    file: &Path,
-    dir: Option<PathBuf>,
-    waivers: Waivers,
-    output: Output,
-) -> Result<WrittenBackup, Failure> {
+/// The site in `dir`, or else that of the context or the only one of this user.
+fn select_site(dir: Option<PathBuf>) -> Result<SelectedSite, Failure> {
     if dir.is_none()
         && let Some(site) = SiteClient::of(&weft_sdk::Settings::default())
     {
-        return download(&site, file, waivers, output).await;
+        return Ok(SelectedSite::Running(site));
     }
     let folders = dir.map_or_else(finder::folders, |dir| vec![dir]);
     let folder = match folders.as_slice() {
@@ -156,10 +151,10 @@ async fn write_site(
                 .next("select one with --dir DIR"));
         }
     };
-    if let Ok(site) = finder::client_of(folder.path()) {
-        return download(&site, file, waivers, output).await;
-    }
-    Ok(backup::copy(&folder, file, waivers)?)
+    Ok(match finder::client_of(folder.path()) {
+        Ok(site) => SelectedSite::Running(site),
+        Err(_) => SelectedSite::Stopped(folder),
+    })
 }
 
 async fn download(

@@ -34,7 +34,10 @@ fn a_restored_gateway_keeps_readings_private_and_tells_readers_of_the_gap() {
     assert_eq!(follower.json()["text"], "a");
     let back_up = format!("backup gateway backup {}", files("old"));
     dev.local(&back_up).fails(2, &["--backup-key", "--unencrypted"]);
-    assert!(!dev.path("backup").exists());
+    // A key that the owner has moved away must not give way to a new one.
+    dev.local(&format!("{back_up} --backup-key backup.key")).fails(2, &["weft backup key"]);
+    assert!(!dev.path("backup").exists() && !dev.path("backup.key").exists());
+    dev.local("backup key backup.key --no-site").ok();
     dev.local(&format!("{back_up} --backup-key backup.key")).ok();
     dev.local("restore backup --replace").fails(2, &["is encrypted"]);
     dev.local("restore backup --backup-key backup.key --replace").fails(1, &["running program"]);

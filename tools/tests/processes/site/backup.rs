@@ -42,9 +42,14 @@ fn no_backup_has_keys_in_plain_text_unasked() {
     site.run("backup site site.backup --unencrypted").ok();
     assert!(is_plain());
 
+    // A site that cannot start can get its key too, and keeps it.
+    site.run("backup key backup.key").ok();
+    site.run("backup key other.key").fails(4, &["--replace"]);
+    site.run("backup site site.backup").ok();
+    assert!(!is_plain());
+
     // A key also protects the scripts that still have the flag.
     site.up("");
-    site.run("backup key backup.key").ok();
     site.run("backup site site.backup --unencrypted").ok();
     assert!(!is_plain());
 }
