@@ -16,7 +16,7 @@ use futures_util::StreamExt as _;
 use serde::Deserialize;
 use tokio::{sync::oneshot, time::timeout};
 
-use super::classes::RouteClass;
+use super::{classes::RouteClass, rest::ForeignRequest};
 use crate::{
     api::{
         context::SharedApi,
@@ -40,7 +40,13 @@ pub(crate) async fn authorize(
         request.extensions_mut().insert(Reader::Unrestricted);
         return next.run(request).await;
     }
-    let check = match RouteClass::of(&request) {
+    let class = match RouteClass::of(&request) {
+        RouteClass::Public | RouteClass::Redacted if bypasses_site(&api, &request) => {
+            RouteClass::Streams
+        }
+        class => class,
+    };
+    let check = match class {
         RouteClass::Public | RouteClass::Paid => return next.run(request).await,
         RouteClass::Redacted => |_: &Reader| Ok(()),
         // The handler decides by the proven reading.
@@ -80,6 +86,11 @@ pub(crate) async fn identify(api: &SharedApi, token: Option<&str>) -> Reader {
         }
         other => api.authenticator.identify(other, api.wall.now()).await,
     }
+}
+
+/// The node of a site has a port for the site's own parts, which each user of the machine reaches.
+fn bypasses_site(api: &SharedApi, request: &Request) -> bool {
+    api.site_owner.get().is_some() && request.extensions().get::<ForeignRequest>().is_none()
 }
 
 fn is_proof(request: &Request) -> bool {

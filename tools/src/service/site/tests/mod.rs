@@ -25,6 +25,8 @@ type Row<'a> = (&'a str, &'a str, &'a str, u16, &'a str);
 struct TestSite {
     /// The HTTP port. A site stores its ports before it binds them, so it cannot use port 0.
     port: u16,
+    /// The port at which the parts of the site reach its node.
+    node_port: u16,
     /// The login of this machine.
     owner: String,
     stop: Arc<Notify>,
@@ -45,10 +47,11 @@ impl TestSite {
         let host = Some("127.0.0.1".to_owned());
         let options = StartOptions { port: Some(port), host, set, ..StartOptions::default() };
 
-        let (usable, until_usable) = sync_channel::<()>(1);
+        let (usable, until_usable) = sync_channel::<u16>(1);
         let on_start = async move |site: &Site| -> Result<(), Failure> {
             site.await_usable().await;
-            usable.send(()).map_err(Failure::failed)
+            let (_, node_port) = site.node_url().rsplit_once(':').unwrap();
+            usable.send(node_port.parse().unwrap()).map_err(Failure::failed)
         };
         let stop = Arc::new(Notify::new());
         let stopped = stop.clone();
@@ -65,9 +68,9 @@ impl TestSite {
             runtime.shutdown_timeout(DEADLINE);
         };
         let thread = thread::Builder::new().stack_size(STACK_BYTES).spawn(run).unwrap();
-        until_usable.recv_timeout(DEADLINE).expect("the site starts");
+        let node_port = until_usable.recv_timeout(DEADLINE).expect("the site starts");
         let owner = fs::read_to_string(dir.path().join(LOGIN_FILE)).unwrap().trim().to_owned();
-        Self { port, owner, stop, thread: Some(thread), _dir: dir }
+        Self { port, node_port, owner, stop, thread: Some(thread), _dir: dir }
     }
 
     /// The answer to a request that must succeed; `null` for a body that is no JSON.

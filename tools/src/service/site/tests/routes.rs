@@ -190,6 +190,7 @@ fn without_a_credential_the_local_network_learns_no_name() {
         assert!(send(site.port, owner, &request, "").1.contains(secret), "{path}");
         let (found, answer) = send(site.port, "", &request, "");
         assert!(found == status && !answer.contains(secret), "{path}: {found} {answer}");
+        assert_eq!(send(site.node_port, "", &request, "").0, 401, "{path} at the node's own port");
     }
     let reader = site.call(owner, "POST /site/v1/tokens", r#"{"name":"prometheus","all":true}"#);
     let (_, metrics) = send(site.port, reader["token"].as_str().unwrap(), "GET /metrics", "");
