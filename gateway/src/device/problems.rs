@@ -310,15 +310,20 @@ impl DeviceProblems {
             | Subject::Erasure
             | Subject::Replay
             | Subject::Secret => now < record.at + DAY,
-            Subject::Outside | Subject::Plain => record.exposure.is_some_and(|exposure| {
-                now < record.at + DAY
-                    && self.devices.accepts(device, &exposure.token)
-                    && !self.devices.plain.takes_device_tokens(exposure.address)
-            }),
+            Subject::Outside => now < record.at + DAY && self.is_exposed(device, record),
+            // An MQTT session logs in once, so a day without a login proves nothing.
+            Subject::Plain => self.is_exposed(device, record),
             Subject::Format | Subject::Time | Subject::Series | Subject::Topic => {
                 now < record.at + DAY && self.devices.input(device) == record.input
             }
         }
+    }
+
+    /// Whether the token of `record` is still valid, and its address still counts as outside.
+    fn is_exposed(&self, device: &DeviceName, record: &Record) -> bool {
+        record.exposure.is_some_and(|Exposure { address, token }| {
+            self.devices.accepts(device, &token) && !self.devices.plain.takes_device_tokens(address)
+        })
     }
 
     fn describe(&self, device: &DeviceName, record: &Record) -> String {

@@ -37,12 +37,12 @@ impl PlainPorts for Outside {
     }
 }
 
-async fn open(network: &TestNetwork, is_open_to_devices: bool) -> Gateway {
+async fn open(network: &TestNetwork, clock: &Clock, is_open_to_devices: bool) -> Gateway {
     let ports: Arc<dyn PlainPorts> = Arc::new(Outside { is_open_to_devices });
     let host = Host { plain_ports: Some(ports), ..Host::default() };
     let key = Arc::new(HostKey::from_seed(Scheme::MlDsa44, &[9; 32]).unwrap());
     let config = network.config(&unreachable_node());
-    Gateway::open_with(config, AddedConfig::default(), host, key, Clock::default()).await.unwrap()
+    Gateway::open_with(config, AddedConfig::default(), host, key, clock.clone()).await.unwrap()
 }
 
 /// The return code of CONNACK, over TCP and over WebSocket.
@@ -66,7 +66,8 @@ async fn each_protocol_refuses_outsiders_alike_and_the_owner_learns_of_valid_tok
     let network = TestNetwork::new();
     let old = network.device("old");
     let new = network.device("new");
-    let gateway = open(&network, false).await;
+    let clock = Clock::default();
+    let gateway = open(&network, &clock, false).await;
     let coap = gateway.addresses().coap;
     let wrong = "5a".repeat(20);
     for (device, token) in [("new", &new), ("old", &wrong), ("unknown", &wrong)] {
@@ -100,9 +101,14 @@ async fn each_protocol_refuses_outsiders_alike_and_the_owner_learns_of_valid_tok
     assert_eq!(post_code(coap, "old", &old, b"2").await, (2, 4));
     assert_eq!(connect_codes(&gateway, "old", &old).await, [0, 0]);
     assert_eq!(subjects(&gateway), ["new outside", "old plain"]);
+    // The old device can stay connected for weeks.
+    clock.advance(2 * 86_400_000);
+    assert_eq!(subjects(&gateway), ["old plain"]);
+    assert_eq!(connect_codes(&gateway, "new", &new).await, [5, 5]);
+    assert_eq!(subjects(&gateway), ["new outside", "old plain"]);
     gateway.shutdown().await;
 
-    let gateway = open(&network, true).await;
+    let gateway = open(&network, &clock, true).await;
     assert_eq!(subjects(&gateway), [""; 0]);
     assert_eq!(post(&gateway, "/up/new/t", &new, &[], "3").await.0, 201);
     for user in ["new", "unknown"] {
