@@ -1,8 +1,7 @@
 //! Internal operations on Grants: requests, approvals, revocations, and the line for a reader.
 
 use weft_core::{
-    address::NetworkKind,
-    device::{Actions, Purpose, Receiver},
+    device::{Actions, Purpose},
     digest::BodyId,
     time::Time,
     tx::{GrantIssuance, GrantRequest, Payload},
@@ -124,19 +123,10 @@ impl Internal<'_> {
     pub async fn reader_line(&self, given: &GivenGrant) -> Option<String> {
         let SharedStreams { streams, share, kind } = given.shared.as_ref()?;
         let line = format!("weft read {} --share {}", quote(streams), quote(share));
-        if self.is_for_partner(given.id, *kind).await == Some(true) {
+        // A site shows no Grant to a mere key, and `--node` would hide the receiver's own site.
+        if self.site().is_some() {
             return Some(line);
         }
         Some(self.client.advertiser(*kind).ok()?.with_node(&self.client.node, &line).await)
-    }
-
-    /// Whether the owner of another site has received a Grant. That site has the key of the owner,
-    /// and `--node` would hide that site from a command.
-    async fn is_for_partner(&self, grant: BodyId, kind: NetworkKind) -> Option<bool> {
-        let partners = self.partners().await.ok()?;
-        let grant = self.client.node.grant(grant).await.ok()?;
-        let Receiver::Account(receiver) = &grant.decoded().rights.receiver else { return None };
-        let address = receiver.address.text(kind);
-        Some(partners.into_iter().filter_map(|it| it.card).any(|card| card.owner == address))
     }
 }
