@@ -31,13 +31,14 @@ services:
       WEFT_JOIN: ${WEFT_JOIN:-}
       WEFT_PEERS_PORT: 4882
     volumes: [site:/data]
-    # Tickets name these numbers, so each port must be the same on both sides.
+    # Tickets name these numbers, so each port must be the same on both sides. The ports without
+    # TLS serve only IPv4, because Docker would give each IPv6 client a private address.
     ports:
-      - "1883:1883"
+      - "0.0.0.0:1883:1883"
       - "8883:8883"
-      - "4880:4880"
+      - "0.0.0.0:4880:4880"
       - "4883:4883"
-      - "5683:5683/udp"
+      - "0.0.0.0:5683:5683/udp"
       - "4882:4882/udp"
       - "4810:4810/udp" # in place of 4882, for a site from before 0.4.0
       - "4884:4884/udp"

@@ -59,8 +59,11 @@ def _start_site(weft: Weft) -> None:
     with weft.serve("ready", "up", "--host=localhost") as site:
         # The port for buyers opens with the first sale.
         ports = {*site.ready["ports"], "buyers", "peers of 0.3.0"}
-        if len(set(re.findall(r'- "(\d+):\1\b', compose))) != len(ports):
+        if len(set(re.findall(r'- "(?:0\.0\.0\.0:)?(\d+):\1\b', compose))) != len(ports):
             raise StepError(f"compose.yml does not publish each of the ports {sorted(ports)}")
+        for port in 1883, 4880, 5683:
+            if f'- "0.0.0.0:{port}:' not in compose:
+                raise StepError(f"compose.yml: each IPv6 client of port {port} would be local")
         weft.run("device", "new", "freezer").ok()
         weft.run("doctor").ok()
     for name, port in ("released", ""), ("present", "4882"):
