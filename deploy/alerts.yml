@@ -127,7 +127,7 @@ groups:
       - alert: WeftRefusesReadings
         expr: weft_retention_refusing == 1
         annotations:
-          summary: "{{ $labels.instance }} refuses readings: add disk space or check node.disk_max"
+          summary: "{{ $labels.instance }} refuses readings, and may delete old ones: add disk space"
 
       - alert: WeftBlamesPeers
         expr: sum by (instance) (rate(weft_faults_total[5m])) > 0.1

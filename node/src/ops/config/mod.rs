@@ -79,8 +79,8 @@ pub struct NodeConfig {
     /// idle. Default `unlimited`: only `disk_max` limits the history.
     pub retention: Retention,
     /// Size limit of the store, such as `20GB` or `1.5 TiB`, at least 500 MB. The node deletes the
-    /// oldest readings above it. A disk that fills first makes the node refuse new readings.
-    /// Default empty.
+    /// oldest readings above it. A disk that fills first makes the node refuse new readings, and
+    /// outside a site delete old ones if its peers keep adding to the store. Default empty.
     #[serde(with = "none_is_empty")]
     pub disk_max: Option<ByteSize>,
     /// Whether to keep the complete history, whatever `retention` says, and to sync commit by

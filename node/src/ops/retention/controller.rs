@@ -57,12 +57,16 @@ pub(super) struct Controller {
     phase: Phase,
     /// Consecutive cycles that failed or freed nothing.
     failures: u32,
+    /// Whether the node has pruned at the limit of its operator.
     has_pruned: bool,
+    /// Size of the store when it became full, for as long as it is.
+    full_at_bytes: Option<u64>,
 }
 
 impl Controller {
     pub(super) const fn new(policy: Policy) -> Self {
-        Self { policy, phase: Phase::Idle(Time::ZERO), failures: 0, has_pruned: false }
+        let phase = Phase::Idle(Time::ZERO);
+        Self { policy, phase, failures: 0, has_pruned: false, full_at_bytes: None }
     }
 
     /// Handles a measurement. `target` maps bytes to the commit below which they lie. The caller
@@ -74,10 +78,17 @@ impl Controller {
         history: &StoredHistory,
         target: impl FnOnce(u64) -> CommitIndex,
     ) {
-        let excess = self.policy.excess_bytes(space);
-        let floor = (history.lowest, history.first);
-        let is_exceeded = self.policy.prunes(space);
         let used_bytes = space.used_bytes;
+        let policy = if self.policy.is_exceeded(space) {
+            let full_at_bytes = *self.full_at_bytes.get_or_insert(used_bytes);
+            self.policy.last_resort(full_at_bytes, space)
+        } else {
+            self.full_at_bytes = None;
+            self.policy
+        };
+        let excess = policy.excess_bytes(space);
+        let floor = (history.lowest, history.first);
+        let is_exceeded = policy.prunes(space);
         // Pruning only writes tombstones, so without a compaction it would delete readings and free
         // nothing.
         let can_compact = !self.policy.archive && space.free_bytes >= space.compaction_bytes;
@@ -95,7 +106,7 @@ impl Controller {
                 if before.is_some() {
                     self.failures = 0;
                 }
-                self.has_pruned = true;
+                self.has_pruned |= policy.disk_max_bytes == self.policy.disk_max_bytes;
                 let below = target(excess.min(used_bytes / REQUEST_PART));
                 Phase::Pruning(PruneRequest { below, used_bytes, floor, rose_at: None })
             }
@@ -231,19 +242,32 @@ mod tests {
     }
 
     #[test]
-    fn a_node_on_a_full_disk_deletes_nothing_below_the_limit_of_its_operator() {
-        let week = Some(Span::from_secs(7 * 86_400));
-        for max_age in [None, week] {
-            for disk_max_bytes in [None, Some(80_000 * MB)] {
-                let mut node = Model::full(Policy { max_age, disk_max_bytes, ..RING });
-                assert_eq!(node.run(1_000, Compaction::Frees), RetentionState::Refusing);
-                node.available_mb = 90_000;
-                assert_eq!(node.run(1, Compaction::Frees), RetentionState::Keeping);
-                // Another program fills the disk.
-                node.available_mb = 66_000;
-                assert_eq!(node.run(1_000, Compaction::Frees), RetentionState::Refusing);
-                assert_eq!((node.history.lowest, node.compactions), (CommitIndex::ZERO, 0));
+    fn other_files_make_a_node_refuse_and_delete_nothing() {
+        for disk_max_bytes in [None, Some(80_000 * MB)] {
+            let mut node = Model::full(Policy { disk_max_bytes, ..RING });
+            assert_eq!(node.run(3_000, Compaction::Frees), RetentionState::Refusing);
+            node.available_mb = 90_000;
+            assert_eq!(node.run(1, Compaction::Frees), RetentionState::Keeping);
+            for free_mb in (1..=90).rev().map(|hundreds| hundreds * 100) {
+                node.available_mb = node.used_mb + free_mb;
+                assert_eq!(node.run(1, Compaction::Frees), RetentionState::Refusing);
             }
+            assert_eq!((node.history.lowest, node.compactions), (CommitIndex::ZERO, 0));
+        }
+    }
+
+    /// The model grows while it refuses, as a node does by the bodies of its peers.
+    #[test]
+    fn peers_cannot_fill_the_disk_of_a_node_without_a_fitting_limit() {
+        let week = Some(Span::from_secs(7 * 86_400));
+        for (max_age, disk_max_bytes) in [(None, None), (week, None), (None, Some(80_000 * MB))] {
+            let mut node = Model::full(Policy { max_age, disk_max_bytes, ..RING });
+            for _ in 0..3_000 {
+                assert_eq!(node.run(10, Compaction::Frees), RetentionState::Refusing);
+                assert!(node.kept_mb() >= 60_000 && node.used_mb < 64_000, "{}", node.kept_mb());
+            }
+            node.available_mb = 90_000;
+            assert_eq!(node.run(1, Compaction::Frees), RetentionState::Keeping);
         }
     }
 
@@ -289,9 +313,11 @@ mod tests {
     #[test]
     fn nothing_is_deleted_by_an_archive_or_without_a_compaction() {
         let archive = Model::full(Policy { archive: true, ..RING });
+        let whole = Model::full(Policy { archive: true, ..Policy::default() });
         let no_room = Model { available_mb: 62_000, ..Model::full(RING) };
         for (mut node, seconds, compaction) in [
             (archive, 100, Compaction::Frees),
+            (whole, 9_000, Compaction::Frees),
             (no_room, 100, Compaction::Frees),
             (Model::full(RING), 4_000, Compaction::Fails),
         ] {

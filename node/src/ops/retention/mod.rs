@@ -216,10 +216,14 @@ impl RetentionTask {
 
     fn publish(&self, usage: DiskUsage) {
         let before = std::mem::replace(&mut *lock(&self.api.disk.usage), usage);
+        let used_bytes = usage.space.used_bytes;
+        if usage.state == RetentionState::Refusing && before.prune_below < usage.prune_below {
+            let hint = "free disk space";
+            tracing::warn!(used_bytes, hint, "the store keeps growing: deleting old readings");
+        }
         if before.state == usage.state {
             return;
         }
-        let used_bytes = usage.space.used_bytes;
         let limit_bytes = usage.capacity_bytes();
         let action = match usage.state {
             RetentionState::Keeping => return tracing::info!(limit_bytes, "disk space available"),

@@ -1,8 +1,8 @@
 //! Retention policy: the size that a store may reach on its disk.
 //!
-//! Invariant: a node deletes only beyond a limit that its operator has set, because it can have the
-//! only copy of its ledger. On a disk that fills, it refuses readings; a site does so by its
-//! [`DiskLevel`].
+//! Invariant: other files never make a node delete, because it can have the only copy of its
+//! ledger. On a disk that fills, it refuses readings; a site does so by its [`DiskLevel`]. Without
+//! a limit of its operator, only a separate node deletes, and only as a last resort.
 
 use weft_core::time::Span;
 use weft_storage::Space;
@@ -50,6 +50,20 @@ impl Policy {
     /// Whether the operator has set no limit.
     pub(crate) const fn keeps_all(&self) -> bool {
         self.max_age.is_none() && self.disk_max_bytes.is_none()
+    }
+
+    /// The policy of a node that has been full since its store had `full_at_bytes`.
+    ///
+    /// A node cannot refuse the bodies that its peers relay, and strangers must not be able to stop
+    /// a validator. So the store may take half of the spare room, and then stays at that size.
+    pub(super) fn last_resort(&self, full_at_bytes: u64, space: &Space) -> Self {
+        if self.is_site {
+            return *self;
+        }
+        let available = space.used_bytes.saturating_add(space.free_bytes);
+        let halfway = full_at_bytes.midpoint(available.saturating_sub(space.compaction_bytes));
+        let ceiling = halfway.max(full_at_bytes.saturating_add(BURST_BYTES));
+        Self { disk_max_bytes: Some(ceiling.min(self.disk_max_bytes.unwrap_or(u64::MAX))), ..*self }
     }
 
     /// Whether the node must delete its oldest readings.
