@@ -14,7 +14,7 @@ pub struct MarketConfig {
     /// empty.
     pub key_file: PathBuf,
     /// Directory for the state of purchases, created if missing. A relative path begins at
-    /// `node.data_dir`, unless it exists in the working directory. Default `weft-data/market`.
+    /// `node.data_dir`, unless only the working directory has it. Default `weft-data/market`.
     pub dir: PathBuf,
     /// Maximum amount ever spent on one offer, in base units. Locked as a deposit when the first
     /// application connects. Default 100,000.
@@ -46,7 +46,8 @@ impl MarketConfig {
     /// The directory of the purchases. These records enforce `max`, so a start from another working
     /// directory must find them.
     pub(crate) fn records(&self, data_dir: &Path) -> PathBuf {
-        if self.dir.exists() { self.dir.clone() } else { data_dir.join(&self.dir) }
+        let own = data_dir.join(&self.dir);
+        if self.dir.exists() && !own.exists() { self.dir.clone() } else { own }
     }
 }
 
@@ -64,5 +65,7 @@ mod tests {
         for dir in [PathBuf::from("src"), folder.path().join("bought")] {
             assert_eq!(records(dir.clone()), dir);
         }
+        std::fs::create_dir_all(data_dir.join("src")).unwrap();
+        assert_eq!(records("src".into()), data_dir.join("src"));
     }
 }
