@@ -7,7 +7,7 @@ use weft_core::device::{Actions, Grant, Scope};
 use super::Request;
 use crate::offline::is_from_agreement;
 
-/// The choices of a responder. The default serves Devices, and lets each Grant cover its scope.
+/// The choices of a responder. The default serves Devices, and gives a tenant no command.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct Policy {
@@ -15,13 +15,14 @@ pub struct Policy {
     pub plain_accounts: bool,
     /// Whether the responder reads ids of requests, so that rights cover [`Request::plain_name`].
     pub request_ids: bool,
-    /// The commands that the Grant of an agreement covers; `None` for all.
-    pub tenant_commands: Option<Vec<Scope>>,
+    /// The commands that the Grant of an agreement covers. Its own scope has every name, also that
+    /// of a command that sets a PIN.
+    pub tenant_commands: Vec<Scope>,
 }
 
 impl Policy {
     pub(super) const DEFAULT: Self =
-        Self { plain_accounts: false, request_ids: false, tenant_commands: None };
+        Self { plain_accounts: false, request_ids: false, tenant_commands: Vec::new() };
 
     /// The name that a Grant must cover.
     pub(super) fn name_of<'a>(&self, request: &'a Request) -> &'a str {
@@ -31,10 +32,8 @@ impl Policy {
     /// Whether `request` is outside of what the owner allows the holder of `grant` as a tenant.
     pub(super) fn excludes(&self, grant: &Grant, request: &Request) -> bool {
         let is_marked = |scope: &Scope| scope.matches(self.name_of(request));
-        self.tenant_commands.as_ref().is_some_and(|marked| {
-            request.action.includes(Actions::COMMAND)
-                && is_from_agreement(grant)
-                && !marked.iter().any(is_marked)
-        })
+        request.action.includes(Actions::COMMAND)
+            && is_from_agreement(grant)
+            && !self.tenant_commands.iter().any(is_marked)
     }
 }

@@ -89,9 +89,10 @@ pub(super) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let mut policy = Policy::default();
     policy.plain_accounts = true;
     policy.request_ids = true;
-    // The Grant of a lease covers every name, also a command that sets a PIN.
-    if args.exec.is_some() || !args.tenant_commands.is_empty() {
-        policy.tenant_commands = Some(args.tenant_commands.clone());
+    policy.tenant_commands.clone_from(&args.tenant_commands);
+    // A listener without a program acts on nothing.
+    if args.exec.is_none() && args.tenant_commands.is_empty() {
+        policy.tenant_commands.push(Scope::all());
     }
     let local = args.handshake.local_peer(&file, policy)?;
     let ids = beside(&args.handshake.device.credentials, ".ids");
