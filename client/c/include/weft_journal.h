@@ -34,7 +34,7 @@ extern "C" {
 /* Further errors of weft_journal_sync. */
 #define WEFT_JOURNAL_NO_RESPONSE -71   /* the link has returned no response */
 #define WEFT_JOURNAL_LOGIN -72         /* wrong name or token, or the device is disabled */
-#define WEFT_JOURNAL_DENIED -73        /* wrong network, or a report of a private device */
+#define WEFT_JOURNAL_DENIED -73        /* wrong network */
 #define WEFT_JOURNAL_BUSY -74          /* the gateway is unavailable, or the quota is used */
 #define WEFT_JOURNAL_TIMEOUT -75       /* the message is still pending after 20 answers */
 #define WEFT_JOURNAL_NO_TIME -76       /* the response to the request for the time has none */

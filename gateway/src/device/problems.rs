@@ -83,6 +83,8 @@ pub(crate) enum Mishap {
     OtherSigner,
     /// Stored without its signature, because the gateway has changed it.
     Unsigned,
+    /// Stored in private, although it is a report for an agreement on the ledger.
+    Unreported,
     /// Stored in private, and then attached to the ledger by somebody else. Has its issuer.
     Disclosed(Address, NetworkKind),
     /// Stored with its `id` as a tag, which earlier readings lack.
@@ -139,6 +141,7 @@ enum Subject {
     Outside,
     Quota,
     Format,
+    Report,
     Plain,
     Time,
     Signature,
@@ -306,6 +309,7 @@ impl DeviceProblems {
             }
             Subject::Privacy
             | Subject::Signer
+            | Subject::Report
             | Subject::Signature
             | Subject::Erasure
             | Subject::Replay
@@ -371,6 +375,11 @@ impl DeviceProblems {
                 "a message of {device} lost its signature at {last}, because the gateway had to \
                  mask a value, or to change its stream name or content type; rename the field or \
                  shorten the name at the device"
+            ),
+            Mishap::Unreported => format!(
+                "a report that {device} sent at {last} has not reached its agreement, because the \
+                 device is private; its readings are stored, but only a public device can report \
+                 by itself, so run `weft device set {device} --public`"
             ),
             Mishap::Disclosed(issuer, kind) => format!(
                 "private readings of {device} are public for good, because somebody attached a \
@@ -493,6 +502,7 @@ impl Mishap {
             Self::Masked => Subject::Secret,
             Self::OtherSigner => Subject::Signer,
             Self::Unsigned => Subject::Signature,
+            Self::Unreported => Subject::Report,
             Self::Disclosed(..) => Subject::Privacy,
             Self::Probes => Subject::Series,
             Self::Backdated => Subject::Replay,
@@ -516,6 +526,7 @@ impl Subject {
             Self::Time => "time",
             Self::Privacy => "privacy",
             Self::Signer => "signer",
+            Self::Report => "report",
             Self::Signature => "signature",
             Self::Series => "series",
             Self::Replay => "replay",

@@ -59,8 +59,13 @@ impl Ingest {
             let time = (reading.time != Time::ZERO).then_some(reading.time);
             self.check_clock(name, time, reading.content_type, &reading.bytes);
         }
-        let is_unchanged = readings == signed && stream == format!("{name}/{topic}");
-        if !is_unchanged {
+        // A journal repeats a refused report for ever, and delivers nothing behind it. So the
+        // report counts as plain readings, which its signature does not prove.
+        let is_report = matches!(sealed.body.payload, Payload::AgreementCall(_));
+        let is_unchanged = !is_report && readings == signed && stream == format!("{name}/{topic}");
+        if is_report {
+            self.problems.note(name, Mishap::Unreported);
+        } else if !is_unchanged {
             self.problems.note(name, Mishap::Unsigned);
         }
         let stream = StreamName::parse(&stream).expect("the name of a stream is valid");
@@ -90,17 +95,12 @@ impl Ingest {
 
 /// Returns the readings of a body as nodes would show them, or why they cannot be private.
 fn split(body: &Body) -> Result<(&Data, Vec<Reading>), &'static str> {
-    let data = match &body.payload {
-        Payload::Data(_) if body.sequence.registers() => {
-            return Err("each node gets the registration; register with an empty reading");
-        }
-        Payload::Data(data) => data,
-        Payload::AgreementCall(_) => {
-            return Err("each node could read a signed report; record the reading without an \
-                        agreement, and report it with `weft device report`");
-        }
-        _ => return Err("a signature must cover one stream; sign each stream by itself"),
+    let Some(data) = body.payload.reading() else {
+        return Err("a signature must cover one stream; sign each stream by itself");
     };
+    if body.sequence.registers() {
+        return Err("each node gets the registration; register with an empty reading");
+    }
     let readings = match data.batch() {
         Some(batch) => batch.into_readings(),
         None => {

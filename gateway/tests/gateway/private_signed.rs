@@ -15,6 +15,7 @@ use weft_core::{
     address::NetworkKind,
     codec::{Decode as _, Encode as _},
     device::AccountRef,
+    digest::BodyId,
     keys::{HostKey, HostVerifier, Scheme, SeedKey},
     time::{Span, Time},
     tx::{self, ContentType, Output, SealedBody, StreamName},
@@ -221,6 +222,28 @@ async fn a_forgery_and_a_second_signer_are_refused_and_changed_readings_lose_the
     assert!(!texts[3].contains("hunter22"), "{texts:?}");
     let undated = Mark::Undated(sensor);
     assert_eq!(marks, [Mark::Signed(sensor), undated, undated, Mark::Unsigned]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_report_stays_private_warns_the_owner_and_blocks_no_later_reading() {
+    let site = Site::start().await;
+    let mut board = Board::new(&site.network, 20);
+    let sensor = board.sender.address();
+    site.sync(&mut board).await;
+    let report = tx::Reading { stream: "hall/temp", content_type: ContentType::TEXT, bytes: b"9" };
+    board.journal.report(&BodyId([7; 32]), &report, machine_time()).unwrap();
+    site.sync(&mut board).await;
+    board.record("4", machine_time());
+    site.sync(&mut board).await;
+
+    let problems = site.gateway.queue().device_problems();
+    assert_eq!(Vec::from_iter(problems.iter().map(|problem| problem.subject)), ["report"]);
+    site.gateway.queue().flush().await.unwrap();
+    let on_ledger = site.api.readings("hall/temp", Cursor(0), 1_000, None).await.unwrap().items;
+    assert!(on_ledger.iter().all(|it| it.content.content_type == ContentType::SEALED_BATCH.0));
+    let (texts, marks): (Vec<_>, Vec<_>) = site.stop().await.into_iter().unzip();
+    assert_eq!(texts, ["9", "4"]);
+    assert_eq!(marks, [Mark::Unsigned, Mark::Signed(sensor)]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

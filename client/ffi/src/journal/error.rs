@@ -38,7 +38,7 @@ pub const WEFT_JOURNAL_FUEL: c_int = -70;
 pub const WEFT_JOURNAL_NO_RESPONSE: c_int = -71;
 /// Wrong name or token, or the device is disabled.
 pub const WEFT_JOURNAL_LOGIN: c_int = -72;
-/// Wrong network, or the device is private.
+/// Wrong network.
 pub const WEFT_JOURNAL_DENIED: c_int = -73;
 /// The gateway is unavailable, or the quota is used.
 pub const WEFT_JOURNAL_BUSY: c_int = -74;
@@ -106,9 +106,7 @@ pub(crate) const fn error_text(error: c_int) -> Option<&'static CStr> {
         WEFT_JOURNAL_FUEL => c"the report has had too little fuel: send the next message",
         WEFT_JOURNAL_NO_RESPONSE => c"no response from the gateway: check the link, host and port",
         WEFT_JOURNAL_LOGIN => c"login refused: check name and token, and enable the device",
-        WEFT_JOURNAL_DENIED => {
-            c"message refused: check the network; only a public device can report"
-        }
+        WEFT_JOURNAL_DENIED => c"message refused: check the network",
         WEFT_JOURNAL_BUSY => c"the gateway is unavailable, or the quota is used: sync later",
         WEFT_JOURNAL_TIMEOUT => c"the gateway has the message, but no outcome yet: sync later",
         WEFT_JOURNAL_NO_TIME => c"no time in the response: pass the header Date of the gateway",

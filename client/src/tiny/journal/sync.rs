@@ -95,7 +95,7 @@ pub enum SyncError {
     #[error("the gateway refuses the login: check name and token, and enable the device")]
     Login,
     /// The status 400.
-    #[error("the gateway refuses the message: check the network; only a public device can report")]
+    #[error("the gateway refuses the message: check the network")]
     Denied,
     /// The status 429, or one from 500 on.
     #[error("the gateway is unavailable, or the quota of the day is used: sync again later")]
