@@ -56,6 +56,11 @@ impl Output {
         !self.json && io::stdout().is_terminal()
     }
 
+    /// Whether a person can answer a question.
+    pub(crate) fn is_attended(self) -> bool {
+        !self.json && io::stdin().is_terminal() && io::stderr().is_terminal()
+    }
+
     /// Prints a result: `value` as JSON, or the text for people.
     pub fn show(
         self,

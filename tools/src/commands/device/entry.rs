@@ -66,8 +66,8 @@ pub(super) struct NewArgs {
     /// each access leaves a receipt. The device must be claimed under this name
     #[arg(long)]
     private: bool,
-    /// At a site, where a new device is owned and private: put its readings on the ledger, where
-    /// each node has them for good
+    /// Put its readings on the ledger, where each node has them for good [default: private at a
+    /// site; elsewhere public, after a question at a terminal]
     #[arg(long, conflicts_with = "sealed")]
     public: bool,
     /// At a site: extend the earlier sales, reader tokens and shares whose patterns match the
@@ -150,8 +150,11 @@ pub(super) async fn add(
     if args.inherit {
         client.internal().require_site()?;
     }
-    let token = client.add_device(&device).await?;
     let name = args.name.as_str();
+    if !device.private && !device.public && client.internal().site().is_none() {
+        confirm_public(name, &location, output)?;
+    }
+    let token = client.add_device(&device).await?;
     let site = client.internal();
     let mut inherited = Ok(());
     if args.inherit {
@@ -180,6 +183,23 @@ pub(super) async fn add(
     rights::offer(&client, name, output).await
 }
 
+/// Asks a person before a separate gateway publishes the readings of a new device.
+fn confirm_public(name: &str, location: &Path, output: Output) -> Result<(), Failure> {
+    if !output.is_attended() || is_dev_registry(location) == Some(true) {
+        return Ok(());
+    }
+    if output.confirm(&format!("{name} will be {PUBLIC}, for good. Add it?")) {
+        return Ok(());
+    }
+    Err(Failure::usage(format!("{name} was not added"))
+        .next("add --claim --private to keep its readings at the gateway, or --public"))
+}
+
+/// `None` if either registry is no file.
+fn is_dev_registry(location: &Path) -> Option<bool> {
+    Some(canonical_path(DEV_REGISTRY).ok()? == canonical_path(location).ok()?)
+}
+
 /// Prints the new token of an existing device, and the rights that reach that device.
 pub(super) async fn show_token(
     client: &Client,
@@ -206,7 +226,7 @@ async fn print_token(
     let [address, endpoint] = [address, endpoint].map(Option::as_deref);
     let file = canonical_path(location).ok();
     let path = file.as_deref().unwrap_or(location).display().to_string();
-    let is_dev = canonical_path(DEV_REGISTRY).ok().zip(file).map(|(dev, file)| dev == file);
+    let is_dev = is_dev_registry(location);
     let mut fields = vec![("device", name.as_str()), ("token", token), ("file", &path)];
     fields.extend(endpoint.map(|endpoint| ("gateway", endpoint)));
     fields.extend(address.map(|address| ("address", address)));

@@ -1,7 +1,5 @@
 //! `weft device rights`: the sales, tokens and shares that reach a device of a site.
 
-use std::io::{self, IsTerminal as _};
-
 use serde_json::json;
 use weft_client::host::content::foreign;
 use weft_sdk::Client;
@@ -39,8 +37,7 @@ pub(super) async fn run(client: &Client, args: Args, output: Output) -> Result<(
 /// Asks an owner at a terminal whether a new device inherits the rights that leave it out.
 pub(super) async fn offer(client: &Client, name: &str, output: Output) -> Result<(), Failure> {
     let site = client.internal();
-    let is_attended = io::stdin().is_terminal() && io::stderr().is_terminal() && !output.is_json();
-    if !is_attended || !site.require_site()?.role().await?.is_owner() {
+    if !output.is_attended() || !site.require_site()?.role().await?.is_owner() {
         return Ok(());
     }
     let withheld = site.device_rights(name).await?.withheld();

@@ -45,3 +45,16 @@ fn a_terminal_gets_headers_and_readable_readings() {
     assert_eq!(json(&on_terminal(dir, &format!("{tail} 1 --json"))[0])["text"], "21.4");
     assert_eq!(json(&in_pipe(&format!("{tail} 1")))["text"], "21.4");
 }
+
+#[test]
+#[ignore = "needs script of util-linux"]
+fn a_terminal_is_asked_before_a_separate_gateway_gets_a_public_device() {
+    let folder = tempfile::tempdir().unwrap();
+    let dir = folder.path();
+    let new = "device new porch --devices devices.toml";
+    // The input of the terminal ends, which counts as "no".
+    let shown = on_terminal(dir, &format!("{new} || true")).join("\n");
+    assert!(shown.contains("will be public") && shown.contains("was not added"), "{shown}");
+    let shown = on_terminal(dir, &format!("{new} --public")).join("\n");
+    assert!(shown.contains("token") && !shown.contains("[y/N]"), "{shown}");
+}
