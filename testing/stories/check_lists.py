@@ -66,11 +66,11 @@ def check_lists(story: Story, company: Company) -> None:
 
 
 def check_departed(story: Story) -> None:
-    """Each live site ends its shares with the companies that have dropped out."""
+    """Each live site ends its shares with the companies that an ended link has cut off."""
     world = story.world
     for company in world.live():
         own = [it for it in world.ledger.shares if it.owner == company.name]
-        if departed := {it.reader for it in own} - world.admitted():
+        if departed := {it.reader for it in own} & (world.cut_off - world.admitted()):
             world.ledger.end_shares(company.name, departed)
             check_lists(story, company)
 

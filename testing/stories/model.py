@@ -461,6 +461,8 @@ class World:
     companies: dict[str, Company] = field(default_factory=dict)
     # Each site that vouches for another one, with that one. A ticket links in both directions.
     links: set[tuple[str, str]] = field(default_factory=set)
+    # The companies that have dropped out with the end of a link.
+    cut_off: set[str] = field(default_factory=set)
     # Grows with each change of the members, their links, the validators or an address.
     layout: int = 0
     ledger: Ledger = field(default_factory=Ledger)

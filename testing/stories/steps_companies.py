@@ -62,6 +62,7 @@ def link_by_ticket(story: Story, inviter: Company, company: Company, name: str) 
     story.world.links |= {(inviter.name, company.name), (company.name, inviter.name)}
     inviter.folder.tickets.add(company.name)
     company.folder.tickets.add(inviter.name)
+    story.world.cut_off.discard(company.name)
     inviter.folder.reserve(company.name, name)
     story.world.layout += 1
 
@@ -182,6 +183,7 @@ def end_link(story: Story, company: Company, member: str, *flags: str) -> None:
     company.folder.tickets.discard(member)
     world.companies[member].folder.tickets.discard(company.name)
     world.ledger.end_shares(company.name, {member, *dependants})
+    world.cut_off |= dependants
     world.layout += 1
 
 

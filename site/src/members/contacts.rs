@@ -99,6 +99,10 @@ impl Contacts {
         }
     }
 
+    pub(super) fn agrees(&self, node: &NodeId, version: Version) -> bool {
+        self.all().get(node).is_some_and(|contact| contact.agreed == Some(version))
+    }
+
     pub(super) fn is_refusing(&self, node: &NodeId) -> bool {
         self.all().get(node).is_some_and(|contact| contact.is_refusing)
     }

@@ -57,7 +57,10 @@ pub(super) struct MemberNote {
     pub(super) is_new: bool,
     /// The host at which the site has last answered, or which the owner has named.
     pub(super) host: Option<String>,
-    /// For a former member: the ledger time at which this site saw that it had left, in ms.
+    /// Whether the end of a link has taken the site out of the network.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(super) is_cut_off: bool,
+    /// The ledger time at which this site was sure of that, in ms.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) left_at: Option<u64>,
 }
@@ -173,6 +176,29 @@ impl Directory {
         let holders = self.notes.values_mut().filter(|note| note.name.as_deref() == Some(name));
         holders.for_each(|note| note.name = None);
         self.note_of(site).name = Some(name.to_owned());
+    }
+
+    /// Marks the sites that ended links have cut off since `before`. A renewal, a change of the
+    /// committee or a missing card can interrupt a membership too, but none of them ends a link.
+    pub(super) fn mark_departures(&mut self, before: &Self) {
+        let cards = self.all_cards();
+        let has_ended = |from: &str, to: &str| {
+            let theirs = cards.get(to).map(|card| &***card);
+            cards
+                .get(from)
+                .is_some_and(|it| it.links.contains_key(to) && !it.vouches_for(to, theirs))
+        };
+        let earlier = before.membership().members;
+        let linked = membership(&before.all_cards(), &before.validators.nodes, has_ended).members;
+        let present = BTreeSet::from_iter(self.membership().members.into_iter().map(str::to_owned));
+        for (id, note) in &mut self.notes {
+            if present.contains(id) {
+                note.is_cut_off = false;
+                note.left_at = None;
+            } else if earlier.contains(id.as_str()) && !linked.contains(id.as_str()) {
+                note.is_cut_off = true;
+            }
+        }
     }
 
     /// Drops the cards and notes that nothing needs, and records the names in the other cards.

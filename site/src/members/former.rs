@@ -1,20 +1,17 @@
 //! Former members: ends the shares with a site that has dropped out, so that no return opens them.
 //!
-//! Invariant: only the Grants from before the departure end. Cards can arrive in an order that lets
-//! a membership lapse for a moment, so the end waits unless this site's own link has ended.
+//! Invariant: an ended Grant cannot return, so absence alone ends none. The end of a link must have
+//! cut the reader off, and this site must lack no card or validator that could keep it a member.
 
 use std::time::Duration;
 
 use tokio::time::timeout;
-use weft_core::time::{Span, Time};
+use weft_core::time::Time;
 use weft_registry::parse_address;
 use weft_sdk::Error;
 
 use super::Members;
 use crate::{api::shares, journal, site::Site};
-
-/// Ledger time for which a site without a link to this one must stay out.
-const LAPSE_MAX: Span = Span::from_secs(10);
 
 /// Pause while a departure waits.
 const RETRY_PAUSE: Duration = Duration::from_secs(2);
@@ -38,31 +35,21 @@ pub(crate) async fn run(site: &Site) -> ! {
 async fn end_shares(site: &Site) -> Result<bool, Error> {
     let members = &site.members;
     let roster = members.roster();
-    for member in roster.others().filter(|it| members.left_at(&it.card.owner).is_some()) {
-        members.set_left_at(&member.card.owner, None)?;
-    }
-    // A site that is out itself, or whose validator has just renewed its key, knows no members.
-    if roster.former().next().is_none() || !roster.is_member() {
-        return Ok(true);
-    }
-    site.history.require_one()?;
-    site.history.require_rejoined()?;
-    let Some((now, _)) = site.node.last_commit() else { return Ok(false) };
-    if site.access.get().is_behind {
-        return Ok(false);
-    }
     let owner = parse_address(&site.owner).map_err(Error::failed)?;
-    let mut is_done = true;
     for (account, name) in roster.former() {
-        let left_at = members.left_at(account).unwrap_or(now);
-        members.set_left_at(account, Some(left_at))?;
-        let mut grants = shares::grants_to(site, account).await?;
-        grants.retain(|grant| grant.giver == owner && grant.created <= left_at);
-        if grants.is_empty() {
+        if !members.is_cut_off(account) {
             continue;
         }
-        if now < left_at + LAPSE_MAX && !members.has_ended_link(account) {
-            is_done = false;
+        site.history.require_one()?;
+        if site.access.get().is_behind || !site.network.is_up_to_date().await? {
+            return Ok(false);
+        }
+        let Some((now, _)) = site.node.last_commit() else { return Ok(false) };
+        let Some(left_at) = members.confirm_departure(account, now)? else { continue };
+        let mut grants = shares::grants_to(site, account).await?;
+        // The owner has given a later Grant in the knowledge of the departure.
+        grants.retain(|grant| grant.giver == owner && grant.created <= left_at);
+        if grants.is_empty() {
             continue;
         }
         shares::end_grants(site, &Vec::from_iter(grants.iter().map(|it| it.id.to_string())))?;
@@ -74,25 +61,19 @@ async fn end_shares(site: &Site) -> Result<bool, Error> {
         site.alarms.report_notice(format!("former member {name}"), cause);
         journal::catch_up(site).await;
     }
-    Ok(is_done)
+    Ok(true)
 }
 
 impl Members {
-    fn left_at(&self, site: &str) -> Option<Time> {
-        self.file.get().notes.get(site)?.left_at.map(Time::from_millis)
+    fn is_cut_off(&self, site: &str) -> bool {
+        self.file.get().notes.get(site).is_some_and(|note| note.is_cut_off)
     }
 
-    fn set_left_at(&self, site: &str, time: Option<Time>) -> Result<(), Error> {
-        if self.left_at(site) == time {
-            return Ok(());
-        }
-        self.change(|directory, _| {
-            directory.note_of(site).left_at = time.map(Time::as_millis);
-            Ok(())
+    /// Returns the time of the first confirmation; `None` if `site` is a member again.
+    fn confirm_departure(&self, site: &str, now: Time) -> Result<Option<Time>, Error> {
+        self.file.update(|directory| {
+            let note = directory.notes.get_mut(site).filter(|note| note.is_cut_off);
+            Ok(note.map(|note| Time::from_millis(*note.left_at.get_or_insert(now.as_millis()))))
         })
-    }
-
-    fn has_ended_link(&self, site: &str) -> bool {
-        self.own_card().is_some_and(|own| own.links.get(site).is_some_and(|link| link.is_ended))
     }
 }

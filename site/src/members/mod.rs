@@ -454,6 +454,7 @@ impl Members {
             }
             let result = change(directory, &mut own)?;
             directory.settle(own, |card| identity.sign(card))?;
+            directory.mark_departures(&self.file.get());
             directory.prune();
             Ok(result)
         })?;

@@ -145,6 +145,20 @@ impl Network {
         self.members.own_card().is_some_and(|own| self.contacts.has_card(&member.node(), &own))
     }
 
+    /// Whether this site has the present committee, and the same cards as each connected member.
+    pub(super) async fn is_up_to_date(&self) -> Result<bool, Error> {
+        if !self.has_recent_ledger().await? {
+            return Ok(false);
+        }
+        self.follow_committee().await?;
+        let version = self.members.version();
+        let roster = self.members.roster();
+        let peers =
+            Vec::from_iter(roster.admitted().filter(|it| it.has_card && self.is_connected(it)));
+        let agrees = peers.iter().all(|peer| self.contacts.agrees(&peer.node(), version));
+        Ok(agrees && (!peers.is_empty() || roster.validates_alone()))
+    }
+
     /// Checks and stores the cards that another site has sent.
     pub(super) async fn receive(&self, sender: NodeId, mut cards: Vec<SignedCard>) {
         cards.retain(|card| self.members.is_news(card));
@@ -217,11 +231,15 @@ impl Network {
         if ledger == self.members.validators() {
             return Ok(());
         }
-        let status = self.ledger.status().await?;
-        let age_ms = machine_time().as_millis().saturating_sub(status.finality.made_at);
+        let is_recent = self.has_recent_ledger().await?;
         // The ledger can have caught up between the two requests.
         let is_same_epoch = self.ledger.network().await?.epoch == info.epoch;
-        let has_caught_up = !status.syncing && age_ms < STALLED_MS && is_same_epoch;
-        self.members.follow(ledger, has_caught_up)
+        self.members.follow(ledger, is_recent && is_same_epoch)
+    }
+
+    async fn has_recent_ledger(&self) -> Result<bool, Error> {
+        let status = self.ledger.status().await?;
+        let age_ms = machine_time().as_millis().saturating_sub(status.finality.made_at);
+        Ok(!status.syncing && age_ms < STALLED_MS)
     }
 }

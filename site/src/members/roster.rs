@@ -29,8 +29,6 @@ const SUFFIX_CHARS: usize = 12;
 #[derive(Default)]
 pub(crate) struct Roster {
     own: Option<(NodeId, String)>,
-    /// Whether links connect this site to a validator.
-    is_member: bool,
     /// By name.
     members: Vec<Member>,
     /// The names of the sites that the owner has dealt with, and that are no members now.
@@ -150,17 +148,12 @@ impl Roster {
         let former = chosen.into_iter().filter(|(id, _)| !listed.contains(id));
         Self {
             own: Some((own.node(), own.name.clone())),
-            is_member: in_network.contains(own.owner.as_str()),
             removed: Arc::new(sources.removed_accounts(own, &members)),
             members,
             former: former.map(|(id, name)| (id.to_owned(), name)).collect(),
             validators: validators.clone(),
             sole_inviters,
         }
-    }
-
-    pub(super) const fn is_member(&self) -> bool {
-        self.is_member
     }
 
     pub(crate) fn others(&self) -> impl Iterator<Item = &Member> {

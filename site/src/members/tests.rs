@@ -75,9 +75,11 @@ impl Site {
 
     fn change<R>(&mut self, change: impl FnOnce(&mut Directory, &mut Card) -> R) -> R {
         let mut own = Card::clone(self.directory.own.as_ref().unwrap());
+        let before = self.directory.clone();
         let result = change(&mut self.directory, &mut own);
         let number = self.number;
         self.directory.settle(own, |card| Ok(sign_with(card, number, number))).unwrap();
+        self.directory.mark_departures(&before);
         self.directory.prune();
         result
     }
@@ -421,6 +423,34 @@ fn an_invitee_never_appears_as_the_inviter() {
     site.directory.validators.nodes = [node(1)].into();
     site.receive([sign_with(&validator, 1, 1)]);
     assert_eq!(site.roster().find("site1").unwrap().invited_by, None);
+}
+
+#[test]
+fn only_the_end_of_a_link_cuts_a_site_off() {
+    let is_cut_off = |site: &Site| site.directory.notes[&id(3)].is_cut_off;
+    let mut site = Site::new(1, [0]);
+    site.receive([card(0, [1, 2]), card(2, [0, 3]), card(3, [2])]);
+    site.change(|directory, _| directory.set_name(&id(3), "reader"));
+
+    // In a renewal, the committee or the card can get the validator's new key first.
+    let renewed = Card { number: 2, ..draft(0, [1, 2]) };
+    let keys = CardKeys { owner: &KEYS[0], gateway: &KEYS[0], node: &KEYS[9] };
+    let mut early_card = site.clone();
+    early_card.receive([renewed.sign(&keys).unwrap()]);
+    let mut early_ledger = site.clone();
+    early_ledger.change(|directory, _| directory.validators.nodes = [node(9)].into());
+    for lapsed in [early_card, early_ledger] {
+        assert!(!lapsed.members().contains(&3) && !is_cut_off(&lapsed));
+    }
+
+    let mut founder = renewed;
+    founder.links.insert(id(2), Link { is_ended: true, ..Link::default() });
+    site.receive([sign_with(&founder, 0, 0)]);
+    assert!(is_cut_off(&site));
+    founder.number = 3;
+    founder.links.insert(id(3), Link::default());
+    site.receive([sign_with(&founder, 0, 0), card(3, [2])]);
+    assert!(!is_cut_off(&site));
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use weft_sdk::Error;
 
 use super::{MEMBERS_MAX, Member, Roster};
-use crate::site::Site;
+use crate::{api::shares, site::Site};
 
 /// Time after a start in which the members connect, in ms.
 const CONNECT_TIME_MS: u64 = 30_000;
@@ -17,6 +17,16 @@ pub(crate) async fn of_members(site: &Site) -> Result<Vec<(String, String)>, Err
         warnings.extend(missing(site, &roster, site.parts()?.ports.peers));
     }
     warnings.extend(of_roster(&roster));
+    // Only the owner knows whether a site that no ended link has cut off will return.
+    for (account, name) in roster.former() {
+        if shares::given_to(site, name, account).await.is_ok_and(|shares| !shares.is_empty()) {
+            let text = format!(
+                "{name} is no member now, but still has a share; end it with `weft share DEVICE \
+                 --with {name} --end`"
+            );
+            warnings.push((format!("former member {name}"), text));
+        }
+    }
     Ok(warnings)
 }
 
