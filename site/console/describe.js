@@ -255,7 +255,7 @@ export async function showValues({ page, name }) {
     el("div", { class: "title" }, el("h1", {}, "Names and units"),
       el("p", { class: "lead" }, el("a", { href: deviceHref(name) }, titleOf(device)))),
     note("Pages, messages and reports use them. So do guests, partners and buyers of this device."
-      + " Enter the unit that the sensor sends, because nothing is converted."),
+      + " Enter the unit that the sensor sends. Only agreements convert it."),
     device.streams.length ? el("div", { class: "describe" }, deviceForm(device, stored))
       : el("section", { class: "panel" }, empty("No readings", "Come back when it sends.")));
 }

@@ -101,8 +101,8 @@ export const askToInvite = () => ask("Invite a partner", {
     return [
       el("p", {}, `Send this command to ${name} in private. It works once, until ${when(until)},`
         + ` and pays ${money(balance)}${worth} of your balance as a start.`),
-      note(former ? `${name} has been a member, so it gets only an amount that you enter.`
-        : "A site that has been a member gets no starting balance."),
+      note(former && !balance ? `${name} has been a member. For a new site of it, enter a balance.`
+        : "A site that returns gets no second starting balance."),
       copyable("Command", `weft up --join ${code}`),
       note(`The partner must reach ${hosts[0]} at TCP port ${ports.https}, and UDP ports`
         + ` ${ports.peers} and ${ports.readers}. A ticket does not work through an HTTPS proxy.`),

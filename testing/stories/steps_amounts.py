@@ -18,7 +18,6 @@ if TYPE_CHECKING:
     from model import Company
 
 DEFAULT_BALANCE = 100_000_000
-# No invoice has this amount.
 RETURN_BALANCE = 23_457
 TERMS = ("cold-chain", "--max=-15", "--pay=5000", "--arrival-by=1d")
 
@@ -69,16 +68,15 @@ def _only_partner(story: Story, company: Company) -> Company | None:
 
 @step("companies", 0.7)
 def leave_and_return(story: Story) -> None:
-    """A follower leaves and joins again. It gets only an amount that is named for its old name."""
-    world = story.world
+    """A follower leaves and joins again. It gets no second starting balance, under any name."""
     company = story.pick("company", [it for it in _calm(story) if _only_partner(story, it)])
     partner = _only_partner(story, company)
     assert partner
     name = story.name_at(partner, company.name)
-    is_expected = story.pick("name", ["same", "other"]) == "same"
+    has_other_name = story.pick("name", ["same", "other"]) == "other"
     amount = story.optional("balance", "--balance", str(RETURN_BALANCE))
     consent = story.optional("yes", "--yes")
-    if not is_expected:
+    if has_other_name:
         name = f"back-{story.number()}"
         if _has_sold_units(story):
             amount = ("--balance", str(RETURN_BALANCE))
@@ -92,9 +90,7 @@ def leave_and_return(story: Story) -> None:
     story.host(company).down("TERM")
     story.host(company).up("--join", ticket)
     link_by_ticket(story, partner, company, name)
-    if is_expected and amount:
-        world.ledger.transfer(partner.name, company.name, RETURN_BALANCE)
-    company.starting_balance = RETURN_BALANCE if is_expected and amount else 0
+    company.starting_balance = 0
 
 
 @step("companies", 1)

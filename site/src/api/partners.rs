@@ -126,8 +126,8 @@ pub(super) async fn join(
     let roster = site.members.roster();
     let owner = &request.card.facts.owner;
     let mut balance = 0;
-    if let Some((name, code)) = &ticket {
-        let joiner = Joiner::of(&site, &roster, &request.card, name).await?;
+    if let Some((_, code)) = &ticket {
+        let joiner = Joiner::of(&site, &roster, &request.card).await?;
         balance = joiner.amount(code, site.members.priced_unit().is_some());
     }
     let serial = site.members.link_by_ticket(owner, Counterpart::Invitee(signed), |access| {

@@ -1,7 +1,7 @@
 //! Starting balance: the amount of a ticket, and whether the site that uses the ticket gets it.
 //!
-//! Invariants: no default amount is paid once a unit has a price. A site that has been a member
-//! gets only an amount that the inviter has named for it, under its former name.
+//! Invariants: no default amount is paid once a unit has a price. No site gets a second starting
+//! balance, whatever its ticket names.
 
 use weft_client::host::machine_time;
 use weft_sdk::Error;
@@ -15,44 +15,37 @@ const DEFAULT: u64 = 100_000_000;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Joiner {
     New,
-    /// A present member, for which the ticket only adds a link.
-    Member,
-    /// A former member, with a ticket for the name that it had at this site.
-    Expected,
-    /// A former member, with a ticket that can be meant for a new company.
-    Unexpected,
+    /// A former member that no payment has ever reached.
+    Unpaid,
+    /// A present member, or a former one that has an account.
+    Known,
 }
 
 impl Joiner {
-    /// Classifies the site of `card`, which has the ticket for `name`.
-    pub(super) async fn of(
-        site: &Site,
-        roster: &Roster,
-        card: &JoinCard,
-        name: &str,
-    ) -> Result<Self, Error> {
+    pub(super) async fn of(site: &Site, roster: &Roster, card: &JoinCard) -> Result<Self, Error> {
         let owner = &card.facts.owner;
         if roster.others().any(|member| member.card.owner == *owner) {
-            return Ok(Self::Member);
-        }
-        if let Some(known) = roster.name_of_account(owner) {
-            return Ok(if known == name { Self::Expected } else { Self::Unexpected });
+            return Ok(Self::Known);
         }
         // A card keeps its ended links, so it also tells of other inviters and of the time after a
         // backup. The site of a program without cards is known only by its account.
-        let has_returned = match &card.signed {
-            Some(signed) => signed.has_had_link(),
-            None => site.node_client().account(owner).await?.ledger.exists,
-        };
-        Ok(if has_returned { Self::Unexpected } else { Self::New })
+        let has_returned = roster.name_of_account(owner).is_some()
+            || card.signed.as_ref().is_some_and(|signed| signed.has_had_link());
+        if !has_returned && card.signed.is_some() {
+            return Ok(Self::New);
+        }
+        if site.node_client().account(owner).await?.ledger.exists {
+            return Ok(Self::Known);
+        }
+        Ok(if has_returned { Self::Unpaid } else { Self::New })
     }
 
     /// The amount that `ticket` pays. The unit can have got its price after the ticket was made.
     pub(super) const fn amount(self, ticket: &OpenCode, is_priced: bool) -> u64 {
         let is_due = match self {
             Self::New => ticket.is_named || !is_priced,
-            Self::Expected => ticket.is_named,
-            Self::Member | Self::Unexpected => false,
+            Self::Unpaid => ticket.is_named,
+            Self::Known => false,
         };
         if is_due { ticket.balance } else { 0 }
     }
@@ -107,9 +100,8 @@ mod tests {
         let named = OpenCode { is_named: true, ..unnamed.clone() };
         for (joiner, expected) in [
             (Joiner::New, [7, 0, 7, 7]),
-            (Joiner::Member, [0, 0, 0, 0]),
-            (Joiner::Expected, [0, 0, 7, 7]),
-            (Joiner::Unexpected, [0, 0, 0, 0]),
+            (Joiner::Unpaid, [0, 0, 7, 7]),
+            (Joiner::Known, [0, 0, 0, 0]),
         ] {
             let cases = [(&unnamed, false), (&unnamed, true), (&named, false), (&named, true)];
             let paid = cases.map(|(ticket, is_priced)| joiner.amount(ticket, is_priced));

@@ -1,5 +1,5 @@
-# An agreement uses the described unit, a return pays only what is named for it and opens no old
-# share, and a hook at one member ends the default balance at all.
+# An agreement uses the described unit, a return pays nothing and opens no old share, and a
+# hook at one member ends the default balance at all.
 invite site=acme company=bolt
 invite site=acme company=cargo
 add_device site=acme device=truck kind=private

@@ -86,12 +86,9 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         }
         let value = ticket.value.as_ref().map(|value| format!(" ({value})")).unwrap_or_default();
         let condition = match (ticket.former, ticket.balance) {
-            (true, 0) => {
-                format!(" {name} has been a member, so it gets only what --balance names.")
-            }
-            (true, _) => format!(" {name} has been a member, and gets this balance in addition."),
+            (true, 0) => format!(" {name} has been a member; a new site of it needs --balance."),
             (false, 0) => String::new(),
-            (false, _) => " A site that has been a member gets no balance.".to_owned(),
+            _ => " A site that returns gets no second one; pay it with `weft send`.".to_owned(),
         };
         format!(
             "Send this command to {name} in private. It works once, until {}:\n\n  \

@@ -77,7 +77,7 @@ struct Properties {
     /// Name of the value, such as Temperature
     #[arg(long)]
     name: Option<String>,
-    /// Unit of the numbers as they are sent, such as °C; nothing is converted
+    /// Unit of the numbers as they are sent, such as °C; only agreements convert them
     #[arg(long)]
     unit: Option<String>,
     /// Whether the value gets a chart or a timeline

@@ -54,7 +54,7 @@ fn money_with_a_value_moves_only_as_named() {
     let early = ticket(&acme, "early");
     acme.kill();
     acme.up("--set node.currency.value=0.0001EUR");
-    let early = TestSite::start(&format!("--join {early}"));
+    let mut early = TestSite::start(&format!("--join {early}"));
     assert_eq!(balance(&early), "0");
 
     acme.run("invite lab").fails(2, &["0.0001 EUR", "--balance"]);
@@ -73,13 +73,16 @@ fn money_with_a_value_moves_only_as_named() {
     lab.run("invite acme --end --leave --yes").ok();
     WAIT.every_ms(200).until(|| acme.run("share --json").ok().trim().is_empty());
 
-    // Under another name, the amount can be meant for a new company.
-    let unexpected = ticket(&acme, "laboratory --balance 500000");
+    // The repeat of the first invitation pays no second time.
     lab.kill();
-    lab.up(&format!("--join {unexpected}"));
-    acme.run("invite laboratory --end --yes").ok();
-    let expected = ticket(&acme, "laboratory --balance 20000");
-    lab.kill();
-    lab.up(&format!("--join {expected}"));
-    lab.await_output("balance", "1020000\n");
+    lab.up(&format!("--join {}", ticket(&acme, "lab --balance 1000000")));
+    acme.run("send lab 20000").ok();
+    WAIT.every_ms(200).until(|| balance(&lab) == "1020000");
+
+    // This site has never got a starting balance.
+    acme.run("invite early --end").ok();
+    early.kill();
+    early.up(&format!("--join {}", ticket(&acme, "early --balance 30000")));
+    WAIT.every_ms(200).until(|| balance(&early) == "30000");
+    assert_eq!(balance(&lab), "1020000");
 }
