@@ -7,7 +7,10 @@ use std::{
 
 use serde::Deserialize;
 use serde_json::{Value, json};
-use weft_sdk::{ClaimResult, Client, Error, ErrorKind, Sale, SaleSummary, SellOptions};
+use weft_sdk::{
+    ClaimResult, Client, Error, ErrorKind, Sale, SaleSummary, SellOptions,
+    internal::sales::SaleTerms,
+};
 
 use crate::{
     caller::{Caller, parse_some},
@@ -88,32 +91,35 @@ async fn answer_messages(sale: &Sale, caller: &Caller) -> Result<(), Error> {
 
 impl Args {
     fn options(&self) -> Result<SellOptions, Error> {
-        let mut options = SellOptions::new(self.price);
-        self.per.iter().try_for_each(|unit| options.set_unit(unit))?;
+        let terms = SaleTerms {
+            reset: self.reset,
+            per: self.per.clone(),
+            title: self.title.clone(),
+            description: self.description.clone(),
+            place: parse_some("place", self.place.as_deref())?,
+            licence: self.licence.clone(),
+            describe: self.describe,
+            count: self.count,
+            every_s: self.every,
+            sample: self.sample,
+            sample_delay_s: self.sample_delay,
+            days: self.days,
+            keep_mib: self.keep,
+            ..SaleTerms::default()
+        };
+        let mut options = terms.fill(SellOptions::new(self.price))?;
         if self.tls_cert.is_some() != self.tls_key.is_some() {
             return Err(Error::usage("tls_cert and tls_key belong together").next("pass both"));
         }
         options.tls = self.tls_cert.clone().zip(self.tls_key.clone());
-        options.place = parse_some("place", self.place.as_deref())?;
-        options.licence.clone_from(&self.licence);
-        options.describe = self.describe;
         options.http = self.http;
         options.url.clone_from(&self.url);
-        options.title.clone_from(&self.title);
-        options.description.clone_from(&self.description);
         options.from_stream.clone_from(&self.from_stream);
         options.gateway = parse_some("gateway", self.gateway.as_deref())?;
-        options.count = self.count;
-        options.every_s = self.every;
-        options.sample = self.sample;
-        options.sample_delay_s = self.sample_delay;
         options.listen = self.listen;
         options.advertise.clone_from(&self.advertise);
-        options.days = self.days;
-        options.keep_mib = self.keep;
         self.sold_until.iter().try_for_each(|time| options.set_sold_until(time))?;
         options.directory = self.directory.clone().unwrap_or_default();
-        options.reset = self.reset;
         Ok(options)
     }
 }

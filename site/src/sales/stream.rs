@@ -218,7 +218,7 @@ impl StreamTasks<'_> {
         };
         let mut options = stored.terms.apply(self.options.clone())?;
         options.streams = self.site.sales.get().offered.len();
-        if options.describes() && !stated.is_empty() {
+        if options.describe && !stated.is_empty() {
             offer::look(self.site, stream, seen).await?;
             offer::describe(&mut options, stated.to_vec(), seen);
         }

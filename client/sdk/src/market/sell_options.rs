@@ -16,7 +16,7 @@ use weft_core::{
 use weft_market::{seal::ChunkLimits, seller::Limits};
 use weft_text::parse::parse_start;
 
-use crate::{Error, Share, argument::parse_required};
+use crate::{Error, Share, argument::parse_required, site::sales::SaleTerms};
 
 const DAY_SECS: u64 = 24 * 60 * 60;
 
@@ -33,17 +33,16 @@ const _: () = assert!((DAYS_MAX as u64 + 1) * DAY_SECS * 1_000 == EXPIRY_AHEAD_M
 
 /// The terms and the resources of a sale.
 ///
-/// A term that is `None` stays as in the last sale of the stream, or else has its default. The
-/// source, the addresses and the directory are no terms.
+/// A term that you leave at its default stays as in the last sale of the stream, unless you set
+/// [`Self::reset`]. The source, the addresses and the directory are no terms.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct SellOptions {
     /// The price of one unit, in base units.
     pub price: u64,
-    /// Whether each term that is not set gets its default, whatever the last sale had.
+    /// Whether the sale has exactly these terms, whatever the last one had.
     pub reset: bool,
-    /// The unit that the price is for. The default is a reading, which counts as not set unless
-    /// [`Self::net`] is.
+    /// The unit that the price is for. The default is a reading.
     pub per: Unit,
     /// The title of the offer. The default is the name of the stream.
     pub title: Option<String>,
@@ -55,13 +54,13 @@ pub struct SellOptions {
     /// The gateway of the private stream, if it runs on another machine.
     pub gateway: Option<Share>,
     /// Readings per paid chunk, from 1 to 4,096. The default is 1.
-    pub count: Option<u16>,
+    pub count: u16,
     /// The longest time to fill a chunk, in seconds. The default is 1.
-    pub every_s: Option<u32>,
+    pub every_s: u32,
     /// Readings in the free sample. The default is 0.
     pub sample: Option<u16>,
     /// The minimum age of sample readings, in seconds. The default is 60.
-    pub sample_delay_s: Option<u32>,
+    pub sample_delay_s: u32,
     /// The UDP address for connections from buyers. The default is `127.0.0.1:4812`, and all
     /// interfaces with [`Settings::advertise`](crate::Settings::advertise).
     pub listen: Option<SocketAddr>,
@@ -69,9 +68,9 @@ pub struct SellOptions {
     pub advertise: Vec<SocketAddr>,
     /// The lifetime of the offer, from 1 to 365 days. The default is 30. From protocol 8 on, a
     /// running sale renews its offer.
-    pub days: Option<u16>,
+    pub days: u16,
     /// The size of the stored chunks, in MiB. The default is 1,024.
-    pub keep_mib: Option<u32>,
+    pub keep_mib: u32,
     /// The directory with chunks and payments. A later sale continues from them. The default is the
     /// empty path, which selects the folder of the account in the user's data folder.
     pub directory: PathBuf,
@@ -88,7 +87,7 @@ pub struct SellOptions {
     pub streams: usize,
     /// Whether the offer names the fields, units, rate and start of the readings. That adds a bond.
     /// The default is true. Below protocol 8, no offer does.
-    pub describe: Option<bool>,
+    pub describe: bool,
     /// The place of the sensor, for searches by area. It is public.
     pub place: Option<Place>,
     /// The licence of the readings, such as `CC-BY-4.0`.
@@ -113,6 +112,8 @@ pub struct SellOptions {
     /// The time of the backup from which that site was last restored.
     #[doc(hidden)]
     pub restored_from: Option<Time>,
+    /// The terms that a command or a request has named, which count also at their defaults.
+    pub(crate) named: Box<SaleTerms>,
 }
 
 impl SellOptions {
@@ -126,20 +127,20 @@ impl SellOptions {
             description: None,
             from_stream: None,
             gateway: None,
-            count: None,
-            every_s: None,
+            count: 1,
+            every_s: 1,
             sample: None,
-            sample_delay_s: None,
+            sample_delay_s: 60,
             listen: None,
             advertise: Vec::new(),
-            days: None,
-            keep_mib: None,
+            days: 30,
+            keep_mib: 1_024,
             directory: PathBuf::new(),
             net: None,
             has_history: false,
             sells_file: false,
             streams: 1_000,
-            describe: None,
+            describe: true,
             place: None,
             licence: None,
             http: true,
@@ -149,6 +150,7 @@ impl SellOptions {
             is_site: false,
             shop: None,
             restored_from: None,
+            named: Box::default(),
         }
     }
 
@@ -174,25 +176,11 @@ impl SellOptions {
             .clamp(SHARED_CHUNKS_MIN, Limits::default().listed)
     }
 
-    /// Whether the offer names the fields, units, rate and start of the readings.
-    #[doc(hidden)]
-    pub fn describes(&self) -> bool {
-        self.describe.unwrap_or(true)
-    }
-
-    fn count(&self) -> u16 {
-        self.count.unwrap_or(1)
-    }
-
-    fn days(&self) -> u16 {
-        self.days.unwrap_or(30)
-    }
-
     pub(crate) fn check(&self) -> Result<(), Error> {
         for (name, value, max) in [
             ("price", self.price, u64::MAX),
-            ("count", self.count().into(), COUNT_MAX.into()),
-            ("days", self.days().into(), DAYS_MAX.into()),
+            ("count", self.count.into(), COUNT_MAX.into()),
+            ("days", self.days.into(), DAYS_MAX.into()),
         ] {
             if !(1..=max).contains(&value) {
                 return Err(Error::usage(format!("{name} is {value}"))
@@ -218,10 +206,10 @@ impl SellOptions {
         details.profile.place = self.place;
         details.profile.licence.clone_from(&self.licence);
         details.profile.url = url.map(|url| url.trim_end_matches('/').to_owned());
-        details.describes_readings = self.describes();
+        details.describes_readings = self.describe;
         details.repeats_readings = self.sells_file;
         details.sold_until = self.sold_until;
-        let has_rows = self.sells_file && self.count() == 1;
+        let has_rows = self.sells_file && self.count == 1;
         details.net = match self.net {
             Some(true) => NetPrice::Always,
             None if has_history || self.has_history || has_rows => NetPrice::ForNewOffers,
@@ -234,15 +222,14 @@ impl SellOptions {
     pub(super) fn settings(&self, stream: &str) -> SaleSettings {
         let defaults = SaleSettings::per_reading(stream, self.price);
         let readings = self.sample.unwrap_or(defaults.sample.readings);
-        let delay_s = self.sample_delay_s.unwrap_or(defaults.sample.delay_s);
-        let within = Span::from_secs(self.every_s.unwrap_or(1).into());
+        let within = Span::from_secs(self.every_s.into());
         SaleSettings {
             title: self.title.as_deref().unwrap_or(stream).to_owned(),
             unit: self.per,
-            sample: Sample { readings, delay_s },
-            cut: ChunkLimits { count: self.count().into(), within },
-            lasts: Duration::from_secs(u64::from(self.days()) * DAY_SECS),
-            retention_bytes: u64::from(self.keep_mib.unwrap_or(1_024)) << 20,
+            sample: Sample { readings, delay_s: self.sample_delay_s },
+            cut: ChunkLimits { count: self.count.into(), within },
+            lasts: Duration::from_secs(u64::from(self.days) * DAY_SECS),
+            retention_bytes: u64::from(self.keep_mib) << 20,
             ..defaults
         }
     }

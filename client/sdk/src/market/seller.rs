@@ -230,7 +230,7 @@ impl Seller {
             terms = terms_file.complete(terms, before.last())?;
         }
         let options = terms.fill(self.options.clone())?;
-        if self.options.describes() && !options.describes() {
+        if self.options.describe && !options.describe {
             notes.note(&format!("note: the offer of {name} still hides its fields, until a reset"));
         }
         let mut settings = options.settings(name.as_str());

@@ -92,6 +92,8 @@ pub struct EndedSales {
 impl SaleTerms {
     /// The terms that `options` set.
     pub(crate) fn of_options(stream: &str, options: &SellOptions) -> Self {
+        let default = SellOptions::new(options.price);
+        let named = &options.named;
         let per = match (options.net, options.per) {
             (Some(true), _) => Some(OfferDetails::NET_UNIT),
             (None, Unit::Reading) => None,
@@ -108,13 +110,17 @@ impl SaleTerms {
             description: options.description.clone(),
             place: options.place,
             licence: options.licence.clone(),
-            describe: options.describe,
-            count: options.count,
-            every_s: options.every_s,
+            describe: if_set(options.describe, default.describe, named.describe),
+            count: if_set(options.count, default.count, named.count),
+            every_s: if_set(options.every_s, default.every_s, named.every_s),
             sample: options.sample,
-            sample_delay_s: options.sample_delay_s,
-            days: options.days,
-            keep_mib: options.keep_mib,
+            sample_delay_s: if_set(
+                options.sample_delay_s,
+                default.sample_delay_s,
+                named.sample_delay_s,
+            ),
+            days: if_set(options.days, default.days, named.days),
+            keep_mib: if_set(options.keep_mib, default.keep_mib, named.keep_mib),
             sold_until: options.sold_until.map(Time::as_millis),
         }
     }
@@ -204,19 +210,21 @@ impl SaleTerms {
         if let Some(unit) = &self.per {
             options.set_unit(unit)?;
         }
-        options.price = self.price.unwrap_or(options.price);
+        let default = SellOptions::new(options.price);
+        *options.named = self.clone();
+        options.price = self.price.unwrap_or(default.price);
         options.reset = self.reset;
         options.title.clone_from(&self.title);
         options.description.clone_from(&self.description);
         options.place = self.place;
         options.licence.clone_from(&self.licence);
-        options.describe = self.describe;
-        options.count = self.count;
-        options.every_s = self.every_s;
+        options.describe = self.describe.unwrap_or(default.describe);
+        options.count = self.count.unwrap_or(default.count);
+        options.every_s = self.every_s.unwrap_or(default.every_s);
         options.sample = self.sample;
-        options.sample_delay_s = self.sample_delay_s;
-        options.days = self.days;
-        options.keep_mib = self.keep_mib;
+        options.sample_delay_s = self.sample_delay_s.unwrap_or(default.sample_delay_s);
+        options.days = self.days.unwrap_or(default.days);
+        options.keep_mib = self.keep_mib.unwrap_or(default.keep_mib);
         options.sold_until = self.sold_until.map(Time::from_millis);
         Ok(options)
     }
@@ -235,6 +243,11 @@ pub fn device_of(stream: &str) -> &str {
 /// Whether `name` is `pattern`, or matches that pattern.
 pub fn matches(pattern: &str, name: &str) -> bool {
     pattern == name || pattern.parse().is_ok_and(|filter: StreamFilter| filter.matches(name))
+}
+
+/// The `value` of an option, unless it is the default that nobody has named.
+fn if_set<T: Copy + PartialEq>(value: T, default: T, named: Option<T>) -> Option<T> {
+    (value != default || named.is_some()).then_some(value)
 }
 
 /// Whether `pattern` certainly matches each stream of `other`, which is a name or a pattern.
@@ -265,6 +278,16 @@ mod tests {
 
     fn parse(fields: Map<String, Value>) -> SaleTerms {
         SaleTerms { price: Some(1), ..serde_json::from_value(fields.into()).unwrap() }
+    }
+
+    #[test]
+    fn a_program_sets_the_terms_that_it_changes() {
+        let mut options = SellOptions::new(1);
+        assert_eq!(SaleTerms::of_options("", &options), parse(Map::new()));
+        options.count = 256;
+        options.describe = false;
+        let expected = SaleTerms { count: Some(256), describe: Some(false), ..parse(Map::new()) };
+        assert_eq!(SaleTerms::of_options("", &options), expected);
     }
 
     proptest! {
