@@ -9,7 +9,8 @@ type Outcome = Result<(), Box<dyn Error>>;
 #[tokio::main]
 async fn main() -> Outcome {
     let (key, offer) = args().nth(1).zip(args().nth(2)).ok_or("name a key file and an offer")?;
-    let dir = Path::new("weft-market/example-buy");
+    // The empty path selects the folder of the account.
+    let dir = Path::new("");
     buy("http://127.0.0.1:14265", &key, &offer, dir, |text| println!("{text}")).await
 }
 

@@ -9,7 +9,8 @@ type Outcome = Result<(), Box<dyn Error>>;
 #[tokio::main]
 async fn main() -> Outcome {
     let key = std::env::args().nth(1).ok_or("name a key file")?;
-    let dir = Path::new("weft-market/example");
+    // The empty path selects the folder of the account.
+    let dir = Path::new("");
     let report = |offer: &str| println!("weft market buy {offer} --max 1000");
     sell("http://127.0.0.1:14265", &key, "127.0.0.1:4820", dir, report).await
 }

@@ -12,11 +12,11 @@ use tar::{Builder, EntryType, Header};
 use tempfile::NamedTempFile;
 use weft_client::host::machine_time;
 use weft_durable::{OpenFiles, SnapshotEntry, snapshot_files};
-use weft_sdk::Error;
+use weft_sdk::{Error, market::folders};
 use weft_text::files::canonical_path;
 
 use super::{
-    BackupKey, CheckedBackup, DigestWriter, FILES, FORMAT, MANIFEST, Manifest, Place,
+    BackupKey, CheckedBackup, DigestWriter, FILES, FORMAT, MANIFEST, MARKET_KIND, Manifest, Place,
     PublicBackupKey, encryption,
 };
 use crate::folder::write_secret;
@@ -69,6 +69,21 @@ impl Backup {
         let time = machine_time().as_millis();
         let manifest = Manifest { format: FORMAT, kind, time, places };
         Ok(Self { manifest, entries, records: None })
+    }
+
+    /// Takes the records of all accounts of this user, unless the user has `named` a folder.
+    pub fn take_market(named: &Path) -> Result<Self, Error> {
+        let dirs = folders::of_user(named, None);
+        let entries = dirs.iter().flat_map(|dir| dir.read_dir().into_iter().flatten().flatten());
+        let mut names = entries.map(|entry| entry.file_name());
+        let is_record = |name: &str| {
+            ["sell-", "buy-", "subscribe-", "web-"].iter().any(|it| name.starts_with(it))
+        };
+        if !names.any(|name| is_record(&name.to_string_lossy())) {
+            return Err(Error::usage("found no records of a sale or purchase")
+                .next("pass the --dir of the seller or buyer"));
+        }
+        Self::take(MARKET_KIND, &dirs)
     }
 
     /// Takes a snapshot of `folder`, and then copies its entry `records`, which can be newer.

@@ -445,6 +445,17 @@ fn an_account_pays_once_from_any_folder_and_its_seller_claims_from_any() {
     let listed = dev.rows("market list --stream van", BUYER).remove(0);
     assert_eq!((again, &listed["sample_readings"]), (offer.clone(), &Value::from(0)));
     assert_eq!(listed["profile"], serde_json::json!({ "licence": "internal" }));
+
+    // A new sale joins those of an earlier version, whose backup names their folder.
+    let earlier = dev.dir.path().join("shed/weft-market");
+    for (stream, more) in [("one", " --dir weft-market"), ("two", "")] {
+        let line = format!("market sell {stream} - --listen 127.0.0.1:0 --price 2{more}");
+        let seller = Process::spawn(dev.dir.path(), stream, dev.command_in("shed", &line, SELLER));
+        seller.json();
+        assert!(seller.terminate().success());
+    }
+    let names = fs::read_dir(earlier).unwrap().map(|entry| entry.unwrap().file_name());
+    assert_eq!(names.filter(|name| name.to_string_lossy().starts_with("terms-")).count(), 2);
 }
 
 /// Buys all of `offer` into the buyer's folder. Returns the texts, and all payments so far.

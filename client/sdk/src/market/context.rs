@@ -81,9 +81,10 @@ impl MarketContext {
         self.continuing(|it| it.buyer_dir(offer).exists())
     }
 
-    /// The context of the sale of `stream`.
+    /// The context of the sale of `stream`. A new one joins the earlier sales, so that their backup
+    /// has it, and a seller of a pattern finds it.
     pub(crate) fn of_sale(&self, stream: &StreamName) -> Self {
-        self.continuing(|it| it.store_of(stream).is_some())
+        self.of_seller().continuing(|it| it.store_of(stream).is_some())
     }
 
     /// The context of a seller with many streams, which also continues earlier single sales.

@@ -11,10 +11,9 @@ use std::path::{Path, PathBuf};
 use serde_json::json;
 use weft_gateway::GatewayFiles;
 use weft_keys::Location;
-use weft_sdk::market::folders;
 use weft_site::{
     Folder, SiteClient,
-    archive::{Backup, BackupKey, MARKET_KIND},
+    archive::{Backup, BackupKey},
     backup::{self, BackupStatus, Erased, Waivers, WrittenBackup},
     finder,
 };
@@ -125,7 +124,9 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         }
         Service::Gateway { target, files } => target.write(take_gateway(&files, output)?, output),
         Service::Market { target, dir } => {
-            target.write(take_market(&dir.unwrap_or_default(), output)?, output)
+            let backup = Backup::take_market(&dir.unwrap_or_default())?;
+            output.note("note: the backup lacks the key of the account; back that key up once");
+            target.write(backup, output)
         }
     }
 }
@@ -205,18 +206,4 @@ fn take_gateway(args: &FileArgs, output: Output) -> Result<Backup, Failure> {
     let mut backup = Backup::take("gateway", &paths)?;
     backup.mark_registry(&registry);
     Ok(backup)
-}
-
-fn take_market(named: &Path, output: Output) -> Result<Backup, Failure> {
-    let dirs = folders::of_user(named, None);
-    let entries = dirs.iter().flat_map(|dir| dir.read_dir().into_iter().flatten().flatten());
-    let mut names = entries.map(|entry| entry.file_name());
-    let is_record =
-        |name: &str| ["sell-", "buy-", "subscribe-", "web-"].iter().any(|it| name.starts_with(it));
-    if !names.any(|name| is_record(&name.to_string_lossy())) {
-        return Err(Failure::usage("found no records of a sale or purchase")
-            .next("pass the --dir of the seller or buyer"));
-    }
-    output.note("note: the backup lacks the key of the account; back that key up once");
-    Ok(Backup::take(MARKET_KIND, &dirs)?)
 }
