@@ -30,7 +30,7 @@ use crate::{
     Registrar, Registry, RegistryError, Report, Reports, Retention, Retentions, Token, TokenHash,
     TraceSettings, parse_address,
 };
-use profile::is_known;
+use profile::{forget_removed, is_known};
 
 pub use self::{
     new_entry::{NamedEntry, NewEntry, add_claims, add_entries},
@@ -52,7 +52,8 @@ pub struct DeviceChange {
     pub reset_input: bool,
     /// Links the name to a Device on the ledger. The device token of an earlier owner ends.
     pub claim: Option<Claim>,
-    /// Frees the name of a sold or retired Device. Its device token ends.
+    /// Frees the name of a sold or retired Device. Its device token ends, and a removed device
+    /// loses its entry.
     pub reset_claim: bool,
     /// Starts the report of each stream, or stops it with `None`.
     pub reports: BTreeMap<String, Option<Report>>,
@@ -87,7 +88,11 @@ impl DeviceChange {
         claims.iter().try_for_each(|claims| registrar.store_claims(claims))?;
         inputs.iter().try_for_each(|inputs| registrar.store_inputs(inputs))?;
         reports.iter().try_for_each(|reports| registrar.store_reports(reports))?;
-        Ok(trace.iter().try_for_each(|trace| registrar.store_trace(trace))?)
+        trace.iter().try_for_each(|trace| registrar.store_trace(trace))?;
+        if self.reset_claim && self.claim.is_none() && !self.needs_entry() {
+            forget_removed(&mut registrar, registry, name)?;
+        }
+        Ok(())
     }
 
     const fn needs_entry(&self) -> bool {
@@ -368,9 +373,6 @@ pub enum ChangeError {
     /// The name has an entry with another token.
     #[error("device {0} already exists")]
     Exists(DeviceName),
-    /// The name is that of a removed device, whose readings a new device would get.
-    #[error("a removed device has the name {0}, and keeps its readings under that name")]
-    Removed(DeviceName),
     /// The name has no entry.
     #[error("{registry} does not contain device {name}")]
     Unknown {
@@ -401,8 +403,6 @@ pub enum ChangeError {
 impl ChangeError {
     /// Code of [`Self::Exists`].
     pub const EXISTS: &str = "device_exists";
-    /// Code of [`Self::Removed`].
-    pub const REMOVED: &str = "device_removed";
     /// Code of [`Self::Unknown`].
     pub const UNKNOWN: &str = "unknown_device";
     /// Code of [`Self::NameTaken`].
@@ -421,11 +421,25 @@ impl ChangeError {
         Self::Unknown { registry: registry.into(), name: name.clone() }
     }
 
+    /// Creates the refusal of the name of a removed device, whose readings a new one would get.
+    #[doc(hidden)]
+    pub fn removed(name: &DeviceName, is_claimed: bool) -> Self {
+        let mut text = format!(
+            "a removed device has the name {name}; choose another name, or continue that device \
+             and its readings with `weft device on {name}`, which gives a new token"
+        );
+        if is_claimed {
+            text = format!(
+                "{text}; `weft device retire {name}` frees the name, and deletes private readings"
+            );
+        }
+        Self::Invalid(text)
+    }
+
     /// Returns the code for programs.
     pub const fn code(&self) -> &'static str {
         match self {
             Self::Exists(_) => Self::EXISTS,
-            Self::Removed(_) => Self::REMOVED,
             Self::Unknown { .. } => Self::UNKNOWN,
             Self::NameTaken { .. } => Self::NAME_TAKEN,
             Self::Private(_) => Self::PRIVATE,

@@ -3,8 +3,8 @@
 //! Invariant: the input settings and `private.toml` name a device before the registry has its
 //! token, so they apply to its first message.
 //!
-//! Invariant: a removed device keeps its name. Streams, Grants and offers follow the name, so no
-//! later rule could keep its readings apart from those of a new device.
+//! Invariant: a removed device keeps its name until its claim is reset. Streams, Grants and offers
+//! follow name and claim, so no later rule could keep its readings apart from those of a new one.
 
 use std::{collections::BTreeMap, net::SocketAddr, path::Path};
 
@@ -88,7 +88,10 @@ pub fn add_entries(registry: &Path, entries: &[NamedEntry]) -> Result<(), Change
         let mut profile = profiles.of(name);
         match registrar.registry.devices.get(name) {
             Some(old) if old.token == hash => continue,
-            Some(_) if profile.removed => return Err(ChangeError::Removed(name.clone())),
+            Some(_) if profile.removed => {
+                let is_claimed = Claims::load(registry)?.devices.contains_key(name);
+                return Err(ChangeError::removed(name, is_claimed));
+            }
             Some(_) => return Err(ChangeError::Exists(name.clone())),
             None => {}
         }

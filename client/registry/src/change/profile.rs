@@ -8,7 +8,7 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 
 use super::ChangeError;
-use crate::{Claims, Device, DeviceName, Profiles, Registrar, Registry, TokenHash};
+use crate::{Claims, Device, DeviceName, Profile, Profiles, Registrar, Registry, TokenHash};
 
 /// Maximum length of a shown name, in characters.
 const SHOWN_NAME_MAX: usize = 64;
@@ -58,6 +58,21 @@ impl ProfileChange {
         }
         Ok(profiles.store(&registrar, name, profile)?)
     }
+}
+
+/// Deletes the entry and the profile of `name` if it is removed, so that a new device can have it.
+pub(super) fn forget_removed(
+    registrar: &mut Registrar,
+    registry: &Path,
+    name: &DeviceName,
+) -> Result<(), ChangeError> {
+    let profiles = Profiles::load(registry)?;
+    if !profiles.of(name).removed {
+        return Ok(());
+    }
+    registrar.registry.devices.remove(name);
+    registrar.write_registry(&[])?;
+    Ok(profiles.store(registrar, name, Profile::default())?)
 }
 
 pub(super) fn is_known(registry: &Path, name: &DeviceName) -> Result<bool, ChangeError> {

@@ -146,8 +146,22 @@ fn a_removed_device_loses_its_token_and_returns_with_its_claim() {
     remove();
     for private in [false, true] {
         let refused = NewEntry { private, ..entry(&token()) }.apply(&files.registry, &files.name);
-        assert_eq!(refused.unwrap_err().code(), ChangeError::REMOVED);
+        assert!(refused.unwrap_err().to_string().contains("weft device retire hall"));
         assert!(files.record().removed && !files.record().private);
+    }
+}
+
+#[test]
+fn only_a_removed_device_leaves_its_name_with_its_claim() {
+    for is_removed in [false, true] {
+        let files = Files::claimed();
+        let change = ProfileChange { remove: is_removed, ..ProfileChange::renaming("Old hall") };
+        change.apply(&files.registry, &files.name).unwrap();
+        files.change(&DeviceChange { reset_claim: true, ..DeviceChange::default() });
+        assert_eq!(entry(&token()).apply(&files.registry, &files.name).is_ok(), is_removed);
+        let record = files.record();
+        assert!(!record.removed && record.claim.is_none());
+        assert_eq!(record.shown_name.is_none(), is_removed);
     }
 }
 

@@ -280,7 +280,7 @@ impl RegistryAccess {
             return Ok(());
         }
         let error = match self.record(name).await? {
-            Some(record) if record.removed => ChangeError::Removed(name.clone()),
+            Some(record) if record.removed => ChangeError::removed(name, record.claim.is_some()),
             _ => ChangeError::Exists(name.clone()),
         };
         Err(explain(&error, name))
@@ -376,10 +376,6 @@ fn refusal(code: &str, cause: &str, name: &DeviceName) -> Option<Error> {
         ChangeError::EXISTS => {
             error.next(format!("replace its token with `weft device token {name}`"))
         }
-        ChangeError::REMOVED => error.next(format!(
-            "choose another name, or continue that device and its readings with `weft device on \
-             {name}`, which gives a new token"
-        )),
         ChangeError::UNKNOWN => error.next(format!(
             "list the devices with `weft device list`, add it with `weft device new {name}`, or \
              select its gateway with {DEVICES}"

@@ -305,10 +305,9 @@ fn refused(error: ChangeError) -> Response {
     let status = match error.code() {
         ChangeError::INVALID => StatusCode::BAD_REQUEST,
         ChangeError::UNKNOWN => StatusCode::NOT_FOUND,
-        ChangeError::EXISTS
-        | ChangeError::REMOVED
-        | ChangeError::NAME_TAKEN
-        | ChangeError::PRIVATE => StatusCode::CONFLICT,
+        ChangeError::EXISTS | ChangeError::NAME_TAKEN | ChangeError::PRIVATE => {
+            StatusCode::CONFLICT
+        }
         _ => StatusCode::INTERNAL_SERVER_ERROR,
     };
     problem_text(status, error.code(), &error.to_string(), None)

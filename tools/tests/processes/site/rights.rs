@@ -23,6 +23,20 @@ fn another_key_adds_no_public_device_unless_it_is_named_public() {
 }
 
 #[test]
+fn a_retired_device_leaves_its_name_to_a_new_one_and_none_of_its_readings() {
+    let site = TestSite::start("");
+    site.publish(&site.add_sensor("flat"), "47.125");
+    site.flush();
+    site.run("device remove flat").ok();
+    site.run("device new flat").fails(2, &["weft device on flat", "weft device retire flat"]);
+    site.run("device retire flat --yes").ok();
+    site.publish(&site.add_sensor("flat"), "5.125");
+    site.flush();
+    let rows = site.run("export flat/temp").ok();
+    assert!(rows.contains("5.125") && !rows.contains("47.125"), "{rows}");
+}
+
+#[test]
 fn tokens_and_sales_leave_out_a_new_device_until_the_owner_agrees() {
     let mut site = TestSite::start("");
     site.publish(&site.add_sensor("hall"), "11.125");

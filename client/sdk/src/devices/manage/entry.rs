@@ -7,7 +7,7 @@ use std::{fmt, net::SocketAddr};
 use serde::{Deserialize, Serialize};
 use weft_registry::{DeviceChange, DeviceName, InputSettings, NewEntry, Quota, Token};
 
-use super::{Manager, NameState, parse_name};
+use super::{Manager, NameState, parse_name, replace::has_ended};
 use crate::{
     Error,
     advertise::Advertiser,
@@ -97,6 +97,7 @@ impl Manager {
         let input = device.input.clone();
         let mut entry = NewEntry { token: token.clone(), batch, quota, private, listen, input };
         entry.check(name).map_err(|error| explain(&error, name))?;
+        self.free_name(name).await?;
         // The claim comes first: a refused claim leaves no entry whose token nobody has seen.
         if device.claim {
             self.registry.check_new(name).await.map_err(|error| match error.code() {
@@ -115,6 +116,22 @@ impl Manager {
         }
         self.registry.add(name, entry).await?;
         Ok(DeviceToken::describe(&self.registry, name, &token, Some(advertiser)).await)
+    }
+
+    /// Frees the name of a removed device that is retired or sold, whose private readings are gone.
+    async fn free_name(&self, name: &DeviceName) -> Result<(), Error> {
+        if !self.registry.is_listed(name).await? {
+            return Ok(());
+        }
+        let removed = self.registry.record(name).await?.filter(|record| record.removed);
+        let Some(claim) = removed.and_then(|record| record.claim) else { return Ok(()) };
+        // Without an answer of the ledger, the registry refuses the name.
+        let Ok(ledger) = self.ledger().await else { return Ok(()) };
+        if !has_ended(&claim, &ledger).await.unwrap_or(false) {
+            return Ok(());
+        }
+        let change = DeviceChange { reset_claim: true, ..DeviceChange::default() };
+        self.registry.change(name, change).await
     }
 }
 

@@ -139,7 +139,7 @@ impl KeyChange {
     }
 }
 
-async fn has_ended(claim: &Claim, ledger: &Ledger) -> Result<bool, Error> {
+pub(super) async fn has_ended(claim: &Claim, ledger: &Ledger) -> Result<bool, Error> {
     match ledger.node.device(&claim.address).await {
         Err(error) if error.has_code(codes::RETIRED) => Ok(true),
         device => Ok(device?.generation > claim.generation),

@@ -147,8 +147,8 @@ fn no_route_gives_the_name_of_a_removed_device_to_a_new_one() {
     let entry = format!(r#"{{"token":"{DEVICE_TOKEN}","private":true}}"#);
     let rows: &[Row<'_>] = &[
         (owner, "DELETE /site/v1/devices/door", "", 200, ""),
-        (owner, "PUT /admin/devices/door", &entry, 409, "device_removed"),
-        (owner, "POST /site/v1/devices", r#"{"name":"door"}"#, 400, "device_removed"),
+        (owner, "PUT /admin/devices/door", &entry, 400, "invalid_change"),
+        (owner, "POST /site/v1/devices", r#"{"name":"door"}"#, 400, "invalid_change"),
         (owner, "POST /site/v1/devices/door/tokens", "", 200, ""),
     ];
     check(site.port, rows);
