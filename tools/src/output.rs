@@ -2,7 +2,7 @@
 //!
 //! Invariant: results go to standard output, everything else to standard error, so a pipe carries
 //! results only. A closed pipe ends a command that reads, without an error, and is ignored by one
-//! that changes something. No output controls a terminal.
+//! that changes something, unless a repeat would pay again. No output controls a terminal.
 
 use std::{
     io::{self, IsTerminal as _, Write as _},
@@ -18,6 +18,9 @@ use crate::failure::Failure;
 
 /// The format that the arguments of this process have selected.
 static SELECTED: OnceLock<Output> = OnceLock::new();
+
+/// Whether the first write to standard output has succeeded.
+static HAD_READER: OnceLock<bool> = OnceLock::new();
 
 /// The output format.
 #[derive(Clone, Copy, Debug)]
@@ -45,6 +48,11 @@ impl Output {
     /// The format of this process, for warnings that any request to a node can bring.
     pub(crate) fn selected() -> Self {
         SELECTED.get().copied().unwrap_or(Self::new(false))
+    }
+
+    /// Whether standard output was closed before the first result, as after a broken SSH session.
+    pub(crate) fn is_unread() -> bool {
+        HAD_READER.get() == Some(&false)
     }
 
     pub(crate) const fn is_json(self) -> bool {
@@ -83,7 +91,9 @@ impl Output {
     /// Prints bytes, unchanged unless they go to a terminal.
     pub(crate) fn bytes(self, bytes: &[u8]) -> Result<(), Failure> {
         let mut stdout = foreign::Stdout::default();
-        stdout.write_all(bytes).and_then(|()| stdout.flush()).or_else(|error| match error.kind() {
+        let written = stdout.write_all(bytes).and_then(|()| stdout.flush());
+        HAD_READER.get_or_init(|| written.is_ok());
+        written.or_else(|error| match error.kind() {
             io::ErrorKind::BrokenPipe if self.needs_reader => Err(Failure::closed()),
             io::ErrorKind::BrokenPipe => Ok(()),
             _ => Err(Failure::failed(format!("cannot write to standard output: {error}"))),

@@ -116,11 +116,12 @@ impl GrantDraft {
         rights.may_delegate = self.may_delegate;
         let issuance = GrantIssuance::New { rights: rights.clone(), expiry };
         let applied = session.apply(Payload::GrantIssuance(issuance.into())).await?;
-        // The first call with this id had an earlier start.
+        // The first call had an earlier start and expiry.
         if applied.is_repeat
             && let Ok(first) = session.ledger.node.grant(applied.body).await
         {
             rights = first.decoded().rights.clone();
+            expiry = first.decoded().expiry;
         }
         note_history(&session.ledger, &rights);
         warn_of_public(&session.ledger, settings, &rights, GrantEvent::Given).await;

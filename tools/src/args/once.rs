@@ -1,11 +1,11 @@
 //! Arguments `--once` and `--again` of the commands that move money.
 
 use weft_sdk::{
-    Client, again, confirm_unpaid,
+    Client, Error, again, confirm_unpaid,
     session::{once::track, unanswered},
 };
 
-use crate::failure::Failure;
+use crate::{failure::Failure, output::Output};
 
 /// The arguments `A` of a command, with the id of its call.
 #[derive(Debug, clap::Args)]
@@ -62,5 +62,13 @@ async fn run_as(
     id: Option<&str>,
     command: impl Future<Output = Result<(), Failure>>,
 ) -> Result<(), Failure> {
-    Ok(track(id, async { command.await.map_err(|failure| failure.0) }).await?)
+    let call = async {
+        command.await.map_err(|failure| failure.0)?;
+        // A success would end the call, and the repeat of a caller that has left would pay again.
+        if id.is_none() && Output::is_unread() {
+            return Err(Error::failed("standard output is closed"));
+        }
+        Ok(())
+    };
+    Ok(track(id, call).await?)
 }

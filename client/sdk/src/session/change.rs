@@ -150,7 +150,6 @@ impl Change {
         let mut record = Record::new(sealed, summary, id);
         let mut is_repeat = repeat;
         record.settled = settled;
-        unanswered::keep(poster.node(), &record).await?;
         match &journal {
             // The copy of a login serves its reports, older programs, and a site that is restored.
             Some(journal) if site.is_some() => account.keep(false, || journal.replace(&record))?,
@@ -168,6 +167,8 @@ impl Change {
             }
             None => {}
         }
+        // After the sequence is stored, because a repeat sends the body of this file.
+        unanswered::keep(poster.node(), &record).await?;
         record.announce();
         let deadline = poster.node().outcome_timeout().map(|time| Instant::now() + time);
         Ok(Self { journal, site, record, is_repeat, begun: machine_time(), id: None, deadline })

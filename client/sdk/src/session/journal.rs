@@ -391,6 +391,10 @@ impl Journal {
     pub fn close(&self, record: &Record) {
         let is_freed =
             record.undone && record.settled.as_ref().and_then(Settled::refusal).is_some();
+        if is_freed {
+            // A body that has stayed open for a day has a record there.
+            let _ = fs::remove_file(self.folder.join(DONE).join(record.name()));
+        }
         if record.once.is_none() || is_freed || self.write(DONE, record).is_ok() {
             let _ = fs::remove_file(self.folder.join(OPEN).join(record.name()));
         }
@@ -512,5 +516,22 @@ mod tests {
         assert!(record.settled.as_ref().unwrap().status.outcome.as_ref().unwrap().is_applied());
         let summary = once::summary(&record.sealed.body.payload, NetworkKind::Test);
         assert_eq!(summary, record.summary);
+    }
+
+    #[test]
+    fn the_refusal_of_an_undone_body_frees_its_id_also_after_its_last_report() {
+        let dir = tempfile::tempdir().unwrap();
+        let journal = Journal { folder: dir.path().join("journal"), address: String::new() };
+        let text = include_str!("../../../../testing/compat/files/change.json");
+        let mut record: Record = serde_json::from_str(text).unwrap();
+        let id = record.once.clone().unwrap();
+        let mut refused = record.settled.take().unwrap();
+        refused.status.outcome.as_mut().unwrap().code = "expired".to_owned();
+        record.undone = true;
+        journal.close(&record);
+        assert!(journal.find_id(&id).unwrap().is_some());
+        record.settled = Some(refused);
+        journal.close(&record);
+        assert!(journal.find_id(&id).unwrap().is_none());
     }
 }

@@ -284,7 +284,12 @@ pub(crate) fn copy_files(stem: &Path, next: &Path) -> Result<(), Error> {
 async fn examine(poster: &Poster, file: &CallFile) -> Result<(Relation, Verdict), Error> {
     let node = poster.node();
     let body = file.body();
-    let verdict = node.examine(&poster.address(), body, Origin::Journal).await?.verdict;
+    let address = poster.address();
+    let mut verdict = node.examine(&address, body, Origin::Journal).await?.verdict;
+    // A body also looks open if a proxy hides it, and last week's payment must not be continued.
+    if verdict == Verdict::Open && node.account(&address).await?.ledger.has_used(body.sequence) {
+        verdict = Verdict::Pruned;
+    }
     // The holder has ended that Grant since, and now wants another one.
     if verdict == Verdict::Applied
         && matches!(body.payload, Payload::GrantIssuance(_) | Payload::GrantRequest(_))
@@ -455,6 +460,8 @@ impl CallFile {
     /// A file that stays makes the next equal call report this one, which pays nothing twice.
     fn remove(self) {
         remove_files(&self.path);
+        // After a power failure, the file would otherwise swallow the next equal payment.
+        let _ = weft_durable::sync_parent(&self.path);
     }
 }
 

@@ -1,11 +1,11 @@
 //! Tests of repeats without an id: an equal command continues the one whose result never arrived.
 
-use std::{fs, thread};
+use std::{fs, io, thread};
 
-use super::results::{PAYER, Receiver, body_of, failing};
+use super::results::{MISSING, PAYER, Receiver, body_of, failing};
 use crate::{
     clock::wrong_clock,
-    support::{CUT, ended, json, run, weft},
+    support::{CUT, ended, json, proxy, run, weft},
 };
 
 #[test]
@@ -83,22 +83,36 @@ fn a_lost_output_is_continued_for_an_hour_of_the_node_and_then_refused_once() {
     wrong_clock(dir, 3 * 3_600, &mut ahead);
     assert_eq!(json(&ended(&mut ahead).ok())["repeat"], true);
 
-    // The call follows the account to its next key.
-    lose_output(PAYER[1]);
+    // The caller has left, and the call follows the account to its next key.
+    let (reader, writer) = io::pipe().unwrap();
+    drop(reader);
+    ended(send(PAYER[1]).stdout(writer)).fails(1, &["took effect", "is closed"]);
     run(dir, &["key", "new", "next.key"]).ok();
     shop.node.run(&[&["rotate", "--to", "next.key"], &PAYER[..]].concat()).ok();
     assert_eq!(json(&ended(&mut send("next.key")).ok())["repeat"], true);
     assert_eq!(shop.balance(), "2000");
 
-    lose_output("next.key");
-    for entry in fs::read_dir(dir.join("next.key.changes/unanswered")).unwrap() {
-        let path = entry.unwrap().path();
-        let mut call = json(&fs::read_to_string(&path).unwrap());
-        call["signed_at"] = (call["signed_at"].as_u64().unwrap() - 3_600_000).into();
-        fs::write(path, call.to_string()).unwrap();
-    }
+    let lose_an_hour_ago = || {
+        lose_output("next.key");
+        for entry in fs::read_dir(dir.join("next.key.changes/unanswered")).unwrap() {
+            let path = entry.unwrap().path();
+            let mut call = json(&fs::read_to_string(&path).unwrap());
+            call["signed_at"] = (call["signed_at"].as_u64().unwrap() - 3_600_000).into();
+            fs::write(path, call.to_string()).unwrap();
+        }
+    };
+    lose_an_hour_ago();
     ended(&mut send("next.key")).fails(4, &["\"repeated\"", "it took effect", "--again"]);
     assert_eq!(shop.balance(), "3000");
     ended(&mut send("next.key")).ok();
     assert_eq!(shop.balance(), "4000");
+
+    // An old payment that a proxy hides is not open.
+    lose_an_hour_ago();
+    let hiding = proxy(direct, |line, forward| {
+        let is_hidden = line.contains("/v1/bodies") || line.contains("/history");
+        if is_hidden { MISSING.into() } else { forward() }
+    });
+    let hidden = shop.pay(&hiding, &["1000", "--key", "next.key", "--timeout", "5"]);
+    hidden.fails(4, &["\"repeated\"", "may have taken effect"]);
 }

@@ -11,7 +11,8 @@ pub(super) const PAYER: [&str; 2] = ["--key", "net/demo0.key"];
 
 /// Answers of a proxy.
 const GARBAGE: &str = "HTTP/1.1 200 OK\r\nconnection: close\r\n\r\n<html>";
-const MISSING: &str = "HTTP/1.1 404 Not Found\r\nconnection: close\r\n\r\n{\"code\":\"not_found\"}";
+pub(super) const MISSING: &str =
+    "HTTP/1.1 404 Not Found\r\nconnection: close\r\n\r\n{\"code\":\"not_found\"}";
 const DECLINED: &str =
     "HTTP/1.1 403 Forbidden\r\nconnection: close\r\n\r\n{\"code\":\"not_member\"}";
 
