@@ -21,7 +21,7 @@ use clap::Subcommand;
 use weft_gateway::device::DeviceName;
 use weft_sdk::Client;
 
-use crate::{devices::ManageArgs, failure::Failure, output::Output};
+use crate::{args::once::tracked, devices::ManageArgs, failure::Failure, output::Output};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
@@ -191,7 +191,7 @@ pub(crate) async fn run(mut args: Args, output: Output) -> Result<(), Failure> {
         Action::History(args) => show::history(&registry()?, args, output).await,
         Action::Key(args) => owner::key(&registry()?, args, output).await,
         Action::Sell(args) => owner::sell(gateway, &registry()?, args, output).await,
-        Action::Buy(args) => owner::buy(&registry()?, args, output).await,
+        Action::Buy(args) => tracked(owner::buy(&registry()?, args, output)).await,
         Action::Retire(args) => change::retire(gateway, args, output).await,
         Action::Batch(args) => owner::batch(args, output).await,
     }

@@ -23,7 +23,6 @@ use weft_core::{
     epoch::PROTOCOL_RECOVERY,
     keys::HostVerifier,
     time::{Span, Time},
-    tx::GrantIssuance,
 };
 use weft_sdk::{
     Error, addresses,
@@ -128,8 +127,7 @@ async fn publish(
         let cause = format!("release {release} exists already");
         return Err(Failure::new(Exit::Refused, cause).next("select a higher version"));
     }
-    let issuance = GrantIssuance::New { rights: release.rights(root), expiry };
-    let applied = session.issue(issuance).await?;
+    let applied = session.issue(release.rights(root), expiry).await?;
     let fields = [
         ("release", release.to_string()),
         ("grant", applied.body.to_string()),

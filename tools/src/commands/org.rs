@@ -150,7 +150,7 @@ async fn add(
     let text = format!("{} as {role}, {}", ledger.named(&member.address), until_text(expiry));
     let applied = if present.is_empty() {
         let rights = Rights::new(Receiver::Account(member), Actions::MEMBER, role);
-        session.issue(GrantIssuance::New { rights, expiry }).await?
+        session.issue(rights, expiry).await?
     } else {
         let grants = present.iter().map(|grant| grant.id).collect();
         session.apply(Payload::GrantUpdate(GrantUpdate::SetExpiry(grants, expiry))).await?

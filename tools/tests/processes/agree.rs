@@ -39,7 +39,11 @@ fn repeat(dev: &Dev, new: &str) {
     dev.run(&format!("{new} --timeout 0")).fails(4, &["repeat it unchanged"]);
     let id = dev.field(new, "agreement");
     assert_eq!(dev.lines(&format!("agree list {ACME}")).len(), 3);
-    for change in [format!("accept {id} --yes {BOB}"), format!("top-up {id} 5 {ANN}")] {
+    for change in [
+        format!("accept {id} --yes {BOB}"),
+        format!("top-up {id} 5 {ANN}"),
+        format!("say {id} arrived {BOB}"),
+    ] {
         dev.run(&format!("agree {change} --timeout 0")).fails(4, &["repeat it unchanged"]);
         dev.run(&format!("agree {change}")).fails(0, &["whose result never arrived"]);
     }

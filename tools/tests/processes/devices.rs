@@ -230,7 +230,11 @@ fn sell(dev: &Dev, sensor: &str) {
 
 fn admit(dev: &Dev) {
     let bob = dev.address(BOB);
-    dev.run(&format!("org add {bob} --role installer {ACME}")).ok();
+    // The repeat continues the first Grant, although it has another expiry.
+    let add = format!("org add {bob} --role installer {ACME}");
+    dev.run(&format!("{add} --until 30d --timeout 0")).fails(4, &["repeat it unchanged"]);
+    dev.run(&format!("{add} --until 60d")).ok();
+    assert_eq!(dev.lines(&format!("org list {ACME}")).len(), 1);
     dev.govern(&format!("members {}", dev.address(ACME)));
     assert_eq!(dev.field(&format!("org list {ACME}"), "role"), "installer");
     assert_eq!([dev.post("third.key"), dev.post("weft-dev/demo1.key")], ["applied", "not_member"]);

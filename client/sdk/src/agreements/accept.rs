@@ -11,11 +11,7 @@ use super::{
     probe::probe_sources, rules::LocalStep, session::AgreementSession, summary::AgreementChange,
     view::Overview,
 };
-use crate::{
-    Error, ErrorKind,
-    argument::KEY,
-    session::unanswered::{Stake, continued_payload},
-};
+use crate::{Error, ErrorKind, argument::KEY, session::unanswered::Stake};
 
 /// A checked acceptance that is not signed yet.
 pub struct Acceptance {
@@ -39,8 +35,8 @@ impl AgreementSession {
             return Err(refusal(&cause));
         };
         let role = rules.role(member);
-        session.resume(&format!("acceptance of agreement {}", agreement.id), Stake::Bond).await?;
-        if let Some(payload) = continued_payload() {
+        let terms = format!("acceptance of agreement {}", agreement.id);
+        if let Some(payload) = session.resume(&terms, Stake::Bond).await? {
             return Ok(Acceptance { role, payment: None, warnings: Vec::new(), payload });
         }
         let accepted = LocalStep::take(agreement, now, Action::Accept(index)).map_err(|_| {

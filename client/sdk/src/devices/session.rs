@@ -9,11 +9,11 @@ use weft_client::host::{Attach, NodeClient, Poster, codes, machine_time};
 use weft_core::{
     address::{Address, NetworkKind},
     codec::Encode as _,
-    device::{AccountRef, Device},
+    device::{AccountRef, Device, Rights},
     epoch::PROTOCOL_DEVICES,
     keys::KeyError,
     time::Time,
-    tx::{GrantIssuance, Payload, SealedBody},
+    tx::{GrantIssuance, GrantUpdate, Payload, SealedBody},
     units::Sequence,
 };
 use weft_registry::DeviceName;
@@ -188,18 +188,26 @@ impl Session {
         self.funds.announce(payloads).await
     }
 
-    /// Continues an unanswered call with these `terms`. The next payload that moves money then
-    /// stands for the body of that call.
-    pub(crate) async fn resume(&self, terms: &str, stake: Stake) -> Result<(), Error> {
-        unanswered::resume(&self.account, &self.poster, terms, stake).await
+    /// Continues an unanswered call with these `terms`, and returns its payload. The next payload
+    /// that moves money then stands for the body of that call.
+    pub async fn resume(&self, terms: &str, stake: Stake) -> Result<Option<Payload>, Error> {
+        unanswered::resume(&self.account, &self.poster, terms, stake).await?;
+        Ok(unanswered::continued_payload())
     }
 
-    /// Issues a Grant, unless a call without an answer has issued the same one.
-    pub async fn issue(&mut self, issuance: GrantIssuance) -> Result<Applied, Error> {
-        let terms = format!("issuance {}", hex(&issuance.to_bytes()));
+    /// Issues a Grant. If an unanswered call has issued these rights, that Grant gets the expiry.
+    pub async fn issue(&mut self, rights: Rights, expiry: Option<Time>) -> Result<Applied, Error> {
+        let terms = format!("issuance {}", hex(&rights.to_bytes()));
+        let payload = Payload::GrantIssuance(Box::new(GrantIssuance::New { rights, expiry }));
         once::tracked(async {
-            self.resume(&terms, Stake::Bond).await?;
-            self.apply(Payload::GrantIssuance(Box::new(issuance))).await
+            let first = self.resume(&terms, Stake::Bond).await?;
+            let has_other_expiry = first.is_some_and(|first| first != payload);
+            let applied = self.apply(payload).await?;
+            if has_other_expiry {
+                let update = GrantUpdate::SetExpiry(vec![applied.body], expiry);
+                self.apply(Payload::GrantUpdate(update)).await?;
+            }
+            Ok(applied)
         })
         .await
     }

@@ -196,6 +196,11 @@ pub fn summary(payload: &Payload, kind: NetworkKind) -> Option<String> {
         Payload::AgreementCall(call) if call.input == CallInput::Acceptance => {
             format!("acceptance of agreement {}", call.agreement)
         }
+        // An own module can pay for each statement.
+        Payload::AgreementCall(call) if let CallInput::Statement(text) = &call.input => {
+            let text = String::from_utf8_lossy(text);
+            format!("statement `{text:.40}` in agreement {}", call.agreement)
+        }
         // The id of a claim contains the name, and a plain sensor has a new address in each try.
         Payload::DeviceClaim(_) => "claim of a device".to_owned(),
         Payload::DevicePurchase(purchase) => {

@@ -69,10 +69,11 @@ tokio::task_local! {
 
 /// The care that a call takes against a second body with its terms.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Stake {
+pub enum Stake {
     /// The call takes [`again`], and fails rather than guess or run without a file.
     Money,
-    /// The call has no such choice. The ledger refuses a second body, or it only locks a bond.
+    /// The call has no such choice. The ledger or a module judges a second body, or that body only
+    /// locks a bond.
     Bond,
 }
 

@@ -107,7 +107,7 @@ async fn execute(action: Action, signer: &SignerArgs, output: Output) -> Result<
         Action::List { account } => show::list(account.as_deref(), signer, output).await,
         Action::Watch(args) => watch::run(&args, signer, output).await,
         Action::Report(args) => report::report(&args, signer, output).await,
-        Action::Say(args) => change::say(&args, signer, output).await,
+        Action::Say(args) => tracked(change::say(&args, signer, output)).await,
         Action::Evidence(args) => report::evidence(&args, signer, output).await,
         Action::Settle(args) => change::settle(&args, signer, output).await,
         Action::TopUp(args) => {

@@ -2,12 +2,12 @@
 
 use std::{
     io::{self, IsTerminal as _},
-    path::PathBuf,
+    path::{Path, PathBuf},
 };
 
 use weft_client::host::machine_time;
 use weft_core::{
-    device::{Actions, Sale, Scope},
+    device::{Actions, Device, Sale, Scope},
     keys::Sign as _,
     time::{Span, Time},
     tx::{DeviceOperation, DevicePurchase, KeyRotate, Payload},
@@ -17,6 +17,7 @@ use weft_gateway::device::{Claim, DeviceName};
 use weft_sdk::{
     account::Account,
     devices::{
+        Session,
         manage::{
             ChangedDevice, Holdings,
             update::{next_key, set_key, update},
@@ -24,6 +25,7 @@ use weft_sdk::{
         registry::RegistryAccess,
     },
     ids::IdKind,
+    session::{owner::Signed, unanswered::Stake},
 };
 use weft_text::{
     format::until_text,
@@ -175,23 +177,59 @@ pub(super) async fn buy(
     let device = session.ledger.device(&args.device).await?;
     let address = device.id.text(session.ledger.kind);
     args.name.iter().try_for_each(|name| session.ledger.names.check_free(name, &address))?;
+    let terms = format!("purchase of {address} for at most {}, {:?}", args.max, args.new_key);
+    let (price, signed) = match session.resume(&terms, Stake::Bond).await? {
+        Some(Payload::DevicePurchase(first)) => {
+            (first.limit, session.sign(Payload::DevicePurchase(first), None).await?)
+        }
+        _ => sign_purchase(&session, &device, args.max, args.new_key.as_deref()).await?,
+    };
+    let applied = session.send(&signed).await?;
+    let mut text = format!("{address} for {price}");
+    let mut generation = device.generation;
+    // A repeat can have read the device after its purchase.
+    if !applied.is_repeat || device.owner != session.account.address() {
+        text += &format!(" from {}", session.ledger.named(&device.owner));
+        generation = generation.saturating_add(1);
+    }
+    output.applied(
+        &applied,
+        "bought",
+        &text,
+        &[("device", address.clone()), ("price", price.to_string())],
+    )?;
+    if args.new_key.is_none() {
+        output.note("the device is disabled until `weft device key` or `weft device replace`");
+    }
+    let Some(name) = &args.name else { return Ok(()) };
+    let claim = Claim::new(address, generation);
+    Ok(registry.link(name, claim, &session.ledger.names).await?)
+}
+
+/// Returns the present price, and the purchase at that price.
+async fn sign_purchase(
+    session: &Session,
+    device: &Device,
+    max: u64,
+    new_key: Option<&Path>,
+) -> Result<(Amount, Signed), Failure> {
     let price = device.open_sale(session.ledger.time).map(|sale| sale.price);
-    let Some(price) = price.filter(|price| price.0 <= args.max) else {
+    let Some(price) = price.filter(|price| price.0 <= max) else {
         let cause = price.map_or("the device is not for sale".to_owned(), |price| {
-            format!("the price is {price}, above --max {}", args.max)
+            format!("the price is {price}, above --max {max}")
         });
         return Err(
             Failure::new(Exit::Refused, cause).next("ask the owner; see `weft device show`")
         );
     };
-    let next = match &args.new_key {
-        Some(file) => Some(next_key(&session, &device, file).await?),
+    let next = match new_key {
+        Some(file) => Some(next_key(session, device, file).await?),
         None => None,
     };
     let network = session.poster.network();
     let issuer = session.account.address();
     // The limit is the price just read, so the seller cannot raise the price up to --max.
-    let sealed = session.seal(|sequence| {
+    let signed = session.seal(|sequence| {
         let sign = |next: &Account| KeyRotate::new(network, &issuer, sequence, next.key());
         let key = next.as_ref().map(sign).transpose()?;
         Ok(Payload::DevicePurchase(Box::new(DevicePurchase {
@@ -200,21 +238,7 @@ pub(super) async fn buy(
             key,
         })))
     });
-    let sealed = sealed.await?;
-    let applied = session.send(&sealed).await?;
-    let text = format!("{address} for {price} from {}", session.ledger.named(&device.owner));
-    output.applied(
-        &applied,
-        "bought",
-        &text,
-        &[("device", address.clone()), ("price", price.to_string())],
-    )?;
-    if next.is_none() {
-        output.note("the device is disabled until `weft device key` or `weft device replace`");
-    }
-    let Some(name) = &args.name else { return Ok(()) };
-    let claim = Claim::new(address, device.generation.saturating_add(1));
-    Ok(registry.link(name, claim, &session.ledger.names).await?)
+    Ok((price, signed.await?))
 }
 
 #[derive(Debug, clap::Args)]

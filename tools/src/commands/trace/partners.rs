@@ -18,7 +18,7 @@ use weft_core::{
     device::{Actions, Grant, Receiver, Rights, Scope},
     digest::BodyId,
     time::Time,
-    tx::{GrantIssuance, GrantUpdate, Payload, StreamName},
+    tx::{GrantUpdate, Payload, StreamName},
 };
 use weft_gateway::device::{
     Claim, CompanySettings, DeviceName, Partner, Registrar, Source, TraceSettings,
@@ -203,8 +203,7 @@ impl ShareArgs {
             }
             return Ok(old.id);
         }
-        let issuance = GrantIssuance::New { rights, expiry };
-        Ok(session.issue(issuance).await?.body)
+        Ok(session.issue(rights, expiry).await?.body)
     }
 }
 

@@ -209,7 +209,9 @@ fn erase(story: &Story, gateway: Process) {
     let dev = &story.dev;
     let sensor = dev.address("--key sensor.key");
     dev.run(&format!("device sell hall-2 --price 1 --yes {ANN}")).ok();
-    dev.run(&format!("device buy {sensor} --max 1 --new-key new.key {BOB}")).ok();
+    let buy = format!("device buy {sensor} --max 1 --new-key new.key {BOB}");
+    dev.run(&format!("{buy} --timeout 0")).fails(4, &["repeat it unchanged"]);
+    dev.run(&buy).fails(0, &["whose result never arrived"]);
     dev.run(&format!("grant read hall-2/temp {BOB}")).fails(5, &["no private stream"]);
     dev.run(&format!("grant read hall-2/temp {ANN}")).fails(4, &["does not own"]);
     WAIT.until(|| gateway.errors().contains("chunks erased"));

@@ -29,7 +29,10 @@ use crate::{
     argument::parse_required,
     client::post::PostState,
     devices::Session,
-    session::unanswered::{Stake, repeatable},
+    session::{
+        once::tracked,
+        unanswered::{Stake, repeatable},
+    },
 };
 
 /// A checked acceptance that is not signed yet. It holds the lock of the key.
@@ -111,8 +114,21 @@ impl<'a> Internal<'a> {
         text: &str,
         voters: Option<&[String]>,
     ) -> Result<AgreementChange, Error> {
+        tracked(self.try_statement(id, text, voters)).await
+    }
+
+    async fn try_statement(
+        &self,
+        id: &str,
+        text: &str,
+        voters: Option<&[String]>,
+    ) -> Result<AgreementChange, Error> {
         let _turn = self.client.posts.lock().await;
         let mut open = self.client.open_agreement(id).await?;
+        let terms = format!("statement in agreement {}\n{text}", open.agreement.id);
+        if let Some(payload) = open.session.resume(&terms, Stake::Bond).await? {
+            return open.post(payload).await;
+        }
         let kind = open.session.ledger.kind;
         let parse = |text: &String| parse_required("voters", text, |it| Address::parse(it, kind));
         let voters = voters.map(|all| all.iter().map(parse).collect()).transpose()?;
