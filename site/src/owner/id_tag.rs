@@ -57,6 +57,11 @@ impl IdTag {
         let cut = signed_at.saturating_add(LIFETIME.as_millis()).saturating_sub(expires);
         (MARGIN_MS / 2..MARGIN_MS + TAGS).contains(&cut)
     }
+
+    /// Whether a body has the usual lifetime, as from version 0.4.0 or from a copy of the key.
+    pub(super) const fn is_absent(signed_at: u64, expires: u64) -> bool {
+        signed_at.saturating_add(LIFETIME.as_millis()).abs_diff(expires) < MARGIN_MS / 2
+    }
 }
 
 #[cfg(test)]

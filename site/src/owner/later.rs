@@ -1,8 +1,8 @@
 //! Later payments: the owner's payments that the ledger has and a restored folder lacks.
 //!
 //! Their ids are lost, so a new id needs a confirmation if one of them has its tag. A payment
-//! without a readable tag is compared by receiver and amount. A scan examines each sequence once,
-//! after the ledger has used it.
+//! without a readable tag is compared by receiver and amount, or after a restore by its receiver
+//! alone. A scan examines each sequence once, after the ledger has used it.
 //!
 //! Invariant: a payment is in `later-payments.toml` before `scanned.toml` passes its sequence.
 
@@ -228,7 +228,9 @@ impl LaterPayments {
             let replaced = replaced_key(&site.plan.folder, &key);
             tags.insert(key, IdTag::of(if is_own { &site.plan.owner_key } else { &replaced }, id));
         }
-        let Some(cause) = listed.doubt(summary, &tags, machine_time().as_millis()) else {
+        let scanned = self.scanned.get();
+        let now = machine_time().as_millis();
+        let Some(cause) = listed.doubt(summary, &tags, &scanned.restored, now) else {
             return Ok(());
         };
         Err(Error::new(ErrorKind::Refused, format!("this id may be paid already: {cause}"))
@@ -354,7 +356,13 @@ const INTEGER_MAX: u64 = i64::MAX.unsigned_abs();
 
 impl LaterPayment {
     /// Whether this can be the payment of a call with `summary`, whose id has `tags`.
-    fn may_have_id(&self, summary: &str, tags: &Tags) -> bool {
+    fn may_have_id(&self, summary: &str, tags: &Tags, restored: &[Restored]) -> bool {
+        // Nothing tells a corrected amount from a new invoice. Without a restore, a program with a
+        // copy of the key would cause a question for each invoice of its receivers.
+        let is_lost = restored.iter().any(|it| (self.signed_at..=self.found_at).contains(&it.time));
+        if is_lost && self.expires.is_some_and(|it| IdTag::is_absent(self.signed_at, it)) {
+            return without_amounts(&self.summary) == without_amounts(summary);
+        }
         let tag = self.key.as_ref().and_then(|key| *tags.get(key)?);
         let (Some(tag), Some(expires)) = (tag, self.expires) else {
             return self.summary == summary;
@@ -362,6 +370,10 @@ impl LaterPayment {
         tag.is_in(expires)
             || (self.summary == summary && !IdTag::is_carried(self.signed_at, expires))
     }
+}
+
+fn without_amounts(summary: &str) -> Vec<&str> {
+    summary.split(' ').filter(|word| word.parse::<u64>().is_err()).collect()
 }
 
 impl Listed {
@@ -378,9 +390,10 @@ impl Listed {
     }
 
     /// The reason for which a new id needs a confirmation.
-    fn doubt(&self, summary: &str, tags: &Tags, now: u64) -> Option<String> {
-        let is_same =
-            |it: &&LaterPayment| it.may_have_id(summary, tags) && is_kept(it.found_at, now);
+    fn doubt(&self, summary: &str, tags: &Tags, restored: &[Restored], now: u64) -> Option<String> {
+        let is_same = |it: &&LaterPayment| {
+            it.may_have_id(summary, tags, restored) && is_kept(it.found_at, now)
+        };
         if let Some(payment) = self.payments.iter().rfind(is_same) {
             let LaterPayment { body, summary, signed_at, .. } = payment;
             return Some(format!(
@@ -478,9 +491,9 @@ mod tests {
         let listed: Listed = toml::from_str(text).unwrap();
         let LaterPayment { summary, found_at, .. } = &listed.payments[0];
         let tags = Tags::new();
-        assert!(listed.doubt(summary, &tags, *found_at).is_some());
-        assert!(listed.doubt(summary, &tags, found_at + KEPT_MS).is_none());
-        assert!(listed.doubt("payment of 1 to another account", &tags, *found_at).is_none());
+        assert!(listed.doubt(summary, &tags, &[], *found_at).is_some());
+        assert!(listed.doubt(summary, &tags, &[], found_at + KEPT_MS).is_none());
+        assert!(listed.doubt("payment of 1 to another account", &tags, &[], *found_at).is_none());
     }
 
     #[test]
@@ -508,7 +521,37 @@ mod tests {
                 key: Some("key".to_owned()),
             };
             let tags = Tags::from([("key".to_owned(), own_tag)]);
-            assert_eq!(payment.may_have_id(summary, &tags), is_doubtful, "{own_tag:?} {summary}");
+            assert_eq!(
+                payment.may_have_id(summary, &tags, &[]),
+                is_doubtful,
+                "{own_tag:?} {summary}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_lost_payment_without_a_tag_makes_each_amount_for_its_receiver_doubtful() {
+        let signed_at = 1_800_000_000_000;
+        let usual = Time::from_millis(signed_at) + weft_sdk::session::LIFETIME;
+        let tagged = IdTag::with_secret(&[1; 32], "invoice-17").expiry(usual);
+        for (expires, restored_at, summary, is_doubtful) in [
+            (usual, signed_at + 1, "payment of 6860 to acme", true),
+            (usual, signed_at + 1, "payment of 7000 to bolt", false),
+            (tagged, signed_at + 1, "payment of 6860 to acme", false),
+            // A copy of the key has paid after the restore, or was noticed before it.
+            (usual, signed_at - 1, "payment of 6860 to acme", false),
+            (usual, signed_at + 3, "payment of 6860 to acme", false),
+        ] {
+            let payment = LaterPayment {
+                body: String::new(),
+                summary: "payment of 7000 to acme".to_owned(),
+                signed_at,
+                found_at: signed_at + 2,
+                expires: Some(expires.as_millis()),
+                key: None,
+            };
+            let restored = [Restored { commit: 0, time: restored_at }];
+            assert_eq!(payment.may_have_id(summary, &Tags::new(), &restored), is_doubtful);
         }
     }
 
@@ -529,7 +572,7 @@ mod tests {
         {
             let mut listed = Listed::default();
             listed.add(payments(count), is_pruned, 0);
-            assert_eq!(listed.doubt("invoice", &Tags::new(), 0).is_some(), is_doubtful);
+            assert_eq!(listed.doubt("invoice", &Tags::new(), &[], 0).is_some(), is_doubtful);
             assert!(listed.payments.len() <= LISTED_MAX);
         }
     }
