@@ -9,7 +9,8 @@
 //! library   {"end": null}  or  {"error": {"exit", "code", "message", "result", "body"}}
 //! ```
 //!
-//! Invariant: closing the socket cancels the call, which is as safe as killing a command.
+//! Invariant: closing the socket cancels the call, which is as safe as killing a command. A call
+//! that moves money is unanswered until the program has confirmed its item.
 //!
 //! Both ends ship in one package, so these lines are no released interface.
 
@@ -33,7 +34,7 @@ use std::{io, os::unix::net::UnixStream, path::PathBuf, sync::LazyLock, thread};
 
 use serde::Deserialize;
 use tokio::runtime::Runtime;
-use weft_sdk::{CountOptions, Error, NewGrant, RangeCheck, Settings};
+use weft_sdk::{CountOptions, Error, NewGrant, RangeCheck, Settings, session::once::track};
 
 use self::caller::Caller;
 
@@ -46,8 +47,9 @@ struct Request {
     call: Call,
     /// The id under which a repeat of the call moves no money again.
     once: Option<String>,
+    /// Whether the call is a new one, also if it equals an unanswered call.
+    again: bool,
     /// Whether the caller confirms to a restored site that this id is not paid yet.
-    #[serde(default)]
     confirm_unpaid: bool,
 }
 
@@ -94,6 +96,13 @@ enum Call {
     VerifyRange { claim: proofs::Claim, check: RangeCheck },
 }
 
+impl Call {
+    /// Whether a repeat would move money a second time. Market and claims have their own records.
+    const fn moves_money(&self) -> bool {
+        matches!(self, Self::ChangeAgreement(_) | Self::Grant(_) | Self::Propose(_) | Self::Send(_))
+    }
+}
+
 /// Starts to serve one call on `socket`, and returns at once.
 pub fn serve(socket: UnixStream) -> io::Result<()> {
     static RUNTIME: LazyLock<io::Result<Runtime>> = LazyLock::new(Runtime::new);
@@ -106,12 +115,23 @@ pub fn serve(socket: UnixStream) -> io::Result<()> {
 }
 
 async fn run(request: Request, caller: &Caller) -> Result<(), Error> {
-    let Request { settings, call, once, confirm_unpaid } = request;
-    let call = dispatch(settings, call, caller);
-    match once {
-        Some(id) if confirm_unpaid => weft_sdk::confirm_unpaid(weft_sdk::once(&id, call)).await,
-        Some(id) => weft_sdk::once(&id, call).await,
-        None => call.await,
+    let Request { settings, call, once, again, confirm_unpaid } = request;
+    let moves_money = call.moves_money();
+    let call = Box::pin(dispatch(settings, call, caller));
+    if !moves_money {
+        return call.await;
+    }
+    // The outermost tracked call decides whether the caller has got the result.
+    let call = track(once.as_deref(), async {
+        call.await?;
+        caller.confirm().await
+    });
+    if again {
+        weft_sdk::again(call).await
+    } else if confirm_unpaid {
+        weft_sdk::confirm_unpaid(call).await
+    } else {
+        call.await
     }
 }
 

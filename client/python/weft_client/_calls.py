@@ -24,16 +24,19 @@ from .errors import NotFoundError, ProofError, RefusedError, UnreachableError, U
 
 _LOG = logging.getLogger("weft_client")
 _READ_BYTES = 1 << 16
+# Longest wait of an interrupted change for the end of its thread, which a slow disk can delay.
+_END_SECONDS = 2
 _ERRORS = {2: UsageError, 3: UnreachableError, 4: RefusedError, 5: NotFoundError, 6: ProofError}
 
 
 def request(settings: Mapping[str, object], name: str, /, **arguments: object) -> bytes:
-    """Encodes a call. The argument `once` applies to each call that moves money."""
+    """Encodes a call. The arguments `once` and `again` apply to each call that moves money."""
+    once = arguments.pop("once", None)
+    flags = {flag: arguments.pop(flag, False) for flag in ("again", "confirm_unpaid")}
+    if once is not None and flags["again"]:
+        raise UsageError("`once` and `again` exclude each other; give a new payment a new id")
     try:
-        once = arguments.pop("once", None)
-        confirm_unpaid = arguments.pop("confirm_unpaid", False)
-        line = {"settings": settings, "call": {name: arguments}, "once": once}
-        line["confirm_unpaid"] = confirm_unpaid
+        line = {"settings": settings, "call": {name: arguments}, "once": once, **flags}
         return json.dumps(line, default=plain, allow_nan=False).encode() + b"\n"
     except (TypeError, ValueError) as error:
         raise UsageError(f"invalid argument of {name}: {error}") from None
@@ -64,6 +67,31 @@ async def run_async(line: bytes, timeout: float | None = None) -> AsyncIterator[
             received = loop.sock_recv(call.socket, _READ_BYTES)
             for item in call.items(await asyncio.wait_for(received, call.time_left())):
                 yield item
+
+
+def run_change(line: bytes) -> Any:
+    """Returns the item of a call that moves money. Otherwise an equal call continues this one."""
+    with closing(_Change()) as call:
+        call.socket.setblocking(True)
+        with suppress(ConnectionError):
+            call.socket.sendall(line)
+        while not call.has_result:
+            call.receive(call.socket.recv(_READ_BYTES))
+        return call.take_result()
+
+
+async def run_change_async(line: bytes) -> Any:
+    """As `run_change`, on the event loop."""
+    loop = asyncio.get_running_loop()
+    with closing(_Change()) as call:
+        call.socket.setblocking(False)
+        with suppress(ConnectionError):
+            await loop.sock_sendall(call.socket, line)
+        while not call.has_result:
+            call.receive(await loop.sock_recv(call.socket, _READ_BYTES))
+        # The last point at which the task can be cancelled, so no `await` may follow.
+        await asyncio.sleep(0)
+        return call.take_result()
 
 
 class Dialog:
@@ -138,7 +166,7 @@ class _Call:
             elif kind == "note":
                 _LOG.warning("%s", value)
             elif kind == "confirm":
-                self.socket.send(b"\n")
+                self.confirm()
             elif kind == "error":
                 error = _ERRORS.get(value["exit"], WeftError)(value["message"])
                 error.code = value["code"] or error.code
@@ -148,11 +176,51 @@ class _Call:
             else:
                 self.has_ended = True
 
+    def confirm(self) -> None:
+        self.socket.send(b"\n")
+
     def close(self) -> None:
         # A fork shares the socket: it must neither keep the call alive nor end it.
         with self.socket, suppress(OSError):
             if self._process == os.getpid():
                 self.socket.shutdown(socket.SHUT_RDWR)
+
+
+class _Change(_Call):
+    """A call that moves money. The library counts it as unanswered until `take_result`."""
+
+    def __init__(self) -> None:
+        super().__init__(None)
+        self.has_result = False
+        self._items: list[Any] = []
+
+    def receive(self, received: bytes) -> None:
+        self._items.extend(self.items(received))
+
+    def confirm(self) -> None:
+        self.has_result = True
+
+    def take_result(self) -> Any:
+        [item] = self._items
+        self.socket.setblocking(True)
+        super().confirm()
+        # The library only deletes a file now. If the program ended first, the next equal call
+        # would count as a repeat.
+        while not self.has_ended:
+            self.receive(self.socket.recv(_READ_BYTES))
+        return item
+
+    def close(self) -> None:
+        try:
+            # An equal call pays anew while this one runs, so a repeat must begin after its end.
+            if not self.has_ended and self._process == os.getpid():
+                with suppress(OSError):
+                    self.socket.shutdown(socket.SHUT_WR)
+                    self.socket.settimeout(_END_SECONDS)
+                    while self.socket.recv(_READ_BYTES):
+                        pass
+        finally:
+            super().close()
 
 
 @functools.cache

@@ -74,6 +74,10 @@ class AsyncRequests(Requests, ABC):
     async def _collect(self, line: bytes) -> list[Any]:
         """Returns all items of a call."""
 
+    @abstractmethod
+    async def _change(self, line: bytes) -> Any:
+        """Returns the item of a call that moves money."""
+
 
 def listed(values: str | Iterable[str]) -> list[str]:
     """One text stands for a list with that text."""

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping
 from datetime import timedelta
 from typing import Union
 
-from ._calls import run
+from ._calls import run, run_change
 from ._requests import AsyncRequests, Requests, listed
 from ._values import Value, When, content, time_text
 from .agreement_results import (
@@ -41,16 +41,19 @@ class AgreementCalls(Requests):
         accept_by: When | None = None,
         unchecked: bool = False,
         once: str | None = None,
+        again: bool = False,
     ) -> Agreement:
         """Proposes an agreement, which locks the own deposit and a bond.
 
         `terms` has the flags of `weft agree new TEMPLATE`, such as `{"arrival_by": "3d"}`, and
         `voters` is a list of addresses. Check `warnings` and `sources` of the result.
-        `tags`, such as `room=cellar`, select one sensor of a stream. `once` is as for `send`.
+        `tags`, such as `room=cellar`, select one sensor of a stream. Repeats, `once` and `again`
+        are as for `send`.
         """
         line = self._request(
             "propose",
             once=once,
+            again=again,
             terms=_terms(template, terms),
             proposal={
                 "to": listed(to),
@@ -65,8 +68,7 @@ class AgreementCalls(Requests):
                 "unchecked": unchecked,
             },
         )
-        [item] = run(line)
-        return to_agreement(item)
+        return to_agreement(run_change(line))
 
     def accept(
         self,
@@ -85,8 +87,7 @@ class AgreementCalls(Requests):
             id=_id(agreement),
             change={"accept": {"despite_warnings": despite_warnings, "unchecked": unchecked}},
         )
-        [item] = run(line)
-        return to_change(item)
+        return to_change(run_change(line))
 
     def say(self, agreement: AgreementId, statement: str) -> AgreementChange:
         """Makes a statement, such as `arrived`."""
@@ -130,14 +131,14 @@ class AgreementCalls(Requests):
         return to_change(item)
 
     def top_up(
-        self, agreement: AgreementId, amount: int, *, once: str | None = None
+        self, agreement: AgreementId, amount: int, *, once: str | None = None, again: bool = False
     ) -> AgreementChange:
-        """As a party, adds base units to the own deposit. `once` is as for `send`."""
+        """As a party, adds base units to the own deposit. Repeats are as for `send`."""
+        change = {"top_up": {"amount": amount}}
         line = self._request(
-            "change_agreement", id=_id(agreement), change={"top_up": {"amount": amount}}, once=once
+            "change_agreement", id=_id(agreement), change=change, once=once, again=again
         )
-        [item] = run(line)
-        return to_change(item)
+        return to_change(run_change(line))
 
     def settle(
         self,
@@ -202,11 +203,13 @@ class AsyncAgreementCalls(AsyncRequests):
         accept_by: When | None = None,
         unchecked: bool = False,
         once: str | None = None,
+        again: bool = False,
     ) -> Agreement:
         """Proposes an agreement, which locks the own deposit and a bond."""
         line = self._request(
             "propose",
             once=once,
+            again=again,
             terms=_terms(template, terms),
             proposal={
                 "to": listed(to),
@@ -221,8 +224,7 @@ class AsyncAgreementCalls(AsyncRequests):
                 "unchecked": unchecked,
             },
         )
-        [item] = await self._collect(line)
-        return to_agreement(item)
+        return to_agreement(await self._change(line))
 
     async def accept(
         self,
@@ -237,8 +239,7 @@ class AsyncAgreementCalls(AsyncRequests):
             id=_id(agreement),
             change={"accept": {"despite_warnings": despite_warnings, "unchecked": unchecked}},
         )
-        [item] = await self._collect(line)
-        return to_change(item)
+        return to_change(await self._change(line))
 
     async def say(self, agreement: AgreementId, statement: str) -> AgreementChange:
         """Makes a statement, such as `arrived`."""
@@ -288,14 +289,14 @@ class AsyncAgreementCalls(AsyncRequests):
         return to_change(item)
 
     async def top_up(
-        self, agreement: AgreementId, amount: int, *, once: str | None = None
+        self, agreement: AgreementId, amount: int, *, once: str | None = None, again: bool = False
     ) -> AgreementChange:
-        """As a party, adds base units to the own deposit. `once` is as for `send`."""
+        """As a party, adds base units to the own deposit. Repeats are as for `send`."""
+        change = {"top_up": {"amount": amount}}
         line = self._request(
-            "change_agreement", id=_id(agreement), change={"top_up": {"amount": amount}}, once=once
+            "change_agreement", id=_id(agreement), change=change, once=once, again=again
         )
-        [item] = await self._collect(line)
-        return to_change(item)
+        return to_change(await self._change(line))
 
     async def settle(
         self,

@@ -7,7 +7,7 @@ from collections.abc import AsyncIterator, Iterable, Mapping
 from typing import TYPE_CHECKING, Any
 
 from . import _items
-from ._calls import run_async
+from ._calls import run_async, run_change_async
 from ._requests import acknowledgements, selector
 from ._values import Value, When, groups
 from .agreements import AsyncAgreementCalls
@@ -177,14 +177,15 @@ class AsyncClient(
         *,
         reference: str = "",
         once: str | None = None,
+        again: bool = False,
         confirm_unpaid: bool = False,
     ) -> Posted:
-        """Pays base units to an address or a label. Returns once the payment took effect."""
+        """Pays base units to an address or a label. An equal call continues a cancelled one."""
         payment = {"to": to, "amount": str(amount), "reference": reference}
-        [item] = await self._collect(
-            self._request("send", **payment, once=once, confirm_unpaid=confirm_unpaid)
+        line = self._request(
+            "send", **payment, once=once, again=again, confirm_unpaid=confirm_unpaid
         )
-        return _items.posted(item)
+        return _items.posted(await self._change(line))
 
     async def proof(self, subject: str | Posted | Reading) -> bytes:
         """Returns the proof of a transaction, for `verify` and `weft verify`."""
@@ -199,6 +200,10 @@ class AsyncClient(
     async def _collect(self, line: bytes) -> list[Any]:
         async with self._queues().requests:
             return [item async for item in run_async(line)]
+
+    async def _change(self, line: bytes) -> Any:
+        async with self._queues().requests:
+            return await run_change_async(line)
 
     def _queues(self) -> _Queues:
         """A lock belongs to one event loop, and a client may outlive that loop."""

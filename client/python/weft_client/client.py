@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import TYPE_CHECKING
 
 from . import _items
-from ._calls import run
+from ._calls import run, run_change
 from ._requests import acknowledgements, selector
 from ._values import Value, When, groups
 from .agreements import AgreementCalls
@@ -192,17 +192,23 @@ class Client(
         *,
         reference: str = "",
         once: str | None = None,
+        again: bool = False,
         confirm_unpaid: bool = False,
     ) -> Posted:
         """Pays base units to an address or a label. Returns once the payment took effect.
 
-        An interrupted payment can still take effect. `once` is your own id for the payment: a
-        repeat with that id and key or site pays nothing, and gives the first result.
-        `confirm_unpaid` answers the error `unconfirmed` of a restored site.
+        After an error, Ctrl-C or a crash, call it again: it continues the equal payment whose
+        result never arrived, and logs a note. If that one took effect over an hour ago, the call
+        fails once with the code `repeated`. `again` makes a new payment in each case.
+
+        `once` is your own id for the payment: each repeat with that id and key or site gives the
+        first result. `confirm_unpaid` answers the error `unconfirmed` of a restored site.
         """
         payment = {"to": to, "amount": str(amount), "reference": reference}
-        [item] = run(self._request("send", **payment, once=once, confirm_unpaid=confirm_unpaid))
-        return _items.posted(item)
+        line = self._request(
+            "send", **payment, once=once, again=again, confirm_unpaid=confirm_unpaid
+        )
+        return _items.posted(run_change(line))
 
     def proof(self, subject: str | Posted | Reading) -> bytes:
         """Returns the proof of a transaction, for `verify` and `weft verify`."""

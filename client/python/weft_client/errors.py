@@ -16,7 +16,7 @@ class WeftError(Exception):
     result: Literal["applied", "refused", "open"] | None = None
     """The state of the call's signed body; None if the call failed before a node got a body.
 
-    An open body may have taken effect, or still can: repeat the call only with the same `once`.
+    An open body may have taken effect, or still can: an equal call that moves money continues it.
     A refused body never takes effect. An applied body did, and a later step failed.
     """
     body: str | None = None
@@ -38,7 +38,11 @@ class UnreachableError(WeftError):
 
 
 class RefusedError(WeftError):
-    """The node or the ledger refused. If `result` is `open`, the body can still take effect."""
+    """The node or the ledger refused. If `result` is `open`, the body can still take effect.
+
+    With the code `repeated`, nothing was sent: the call equals an old one whose result never
+    arrived. The text names that one, and `again=True` makes a new one.
+    """
 
     code = "refused"
 

@@ -7,7 +7,7 @@ from datetime import datetime
 from typing import Any
 
 from . import _items
-from ._calls import run
+from ._calls import run, run_change
 from ._requests import AsyncRequests, Requests
 from ._values import When, time_text
 from .results import Posted
@@ -62,13 +62,14 @@ class GrantCalls(Requests):
         delegate: bool = False,
         parent: str | None = None,
         once: str | None = None,
+        again: bool = False,
     ) -> GivenGrant:
         """Gives the account `to` access to a device, or with None to all own devices.
 
         `read` and `command` are names or patterns such as `lab/*`. `until` is a time, or a span
         from now. `read` opens the readings from now on, unless `since` is a time, a span before
         now, or "all". The arguments are those of `weft grant create`. A bond is locked until the
-        end.
+        end. Repeats, `once` and `again` are as for `send`.
         """
         line = self._request(
             "grant",
@@ -85,9 +86,9 @@ class GrantCalls(Requests):
             delegate=delegate,
             parent=parent,
             once=once,
+            again=again,
         )
-        [item] = run(line)
-        return _given(item)
+        return _given(run_change(line))
 
     def grants(self) -> list[Grant]:
         """Lists the Grants and requests from and to the key's account."""
@@ -121,6 +122,7 @@ class AsyncGrantCalls(AsyncRequests):
         delegate: bool = False,
         parent: str | None = None,
         once: str | None = None,
+        again: bool = False,
     ) -> GivenGrant:
         """Gives the account `to` access to a device, or with None to all own devices."""
         line = self._request(
@@ -138,9 +140,9 @@ class AsyncGrantCalls(AsyncRequests):
             delegate=delegate,
             parent=parent,
             once=once,
+            again=again,
         )
-        [item] = await self._collect(line)
-        return _given(item)
+        return _given(await self._change(line))
 
     async def grants(self) -> list[Grant]:
         """Lists the Grants and requests from and to the key's account."""
