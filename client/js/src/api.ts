@@ -29,6 +29,7 @@ export interface FinalReading extends Origin, Row {}
 export interface LiveReading extends RawContent { batch: string; chunk: number; place: number }
 
 export interface Account {
+  exists: boolean;
   balance: string;
   key: string;
   next: number;

@@ -3,7 +3,7 @@
 import type { Account } from "./api.js";
 import { type BuyOptions, type PaidReading, buy } from "./buy.js";
 import {
-  type PostManyOptions, type PostOptions, type Value, draftBatches, draftReading, draftTransfer,
+  type PostManyOptions, type PostOptions, type Value, draftBatches, draftReading,
 } from "./draft.js";
 import { UsageError } from "./errors.js";
 import { type FollowOptions, follow } from "./follow.js";
@@ -26,7 +26,7 @@ import { type SubscribeOptions, subscribe } from "./market/subscription.js";
 import type { PeriodOptions } from "./market/times.js";
 import { type NameOptions, type Selection, select } from "./names.js";
 import { Nodes } from "./nodes.js";
-import { Payments } from "./payments.js";
+import { Payments, type SendOptions, type Sent } from "./payments.js";
 import { platform } from "./platform.js";
 import { Poster } from "./poster.js";
 import { type ReadOptions, type Stream, listStreams, scan } from "./query.js";
@@ -51,16 +51,6 @@ export interface ClientOptions {
    * limit of `wait` and `flush`. Default: as long as the retries last, and 60,000 for `flush`.
    */
   timeout?: number;
-}
-
-export interface SendOptions extends CallOptions {
-  /** Text for the receiver, at most 64 bytes. */
-  reference?: string;
-  /**
-   * Your own id for the payment, of at most 64 bytes. A repeat with the same id and key file pays
-   * nothing, and gives the first result. Needs a key file.
-   */
-  once?: string;
 }
 
 const DEFAULT_NODES = "127.0.0.1:14265,127.0.0.1:4811";
@@ -95,7 +85,11 @@ export class Client {
     const open = async () => (opened ??= key instanceof Key ? key : await platform.openKey(key));
     this.outcomes = new ReadingOutcomes(this.nodes, timeout);
     this.poster = new Poster(this.nodes, submitter, this.outcomes, open);
-    this.payments = new Payments(this.nodes, submitter, this.poster, timeout);
+    const callStores = async () => {
+      if (!this.hasKey()) return [];
+      return [(await open()).calls, platform.userCalls()].filter((store) => store !== undefined);
+    };
+    this.payments = new Payments(this.nodes, submitter, this.poster, callStores, timeout);
     this.ledger = { nodes: this.nodes, poster: this.poster, submitter };
   }
 
@@ -140,16 +134,21 @@ export class Client {
   /**
    * Pays base units to an address, and returns once the payment took effect. While the payment can
    * still take effect, each error has the `result` "open", also that of an abort.
+   *
+   * After an error or a crash, call it again: it continues the equal payment whose result never
+   * arrived. If that one took effect over an hour ago, it fails once with the code `repeated`.
    */
   async send(
     to: string, amount: bigint | number | string, options: SendOptions = {},
-  ): Promise<Posted & Applied> {
-    const { reference = "", once, signal } = options;
-    const payment = await draftTransfer(this.nodes, { to, amount, reference }, signal);
-    return this.payments.send(payment, once, signal);
+  ): Promise<Sent> {
+    const { reference = "" } = options;
+    return this.payments.send({ to, amount, reference }, options);
   }
 
-  /** Waits until a body took effect. Another outcome throws a `RefusedError` with its code. */
+  /**
+   * Waits until a body took effect. Another outcome throws a `RefusedError` with its code. Either
+   * is the result of a payment, so an equal `send` then makes a new one.
+   */
   wait(body: string, { signal }: CallOptions = {}): Promise<Applied> {
     return this.payments.wait(body, signal);
   }
@@ -286,9 +285,13 @@ export class Client {
     return buy(this.nodes.first, offer, options);
   }
 
+  private hasKey(): boolean {
+    return this.isKeyNamed || platform.hasKey();
+  }
+
   /** A reader needs no key, so none is created, and an unusable default key is no error. */
   private async select(name: string, { issuer, signal }: NameOptions): Promise<Selection> {
-    if (!this.isKeyNamed && !platform.hasKey()) return select(name, issuer);
+    if (!this.hasKey()) return select(name, issuer);
     const caller = await this.address({ signal }).catch((error) => {
       if (this.isKeyNamed || !(error instanceof UsageError)) throw error;
       return undefined;

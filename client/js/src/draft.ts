@@ -33,6 +33,8 @@ export interface Batch {
   count: number;
 }
 
+export interface Transfer { to: string; amount: bigint | number | string; reference: string }
+
 export interface Payment {
   draft: string;
   expires: number;
@@ -65,9 +67,7 @@ export async function draftBatches(stream: string, drafts: string[]): Promise<Ba
 }
 
 export async function draftTransfer(
-  nodes: Nodes,
-  { to, amount, reference }: { to: string; amount: bigint | number | string; reference: string },
-  signal?: AbortSignal,
+  nodes: Nodes, { to, amount, reference }: Transfer, signal?: AbortSignal,
 ): Promise<Payment> {
   if (typeof amount === "number" && !Number.isSafeInteger(amount)) {
     throw new UsageError(`the amount ${amount} is no exact integer; pass base units as a bigint`);

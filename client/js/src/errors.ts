@@ -50,13 +50,13 @@ export class UnreachableError extends WeftError {
   }
 }
 
-/** A signed body may still take effect. Call `Client.wait(body)`: a new call would sign another. */
+/** A signed body may still take effect. Call `Client.wait(body)`, or repeat an equal `send`. */
 export class PendingError extends WeftError {
   override name = "PendingError";
   override result: ChangeResult = "open";
 
   constructor(override readonly body: string, cause: unknown) {
-    const next = "call wait() with this id before you post or send again";
+    const next = "call wait() with this id, or repeat a payment without `again`";
     super("late", `body ${body} has no known outcome: ${describe(cause)}; ${next}`, { cause });
   }
 }

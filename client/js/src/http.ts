@@ -21,6 +21,7 @@ export interface Request extends CallOptions {
   headers?: Record<string, string>;
   /** A further status whose body is an answer. */
   accepts?: number;
+  onHeaders?: (headers: Headers) => void;
 }
 
 /** Body of a response. The connection ends with the iteration. */
@@ -110,6 +111,7 @@ async function* exchange(url: string, request: Request): Chunks {
       body: body as BodyInit | undefined,
       signal: controller.signal,
     }));
+    request.onHeaders?.(response.headers);
     if (!response.ok && response.status !== request.accepts) {
       throw refusal(problem(url, response.status, await collect(read(response))));
     }

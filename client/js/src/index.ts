@@ -1,7 +1,7 @@
 // Client of the Weft ledger. This file is the entry for browsers; node/index.ts adds files.
 
 export type { BuyOptions, PaidReading } from "./buy.js";
-export { Client, type ClientOptions, type SendOptions } from "./client.js";
+export { Client, type ClientOptions } from "./client.js";
 export { type CommandOptions, type CommandReport, sendCommand } from "./command.js";
 export { toCsv } from "./csv.js";
 export type { PostManyOptions, PostOptions, Value } from "./draft.js";
@@ -22,6 +22,7 @@ export type { StoreOptions } from "./market/stores.js";
 export type { SubscribeOptions } from "./market/subscription.js";
 export type { PeriodOptions } from "./market/times.js";
 export type { NameOptions, Omission } from "./names.js";
+export type { SendOptions, Sent } from "./payments.js";
 export type { ReadOptions, Stream } from "./query.js";
 export {
   type CountedReading, type Interval, type ProvenRange, type RangeCheck, type RangeOptions,

@@ -15,6 +15,8 @@ export interface ChangeRecord {
   summary?: string;
   once?: string;
   settled?: Settled;
+  /** The body took effect in a history that the ledger has left. So a refusal frees the id. */
+  undone?: boolean;
   sealed: string;
 }
 
@@ -24,6 +26,8 @@ export interface Journal {
   find(once: string): Promise<ChangeRecord | undefined>;
   /** Returns once the record is on disk, as an open one. */
   store(record: ChangeRecord): Promise<void>;
+  /** Returns once the stored result of a call id is deleted. An open record stays. */
+  removeResult(once: string): Promise<void>;
   /** Ends the reports of a record. After a failure it stays open, and the next call closes it. */
   close(record: ChangeRecord): Promise<void>;
   /** Yields the open records, the oldest first. */
@@ -61,6 +65,28 @@ export async function reportOpen(
   } finally {
     limit.end();
   }
+}
+
+/**
+ * Returns the record of a call id, after a check of its payment against today's ledger. A node that
+ * lags shows the body as open, which then is only sent again.
+ */
+export async function recall(
+  journal: Journal, nodes: Nodes, address: string, once: string, signal?: AbortSignal,
+): Promise<ChangeRecord | undefined> {
+  const record = await journal.find(once);
+  // A refusal stays, because its caller was told to take a new id and may have paid under that one.
+  if (!record?.settled || isRefused(record)) return record;
+  const { kind } = await examine(nodes, { ...record, address }, signal);
+  if (kind === "applied" || kind === "pruned") return record;
+  const reopened = kind === "refused" ? undefined : { ...record, settled: undefined, undone: true };
+  if (reopened) await journal.store(reopened);
+  await journal.removeResult(once);
+  return reopened;
+}
+
+export function isRefused({ settled }: ChangeRecord): boolean {
+  return settled !== undefined && settled.outcome.code !== "applied";
 }
 
 /** Bodies for which a call of this process still waits. */

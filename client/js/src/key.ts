@@ -4,6 +4,7 @@ import { type Bytes, randomBytes, toBytes, toHex } from "./bytes.js";
 import { type KeyLock, localLock } from "./counter.js";
 import { UnsupportedError } from "./errors.js";
 import type { Journal } from "./journal.js";
+import type { CallStore } from "./unanswered.js";
 import { call } from "./wasm.js";
 
 /** Size of a key file of Dilithium2, which has the public and the secret key in place of a seed. */
@@ -15,6 +16,8 @@ export class Key {
   lock: KeyLock;
   /** @internal Opens the journal of an account on a network. Only a key file has journals. */
   journal?: (genesis: string, address: string) => Journal;
+  /** @internal The unanswered calls beside a key file. */
+  calls?: CallStore;
 
   private constructor(
     /** Id of the public key. */

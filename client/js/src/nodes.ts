@@ -63,6 +63,14 @@ export class Nodes {
     return this.retry((node) => node.bytes(request), request.signal);
   }
 
+  /** The time of the node that answered last, or else of this machine. Never fails. */
+  async clock(signal?: AbortSignal): Promise<number> {
+    let date = "";
+    const onHeaders = (headers: Headers) => void (date = headers.get("date") ?? "");
+    await this.endpoints[0]?.bytes({ path: "/healthz", onHeaders, signal }).catch(() => undefined);
+    return Date.parse(date) || Date.now();
+  }
+
   /** Repeats `attempt` after transient errors: at least once per node, then until the deadline. */
   async retry<T>(attempt: (node: Endpoint) => Promise<T>, signal?: AbortSignal): Promise<T> {
     const limitMs = this.genesis ? Infinity : START_PATIENCE_MS;

@@ -1,25 +1,49 @@
 // Payments: stores a signed body, sends it, and waits until it is applied, refused or open.
 //
-// Invariants: a payment of a key file is on disk before it is sent. It is reported as refused only
-// if it can never take effect. Each other failure after the signature is open, and names the body.
+// Invariants: a payment is on disk before it is sent. It is reported as refused only if it can
+// never take effect. Each other failure after the signature is open, and names the body.
 
 import { TimeLimit, abortable, sleep } from "./backoff.js";
 import { toBytes } from "./bytes.js";
 import { type Settled, type Subject, essence, examine } from "./delivery.js";
-import type { Payment } from "./draft.js";
+import { type Payment, type Transfer, draftTransfer } from "./draft.js";
 import { PendingError, UsageError, isDeclined, withoutEffect } from "./errors.js";
-import { type ChangeRecord, type Journal, inFlight } from "./journal.js";
+import type { CallOptions } from "./http.js";
+import { type ChangeRecord, type Journal, inFlight, isRefused, recall } from "./journal.js";
 import type { Nodes } from "./nodes.js";
 import type { LockedAccount, Poster } from "./poster.js";
 import type { Applied, Posted, Submitter } from "./submitter.js";
+import { type CallStores, UnansweredCall, removeCallOf } from "./unanswered.js";
 import { type Sealed, call } from "./wasm.js";
+
+export interface SendOptions extends CallOptions {
+  /** Text for the receiver, at most 64 bytes. */
+  reference?: string;
+  /**
+   * Your own id for the payment, of at most 64 bytes. Each repeat with the same id and key file
+   * pays nothing, and gives the first result. Needs a key file.
+   */
+  once?: string;
+  /** Makes a new payment, also if it equals one whose result never arrived. */
+  again?: boolean;
+}
+
+/** A payment that took effect. */
+export interface Sent extends Posted, Applied {
+  /** Whether an earlier call has signed it: an equal one, or one with the same id. */
+  repeat: boolean;
+}
 
 interface Change {
   address: string;
   journal?: Journal;
   record: ChangeRecord;
   sealed: Sealed;
-  /** Missing if an earlier call has signed the body. */
+  /** Whether an earlier call has signed the body. */
+  isRepeat: boolean;
+  /** Whether a refusal gives this call a new body: the earlier caller has not got that refusal. */
+  mayRenew: boolean;
+  /** Missing once the call that has signed the body has ended. */
   signedAt?: number;
   /** A node has acknowledged the body. */
   isSent?: boolean;
@@ -45,75 +69,117 @@ export class Payments {
     private readonly nodes: Nodes,
     private readonly submitter: Submitter,
     private readonly poster: Poster,
+    private readonly callStores: CallStores,
     private readonly timeoutMs?: number,
   ) {}
 
-  async send(payment: Payment, once?: string, outer?: AbortSignal): Promise<Posted & Applied> {
+  async send(transfer: Transfer, options: SendOptions): Promise<Sent> {
+    if (options.again && options.once !== undefined) {
+      throw new UsageError("once and again exclude each other; give a new payment a new id");
+    }
+    let [change, settled] = await this.complete(transfer, options);
+    if (change.mayRenew && isRefused(change.record)) {
+      [change, settled] = await this.complete(transfer, options);
+    }
+    const { record: { body, sequence }, isRepeat } = change;
+    const { commit } = await requireApplied(body, settled);
+    return { id: settled.id ?? "", body, sequence, commit, repeat: isRepeat };
+  }
+
+  /** Waits for a body of any client. */
+  async wait(body: string, outer?: AbortSignal): Promise<Applied> {
     const limit = new TimeLimit(this.timeoutMs, outer);
     const { signal } = limit;
-    let change = undefined as Change | undefined;
-    const post = async (account: LockedAccount) => {
-      change = await this.prepare(account, payment, once, signal);
-      inFlight.add(change.record.body);
-      limit.start();
-      await this.submit(change, signal);
-    };
+    limit.start();
     try {
-      const posted = this.turn.then(() => this.poster.lock(post, true, signal));
-      this.turn = posted.catch(() => undefined);
-      await abortable(posted, signal);
-      const { record } = change as Change;
-      const settled = record.settled ?? await this.follow(change as Change, signal);
-      const { body, commit } = await requireApplied(record.body, settled);
-      return { id: settled.id ?? "", body, sequence: record.sequence, commit };
+      const change = this.open.get(body);
+      // The node may have pruned the body since the last call.
+      if (change) Object.assign(change, { signedAt: undefined, isSent: true });
+      const settled = await (change ? this.follow(change, signal) : this.settle({ body }, signal));
+      await removeCallOf(this.callStores, body);
+      return await requireApplied(body, settled);
     } catch (error) {
-      throw change ? this.classify(change, error) : error;
+      throw signal.aborted && !outer?.aborted ? new PendingError(body, error) : error;
+    } finally {
+      limit.end();
+    }
+  }
+
+  /** Brings one body to its result: that of an earlier call, or a new one. */
+  private async complete(transfer: Transfer, options: SendOptions): Promise<[Change, Settled]> {
+    const { once, again } = options;
+    const limit = new TimeLimit(this.timeoutMs, options.signal);
+    const { signal } = limit;
+    const isNew = Boolean(again) || once !== undefined;
+    const unanswered = new UnansweredCall(this.nodes, this.callStores, transfer, isNew);
+    let change = undefined as Change | undefined;
+    try {
+      const payment = await draftTransfer(this.nodes, transfer, signal);
+      // Before the wait for the key: a call that fails meanwhile was another payment.
+      const continued = await unanswered.resume(await this.poster.address(signal), payment, signal);
+      const post = async (account: LockedAccount) => {
+        const found = continued ?? await this.findRecord(account, payment, once, signal);
+        const record = found ?? await signRecord(account, payment, once);
+        if (!continued) await unanswered.keep(record);
+        if (!found) await account.journal?.store(record);
+        // The caller has left with the reason of its signal, which says that nothing was sent.
+        signal.throwIfAborted();
+        change = this.begin(account, record, Boolean(found), Boolean(continued ?? record.undone));
+        limit.start();
+        await this.submit(change, signal);
+      };
+      const posted = this.turn.then(() => this.poster.lock(post, true, signal));
+      // After an abort, the call can be stored when its caller has left already.
+      this.turn = posted.catch(() => unanswered.release());
+      await abortable(posted, signal);
+      const own = change as Change;
+      const settled = own.record.settled ?? await this.follow(own, signal);
+      await unanswered.remove();
+      return [own, settled];
+    } catch (error) {
+      await unanswered.release();
+      if (change) throw this.classify(change, error);
+      if (!(error instanceof UsageError)) await unanswered.noteFailedTry();
+      throw error;
     } finally {
       if (change) inFlight.delete(change.record.body);
       limit.end();
     }
   }
 
-  /** Waits for a body of any client. */
-  async wait(body: string, outer?: AbortSignal): Promise<Applied> {
-    const limit = new TimeLimit(this.timeoutMs, outer);
-    limit.start();
-    try {
-      const change = this.open.get(body);
-      if (change) {
-        // The node may have pruned the body since the last call.
-        Object.assign(change, { signedAt: undefined, isSent: true });
-        return await requireApplied(body, await this.follow(change, limit.signal));
-      }
-      return await requireApplied(body, await this.settle({ body }, limit.signal));
-    } catch (error) {
-      throw limit.signal.aborted && !outer?.aborted ? new PendingError(body, error) : error;
-    } finally {
-      limit.end();
-    }
-  }
-
-  /** Finds the body of an earlier call with the id `once`, or signs and stores a new one. */
-  private async prepare(
-    { address, journal, sign }: LockedAccount,
-    { draft, expires, summary }: Payment,
+  /** Finds the body of an earlier call with the id `once`. */
+  private async findRecord(
+    { address, journal }: LockedAccount,
+    { summary }: Payment,
     once: string | undefined,
     signal: AbortSignal,
-  ): Promise<Change> {
-    let record = once === undefined ? undefined : await findRecord(journal, once, summary);
-    const signedAt = record ? undefined : Date.now();
-    if (!record) {
-      const [{ body, sequence, bytes }] = await sign([draft]) as [Sealed];
-      record = { body, sequence, expires, summary, once, sealed: bytes };
-      await journal?.store(record);
+  ): Promise<ChangeRecord | undefined> {
+    if (once === undefined) return undefined;
+    const bytes = typeof once === "string" ? toBytes(once).length : 0;
+    if (bytes < 1 || bytes > ID_BYTES_MAX) {
+      throw new UsageError(`invalid once; pass a string of 1 to ${ID_BYTES_MAX} bytes`);
     }
-    // The caller has left with the reason of its signal, which says that nothing was sent.
-    signal.throwIfAborted();
+    if (!journal) throw new UsageError("once needs a record on disk; pass the path of a key file");
+    const record = await recall(journal, this.nodes, address, once, signal);
+    if (record && record.summary !== summary) {
+      const cause = `the id ${JSON.stringify(once)} stands for the ${record.summary}`;
+      const error = new UsageError(`${cause}, not for the ${summary}; pass another id`);
+      throw Object.assign(error, { code: "id_used" });
+    }
+    return record;
+  }
+
+  /** Makes a stored body known to `wait`, to the submitter, and to the reports of other calls. */
+  private begin(
+    { address, journal }: LockedAccount, record: ChangeRecord, isRepeat: boolean, mayRenew: boolean,
+  ): Change {
     const sealed = { body: record.body, sequence: record.sequence, bytes: record.sealed };
-    const change = { address, journal, record, sealed, signedAt };
+    const signedAt = isRepeat ? undefined : Date.now();
+    const change = { address, journal, record, sealed, signedAt, isRepeat, mayRenew };
     if (!record.settled) this.open.set(record.body, change);
     for (const body of [...this.open.keys()].slice(0, -OPEN_MAX)) this.open.delete(body);
     this.submitter.keep([sealed]);
+    inFlight.add(record.body);
     return change;
   }
 
@@ -177,19 +243,11 @@ export class Payments {
   }
 }
 
-async function findRecord(journal: Journal | undefined, once: string, summary: string) {
-  const bytes = typeof once === "string" ? toBytes(once).length : 0;
-  if (bytes < 1 || bytes > ID_BYTES_MAX) {
-    throw new UsageError(`invalid once; pass a string of 1 to ${ID_BYTES_MAX} bytes`);
-  }
-  if (!journal) throw new UsageError("once needs a record on disk; pass the path of a key file");
-  const record = await journal.find(once);
-  if (record && record.summary !== summary) {
-    const cause = `the id ${JSON.stringify(once)} stands for the ${record.summary}`;
-    const error = new UsageError(`${cause}, not for the ${summary}; pass another id`);
-    throw Object.assign(error, { code: "id_used" });
-  }
-  return record;
+async function signRecord(
+  { sign }: LockedAccount, { draft, expires, summary }: Payment, once: string | undefined,
+): Promise<ChangeRecord> {
+  const [{ body, sequence, bytes }] = await sign([draft]) as [Sealed];
+  return { body, sequence, expires, summary, once, sealed: bytes };
 }
 
 async function requireApplied(body: string, { commit = 0, outcome }: Settled): Promise<Applied> {

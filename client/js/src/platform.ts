@@ -1,9 +1,11 @@
 // Differences between platforms. The defaults serve browsers; node/index.ts replaces them.
 
+import { callDatabase } from "./call-database.js";
 import { UsageError } from "./errors.js";
 import type { Key } from "./key.js";
 import { DIRECTORY_DEFAULT, listDatabase, openDatabase } from "./market/database.js";
 import type { MarketFolders, PurchaseStore, StoreName, StoredRecord } from "./market/types.js";
+import type { CallStore } from "./unanswered.js";
 
 export type ModuleName = "ledger" | "market";
 
@@ -14,6 +16,8 @@ export interface Platform {
   hasKey(): boolean;
   /** Opens a key file, or the default one. */
   openKey(path: string | undefined): Promise<Key>;
+  /** The unanswered calls of all keys that have no store of their own. */
+  userCalls(): CallStore | undefined;
   /** The folders with the purchases of an account. */
   findFolders(genesis: string, address: string): Promise<MarketFolders>;
   /** Whether a store has a record. Only an account with several folders asks. */
@@ -34,6 +38,7 @@ export const platform: Platform = {
   async openKey() {
     throw new UsageError("this platform has no key files; pass a Key, as from Key.generate()");
   },
+  userCalls: () => callDatabase,
   findFolders: async () => ({ home: DIRECTORY_DEFAULT, all: [DIRECTORY_DEFAULT] }),
   hasStore: () => false,
   openStore: openDatabase,

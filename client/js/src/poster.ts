@@ -4,7 +4,7 @@
 // needs no counter: the registration has the same bytes each time.
 
 import type { Account } from "./api.js";
-import { abortable } from "./backoff.js";
+import { abortable, sleep } from "./backoff.js";
 import { fromHex } from "./bytes.js";
 import type { Counter } from "./counter.js";
 import type { PostOptions } from "./draft.js";
@@ -43,6 +43,9 @@ const BATCH_MAX = 32;
 /** Size of the waiting drafts beyond which a post is refused. */
 const QUEUE_BYTES_MAX = 128 << 20;
 
+/** Time in which a registration at another node arrives, as for the commands. */
+const REGISTRATION_TIME_MS = 3_000;
+
 export class Poster {
   private readonly queue: Job[] = [];
   private queueBytes = 0;
@@ -69,14 +72,14 @@ export class Poster {
     return { key: (await this.key()).secret(), address: await this.address(signal), network };
   }
 
-  /** Supplies the public key to a node that began at a snapshot. Older nodes refuse it. */
+  /** Gives the public key to a node that began at a snapshot, or that a restore has set back. */
   async supplyKey(signal?: AbortSignal): Promise<boolean> {
     const path = `/v1/accounts/${await this.address(signal)}/key`;
     try {
       await this.nodes.json({ path, body: fromHex((await this.key()).publicKey()), signal });
       return true;
     } catch (error) {
-      if (error instanceof RefusedError) return false;
+      if (error instanceof RefusedError) return this.registerAgain(signal);
       throw error;
     }
   }
@@ -173,6 +176,22 @@ export class Poster {
     const jobs = this.queue.splice(0, count);
     for (const { draft } of jobs) this.queueBytes -= draft.length;
     return jobs;
+  }
+
+  /** Registers an account whose registration a restore has undone. Returns whether it was so. */
+  private async registerAgain(signal?: AbortSignal): Promise<boolean> {
+    const signer = await this.signer(signal);
+    const isUnregistered = async () => {
+      const path = `/v1/accounts/${signer.address}`;
+      const { exists, next, key } = await this.nodes.json<Account>({ path, signal });
+      return exists && next === 0 && key === (await this.key()).id;
+    };
+    if (!await isUnregistered()) return false;
+    await sleep(REGISTRATION_TIME_MS, signal);
+    if (await isUnregistered()) {
+      await this.submitter.execute(await call("register", signer), signal);
+    }
+    return true;
   }
 
   /** Registers the account if needed. The node also knows the sequences of other machines. */

@@ -6,7 +6,7 @@ import type { Problem } from "./api.js";
 import { toText } from "./bytes.js";
 import { RefusedError, UnreachableError, UsageError, type WeftError } from "./errors.js";
 import { type CallOptions, collect, open, parse, refusal, requireTls } from "./http.js";
-import type { Applied, Posted } from "./submitter.js";
+import type { Sent } from "./payments.js";
 
 export interface SitePaymentOptions extends CallOptions {
   /** The URL of the site: `https://HOST:4883`, or plain HTTP on this machine. */
@@ -22,10 +22,7 @@ export interface SitePaymentOptions extends CallOptions {
 }
 
 /** A payment that took effect. */
-export interface SitePayment extends Posted, Applied {
-  /** Whether an earlier call with the same id has signed it. */
-  repeat: boolean;
-}
+export type SitePayment = Sent;
 
 /** The status with which a site refuses a payment, or reports it as open. */
 const CONFLICT = 409;

@@ -52,6 +52,7 @@ interface Functions {
   signatureOfReading(request: Marked & { sensorSignature: string }):
     { text: string; endsPurchase: boolean } | null;
   buyerStep(request: { handle: number; now: number; input: BuyerInput }): BuyerOutput;
+  callDigest(text: string): string;
   cells(texts: string[]): string[];
   channelChange(request: Validity & { id: string; expiry?: number }): string;
   channelOpen(request: Validity & { offer: ListedOffer; channel: Terms; expiry: number }): string;

@@ -41,6 +41,8 @@ export async function buyer() {
 /** @param {unknown} error */
 export const sentence = (error) => {
   const cause = error instanceof Error ? error.message : String(error);
-  const text = cause.replace(/raise maxSpend to \d+/, "raise the limit");
+  const text = cause.replace(/raise maxSpend to \d+/, "raise the limit")
+    .replace("repeat with `again: true`", "send it once more")
+    .replace(/call wait\(\) .*/, "try again, which pays nothing twice");
   return `${text.charAt(0).toUpperCase()}${text.slice(1)}${text.endsWith(".") ? "" : "."}`;
 };

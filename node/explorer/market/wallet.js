@@ -100,6 +100,7 @@ async function sendAll(client, to) {
   const question = `Send your whole balance of ${moneyWithValue(units)} to ${to}? ` +
     "You cannot undo this.";
   if (!confirm(question)) return "Nothing was sent.";
-  await client.send(to, units);
-  return `Sent ${money(units)}.`;
+  const { repeat } = await client.send(to, units);
+  if (!repeat) return `Sent ${money(units)}.`;
+  return `Your earlier transfer of ${money(units)} has arrived, so nothing more was sent.`;
 }

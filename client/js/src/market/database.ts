@@ -93,7 +93,7 @@ async function connect(directory: string): Promise<IDBDatabase> {
   return result(opening).catch(fail);
 }
 
-function result<T>(request: IDBRequest<T>): Promise<T> {
+export function result<T>(request: IDBRequest<T>): Promise<T> {
   return new Promise((resolve, reject) => {
     request.onsuccess = () => resolve(request.result);
     request.onerror = () => reject(request.error);

@@ -21,6 +21,9 @@ const LOCK_FLAGS: Partial<Record<NodeJS.Platform, number>> = {
 
 const LOCK_PAUSE_MS = 20;
 
+/** The exit code of `flock -n` for a locked file. */
+const FLOCK_BUSY = 1;
+
 /** Wait after which a warning explains the delay. */
 const QUIET_MS = 10_000;
 
@@ -60,25 +63,47 @@ export async function syncFolder(path: string): Promise<void> {
 /** Waits for the lock of a file, which lasts until its close. */
 export async function openLocked(path: string, signal?: AbortSignal): Promise<FileHandle> {
   const flags = constants.O_RDWR | constants.O_CREAT;
-  const lockFlags = LOCK_FLAGS[process.platform];
-  while (lockFlags) {
-    try {
-      return await open(path, flags | lockFlags);
-    } catch (error) {
-      if (!hasCode(error, "EAGAIN", "EBUSY")) throw error;
-      await sleep(LOCK_PAUSE_MS, signal);
-    }
+  while (LOCK_FLAGS[process.platform]) {
+    const file = await tryOpenLocked(path, flags);
+    if (file) return file;
+    await sleep(LOCK_PAUSE_MS, signal);
   }
-  const file = await open(path, flags);
+  const file = await runFlock(await open(path, flags), [], signal);
+  if (!file) throw new Error(`flock ended with ${FLOCK_BUSY}`);
+  return file;
+}
+
+/** As `openLocked`, but returns nothing if another user has the lock. */
+export async function tryOpenLocked(path: string, flags: number): Promise<FileHandle | undefined> {
+  const lockFlags = LOCK_FLAGS[process.platform];
+  if (!lockFlags) return runFlock(await open(path, flags), ["-n"]);
   try {
-    const child = spawn("flock", ["3"], { stdio: ["ignore", "ignore", "ignore", file.fd], signal });
+    return await open(path, flags | lockFlags);
+  } catch (error) {
+    if (!hasCode(error, "EAGAIN", "EBUSY")) throw error;
+    return undefined;
+  }
+}
+
+/** Returns the file with its lock, or else closes it. */
+async function runFlock(
+  file: FileHandle, options: string[], signal?: AbortSignal,
+): Promise<FileHandle | undefined> {
+  try {
+    const child = spawn("flock", [...options, "3"], {
+      stdio: ["ignore", "ignore", "ignore", file.fd],
+      signal,
+    });
     const [code, killer] = await once(child, "exit");
-    if (code !== 0) throw new Error(`flock ended with ${code ?? killer}`);
-    return file;
+    if (code === 0) return file;
+    if (code !== FLOCK_BUSY) throw new Error(`flock ended with ${code ?? killer}`);
   } catch (error) {
     await file.close();
-    throw error;
+    // A missing program must not pass for a missing file.
+    throw hasCode(error, "ENOENT") ? new Error("the program flock is missing") : error;
   }
+  await file.close();
+  return undefined;
 }
 
 /** A new or damaged file has no counts, as for `weft`: the node knows most sequences. */

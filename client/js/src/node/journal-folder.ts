@@ -8,7 +8,7 @@ import { dirname, join } from "node:path";
 
 import { toBytes, toHex } from "../bytes.js";
 import { WeftError, describe, hasCode } from "../errors.js";
-import type { ChangeRecord, Journal } from "../journal.js";
+import { type ChangeRecord, type Journal, isRefused } from "../journal.js";
 import { syncFolder } from "./counter-file.js";
 
 /** Records in `open`. Beyond, a new payment is refused before it is sent. */
@@ -37,14 +37,24 @@ export class FileJournal implements Journal {
       if ((await this.list("open")).length >= OPEN_MAX) throw new Error("too many open bodies");
       await this.write("open", record);
     } catch (cause) {
-      const message = `cannot write to ${this.folder}: ${describe(cause)}; nothing was sent`;
-      throw new WeftError("failed", message, { cause });
+      throw this.unwritable(cause);
+    }
+  }
+
+  async removeResult(once: string): Promise<void> {
+    const path = join(this.folder, "done", nameOfId(once));
+    try {
+      await rm(path, { force: true });
+      await syncFolder(path);
+    } catch (cause) {
+      throw this.unwritable(cause);
     }
   }
 
   async close(record: ChangeRecord): Promise<void> {
     try {
-      if (record.once !== undefined) await this.write("done", record);
+      const isFreed = record.undone && isRefused(record);
+      if (record.once !== undefined && !isFreed) await this.write("done", record);
       await rm(join(this.folder, "open", nameOf(record)), { force: true });
       // One call in 256 pays for the listing.
       if (record.once === undefined || !record.body.startsWith("00")) return;
@@ -62,6 +72,11 @@ export class FileJournal implements Journal {
       const record = await read(path).catch(() => undefined);
       if (record) yield { record, ageMs };
     }
+  }
+
+  private unwritable(cause: unknown): WeftError {
+    const message = `cannot write to ${this.folder}: ${describe(cause)}; nothing was sent`;
+    return new WeftError("failed", message, { cause });
   }
 
   private async write(state: State, record: ChangeRecord): Promise<void> {

@@ -4,10 +4,11 @@ import { randomUUID } from "node:crypto";
 import { existsSync } from "node:fs";
 import { link, mkdir, open, readFile, realpath, rm, stat } from "node:fs/promises";
 import { homedir } from "node:os";
-import { dirname, join, resolve } from "node:path";
+import { delimiter, dirname, isAbsolute, join, resolve } from "node:path";
 
 import { UnsupportedError, UsageError, describe, hasCode } from "../errors.js";
 import { Key } from "../key.js";
+import { CallFolder } from "./call-folder.js";
 import { fileLock, syncFolder } from "./counter-file.js";
 import { FileJournal } from "./journal-folder.js";
 
@@ -19,8 +20,28 @@ export function hasKey(): boolean {
   return Boolean(process.env.WEFT_KEY) || existsSync(defaultPath());
 }
 
+/** The unanswered calls of keys without a file, as for the logins and URIs of the commands. */
+export function userCalls(): CallFolder | undefined {
+  const folder = keysFolder();
+  return folder ? new CallFolder(folder) : undefined;
+}
+
+function keysFolder(): string | undefined {
+  const [state] = process.env.STATE_DIRECTORY?.split(delimiter) ?? [];
+  try {
+    return resolve(state && isAbsolute(state) ? state : userFolder(), "keys");
+  } catch {
+    // The user of a container can lack a home.
+    return undefined;
+  }
+}
+
 function defaultPath(): string {
-  return join(process.env.XDG_CONFIG_HOME || join(homedir(), ".config"), "weft", "key");
+  return join(userFolder(), "key");
+}
+
+function userFolder(): string {
+  return join(process.env.XDG_CONFIG_HOME || join(homedir(), ".config"), "weft");
 }
 
 /** Opens a key file. Only the default file is created if it is missing. */
@@ -40,6 +61,7 @@ export async function openKey(named = process.env.WEFT_KEY || undefined): Promis
     // A repeat through a link must find the ids of the file.
     const target = await realpath(path);
     key.journal = (genesis, address) => new FileJournal(target, genesis, address);
+    if (dirname(path) !== keysFolder()) key.calls = new CallFolder(`${target}.changes`);
     return key;
   } catch (error) {
     if (error instanceof UnsupportedError) throw error;

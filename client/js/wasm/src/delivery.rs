@@ -1,9 +1,10 @@
 //! The delivery machine for TypeScript. Each request has all answers so far, so no state stays.
 
-use data_encoding::BASE64;
+use data_encoding::{BASE64, HEXLOWER};
 use serde_json::Value;
 use weft_core::{
     codec::Decode as _,
+    digest::Hasher,
     outcome::Outcome,
     replay::SequenceRestart,
     time::Span,
@@ -63,6 +64,12 @@ pub(crate) fn next_sequence(request: Argument<'_>) -> Answer {
     let next = Sequence(request.field("next").number()?);
     let counter = Sequence(request.field("counter").number()?);
     Ok(weft_delivery::next_sequence(next, counter, request.has("restart")).0.into())
+}
+
+/// Returns the hash from which `weft-sdk` takes the file names of unanswered calls.
+pub(crate) fn digest_call(text: Argument<'_>) -> Answer {
+    let hash = Hasher::personal(b"weft.una").chain(text.text()?.as_bytes()).finish();
+    Ok(HEXLOWER.encode(&hash).into())
 }
 
 fn refusal(outcome: Outcome) -> Value {

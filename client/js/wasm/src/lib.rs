@@ -75,6 +75,7 @@ fn handle_request(request: &[u8]) -> Answer {
         "address" => key::address(argument),
         "attach" => attach::step(argument),
         "batches" => reading::pack(argument),
+        "callDigest" => delivery::digest_call(argument),
         "claimedIds" => proof::claimed_ids(argument),
         "claimedSpan" => range::claimed_span(argument),
         "decode" => reading::decode(argument),
