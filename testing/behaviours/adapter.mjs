@@ -13,7 +13,7 @@ const KINDS = new Map(/** @type {[Function, number][]} */ ([
 
 /** @param {string} line */
 async function run(line) {
-  const { operation, settings, once, stream, issuer, text, to, amount } = JSON.parse(line);
+  const { operation, settings, once, again, stream, issuer, text, to, amount } = JSON.parse(line);
   const timeout = settings.timeout * 1000;
   const client = new weft.Client(settings.nodes, { key: settings.key, timeout });
   switch (operation) {
@@ -29,7 +29,7 @@ async function run(line) {
       return [range.statement, range.readings.map((reading) => reading.text)];
     }
     case "send":
-      return (await client.send(to, amount, { once })).body;
+      return (await client.send(to, amount, { once, again })).body;
     default:
       return Reflect.get(client, operation.replace(/_./g, toUpperCase)).call(client);
   }

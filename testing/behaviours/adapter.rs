@@ -6,13 +6,15 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use weft_sdk::{
     AcceptOptions, BuyOptions, ChangeResult, Client, Error, NewGrant, Proposal, ReadOptions,
-    Settings, Terms, Transfer, once,
+    Settings, Terms, Transfer, again, once,
 };
 
 #[derive(Deserialize)]
 struct Request {
     settings: Settings,
     once: Option<String>,
+    #[serde(default)]
+    again: bool,
     #[serde(flatten)]
     operation: Operation,
 }
@@ -55,6 +57,7 @@ async fn answer(request: Request) -> Result<Value, Error> {
     let call = Box::pin(run(&client, request.operation));
     match request.once {
         Some(id) => once(&id, call).await,
+        None if request.again => again(call).await,
         None => call.await,
     }
 }

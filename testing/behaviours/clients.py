@@ -1,8 +1,8 @@
 """Adapters: the four clients behind one call.
 
-A request has `operation`, `settings` (`nodes`, `key`, `timeout` in seconds), an optional id `once`,
-and the arguments of the operation. Adapters in other languages read it as a JSON line, and answer
-with `{"value": ..}`, or with `{"error": ..}` and the fields of `ClientError`.
+A request has `operation`, `settings` (`nodes`, `key`, `timeout` in seconds), an optional id `once`
+or `again`, and the arguments of the operation. Adapters in other languages read it as a JSON line,
+and answer with `{"value": ..}`, or with `{"error": ..}` and the fields of `ClientError`.
 """
 
 from __future__ import annotations
@@ -83,7 +83,7 @@ class CommandLine(Adapter):
         [(command, field)] = [row[1:] for row in self.COMMANDS if row[0] == operation]
         words = [word.format(**request) for word in command.split()]
         flags = {"key": settings["key"], "node": settings["nodes"], "timeout": settings["timeout"]}
-        flags |= {name: request[name] for name in ("once", "issuer") if name in request}
+        flags |= {name: request[name] for name in ("once", "again", "issuer") if name in request}
         for name, value in (flags | request.get("terms", {})).items():
             words += [f"--{name.replace('_', '-')}", *([] if value is True else [str(value)])]
         ended = self.weft.run("--json", *words)

@@ -9,6 +9,7 @@ import time
 from collections import Counter
 from contextlib import closing, suppress
 from dataclasses import dataclass
+from email.utils import formatdate
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import TYPE_CHECKING, Any, NamedTuple
 from urllib.parse import urlsplit
@@ -60,6 +61,8 @@ class Proxy(ThreadingHTTPServer):
         self.url = f"http://127.0.0.1:{self.server_port}"
         self.lock = threading.Lock()
         self.before_post: Callable[[], object] | None = None
+        # Time by which the clock of the node seems to be ahead, in seconds.
+        self.clock_lead = 0
         self.arm(None)
         threading.Thread(target=self.serve_forever, args=(0.1,), daemon=True).start()
 
@@ -130,8 +133,9 @@ class Relay(BaseHTTPRequestHandler):
         """Passes an answer on as it arrives, because an event stream has no end."""
         self.send_response_only(answer.status)
         for name, value in answer.getheaders():
-            if name.lower() not in ("connection", "transfer-encoding"):
+            if name.lower() not in ("connection", "date", "transfer-encoding"):
                 self.send_header(name, value)
+        self.send_header("date", formatdate(time.time() + self.server.clock_lead, usegmt=True))
         self.send_header("connection", "close")
         self.end_headers()
         while part := answer.read1():

@@ -2,7 +2,8 @@
 # Runs the same cases against the command line, Rust, Python and TypeScript.
 #
 #     sh testing/behaviours/run.sh                      all cases, and a slice of the failing requests
-#     WEFT_MATRIX=full sh testing/behaviours/run.sh     each failing request, in about an hour
+#     WEFT_MATRIX=full sh testing/behaviours/run.sh     each failing request, in under two hours
+#     WEFT_MATRIX=plain sh testing/behaviours/run.sh    its calls without ids; `ids` runs the others
 #     sh testing/behaviours/run.sh NAME...              any names that unittest accepts
 #
 # Needs the build of `cargo xtask behaviours`. WEFT_BUILD names another folder with such a build,

@@ -1,4 +1,4 @@
-"""Behaviours that all four clients share: names, private streams, keys and results."""
+"""Behaviours that all four clients share: names, private streams, keys, results and repeats."""
 
 # The name of a test states its case.
 # ruff: noqa: D102
@@ -19,7 +19,7 @@ import weft_client
 from clients import REFUSED, USAGE, Adapter, ClientError
 from network import ROOT
 from program import PATIENCE, poll
-from proxy import DELAY, TIMEOUT, Proxy
+from proxy import DELAY, TIMEOUT, Fault, Proxy, Step
 from site_under_test import EXAMPLES, FUNDS, site
 
 if TYPE_CHECKING:
@@ -200,6 +200,70 @@ class Results(unittest.TestCase):
         error = error_of(client, "send", key, to=to, amount=8, once="invoice 1")
         self.assertEqual((error.kind, error.code), (USAGE, "id_used"))
         self.assertEqual(site().balance(to), FUNDS + 7)
+
+
+class Repeats(unittest.TestCase):
+    """An equal call continues the one whose result never arrived. Each other one pays."""
+
+    @staticmethod
+    def payment() -> dict[str, Any]:
+        """The arguments of a payment between new accounts. The receiver has `FUNDS`."""
+        key, to = site().new_key(2 * FUNDS), site().address(site().new_key())
+        site().client(key).send(to, FUNDS)
+        return {"operation": "send", "key": key, "to": to, "amount": 7}
+
+    def leave_open(self, client: Adapter, payment: dict[str, Any]) -> str | None:
+        """Ends a payment before its result, and returns its body."""
+        error = error_of(client, timeout=0, **payment)
+        self.assertEqual(error.result, "open")
+        return error.body
+
+    def assert_paid(self, payment: dict[str, Any], count: int) -> None:
+        self.assertEqual(site().balance(payment["to"]), FUNDS + count * payment["amount"])
+
+    @for_each_client
+    def test_each_client_continues_an_unanswered_call(self, client: Adapter) -> None:
+        payment = self.payment()
+        for other in site().clients:
+            body = self.leave_open(client, payment)
+            self.assertEqual(other.call(**payment), body, other.name)
+        self.assert_paid(payment, len(site().clients))
+
+    @for_each_client
+    def test_again_pays_beside_an_unanswered_call(self, client: Adapter) -> None:
+        payment = self.payment()
+        body = self.leave_open(client, payment)
+        self.assertNotEqual(client.call(again=True, **payment), body)
+        self.assertEqual(client.call(**payment), body)
+        # That call has delivered the result, so the next one is another payment.
+        self.assertNotEqual(client.call(**payment), body)
+        self.assert_paid(payment, 3)
+
+    @for_each_client
+    def test_equal_calls_beside_a_waiting_one_all_pay(self, client: Adapter) -> None:
+        payment, others = self.payment(), site().clients
+        outcome = Step("GET /v1/bodies/*", 1)
+        with Proxy(site().url) as proxy, ThreadPoolExecutor(1 + len(others)) as pool:
+            proxy.arm(Fault(outcome, "delay", is_after=False))
+            calls = [pool.submit(client.call, node=proxy.url, **payment)]
+            poll("the wait for the outcome", lambda: outcome in proxy.steps)
+            calls += [pool.submit(other.call, **payment) for other in others]
+        self.assertEqual(len({call.result() for call in calls}), len(calls))
+        self.assert_paid(payment, len(calls))
+
+    @for_each_client
+    def test_old_unanswered_call_refuses_one_equal_call(self, client: Adapter) -> None:
+        payment = self.payment()
+        with Proxy(site().url) as proxy:
+            proxy.before_post = partial(time.sleep, DELAY)
+            body = error_of(client, node=proxy.url, timeout=TIMEOUT, **payment).body
+            poll("the open payment", lambda: site().balance(payment["to"]) > FUNDS)
+            proxy.clock_lead = 3_700
+            error = error_of(client, node=proxy.url, **payment)
+        self.assertEqual((error.kind, error.code, error.result), (REFUSED, "repeated", None))
+        self.assertIn(str(body), error.text)
+        self.assertNotEqual(client.call(**payment), body)
+        self.assert_paid(payment, 2)
 
 
 class Ranges(unittest.TestCase):

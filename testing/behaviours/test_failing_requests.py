@@ -1,7 +1,8 @@
 """A proxy fails each request of each operation that moves money, one at a time.
 
 An undisturbed run shows the requests of an operation, and its cost. After each fault, the reported
-result must agree with the ledger, and a repeat must leave the same cost.
+result must agree with the ledger, and a repeat must leave the same cost. Each case runs as a plain
+call, or with an id.
 """
 
 # The name of a test states its case.
@@ -22,7 +23,13 @@ from program import PATIENCE, poll
 from proxy import TIMEOUT, Fault, Proxy, Step, faults_of
 from site_under_test import FUNDS, site
 
-IS_FULL = os.environ.get("WEFT_MATRIX") == "full"
+# `plain` and `ids` are the two parts of `full`.
+MATRIX = os.environ.get("WEFT_MATRIX", "slice")
+ID_CHOICES = {"full": (False, True), "plain": (False,), "ids": (True,)}
+
+# Equal calls of these operations both take effect, unless the second one is a repeat. Agreement,
+# name and directory identify an acceptance, a claim and a purchase, which take no id.
+TAKE_IDS = ("send", "propose", "top_up", "grant")
 
 # Cases that run side by side. They mostly wait for commits and delays.
 WORKERS = 8
@@ -53,18 +60,15 @@ def proposal(seller: str) -> Call:
 
 
 def prepare(operation: str) -> Call:
-    """Creates an account, and all else that the operation needs. Returns the arguments.
-
-    An acceptance, a claim and a purchase take no id: agreement, name and directory identify them.
-    """
+    """Creates an account, and all else that the operation needs. Returns the arguments."""
     key, rust = site().new_key(FUNDS), site().rust
     call: Call = {"operation": operation, "key": key}
     if operation == "send":
-        return call | {"to": site().address(partner()), "amount": 7, "once": "id"}
+        return call | {"to": site().address(partner()), "amount": 7}
     if operation == "propose":
-        return call | proposal(partner()) | {"once": "id"}
+        return call | proposal(partner())
     if operation == "grant":
-        return call | {"to": site().address(partner()), "read": "lab/*", "once": "id"}
+        return call | {"to": site().address(partner()), "read": "lab/*"}
     if operation == "buy":
         return call | {"offer": offer(), "amount": 1_000, "directory": site().unique("purchase")}
     if operation == "claim_device":
@@ -73,7 +77,7 @@ def prepare(operation: str) -> Call:
         return call | {"agreement": rust.call("propose", partner(), **proposal(key))}
     agreement = rust.call("propose", key, **proposal(partner()))
     rust.call("accept", partner(), agreement=agreement)
-    return call | {"agreement": agreement, "amount": 500, "once": "id"}
+    return call | {"agreement": agreement, "amount": 500}
 
 
 class Account:
@@ -114,26 +118,37 @@ def observe(client: Adapter, operation: str) -> tuple[list[Step], tuple[int, int
     return proxy.steps, account.cost()
 
 
-def select(operation: str, steps: list[Step], client: Adapter) -> list[Fault]:
-    """The faults of this run. In the slice, the clients share the kinds of fault among them."""
-    if IS_FULL:
-        return [fault for step in steps for fault in faults_of(step)]
+def select(operation: str, steps: list[Step], client: Adapter) -> list[tuple[Fault, bool]]:
+    """The faults of this run, each with whether its call has an id."""
+    takes_id = operation in TAKE_IDS
+    if MATRIX != "slice":
+        choices = [has_id for has_id in ID_CHOICES[MATRIX] if takes_id or not has_id]
+        return [(fault, it) for step in steps for fault in faults_of(step) for it in choices]
+    # In the slice, the clients share the kinds of fault and the ids among them.
     turn = site().clients.index(client)
     posts = [step for step in steps if step.route.startswith("POST")]
     if operation != "send":
+        turn += len(operation)
+        if takes_id and turn % 2 == 1:
+            # A client gets over the other faults by itself, and then nothing is repeated.
+            return [(Fault(posts[-1], "delay", is_after=True), False)]
         lost = [fault for fault in faults_of(posts[-1]) if fault.is_after]
-        return [lost[(turn + len(operation)) % len(lost)]]
+        return [(lost[turn % len(lost)], takes_id)]
     gets = [faults_of(step) for step in steps if step not in posts]
     rotated = [faults[(turn + place) % len(faults)] for place, faults in enumerate(gets)]
-    return faults_of(posts[-1]) + rotated
+    # Two neighbours are the two moments of one kind of fault.
+    selected = enumerate(faults_of(posts[-1]) + rotated)
+    return [(fault, (turn + place // 2) % 2 == 1) for place, fault in selected]
 
 
 class FailingRequests(unittest.TestCase):
     """One test per operation."""
 
-    def check(self, client: Adapter, operation: str, fault: Fault, cost: tuple[int, int]) -> str:
+    def check(
+        self, client: Adapter, operation: str, fault: Fault, has_id: bool, cost: tuple[int, int]
+    ) -> str:
         """Runs one case, and returns the reported result."""
-        call = prepare(operation)
+        call = prepare(operation) | ({"once": "id"} if has_id else {})
         account = Account(call["key"])
         with Proxy(site().url) as proxy:
             proxy.arm(fault)
@@ -147,14 +162,22 @@ class FailingRequests(unittest.TestCase):
             self.assertTrue(not is_reached or proxy.delivered.wait(PATIENCE))
             proxy.arm(None)
             self.check_result(error, account, cost)
-            try:
-                client.call(node=proxy.url, **call)
-            except ClientError as refusal:
-                # Without an id, the repeat of a finished operation may be refused.
-                if "once" in call or refusal.result == "open":
-                    raise
+            # After a result, an equal call without an id would be a deliberate second one.
+            if error or has_id or operation not in TAKE_IDS:
+                self.repeat(client, call | {"node": proxy.url}, error)
         self.assertEqual(account.cost(), cost, f"after the repeat of: {error}")
         return "not reached" if not is_reached else str(error.result) if error else "applied"
+
+    def repeat(self, client: Adapter, call: Call, error: ClientError | None) -> None:
+        """Repeats the call that has ended with `error`, or with its result."""
+        operation = call["operation"]
+        try:
+            client.call(**call)
+        except ClientError as refusal:
+            # The repeat of a finished acceptance, claim or purchase may be refused.
+            must_succeed = operation in TAKE_IDS or (operation == "accept" and error is not None)
+            if must_succeed or refusal.result == "open":
+                raise
 
     def check_result(
         self, error: ClientError | None, account: Account, cost: tuple[int, int]
@@ -172,6 +195,8 @@ class FailingRequests(unittest.TestCase):
 
     def run_matrix(self, operation: str, clients: list[Adapter]) -> None:
         """Discovers and runs the cases of an operation."""
+        if MATRIX == "ids" and operation not in TAKE_IDS:
+            self.skipTest("the operation takes no id")
         partner()
         if operation == "buy":
             offer()
@@ -179,12 +204,15 @@ class FailingRequests(unittest.TestCase):
         with ThreadPoolExecutor(WORKERS) as pool:
             observed = list(pool.map(observe, clients, [operation] * len(clients)))
             cases = [
-                (client, fault, pool.submit(self.check, client, operation, fault, cost))
+                (
+                    f"{client.name}{' with an id' if has_id else ''}: {fault}",
+                    pool.submit(self.check, client, operation, fault, has_id, cost),
+                )
                 for client, (steps, cost) in zip(clients, observed)
-                for fault in select(operation, steps, client)
+                for fault, has_id in select(operation, steps, client)
             ]
-            for client, fault, case in cases:
-                with self.subTest(f"{client.name}: {fault}"):
+            for name, case in cases:
+                with self.subTest(name):
                     results[case.result()] += 1
         print(f"\n{operation}: {len(cases)} cases, {dict(results)}", file=sys.stderr)
         self.assertTrue(all(bodies > 0 for _, (bodies, _) in observed))

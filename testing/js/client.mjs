@@ -11,6 +11,7 @@ import {
   client, eventually, killAll, listen, program, start, startNetwork, take, weft,
 } from "./installed.mjs";
 import { checkBundleAndRange } from "./ranges.mjs";
+import { checkIdsAfterRestore, checkKeyInMemory } from "./repeats.mjs";
 import { checkSeries } from "./series.mjs";
 
 const { Client, Key, NotFoundError, PendingError, UnreachableError, UsageError, verify } = client;
@@ -233,6 +234,13 @@ describe("client", { concurrency: true, timeout: 180_000 }, () => {
     await assert.rejects(hasty.send(to, 1), /no outcome within 300 ms/);
   });
 
+  test("continues the payment of a key in memory only after its process has left", async () => {
+    const silent = await lossy((_, url) => Boolean(url?.includes("wait=")) && "request");
+    await checkKeyInMemory(node.api, silent);
+  });
+
+  test("an id pays once more after a restore has undone its payment", checkIdsAfterRestore);
+
   test("each failure of a payment that a node got is a PendingError", async () => {
     const own = await withKeyFile("pending.key");
     await own.post("pending", 1);
@@ -282,7 +290,7 @@ describe("client", { concurrency: true, timeout: 180_000 }, () => {
       if (url.startsWith("/v1/bodies/")) value = { status: 404, code: "pruned", detail: "pruned" };
       if (url.includes("/history")) value = { bodies: [] };
       if (value.finality) value.finality.time += 86_400_000;
-      answer.writeHead(value.status ?? 200, { "content-type": "application/json" });
+      answer.writeHead(Number(value.status) || 200, { "content-type": "application/json" });
       answer.end(JSON.stringify(value));
     }));
     const repeat = await pay(later);

@@ -99,4 +99,34 @@ describe("pages", { timeout: 600_000 }, () => {
     </script>`);
     assert.equal(await show("client.html"), "1,2 5000 201 true 7 2");
   });
+
+  test("a page continues the payment that a closed page has left, and no running one", async () => {
+    const { address } = await weft("key new shop.key");
+    /** @param {string} source */
+    const payments = (source) => {
+      writeFileSync("pay.html", `<!doctype html><body><script type="module">
+        import { Client, Key } from "./node_modules/weft-client/dist/index.js";
+        const key = await Key.from(await (await fetch("net/demo1.key")).text());
+        const client = new Client("${node.api}", { key });
+        const pay = async () => (await client.send("${address}", 5000)).repeat;
+        ${source}
+      </script>`);
+      return show("pay.html");
+    };
+    // The last payment takes effect, and its caller still waits when the browser ends.
+    assert.equal(await payments(`
+      const repeats = [...await Promise.all([pay(), pay()]), await pay()];
+      const original = fetch;
+      globalThis.fetch = async (url, options) => {
+        const answer = await original(url, options);
+        if (!url.includes("wait=")) return answer;
+        globalThis.fetch = original;
+        document.body.textContent = [...repeats, await pay()].join(" ");
+        return new Promise(() => {});
+      };
+      pay();`), "false false false false");
+    const repeated = `document.body.textContent =
+      [await pay(), await pay(), await client.balance("${address}")].join(" ");`;
+    assert.equal(await payments(repeated), "true false 30000");
+  });
 });

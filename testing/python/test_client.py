@@ -165,6 +165,40 @@ class ClientTest(unittest.TestCase):
             changed = proof[:at] + bytes([proof[at] ^ 1]) + proof[at + 1 :]
             self.assertRaises(weft.ProofError, weft.verify, changed, genesis)
 
+    def test_interrupted_payment(self) -> None:
+        """A result that the library has is not delivered before the program has it too."""
+        weft.create_key("payer.key")
+        payer = self.net.client("payer.key")
+        self.client.send(payer.address(), 100_000)
+        to = self.client.address()
+        payer.send(to, 1)
+        # The note of a repeat comes when the payment is final, and just before its result.
+        setup = (
+            "import asyncio, logging, os\n"
+            "def interrupt(note):\n"
+            "    if 'whose result never arrived' in note.getMessage(): {}\n"
+            "logging.getLogger('weft_client').addFilter(interrupt)\n"
+        )
+        send = f"Client(key='payer.key').send({to!r}, 7)"
+        with self.assertRaises(weft.RefusedError) as late:
+            weft.Client(self.net.url, key="payer.key", timeout=0).send(to, 7)
+        for action, call, error in (
+            ("raise KeyboardInterrupt", send, "KeyboardInterrupt"),
+            ("asyncio.current_task().cancel()", f"asyncio.run(Async{send})", "CancelledError"),
+            ("os.kill(os.getpid(), 9)", send, ""),
+        ):
+            program = self.net.python(setup.format(action) + call)
+            self.assertIn(error, program.communicate(timeout=PATIENCE)[1])
+            self.assertNotEqual(program.returncode, 0, action)
+        with self.assertLogs("weft_client") as notes:
+            self.assertEqual(payer.send(to, 7).body, late.exception.body)
+        self.assertIn("for a second one, pass `again`", notes.output[-1])
+        # A program that ends at once has got its result.
+        for call in f"asyncio.run(Async{send})", send:
+            self.assertEqual(self.net.python(f"import asyncio\n{call}").wait(PATIENCE), 0)
+        payer.send(to, 7)
+        self.assertEqual(payer.balance(), 100_000 - 1 - 4 * 7)
+
     def test_errors(self) -> None:
         """Each failure has its class and its code."""
         client, own = self.client, self.client.address()
@@ -175,6 +209,7 @@ class ClientTest(unittest.TestCase):
             (weft.UsageError, "usage", lambda: client.post_many("bad", "21.5")),
             (weft.UsageError, "usage", lambda: client.post_many("bad", [1, 2], times=["1h"])),
             (weft.UsageError, "usage", lambda: client.send(own, 2**64)),
+            (weft.UsageError, "usage", lambda: client.send(own, 1, once="May", again=True)),
             (weft.UsageError, "usage", lambda: client.follow("bad", after="17")),
             (weft.NotFoundError, "not_found", lambda: list(client.read("bad"))),
             (weft.RefusedError, "insufficient", lambda: client.send(own, client.balance() + 1)),
