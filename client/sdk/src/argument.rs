@@ -86,6 +86,11 @@ pub fn use_flags() {
     ARE_FLAGS.store(true, Ordering::Relaxed);
 }
 
+/// Whether this process is a command line.
+pub(crate) fn is_command_line() -> bool {
+    ARE_FLAGS.load(Ordering::Relaxed)
+}
+
 /// Parses the value of the parameter `name`.
 pub fn parse_required<T, E: fmt::Display>(
     name: &str,
@@ -101,7 +106,7 @@ pub(crate) fn parse_positional<T, E: fmt::Display>(
     text: &str,
     parse: impl FnOnce(&str) -> Result<T, E>,
 ) -> Result<T, Error> {
-    if ARE_FLAGS.load(Ordering::Relaxed) {
+    if is_command_line() {
         return parse(text).map_err(Error::usage);
     }
     parse_required(name, text, parse)
@@ -124,7 +129,7 @@ impl Argument {
 
 impl fmt::Display for Argument {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match (ARE_FLAGS.load(Ordering::Relaxed), self.flag.split_once(' ')) {
+        match (is_command_line(), self.flag.split_once(' ')) {
             (false, _) => write!(f, "`{}`", self.parameter),
             (true, Some((flag, _))) if !f.alternate() => f.write_str(flag),
             (true, _) => f.write_str(self.flag),

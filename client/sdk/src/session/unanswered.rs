@@ -21,6 +21,7 @@ use std::{
     fs::{self, File, TryLockError},
     io::{self, Write as _},
     path::{Path, PathBuf},
+    thread,
 };
 
 use futures_util::future::BoxFuture;
@@ -43,7 +44,7 @@ use super::{
 use crate::{
     ChangeResult, Error, ErrorKind,
     account::{Account, default_key_file},
-    argument::AGAIN,
+    argument::{AGAIN, is_command_line},
     clock::now_ms,
 };
 
@@ -462,7 +463,15 @@ impl CallFile {
     fn remove(self) {
         remove_files(&self.path);
         // After a power failure, the file would otherwise swallow the next equal payment.
-        let _ = weft_durable::sync_parent(&self.path);
+        let path = self.path.clone();
+        let sync = move || drop(weft_durable::sync_parent(&path));
+        // A command has printed its result. A program gets it only after this returns, so a kill
+        // during a wait for the disk would lose the result together with the file.
+        if is_command_line() {
+            sync();
+        } else {
+            let _ = thread::Builder::new().spawn(sync);
+        }
     }
 }
 
