@@ -37,8 +37,7 @@ export async function examine(
     lastCommit: async () => (await nodes.json<Status>({ path: "/v1/status", signal })).finality,
     async account() {
       const account = await nodes.json<Account>({ path, signal });
-      const isSkipped = account.gaps.some(({ first, end }) => first <= sequence && sequence < end);
-      return { ...account, isUsed: sequence < account.consumed && !isSkipped };
+      return { ...account, isUsed: hasUsed(account, sequence) };
     },
     async body() {
       try {
@@ -80,6 +79,10 @@ export async function examine(
         answers.push(await questions[step.kind]());
     }
   }
+}
+
+export function hasUsed({ consumed, gaps }: Account, sequence: number): boolean {
+  return sequence < consumed && !gaps.some(({ first, end }) => first <= sequence && sequence < end);
 }
 
 /** The fields of a status that a journal stores. */

@@ -120,8 +120,8 @@ export class Payments {
       const post = async (account: LockedAccount) => {
         const found = continued ?? await this.findRecord(account, payment, once, signal);
         const record = found ?? await signRecord(account, payment, once);
-        if (!continued) await unanswered.keep(record);
         if (!found) await account.journal?.store(record);
+        if (!continued) await unanswered.keep(record);
         // The caller has left with the reason of its signal, which says that nothing was sent.
         signal.throwIfAborted();
         change = this.begin(account, record, Boolean(found), Boolean(continued ?? record.undone));

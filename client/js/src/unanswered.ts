@@ -5,7 +5,8 @@
 //
 // Names, content and rules are those of client/sdk/src/session/unanswered.rs.
 
-import { examine } from "./delivery.js";
+import type { Account } from "./api.js";
+import { type Finding, examine, hasUsed } from "./delivery.js";
 import type { Payment, Transfer } from "./draft.js";
 import { RefusedError, WeftError, describe } from "./errors.js";
 import type { ChangeRecord } from "./journal.js";
@@ -91,7 +92,7 @@ export class UnansweredCall {
     for (const { store, name, record, signed_at, triedAt } of await this.findEqual()) {
       this.lock = await store.takeOver(name).catch(unusable(store));
       if (!this.lock) continue;
-      const { kind } = await examine(this.nodes, { ...record, address }, signal);
+      const kind = await this.examine(address, record, signal);
       if (kind === "refused") {
         await this.remove();
         continue;
@@ -156,6 +157,16 @@ export class UnansweredCall {
         await entry.store.noteTry(entry.name, now);
       }
     }
+  }
+
+  private async examine(
+    address: string, record: ChangeRecord, signal: AbortSignal,
+  ): Promise<Finding["kind"]> {
+    const { kind } = await examine(this.nodes, { ...record, address }, signal);
+    if (kind !== "open") return kind;
+    // A body also looks open if a proxy hides it, and last week's payment must not be continued.
+    const account = await this.nodes.json<Account>({ path: `/v1/accounts/${address}`, signal });
+    return hasUsed(account, record.sequence) ? "pruned" : kind;
   }
 
   /** The newest is the first. A damaged call must not count as missing, or it would pay twice. */

@@ -94,8 +94,7 @@ class AgreementCalls(Requests):
         line = self._request(
             "change_agreement", id=_id(agreement), change={"say": {"statement": statement}}
         )
-        [item] = run(line)
-        return to_change(item)
+        return to_change(run_change(line))
 
     def vote(self, agreement: AgreementId, option: str | int, voters: Names) -> AgreementChange:
         """Votes in a ballot. `voters` has the addresses of the organiser's list."""
@@ -104,8 +103,7 @@ class AgreementCalls(Requests):
             id=_id(agreement),
             change={"vote": {"option": str(option), "voters": listed(voters)}},
         )
-        [item] = run(line)
-        return to_change(item)
+        return to_change(run_change(line))
 
     def report(
         self,
@@ -246,8 +244,7 @@ class AsyncAgreementCalls(AsyncRequests):
         line = self._request(
             "change_agreement", id=_id(agreement), change={"say": {"statement": statement}}
         )
-        [item] = await self._collect(line)
-        return to_change(item)
+        return to_change(await self._change(line))
 
     async def vote(
         self,
@@ -261,8 +258,7 @@ class AsyncAgreementCalls(AsyncRequests):
             id=_id(agreement),
             change={"vote": {"option": str(option), "voters": listed(voters)}},
         )
-        [item] = await self._collect(line)
-        return to_change(item)
+        return to_change(await self._change(line))
 
     async def report(
         self,

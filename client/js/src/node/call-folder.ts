@@ -101,6 +101,8 @@ export class CallFolder implements CallStore {
       // A file that stays makes the next equal call report this one, which pays nothing twice.
       for (const ending of [CALL, TRIED]) await rm(this.path(name, ending)).catch(ignore);
       await release();
+      // Without a wait, because a kill would now lose the result. The process ends after the sync.
+      syncFolder(this.path(name, CALL)).catch(ignore);
     };
     return { release, remove };
   }

@@ -54,7 +54,9 @@ export class FileJournal implements Journal {
   async close(record: ChangeRecord): Promise<void> {
     try {
       const isFreed = record.undone && isRefused(record);
-      if (record.once !== undefined && !isFreed) await this.write("done", record);
+      // A body that has stayed open for a day has a record in `done`.
+      if (isFreed) await rm(join(this.folder, "done", nameOf(record)), { force: true });
+      else if (record.once !== undefined) await this.write("done", record);
       await rm(join(this.folder, "open", nameOf(record)), { force: true });
       // One call in 256 pays for the listing.
       if (record.once === undefined || !record.body.startsWith("00")) return;
