@@ -2,7 +2,7 @@
 # Runs the same cases against the command line, Rust, Python and TypeScript.
 #
 #     sh testing/behaviours/run.sh                      all cases, and a slice of the failing requests
-#     WEFT_MATRIX=full sh testing/behaviours/run.sh     each failing request, in under two hours
+#     WEFT_MATRIX=full sh testing/behaviours/run.sh     each failing request; up to two hours
 #     WEFT_MATRIX=plain sh testing/behaviours/run.sh    its calls without ids; `ids` runs the others
 #     sh testing/behaviours/run.sh NAME...              any names that unittest accepts
 #

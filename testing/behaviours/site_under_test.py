@@ -22,6 +22,9 @@ TYPESCRIPT_ADAPTER = os.environ["WEFT_JS_ADAPTER"]
 # Enough for the bonds of some hundred operations, in base units.
 FUNDS = 50_000_000
 
+# Together, they fund the thousands of accounts of a full run. The faucet has the most money.
+FUNDERS = ("demo0", "demo1", "demo2", "faucet", "faucet")
+
 
 class Site(Network):
     """A running network, with the means to create accounts and to ask the ledger."""
@@ -54,7 +57,8 @@ class Site(Network):
         key = self.unique("account") + ".key"
         weft_client.create_key(key)
         if funds:
-            self.client(f"net/demo{next(self.numbers) % 3}.key").send(self.address(key), funds)
+            funder = FUNDERS[next(self.numbers) % len(FUNDERS)]
+            self.client(f"net/{funder}.key").send(self.address(key), funds)
         return key
 
     def address(self, key: str) -> str:
