@@ -19,7 +19,10 @@ use weft_market::access::{FLEET_DEVICE, FLEET_STREAM};
 use weft_node::config::FixedPeer;
 use weft_sdk::{
     account::{address_of, default_key_file},
-    devices::Resolver,
+    devices::{
+        Resolver,
+        names::{default_registry, gateway_account},
+    },
     files::committee_file,
     ids::IdKind,
     private::gateway::resolve_endpoint,
@@ -211,6 +214,14 @@ impl RemoteArgs {
 }
 
 impl SourceArgs {
+    /// The accounts of the gateway and the user, whose sensors a short name means first. A job
+    /// needs neither.
+    pub(crate) fn callers(&self) -> Vec<[u8; 32]> {
+        let user = address_of(self.key.as_deref()).ok();
+        let callers = gateway_account(&default_registry()).into_iter().chain(user);
+        callers.map(|address| address.first_key().0).collect()
+    }
+
     pub(crate) async fn source(&self, target: &Target) -> Result<Source, Failure> {
         let sealed = match &self.gateway {
             Some(gateway) => Some(self.sealed(gateway, target).await?),

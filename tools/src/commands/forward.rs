@@ -4,10 +4,6 @@ use std::path::PathBuf;
 
 use weft_client::host::StreamFilter;
 use weft_job::{Forward, Options, Task};
-use weft_sdk::{
-    account::address_of,
-    devices::names::{default_registry, gateway_account},
-};
 
 use crate::{
     args::series::SeriesArgs,
@@ -70,16 +66,13 @@ pub(crate) struct Args {
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let selector = args.series.selector()?;
-    // A connector needs neither a key nor a registry.
-    let user = address_of(args.source.key.as_deref()).ok();
-    let callers = gateway_account(&default_registry()).into_iter().chain(user);
     let task = Task::Forward(Forward {
         target: args.remote.remote(&args.url, &args.target)?,
         source: args.source.source(&args.target).await?,
         streams: args.streams.iter().map(ToString::to_string).collect(),
         cursor: args.cursor,
         from_now: args.from_now,
-        callers: callers.map(|address| address.first_key().0).collect(),
+        callers: args.source.callers(),
         all_issuers: args.all_issuers,
         skip: args.skip,
     });
