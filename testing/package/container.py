@@ -61,9 +61,9 @@ def _start_site(weft: Weft) -> None:
         ports = {*site.ready["ports"], "buyers", "peers of 0.3.0"}
         if len(set(re.findall(r'- "(?:0\.0\.0\.0:)?(\d+):\1\b', compose))) != len(ports):
             raise StepError(f"compose.yml does not publish each of the ports {sorted(ports)}")
-        for port in 1883, 4880, 5683:
-            if f'- "0.0.0.0:{port}:' not in compose:
-                raise StepError(f"compose.yml: each IPv6 client of port {port} would be local")
+        for plain in 1883, 4880, 5683:
+            if f'- "0.0.0.0:{plain}:' not in compose:
+                raise StepError(f"compose.yml: each IPv6 client of port {plain} would be local")
         weft.run("device", "new", "freezer").ok()
         weft.run("doctor").ok()
     for name, port in ("released", ""), ("present", "4882"):

@@ -284,7 +284,7 @@ pub struct IssuedCode {
     pub code: String,
     pub until: u64,
     pub balance: u64,
-    /// That balance in real money, if a member states the value of a unit.
+    /// The balance in real money, if a member states the value of a unit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub value: Option<String>,
     /// Whether a former member had the name of the ticket. Such a ticket has no default balance.
