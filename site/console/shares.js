@@ -18,6 +18,7 @@ import { deviceHref, when } from "./wording.js";
  * @property {boolean} received
  * @property {boolean} suspended
  * @property {number | null} since
+ * @property {string[]} [streams]
  * @property {number | null} until
  * @property {string | null} commands
  * @property {import("./received.js").Copy} [copy]
@@ -48,6 +49,7 @@ export const shareList = (shares, device) => list(shares.map((share) => {
     share.link && "Link",
     endText(until),
     since !== null && startText(since),
+    share.streams && `only ${share.streams.join(", ")}`,
     commands && (commands === "*" ? "all switches" : `switch ${commands}`),
   ];
   const effect = share.link ? "The link stops working for good." : "The partner loses its copy.";

@@ -72,6 +72,7 @@ pub(super) async fn give(
         guest: request.guest,
         suspended: false,
         since: Some(since),
+        streams: Vec::new(),
         until,
         commands: request.commands,
         grants,

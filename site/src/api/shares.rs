@@ -12,14 +12,14 @@ use serde::Deserialize;
 use tokio::time::timeout;
 use weft_client::host::machine_time;
 use weft_core::{
-    device::{Actions, Grant, GrantState, Receiver},
+    device::{Actions, Grant, GrantState, Receiver, Rights},
     time::Time,
 };
 use weft_registry::{DeviceFiles, DeviceRecord, parse_address};
 use weft_sdk::{
     Error, ErrorKind,
     devices::{PAGE, for_each},
-    grants::{is_share, start_of},
+    grants::{is_share, start_of, streams_of},
     site::{
         api::{Changed, EndedShares, ListedShare, ShareRequest},
         credentials::CredentialKind,
@@ -52,7 +52,7 @@ pub(super) struct EndParams {
 }
 
 /// A further share of the same device with the same partner replaces the earlier one, and keeps the
-/// terms that it does not name.
+/// terms that it does not name. Other Grants on that device stay as they are.
 pub(super) async fn give(
     State(site): State<Arc<Site>>,
     Extension(login): Extension<LoggedIn>,
@@ -75,6 +75,9 @@ pub(super) async fn give(
     earlier.retain(|grant| {
         grant.rights.device.is_some_and(|device| device.address.text(site.plan.kind) == address)
     });
+    let owner = parse_address(&site.owner).map_err(Error::failed)?;
+    earlier.retain(|grant| grant.giver == owner && is_share(grant));
+    let (earlier, others) = split_share(earlier, name.as_str());
     let earlier = group(&site, &earlier, &site.owner, &partner.name).await?;
     let present = earlier.first();
     let now = machine_time().as_millis();
@@ -85,7 +88,9 @@ pub(super) async fn give(
     let commands = commands.filter(|pattern| !pattern.is_empty());
     let terms = ShareTerms::new(name.as_str(), since, until, commands.as_deref())?;
 
-    let mut notes = Vec::new();
+    let mut notes = Vec::from_iter(others.iter().map(|Grant { id, .. }| {
+        format!("note: {} keeps the separate Grant {id}; see `weft grant list`", partner.name)
+    }));
     if !record.private {
         let cause = format!("{name} is public, so each partner has its readings without a share");
         let next = format!("make it private with `weft device set {name} --private`");
@@ -129,12 +134,31 @@ pub(super) async fn give(
         guest: None,
         suspended: false,
         since: Some(since),
+        streams: Vec::new(),
         until,
         commands,
         grants,
         copy: None,
     };
     Ok(Json(Changed { value, notes }))
+}
+
+/// Separates the Grants that a share of `device` consists of from those with other rights.
+fn split_share(grants: Vec<Grant>, device: &str) -> (Vec<Grant>, Vec<Grant>) {
+    let is_plain = |grant: &Grant, actions| {
+        let Rights { receiver, scope, device, .. } = grant.rights.clone();
+        grant.rights == Rights { device, ..Rights::new(receiver, actions, scope) }
+    };
+    let reads = |grant: &Grant| is_plain(grant, Actions::READ) && opens_all_streams(grant, device);
+    let ends = Vec::from_iter(grants.iter().filter(|grant| reads(grant)).map(|it| it.expiry));
+    grants.into_iter().partition(|grant| {
+        reads(grant) || (is_plain(grant, Actions::COMMAND) && ends.contains(&grant.expiry))
+    })
+}
+
+fn opens_all_streams(grant: &Grant, device: &str) -> bool {
+    let streams = streams_of(&grant.rights).to_string();
+    streams == "*" || streams.strip_suffix("/*") == Some(device)
 }
 
 /// Staff gets only the received shares, which it needs to read them.
@@ -377,8 +401,13 @@ async fn group(
         let with = |action| grants.iter().filter(move |it| it.rights.actions.includes(action));
         let start = |grant: &&Grant| start_of(&grant.rights).map_or(0, Time::as_millis);
         let ends = grants.iter().map(|grant| grant.expiry.map(Time::as_millis));
+        let device = published.unwrap_or_else(|| address.clone());
+        let mut streams = Vec::new();
+        if !with(Actions::READ).any(|grant| opens_all_streams(grant, &device)) {
+            streams.extend(with(Actions::READ).map(|grant| streams_of(&grant.rights).to_string()));
+        }
         shares.push(ListedShare {
-            device: published.unwrap_or_else(|| address.clone()),
+            device,
             address,
             partner: partner.to_owned(),
             received,
@@ -386,6 +415,7 @@ async fn group(
             guest: grants.iter().find_map(|it| access.guest(&it.id.to_string())?.name.clone()),
             suspended: !received && grants.iter().any(|it| access.is_suspended(&it.id.to_string())),
             since: with(Actions::READ).map(start).min(),
+            streams,
             until: ends.collect::<Option<Vec<_>>>().and_then(|ends| ends.into_iter().max()),
             commands: with(Actions::COMMAND).next().map(|grant| grant.rights.scope.to_string()),
             grants: grants.iter().map(|grant| grant.id.to_string()).collect(),

@@ -457,6 +457,9 @@ pub struct ListedShare {
     pub suspended: bool,
     /// The earliest reading that the share opens; 0 for all history, and `None` for no readings.
     pub since: Option<u64>,
+    /// The patterns of its Grants, unless one of them opens the whole device.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub streams: Vec<String>,
     pub until: Option<u64>,
     pub commands: Option<String>,
     pub grants: Vec<String>,
@@ -595,10 +598,14 @@ pub struct EndedShares {
 impl ListedShare {
     /// The readings that the share opens, for people.
     pub fn period(&self) -> String {
+        let mut readings = "readings".to_owned();
+        if !self.streams.is_empty() {
+            readings = format!("readings of {}", self.streams.join(", "));
+        }
         let start = match self.since {
             None => "no readings".to_owned(),
-            Some(0) => "all readings".to_owned(),
-            Some(since) => format!("readings from {}", date(since)),
+            Some(0) => format!("all {readings}"),
+            Some(since) => format!("{readings} from {}", date(since)),
         };
         start + &self.until.map(|until| format!(" until {}", date(until))).unwrap_or_default()
     }
