@@ -61,9 +61,14 @@ pub fn parse_scope(text: &str) -> Result<Scope, String> {
 
 /// Parses a pattern of streams or commands, in which a last level `#` means `*`, as in MQTT.
 pub fn parse_pattern(text: &str) -> Result<Scope, String> {
-    match text.strip_suffix('#').filter(|rest| rest.is_empty() || rest.ends_with('/')) {
-        Some(prefix) => parse_scope(&format!("{prefix}*")),
-        None => parse_scope(text),
+    parse_scope(&without_hash(text))
+}
+
+/// Replaces a last level `#` by `*`.
+pub fn without_hash(pattern: &str) -> String {
+    match pattern.strip_suffix('#').filter(|rest| rest.is_empty() || rest.ends_with('/')) {
+        Some(prefix) => format!("{prefix}*"),
+        None => pattern.to_owned(),
     }
 }
 

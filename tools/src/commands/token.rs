@@ -10,6 +10,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
+use std::str::FromStr as _;
 
 use clap::Subcommand;
 use jiff::tz::TimeZone;
@@ -60,6 +61,7 @@ struct NewToken {
     name: TokenName,
     /// Streams that the token opens, such as 'hall/*'; * matches any characters
     #[arg(long, value_name = "PATTERN", num_args = 1.., required_unless_present = "all")]
+    #[arg(value_parser = parse_streams)]
     read: Vec<StreamPattern>,
     /// Open all content, for operators: also transactions, histories, proofs and the explorer
     #[arg(long, conflicts_with = "read")]
@@ -194,6 +196,12 @@ fn note_open_nodes(dirs: &[PathBuf], output: Output) {
             open.join(", ")
         ));
     }
+}
+
+/// A last level `#` means `*`, as in a Grant.
+fn parse_streams(text: &str) -> Result<StreamPattern, String> {
+    let pattern = StreamPattern::from_str(&weft_text::parse::without_hash(text));
+    pattern.map_err(|error| error.to_string())
 }
 
 fn read_text(scope: &Scope) -> String {

@@ -40,6 +40,21 @@ fn one_ticket_adds_a_partner_who_reads_only_the_shared_sensor() {
     // The site checks each share that a partner follows every 2 s, which would add to the count.
     carrier.kill();
     check_requests_of_a_share(&acme);
+    check_separate_grants(&acme);
+}
+
+/// A share neither widens nor ends a Grant with other rights, and takes no term from it.
+fn check_separate_grants(acme: &TestSite) {
+    acme.run("grant create vault --to carrier --read vault/door --since all").ok();
+    acme.run("grant create vault --to carrier --command open").ok();
+    assert!(acme.run("share vault").ok().contains("all readings of vault/door"));
+    for end in ["--until 5d", ""] {
+        let share = acme.value(&format!("share vault --with carrier {end}"));
+        assert!(share["since"] != 0 && share["until"].is_u64(), "{share}");
+        assert!(share["commands"].is_null(), "{share}");
+    }
+    assert_eq!(acme.value("share vault")["grants"].as_array().unwrap().len(), 3);
+    assert_eq!(acme.value("token new panel --read vault/#")["read"][0], "vault/*");
 }
 
 /// The gateway issues the private readings, also while a sensor is the published signer.
