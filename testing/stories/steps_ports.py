@@ -60,7 +60,7 @@ def send_from_outside(story: Story) -> None:
         }[form]
         if visitor.run(*command, bind, REMOTE).code == 0:
             story.report(Violation(Rule.PLAIN, f"{device.name} sends from outside over {form}"))
-        require_report(story, company, kind="device", device=device.name, subject="outside")
+        require_report(story, company, kind="device", device=device.name, subject="connection")
         # The same works from the site's subnet, and from outside with TLS.
         visitor.run(*command).ok()
         secure = f"https://{site.address}:{HTTPS_PORT}/{topic}"

@@ -412,8 +412,8 @@ impl DeviceProblems {
 fn describe_exposure(device: &DeviceName, exposure: Exposure, effect: &str) -> String {
     format!(
         "{device} sends without TLS from {}, outside of the site's networks, so {effect}; move it \
-         to HTTPS or MQTTS and run `weft device token {device}`, or allow plain text with `weft up \
-         --set access.plain=devices`",
+         to HTTPS or MQTTS and run `weft device token {device}`, or allow plain text: stop the \
+         site, and run `weft up --set access.plain=devices`",
         exposure.address
     )
 }
@@ -518,8 +518,8 @@ impl Subject {
             Self::Quota => "quota",
             Self::Volume => "volume",
             Self::Owner => "owner",
-            Self::Outside => "outside",
-            Self::Plain => "plain",
+            Self::Outside => "connection",
+            Self::Plain => "encryption",
             Self::Topic => "topic",
             Self::Secret => "secret",
             Self::Format => "format",
