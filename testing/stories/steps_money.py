@@ -65,6 +65,10 @@ def book(story: Story, invoice: Invoice, user: Machine, ended: Ended) -> None:
             # Over an hour has passed since the last try without an id.
             world.ledger.pay(invoice)
             return
+        if error.get("code") == "former_member" and all(
+            it.name != invoice.receiver for it in world.members()
+        ):
+            return
         # A restored site asks before it pays an id that it lacks, if the ledger has that payment.
         is_lost = invoice in world.ledger.paid and invoice.name not in payer.folder.ids
         if not is_lost or error.get("code") != "unconfirmed":

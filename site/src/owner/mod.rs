@@ -256,6 +256,7 @@ async fn sign(site: &Site, mut order: Order) -> Result<Signed, Error> {
         await_current(site).await?;
         lock = SigningLock::acquire(site).await?;
     }
+    refuse_former_member(site, &order.payload)?;
     if is_guarded {
         lock.await_foreign().await?;
         // The sequence follows from the same state, so a later body of a lost site collides.
@@ -268,6 +269,26 @@ async fn sign(site: &Site, mut order: Order) -> Result<Signed, Error> {
         }
     }
     lock.sign_new(&order).await
+}
+
+/// A company that has left can sign nothing, so it could neither use nor return the money.
+fn refuse_former_member(site: &Site, payload: &Payload) -> Result<(), Error> {
+    let Payload::Transfer(transfer) = payload else { return Ok(()) };
+    let roster = site.members.roster();
+    let access = site.access.get();
+    for output in transfer.outputs() {
+        let address = output.to.text(site.plan.kind);
+        // A returning site is a partner a moment before it is a member.
+        if let Some((_, name)) = roster.former().find(|(account, _)| **account == address)
+            && !access.partners.values().any(|partner| partner.card.owner == address)
+        {
+            let cause = format!("nothing was sent, because {name} has left the network");
+            return Err(Error::new(ErrorKind::Refused, cause)
+                .with_code("former_member")
+                .next(format!("pay it once it is back; `weft invite {name}` makes a ticket")));
+        }
+    }
+    Ok(())
 }
 
 async fn await_current(site: &Site) -> Result<(), Error> {

@@ -70,8 +70,10 @@ fn money_with_a_value_moves_only_as_named() {
     let unconfirmed = acme.http("DELETE", "/site/v1/partners/lab", &acme.login(), "").unwrap();
     assert_eq!(unconfirmed.0, 409);
     lab.run("invite acme --end --leave").fails(2, &["this site has a balance of 1,000,000"]);
+    let address = lab.run("address").ok();
     lab.run("invite acme --end --leave --yes").ok();
     WAIT.every_ms(200).until(|| acme.run("share --json").ok().trim().is_empty());
+    acme.run(&format!("send {address} 5000")).fails(4, &["lab has left the network"]);
 
     // The repeat of the first invitation pays no second time.
     lab.kill();
