@@ -159,6 +159,8 @@ fn claim(dev: &Dev) -> String {
     assert!(shown["owner"] == dev.address(ANN) && shown["proven"]["commit"].is_u64(), "{shown}");
     assert_eq!(dev.field(&format!("device show {ANN}"), "name"), "hall-2");
     assert_eq!(dev.post("sensor.key"), "applied");
+    let request = format!("grant request {sensor} --read hall/* --purpose research {BOB}");
+    dev.run(&request).fails(2, &["has no gateway", "--since all"]);
     sensor
 }
 
@@ -194,7 +196,6 @@ fn token_scope_with_locked_key(dev: &Dev, grant: &str) -> Value {
 /// Returns the id of a Grant that stays.
 fn share(dev: &Dev, sensor: &str) -> String {
     let request = format!("grant request {sensor} --read hall/* --purpose research --until 30d");
-    dev.run(&format!("{request} {BOB}")).fails(2, &["has no gateway", "--since all"]);
     let grant = dev.field(&format!("{request} --since all {BOB}"), "grant");
     assert_eq!(dev.field(&format!("grant list {ANN}"), "state"), "requested");
     for flags in ["--until 7d", "--since 30d"] {
