@@ -137,8 +137,8 @@ fn killed_gateway_keeps_acknowledged_messages() {
     // There are no duplicates: the last reading is followed by the next one that is posted.
     let args = ["post", "k/n", "--data", "after", "--node", &node];
     run(dir.path(), &args).ok();
-    let args =
-        ["tail", "k/n", "--from", "0", "--limit", &(sent.len() + 1).to_string(), "--node", &node];
+    let count = (sent.len() + 1).to_string();
+    let args = ["tail", "k/n", "--all-issuers", "--from", "0", "--limit", &count, "--node", &node];
     assert!(run(dir.path(), &args).ok().lines().last().unwrap().contains("after"));
 }
 

@@ -97,11 +97,8 @@ fn sell_across_a_crash(dev: &Dev, send: impl Fn(Range<u32>)) {
     );
     let start = || {
         let mut shell = Command::new("/bin/sh");
-        shell.current_dir(dev.dir.path()).env_clear().args([
-            "-c",
-            &sell,
-            env!("CARGO_BIN_EXE_weft"),
-        ]);
+        shell.current_dir(dev.dir.path()).env_clear().env("HOME", dev.dir.path());
+        shell.args(["-c", &sell, env!("CARGO_BIN_EXE_weft")]);
         Process::spawn(dev.dir.path(), "seller", shell)
     };
     let seller = start();
