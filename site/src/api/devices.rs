@@ -10,8 +10,8 @@ use serde::Deserialize;
 use tokio::task::spawn_blocking;
 use weft_core::device::DeviceState;
 use weft_registry::{
-    CommandChange, CommandDefinition, CommandName, DeviceFiles, DeviceRecord, ErasedSpan,
-    QuotaChange, RetentionChange,
+    CommandChange, CommandDefinition, CommandName, DeviceFiles, DeviceName, DeviceRecord,
+    ErasedSpan, QuotaChange, RetentionChange,
 };
 use weft_sdk::{
     Command, CommandReport, CountOptions, DeviceToken, DisableReason, Error, ErrorKind,
@@ -141,8 +141,20 @@ pub(super) async fn remove(
 ) -> Answer<()> {
     let record = find_record(&site, &name).await?;
     login.may_change(&site, &record)?;
+    refuse_source(&site, &record.name)?;
     site.client.internal().remove_device(&record.name).await?;
     Ok(Json(()))
+}
+
+/// An agreement would go on without the readings of a removed device, and pay as for a gap.
+pub(crate) fn refuse_source(site: &Site, name: &DeviceName) -> Result<(), Error> {
+    if !site.parts()?.access.has_agreement(name) {
+        return Ok(());
+    }
+    let cause = format!("the payments of an agreement depend on {name}");
+    Err(Error::new(ErrorKind::Refused, cause).next(format!(
+        "end it with `weft agree settle`, or lock the sensor out with `weft device off {name}`"
+    )))
 }
 
 /// Also brings a removed device back.

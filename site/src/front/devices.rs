@@ -11,7 +11,7 @@ use weft_sdk::{Error, site::credentials::CredentialKind};
 use super::{GatewayRoutes, read_while_logged_in};
 use crate::{
     access::caller::LoggedIn,
-    api::devices::find_record,
+    api::devices::{find_record, refuse_source},
     credentials, journal,
     site::{Site, stalled_since},
 };
@@ -20,9 +20,12 @@ use crate::{
 /// shows the new token only then.
 const PUBLIC_TIME: Duration = Duration::from_secs(10);
 
-#[derive(Deserialize)]
-struct TokenMember {
+/// The members of a change that concern the site.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Members {
     token: Option<IgnoredAny>,
+    remove: bool,
 }
 
 /// Passes a request to the gateway. Applies the limits of an operator to a change of a device, and
@@ -40,11 +43,14 @@ pub(super) async fn pass_on(
         login.may_send_change(&body)?;
         login.may_change(site, &find_record(site, &name).await?)?;
     }
-    let has_token = serde_json::from_slice(&body).is_ok_and(|it: TokenMember| it.token.is_some());
+    let Members { token, remove } = serde_json::from_slice(&body).unwrap_or_default();
+    if remove && let Ok(name) = name.parse() {
+        refuse_source(site, &name)?;
+    }
     let mut request = Request::from_parts(head, Body::from(body));
     request.extensions_mut().insert(login.clone());
     let response = attend(site, gateway, request).await;
-    if has_token && response.status().is_success() {
+    if token.is_some() && response.status().is_success() {
         credentials::record(site, login, CredentialKind::Device, &name)?;
     }
     if response.status().is_success() {

@@ -185,5 +185,4 @@ fn refuse_retirement(dev: &Dev) {
     dev.run(&format!("device retire robot --yes {BOB}")).fails(4, &["has locked 5,000"]);
     dev.run(&format!("agree accept {id} --yes {ANN}")).ok();
     dev.run(&format!("device retire box-7 --yes {ANN}")).fails(4, &["depend on the device"]);
-    dev.run("device remove box-7").fails(4, &["depend on the device"]);
 }

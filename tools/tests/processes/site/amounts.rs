@@ -43,6 +43,7 @@ fn an_agreement_counts_in_the_described_unit_or_is_refused() {
 
     acme.run("value set reefer/temp --unit °C").fails(4, &["measures in °C", "agree settle"]);
     acme.run("value set reefer/temp --unit degF --name Air").ok();
+    acme.run("device remove reefer").fails(4, &["depend on reefer", "weft device off"]);
     let leave = carrier.run("invite acme --end --leave");
     leave.fails(2, &["this site is the seller in the open agreement", "--yes"]);
 }

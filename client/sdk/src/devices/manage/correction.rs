@@ -48,18 +48,6 @@ impl Manager {
 
     /// Disables and hides a device, and ends its token. Returns the changed record.
     pub(crate) async fn remove(&self, name: &DeviceName) -> Result<DeviceRecord, Error> {
-        // A device without a claim has no agreement, and a removal needs no node.
-        if let Ok(ledger) = self.ledger().await
-            && let Ok(device) = ledger.device(name.as_str()).await
-            && let Ok(Some(agreement)) = agreement_with_source(&device, &ledger).await
-        {
-            let id = short(agreement.id);
-            let cause = format!("the payments of agreement {id} depend on the device");
-            return Err(Error::new(ErrorKind::Refused, cause).next(format!(
-                "end it with `weft agree settle {id}`, or lock the sensor out with `weft device \
-                 off {name}`"
-            )));
-        }
         self.change_profile(name, ProfileChange::removing()).await
     }
 
