@@ -190,7 +190,8 @@ export class Payer {
  * @type {(problem: import("./api.js").Problem, isFirstTry: boolean) => boolean}
  */
 const isUnpaid = ({ code, result }, isFirstTry) => (result ? result === "refused"
-  : code === "id_used" || code === "unconfirmed" || (code === "parameter" && isFirstTry));
+  : code === "id_used" || code === "unconfirmed" || code === "former_member"
+    || (code === "parameter" && isFirstTry));
 
 /** Two members that claim one name get other names from the site. @param {Partner} member */
 const choiceOf = ({ name, claimed_name: claimed }) =>

@@ -65,7 +65,7 @@ async fn end_shares(site: &Site) -> Result<bool, Error> {
 }
 
 impl Members {
-    fn is_cut_off(&self, site: &str) -> bool {
+    pub(crate) fn is_cut_off(&self, site: &str) -> bool {
         self.file.get().notes.get(site).is_some_and(|note| note.is_cut_off)
     }
 

@@ -280,6 +280,8 @@ fn refuse_former_member(site: &Site, payload: &Payload) -> Result<(), Error> {
         let address = output.to.text(site.plan.kind);
         // A returning site is a partner a moment before it is a member.
         if let Some((_, name)) = roster.former().find(|(account, _)| **account == address)
+            && site.members.is_cut_off(&address)
+            && !access.is_behind
             && !access.partners.values().any(|partner| partner.card.owner == address)
         {
             let cause = format!("nothing was sent, because {name} has left the network");
