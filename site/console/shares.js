@@ -99,7 +99,9 @@ export async function askToShare(device, status) {
   const [partners, shares] = await Promise.all([get("members"), get("shares")]);
   const receivers =
     partners.filter(({ card, blocked }) => card && !blocked).map(({ name }) => [name, name]);
-  const given = shares.filter((it) => it.device === device.name && !it.received && !it.link);
+  // Grants for single streams are no share that the form could continue.
+  const given =
+    shares.filter((it) => it.device === device.name && !it.received && !it.link && !it.streams);
   ask("Share this device", {
     // A guest stays for some days, and a partner until the owner ends the share.
     fields: [menu("With", "partner", [["", "A guest, by link"], ...receivers], (partner) => (partner

@@ -150,10 +150,17 @@ fn split_share(grants: Vec<Grant>, device: &str) -> (Vec<Grant>, Vec<Grant>) {
         grant.rights == Rights { device, ..Rights::new(receiver, actions, scope) }
     };
     let reads = |grant: &Grant| is_plain(grant, Actions::READ) && opens_all_streams(grant, device);
-    let ends = Vec::from_iter(grants.iter().filter(|grant| reads(grant)).map(|it| it.expiry));
-    grants.into_iter().partition(|grant| {
-        reads(grant) || (is_plain(grant, Actions::COMMAND) && ends.contains(&grant.expiry))
-    })
+    let mut parts = Vec::new();
+    for reading in grants.iter().filter(|grant| reads(grant)) {
+        // A share gives its two Grants one after the other.
+        let commands = grants
+            .iter()
+            .filter(|grant| is_plain(grant, Actions::COMMAND) && grant.expiry == reading.expiry)
+            .min_by_key(|grant| grant.created.as_millis().abs_diff(reading.created.as_millis()));
+        parts.push(reading.id);
+        parts.extend(commands.map(|grant| grant.id));
+    }
+    grants.into_iter().partition(|grant| parts.contains(&grant.id))
 }
 
 fn opens_all_streams(grant: &Grant, device: &str) -> bool {
