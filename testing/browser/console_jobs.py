@@ -81,7 +81,7 @@ def switch_relay(tab: Tab, site: Site) -> str:
 
 def host_guest(tab: Tab, site: Site, token: str) -> None:
     """The guest reads and switches, until the owner ends the link."""
-    with tab.job("give a guest a weekend, and end it"):
+    with tab.job("give a guest a weekend"):
         tab.click("Heater")
         tab.click("Share")
         tab.fill("Name of the guest", "Weekend guest")
@@ -101,6 +101,8 @@ def host_guest(tab: Tab, site: Site, token: str) -> None:
         assert site.take_command("heater", token) == "off"
         guest.sees("off: sent at")
         guest.look("guest")
+    with tab.job("end the link of a guest"):
+        tab.click("Heater")
         tab.click("End")
         tab.click("End access")
         guest.sees("This link has ended")
