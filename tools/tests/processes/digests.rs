@@ -56,10 +56,10 @@ fn a_proof_tells_which_files_are_as_they_were_posted() {
 
     // The user's copy serves a file that has moved without its salt, and then anybody else.
     let copy = dir.join(".local/share/weft/salts").join(sha256);
-    fs::rename(dir.join("report"), dir.join("moved")).unwrap();
+    weft_durable::rename(&dir.join("report"), &dir.join("moved")).unwrap();
     fs::remove_file(dir.join("report.salt")).unwrap();
     assert!(verify("false.proof --content moved").ok().contains(r#"as "moved.salt""#));
-    fs::rename(&copy, dir.join("moved.salt")).unwrap();
+    weft_durable::rename(&copy, &dir.join("moved.salt")).unwrap();
     assert!(!verify("false.proof --content moved").ok().contains("moved.salt"));
 
     // A salt that the user has asked for has no copy.
