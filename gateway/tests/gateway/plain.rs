@@ -95,17 +95,17 @@ async fn each_protocol_refuses_outsiders_alike_and_the_owner_learns_of_valid_tok
         assert_eq!(connect_codes(&gateway, device, token).await, [5, 5], "{device}");
     }
     assert_eq!(accepted(&gateway).await, "0");
-    assert_eq!(subjects(&gateway), ["new outside"]);
+    assert_eq!(subjects(&gateway), ["new connection"]);
 
     assert_eq!(post(&gateway, "/up/old/t", &old, &[], "1").await.0, 201);
     assert_eq!(post_code(coap, "old", &old, b"2").await, (2, 4));
     assert_eq!(connect_codes(&gateway, "old", &old).await, [0, 0]);
-    assert_eq!(subjects(&gateway), ["new outside", "old plain"]);
+    assert_eq!(subjects(&gateway), ["new connection", "old encryption"]);
     // The old device can stay connected for weeks.
     clock.advance(2 * 86_400_000);
-    assert_eq!(subjects(&gateway), ["old plain"]);
+    assert_eq!(subjects(&gateway), ["old encryption"]);
     assert_eq!(connect_codes(&gateway, "new", &new).await, [5, 5]);
-    assert_eq!(subjects(&gateway), ["new outside", "old plain"]);
+    assert_eq!(subjects(&gateway), ["new connection", "old encryption"]);
     gateway.shutdown().await;
 
     let gateway = open(&network, &clock, true).await;
