@@ -149,7 +149,10 @@ async fn add_company(
 
     let access = site.access.get();
     let invited = access.partners.values().find(|it| it.ticket.is_some() && it.card.owner == owner);
-    let given = invited.filter(|_| !is_priced).map_or(0, |partner| partner.balance);
+    let given = match invited {
+        Some(partner) if !is_priced => partner.balance,
+        _ => 0,
+    };
     departure.needs_confirmation |= !duties.is_empty() || balance.saturating_add(locked) > given;
     if let further @ 1.. = duties.len().saturating_sub(DUTIES_MAX) {
         duties.truncate(DUTIES_MAX);

@@ -178,7 +178,8 @@ impl PrivateSource {
         let stored = records.map_or(Ok(Vec::new()), stored_readings).map_err(MarketError::from)?;
         let next = records.map_or(Ok(0), |records| records.next_after(&[]));
         let is_empty = stored.is_empty() && next.map_err(MarketError::from)? == 0;
-        let earlier = load(&file)?.filter(|_| !is_empty);
+        let cursor = load(&file)?;
+        let earlier = if is_empty { None } else { cursor };
         let predecessor_until =
             earlier.as_ref().and_then(|it| it.predecessor_for(&source, &stored));
         let earlier = earlier.filter(|cursor| cursor.source == source);

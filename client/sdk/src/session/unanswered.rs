@@ -366,8 +366,10 @@ fn describe(Content { record, .. }: &Content) -> String {
 }
 
 fn advise_repeat(error: Error) -> Error {
-    let is_late = error.code() == Some("late") && once::id().is_none();
-    let Some(body) = error.body().filter(|_| is_late) else { return error };
+    if error.code() != Some("late") || once::id().is_some() {
+        return error;
+    }
+    let Some(body) = error.body() else { return error };
     let is_anew = IS_ANEW.try_with(|()| ()).is_ok();
     let how = if is_anew { format!("without {AGAIN}") } else { "unchanged".to_owned() };
     error.next(format!(

@@ -72,8 +72,9 @@ impl Api {
             });
             return Ok(FollowedSensor { issuer: None, device: Some(device.await?) });
         }
-        let Some(stream) = stream.filter(|_| request.is_default()) else {
-            return Ok(FollowedSensor { issuer: request.issuer(), device: None });
+        let stream = match stream {
+            Some(stream) if request.is_default() => stream,
+            _ => return Ok(FollowedSensor { issuer: request.issuer(), device: None }),
         };
         self.await_times(NAMES_PATIENCE).await?;
         let sensor = self.read_index_as_is(move |store| {
