@@ -21,6 +21,6 @@ cd "$folder"
 npm install --prefix . --offline --no-audit --no-update-notifier --silent "$archive"
 cp "$here/adapter.mjs" .
 export WEFT="$WEFT_BUILD/weft" WEFT_BUILD WEFT_JS_ADAPTER="$folder/adapter.mjs"
-export PYTHONDONTWRITEBYTECODE=1 PYTHONPATH="$folder/site:$here:$root/testing/python:$root/testing/compat"
+export PYTHONDONTWRITEBYTECODE=1 PYTHONPATH="$folder/site:$here:$root/testing/python:$root/testing/support"
 [ $# -gt 0 ] || set -- test_behaviours test_failing_requests
 python3 -m unittest "$@"

@@ -1,6 +1,6 @@
 """Takes the pictures of the manual, at a real site with made-up readings.
 
-PYTHONPATH=testing/compat target/playwright/bin/python testing/browser/manual.py PROGRAM FOLDER
+PYTHONPATH=testing/support target/playwright/bin/python testing/browser/manual.py PROGRAM FOLDER
 
 Reduce the pictures to a palette before you commit them to docs/pictures.
 """

@@ -44,7 +44,7 @@ weft=${WEFT:-$root/target/release/weft}
 if ! [ -x "$weft" ] || { [ "${only:-busy}" = busy ] && ! [ -x "${weft}-bench" ]; }; then
     (cd "$root" && cargo build --release --package weft --package weft-bench)
 fi
-export PYTHONPATH="$root/testing/compat"
+export PYTHONPATH="$root/testing/support"
 case $only in
 '' | console*)
     [ -d "$root/target/axe/node_modules/axe-core" ] ||

@@ -18,8 +18,7 @@ from itertools import count, cycle
 from threading import Event
 from typing import Any
 
-from program import Ended, Server, StepError, Weft, ask, poll
-from site_users import PORT_NAMES
+from program import PORT_NAMES, Ended, Server, StepError, Weft, ask, poll
 
 INVITERS = {
     "bolt": "acme",

@@ -15,7 +15,7 @@ from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any
 
 import bundles
-from program import Answer, Server, StepError, Weft, ask, poll
+from program import PORT_NAMES, Answer, Server, StepError, Weft, ask, poll
 from sample import FOLDER
 
 if TYPE_CHECKING:
@@ -32,7 +32,6 @@ FILES_WITH_PATHS = (
 
 # Cards, logins and the ledger name these ports, so a sample keeps them.
 FIRST_PORTS = {"farm": 28820, "carrier": 28830, "former": 28840, "store": 28840}
-PORT_NAMES = ("http", "https", "mqtt", "mqtts", "coap", "peers", "readers", "buyers")
 PHONE_PORT = 28828
 MAIL_PORT = 28838
 AUTHORITY_PORT = 28839

@@ -18,7 +18,7 @@ from contextlib import AbstractContextManager, contextmanager
 from pathlib import Path
 from typing import Any
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "compat"))
+sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
 from program import PATIENCE, Server, StepError, Weft, free_port, poll
 
 HOST = "127.0.0.1"

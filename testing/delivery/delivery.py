@@ -20,7 +20,7 @@ import urllib.request
 from collections import Counter
 from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "compat"))
+sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
 from program import Server, Weft
 
 HERE = Path(__file__).resolve().parent

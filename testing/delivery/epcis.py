@@ -19,7 +19,7 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import quote
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "compat"))
+sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
 from delivery import PATIENCE_S, World, fetch, metric
 from program import ask, poll
 

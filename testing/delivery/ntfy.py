@@ -19,7 +19,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "compat"))
+sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
 from program import Server, StepError, Weft, ask, free_port, poll
 
 HOST = "127.0.0.1"

@@ -34,5 +34,5 @@ for target in thumbv6m-none-eabi riscv32imc-unknown-none-elf; do
     [ $# -gt 0 ] || cargo build --release --locked --manifest-path client/c/Cargo.toml \
         --target-dir target/tiny --features verify --target $target
 done
-export PATH="$PATH:$tools/bin" PYTHONPATH=testing/compat
+export PATH="$PATH:$tools/bin" PYTHONPATH=testing/support
 exec python3 -B testing/firmware --archive "$archive" --weft "${WEFT:-target/release/weft}" "$@"

@@ -19,7 +19,7 @@ if ! command -v influxd >/dev/null 2>&1; then
     exit 2
 fi
 weft=${WEFT:-$root/target/release/weft}
-export PYTHONPATH="$root/testing/compat"
+export PYTHONPATH="$root/testing/support"
 
 migrate() {
     PATH=$PATH:$root/target/tools/influx-inspect

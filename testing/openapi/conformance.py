@@ -26,7 +26,8 @@ def main(program: Path, options: list[str]) -> int:
             api = node.ready["api"]
             (weft.folder / known.FILE).write_text(json.dumps(asdict(known.collect(weft, api))))
             settings = f"--config-file={HERE / 'schemathesis.toml'}"
-            hooks = {"SCHEMATHESIS_HOOKS": "hooks", "PYTHONPATH": f"{HERE}:{HERE.parent}/compat"}
+            path = f"{HERE}:{os.environ['PYTHONPATH']}"
+            hooks = {"SCHEMATHESIS_HOOKS": "hooks", "PYTHONPATH": path}
             return subprocess.run(
                 [SCHEMATHESIS, settings, "run", "--seed=1", *options, f"{api}/openapi.json"],
                 cwd=folder,

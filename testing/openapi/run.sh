@@ -14,5 +14,5 @@ python=$root/target/tools/openapi
 [ -x "$python/bin/pip" ] || python3 -m venv "$python"
 "$python/bin/pip" install --quiet --disable-pip-version-check schemathesis==4.32.5
 [ -n "${WEFT:-}" ] || (cd "$root" && cargo build --release --package weft)
-export PYTHONPATH="$root/testing/compat"
+export PYTHONPATH="$root/testing/support:$root/testing/compat"
 exec "$python/bin/python" -B "$root/testing/openapi/conformance.py" "${WEFT:-$root/target/release/weft}" "$@"

@@ -11,8 +11,7 @@ import sys
 import time
 from pathlib import Path
 
-from program import StepError, Weft, ask
-from site_users import PORT_NAMES
+from program import PORT_NAMES, StepError, Weft, ask
 
 SITES = 30
 # Each site invites that many others, so the last ones are three links from the founder.

@@ -15,8 +15,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from program import Ended, StepError, Weft, ask, poll
-from site_users import PORT_NAMES
+from program import PORT_NAMES, Ended, StepError, Weft, ask, poll
 
 IDS = 1_000
 LOGINS = 3

@@ -13,4 +13,4 @@ fi
 # All processes end with this shell, and the folder disappears with the namespace.
 mount -t tmpfs tmpfs /run
 ip link set lo up
-PYTHONPATH=$root/testing/compat python3 -B "$root/testing/operators/payments.py" "$2" /run
+PYTHONPATH=$root/testing/support python3 -B "$root/testing/operators/payments.py" "$2" /run

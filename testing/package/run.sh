@@ -9,7 +9,7 @@ set -eu
 cd "$(dirname "$0")/../.."
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
-export PYTHONPATH=testing/compat
+export PYTHONPATH=testing/support
 export PACKAGE_URL=https://example.org/ann/weft
 export PACKAGE_MAINTAINER='Ann & Ben <ann@example.org>'
 

@@ -1,7 +1,7 @@
 """Backs up the system service by its schedule, and restores it on another host, under systemd.
 
     debootstrap --variant=minbase --include=systemd,systemd-sysv,dbus,curl bookworm ROOT
-    PYTHONPATH=testing/compat python3 testing/package/service.py ROOT PROGRAM
+    PYTHONPATH=testing/support python3 testing/package/service.py ROOT PROGRAM
 
 Needs root and systemd-nspawn. Each host is a copy of ROOT without a network.
 """

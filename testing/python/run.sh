@@ -30,7 +30,7 @@ fi
 
 cd "$folder"
 export WEFT PYTHONDONTWRITEBYTECODE=1
-export PYTHONPATH="$folder/site:$here:$root/testing/compat"
+export PYTHONPATH="$folder/site:$here:$root/testing/support"
 case ${1:-} in
 rates) "$python" -m "$@" ;;
 '') "$python" -m unittest discover --start-directory "$here" ;;

@@ -32,4 +32,4 @@ fi
 shift
 mount -t tmpfs tmpfs /run
 ip link set lo up
-HOME=/run PYTHONPATH=$root/testing/compat "$tools/bin/python" -B "$root/testing/reach" "$@"
+HOME=/run PYTHONPATH=$root/testing/support "$tools/bin/python" -B "$root/testing/reach" "$@"

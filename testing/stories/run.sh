@@ -4,4 +4,4 @@
 #     sh testing/stories/run.sh PROGRAM [--seed N.. | --minutes N | --faults N | --replay FILE | --shell]
 set -eu
 here=$(cd "$(dirname "$0")" && pwd)
-PYTHONPATH=$here/../compat:$here/../year exec python3 -B "$here" "$@"
+PYTHONPATH=$here/../support:$here/../year exec python3 -B "$here" "$@"

@@ -5,4 +5,4 @@
 #         [--short | --changes | --sites | --forgery | --clocks]
 set -eu
 here=$(cd "$(dirname "$0")" && pwd)
-PYTHONPATH=$here/../compat exec python3 -B "$here" "$@"
+PYTHONPATH=$here/../support exec python3 -B "$here" "$@"

@@ -32,7 +32,7 @@ const SHARED: &[&str] = &[
 ];
 
 /// The module with which all suites in Python run the program.
-const RUNNER: &str = "testing/compat/program.py";
+const RUNNER: &str = "testing/support/program.py";
 
 /// For steps of a few seconds, whose result also depends on installed tools or on new advisories.
 pub(crate) const ALL: Inputs = paths(&["."]);

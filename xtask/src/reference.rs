@@ -15,7 +15,7 @@ const PAGES: &str = "python3 xtask/reference --program target/debug/weft";
 /// Runs the program that makes the pages; `option` is `--check` or empty.
 fn run(shell: &Shell, option: &str) -> Result<()> {
     // The folder with the module that runs the program `weft`.
-    let python = |line: &str| Command::new(line).env("PYTHONPATH", "testing/compat");
+    let python = |line: &str| Command::new(line).env("PYTHONPATH", "testing/support");
     shell.run(&python(TEST))?;
     shell.run(&python(&format!("{PAGES} {option}")))
 }

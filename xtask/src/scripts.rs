@@ -110,7 +110,7 @@ fn check_python(shell: &Shell, files: &[String]) -> Result<()> {
         let strict = if is_test(folder) { "" } else { "--strict" };
         let check = Command::new(&format!("{MYPY} {strict} {}", paths.join(" ")));
         // Other folders use the modules of `testing` that run the program `weft` and a network.
-        let shared = "testing/compat:testing/python:testing/year:client/python";
+        let shared = "testing/support:testing/compat:testing/python:testing/year:client/python";
         shell.run(&check.env("MYPYPATH", shared))?;
     }
     Ok(())

@@ -24,7 +24,7 @@ pub(crate) fn step(shell: &Shell) -> Result<Passed> {
         return Ok(Passed { note: "not run".to_owned(), unchecked: Some(line.to_owned()) });
     }
     let self_test = Command::new("python3 -B testing/stories/test_stories.py")
-        .env("PYTHONPATH", "testing/compat:testing/year")
+        .env("PYTHONPATH", "testing/support:testing/year")
         .env("WEFT", "target/debug/weft");
     shell.run_side_by_side(&[Command::new(&format!("{RUN} target/debug/weft")), self_test])?;
     Ok(Passed::default())

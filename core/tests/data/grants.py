@@ -1,6 +1,6 @@
 """Writes grants.txt: state proofs of a real network, and the expected results of offline checks.
 
-PYTHONPATH=testing/compat python3 core/tests/data/grants.py target/debug/weft
+PYTHONPATH=testing/support python3 core/tests/data/grants.py target/debug/weft
 """
 
 from __future__ import annotations

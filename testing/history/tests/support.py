@@ -18,7 +18,7 @@ from datetime import datetime
 from pathlib import Path
 from typing import Any
 
-sys.path.append(str(Path(__file__).resolve().parents[2] / "compat"))
+sys.path.append(str(Path(__file__).resolve().parents[2] / "support"))
 from program import Weft, free_port, poll
 
 ROOT = Path(__file__).resolve().parents[3]

@@ -22,9 +22,10 @@ if TYPE_CHECKING:
 # Longest time for one command or one answer, in seconds.
 PATIENCE = 60
 
-# The first blocks of testing/support/src/ports.rs, which has the same locks.
+# The first blocks of src/ports.rs, which has the same locks.
 BASE_PORTS = [row + block for row in range(15_000, 19_800, 400) for block in range(0, 100, 10)]
 NODES_MAX = 9
+PORT_NAMES = ("http", "https", "mqtt", "mqtts", "coap", "peers", "readers", "buyers")
 
 
 class StepError(Exception):
