@@ -2,9 +2,6 @@
 //!
 //! Sources in ascending order of priority, as for a node (`weft_node::config`): file, environment
 //! variables (`WEFT_GATEWAY_SECTION__KEY`), command-line flags.
-//!
-//! The released structs cannot grow, so a new setting is one field below the internal
-//! `AddedConfig`. The type of the field checks its value.
 
 use std::{net::SocketAddr, path::PathBuf, time::Duration};
 
@@ -18,7 +15,7 @@ use weft_tls::cors::Origin;
 
 use crate::device::parse_address;
 
-/// The settings of a gateway, as of version 0.2.0.
+/// The settings of a gateway.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Config {
@@ -38,28 +35,7 @@ pub struct Config {
     pub queue: QueueConfig,
 }
 
-/// The settings that [`Config`] lacks, in its sections or in new ones.
-#[doc(hidden)]
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct AddedConfig {
-    /// HTTP listener.
-    pub http: AddedHttpConfig,
-    /// Message queue.
-    pub queue: AddedQueueConfig,
-}
-
-/// Further keys of `[queue]`.
-#[doc(hidden)]
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct AddedQueueConfig {
-    /// Time for which private readings gather, from `1s` to `1h`. The batches of all streams then
-    /// share bundles, which costs far less disk. Readers with a Grant get each reading that much
-    /// later. Default `off`; `60s` at a site.
-    pub proof_interval: ProofInterval,
-}
-
 /// A span from one second to one hour, or `off`.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct ProofInterval {
@@ -94,15 +70,6 @@ impl From<ProofInterval> for String {
     fn from(ProofInterval { seconds }: ProofInterval) -> Self {
         if seconds == 0 { "off".to_owned() } else { format!("{seconds}s") }
     }
-}
-
-/// Further keys of `[http]`.
-#[doc(hidden)]
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct AddedHttpConfig {
-    /// Origins of web pages that may call the HTTP routes (CORS), such as `https://example.org`, or
-    /// `*` for all pages. Default none.
-    pub cors_origins: Vec<Origin>,
 }
 
 /// Files, and the connection to the node.
@@ -260,6 +227,9 @@ pub struct HttpConfig {
     /// Maximum concurrent connections per client address (an IPv4 address or an IPv6 /64); further
     /// ones are closed. Clients on this machine have no limit. Default 1,024.
     pub connections_per_client: usize,
+    /// Origins of web pages that may call the HTTP routes (CORS), such as `https://example.org`, or
+    /// `*` for all pages. Default none.
+    pub cors_origins: Vec<Origin>,
 }
 
 impl Default for HttpConfig {
@@ -269,6 +239,7 @@ impl Default for HttpConfig {
             tls_listen: SocketAddr::from(([0, 0, 0, 0], 4883)),
             connections_max: 4_096,
             connections_per_client: 1_024,
+            cors_origins: Vec::new(),
         }
     }
 }
@@ -333,6 +304,10 @@ pub struct QueueConfig {
     /// Time after which a fleet chunk is deleted, whether an exporter has read it or not: a number
     /// with the unit s, m, h or d. Default `62d`.
     pub fleet_keep: KeepTime,
+    /// Time for which private readings gather, from `1s` to `1h`. The batches of all streams then
+    /// share bundles, which costs far less disk. Readers with a Grant get each reading that much
+    /// later. Default `off`; `60s` at a site.
+    pub proof_interval: ProofInterval,
 }
 
 /// Unit of the readings that share a transaction.
@@ -385,6 +360,7 @@ impl Default for QueueConfig {
             batch_wait_ms: 10_000,
             seal: SealMode::Device,
             fleet_keep: KeepTime("62d".to_owned(), Span::from_secs(62 * 86_400)),
+            proof_interval: ProofInterval::default(),
         }
     }
 }

@@ -19,7 +19,7 @@ use crate::{
     admission::ledger::{self, Blocks},
     agreements::{self, ReportedStreams},
     clock::Clock,
-    config::{AddedConfig, Config},
+    config::Config,
     epcis::{Context, Epcis},
     files::GatewayFiles,
     hosted::{AccessHandle, CommandHandle, HistoryHandle, Host, HostedRows, QueueHandle},
@@ -106,28 +106,26 @@ impl Gateway {
         key: Arc<dyn Sign>,
         clock: Clock,
     ) -> Result<Self, StartError> {
-        Self::open_with(config, AddedConfig::default(), Host::default(), key, clock).await
+        Self::open_with(config, Host::default(), key, clock).await
     }
 
-    /// As [`Self::open_at`], with the added settings and the additions of a site.
+    /// As [`Self::open_at`], with the additions of a site.
     ///
     /// Boxed, so that this package compiles all listeners, and no caller compiles them again.
     #[doc(hidden)]
     #[inline(never)]
     pub fn open_with(
         config: Config,
-        added: AddedConfig,
         host: Host,
         key: Arc<dyn Sign>,
         clock: Clock,
     ) -> BoxFuture<'static, Result<Self, StartError>> {
         let clock = clock.hosted_by(&host);
-        Box::pin(Self::start(config, added, host, key, clock))
+        Box::pin(Self::start(config, host, key, clock))
     }
 
     async fn start(
         config: Config,
-        added: AddedConfig,
         host: Host,
         key: Arc<dyn Sign>,
         clock: Clock,
@@ -141,7 +139,7 @@ impl Gateway {
         let account = key.signs_for();
         let reported = Arc::new(ReportedStreams::open(&config, account)?);
         let (stuck, is_stuck) = watch::channel(None);
-        let hosted = HostedConfig { config: &config, added: &added, host: &host };
+        let hosted = HostedConfig { config: &config, host: &host };
         let (stop, stopping) = watch::channel(false);
         let shared = Shared::open(&hosted, &key, &node, &reported, clock, &stuck, &stopping)?;
         let node = shared.node.clone();
@@ -156,7 +154,7 @@ impl Gateway {
             chunks: shared.management.chunks.clone(),
             reported: reported.clone(),
             backlog: shared.backlog.clone(),
-            limits: limits(&config, &added),
+            limits: limits(&config),
             wakeup: Arc::default(),
             ingest: Arc::downgrade(&shared.ingest),
             confirmed_acks: shared.ingest.confirmed_acks.clone(),
@@ -328,7 +326,7 @@ fn not_opened(config: &Config, error: &StoreError) -> StartError {
     StartError::Queue { dir, cause: error.to_string() }
 }
 
-const fn limits(config: &Config, added: &AddedConfig) -> Limits {
+const fn limits(config: &Config) -> Limits {
     let queue = &config.queue;
     Limits {
         count: queue.messages_max,
@@ -336,7 +334,7 @@ const fn limits(config: &Config, added: &AddedConfig) -> Limits {
         drain_per_second: queue.drain_per_second,
         batch: queue.batch_messages,
         batch_wait: Duration::from_millis(queue.batch_wait_ms),
-        proof_interval: added.queue.proof_interval.duration(),
+        proof_interval: queue.proof_interval.duration(),
     }
 }
 

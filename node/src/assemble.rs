@@ -53,7 +53,7 @@ use crate::{
     handle::NodeHandle,
     node::StartError,
     ops::{
-        config::{Config, added::NodeSettings},
+        config::Config,
         health::StopCause,
         history,
         metrics::Metrics,
@@ -86,7 +86,7 @@ const REGISTRATIONS_MAX: usize = 4_096;
 pub(crate) struct Components {
     pub(crate) id: NodeId,
     pub(crate) p2p: SocketAddr,
-    pub(crate) config: NodeSettings,
+    pub(crate) config: Config,
     pub(crate) genesis: Genesis,
     /// The protocol to which the validators upgrade epoch 0.
     pub(crate) start_protocol: u16,
@@ -110,7 +110,7 @@ pub(crate) struct Components {
 impl Components {
     /// Opens the store, the network and the API address.
     pub(crate) async fn open(
-        config: NodeSettings,
+        config: Config,
         genesis: Genesis,
         key: Key,
     ) -> Result<Self, StartError> {
@@ -126,12 +126,12 @@ impl Components {
             parameters: genesis.parameter_hash(),
             listening: Some(config.p2p.advertise.unwrap_or(config.p2p.listen)),
         };
-        let members = config.added.p2p.site.iter().flat_map(|site| &site.members);
+        let members = config.site.iter().flat_map(|site| &site.members);
         let listed =
             || config.p2p.peers.iter().map(|peer| &peer.id).chain(members).copied().collect();
-        let admitted = config.added.p2p.listed_only.then(listed);
+        let admitted = config.p2p.listed_only.then(listed);
         let mut settings = net_config(&config).await;
-        if config.added.p2p.site.is_some() {
+        if config.site.is_some() {
             // The members can share one network, and each has a second connection at times.
             settings.connections_per_prefix = 4 * settings.peers_max;
             settings.handshakes_per_prefix = settings.handshakes_max / 2;
@@ -206,7 +206,7 @@ impl Components {
             unmarked,
             wall,
             own: self.id,
-            window_budget_bytes: self.config.added.p2p.window_budget_bytes,
+            window_budget_bytes: self.config.p2p.window_budget_bytes,
             peer_check: Some(peer_check),
         };
         let disk = api.disk.clone();
@@ -335,9 +335,9 @@ impl Components {
         let (_, ledger_time) = status.committed;
         let wall = WallClock::open(clock, data_dir, ledger_time);
         wall.follow_committee(&status.epoch.current.config.committee, &self.id);
-        if self.config.added.p2p.site.is_some() {
+        if self.config.site.is_some() {
             // The steady clock has measured an outage, so that time needs no witness.
-            let expected = ledger_time + self.config.added.node.outage;
+            let expected = ledger_time + self.config.outage;
             wall.guard_start(data_dir, (status.anchor.index.0 > 0).then_some(expected));
         }
         wall
@@ -356,8 +356,8 @@ impl Components {
             own: self.id,
             genesis: self.genesis.clone(),
             start_protocol: self.start_protocol,
-            opens_offers: self.config.added.api.open_offers,
-            currency: self.config.added.currency.stated(),
+            opens_offers: self.config.api.open_offers,
+            currency: self.config.currency.stated(),
             machine: self.config.machine.clone(),
             index,
             checks: shared.checks.clone(),

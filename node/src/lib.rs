@@ -45,16 +45,12 @@ pub use handle::{
 pub use node::{Node, StartError};
 pub use ops::{
     chain_marker::ChainMarker,
-    config::{self, Config, ConfigError, Setting},
+    config::{self, Config, ConfigError, Setting, SitePeers},
     health::StopCause,
     logging, tokens,
 };
 #[doc(hidden)]
-pub use ops::{
-    config::added::{NodeSettings, SitePeers},
-    copy, history,
-    retention::DiskLevel,
-};
+pub use ops::{copy, history, retention::DiskLevel};
 pub use pipeline::submit::{Pending, Placed, SubmitError, Submitter};
 pub use weft_keys::{self as keys, Seed, genesis_file, key_file};
 

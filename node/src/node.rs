@@ -34,7 +34,7 @@ use crate::{
     genesis_file::{self, GenesisFileError},
     handle::NodeHandle,
     ops::{
-        config::{Config, ConfigError, added::NodeSettings},
+        config::{Config, ConfigError},
         health::StopCause,
     },
     pipeline::submit::Submitter,
@@ -143,12 +143,6 @@ impl Node {
     /// # Panics
     /// Outside a tokio runtime.
     pub async fn open(config: Config) -> Result<Self, StartError> {
-        Self::open_with(config.into()).await
-    }
-
-    /// As [`Self::open`], with the added settings.
-    #[doc(hidden)]
-    pub async fn open_with(config: NodeSettings) -> Result<Self, StartError> {
         let key = open_key(&config.node.key_file)?;
         let (genesis, start_protocol) =
             genesis_file::load_with_protocol(&config.node.genesis_file)?;
@@ -174,13 +168,13 @@ impl Node {
         seed: &Seed,
         clock: Clock,
     ) -> Result<Self, StartError> {
-        Self::start_with(config.into(), genesis, PROTOCOL_GENESIS, derive_key(seed)?, clock).await
+        Self::start_with(config, genesis, PROTOCOL_GENESIS, derive_key(seed)?, clock).await
     }
 
     /// Boxed, so that this package compiles all tasks of a node, and no caller compiles them again.
     #[inline(never)]
     fn start_with(
-        config: NodeSettings,
+        config: Config,
         genesis: Genesis,
         start_protocol: u16,
         key: Key,
@@ -190,7 +184,7 @@ impl Node {
     }
 
     async fn start_tasks(
-        config: NodeSettings,
+        config: Config,
         genesis: Genesis,
         start_protocol: u16,
         key: Key,

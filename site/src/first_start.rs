@@ -17,7 +17,7 @@ use weft_core::{
     units::Amount,
 };
 use weft_keys::{Seed, genesis_file};
-use weft_node::{ChainMarker, NodeSettings, Setting, copy};
+use weft_node::{ChainMarker, Setting, copy};
 use weft_registry::{PrivateDevices, Registrar};
 use weft_sdk::{
     Error,
@@ -31,7 +31,7 @@ use crate::{
     join,
     members::Members,
     renewal,
-    settings::{GatewaySettings, SiteSettings},
+    settings::SiteSettings,
     sockets::{Transport, available},
     tls, trial,
 };
@@ -60,9 +60,9 @@ pub struct StartOptions {
 /// A site that is ready to start.
 pub struct Prepared {
     pub settings: SiteSettings,
-    pub node: NodeSettings,
+    pub node: weft_node::Config,
     /// Without the address of the node.
-    pub gateway: GatewaySettings,
+    pub gateway: weft_gateway::Config,
     /// Whether this start has created the site.
     pub is_new: bool,
     pub notes: Vec<String>,
@@ -163,7 +163,7 @@ pub async fn prepare(
     tls::renew(folder, &settings, &access)?;
     let mut node = settings.node(folder)?;
     node.node.key_file = renewal::running_node_key(folder)?;
-    node.added.p2p.site = Some(members.site_peers(options.accepts_rollback));
+    node.site = Some(members.site_peers(options.accepts_rollback));
     let mut gateway = settings.gateway(folder)?;
     choose_sockets(&mut node, &mut gateway);
     Ok(Prepared { settings, node, gateway, is_new, notes })
@@ -179,8 +179,7 @@ fn note_missing_balance(access: &AccessStore, notes: &mut Vec<String>) {
     }
 }
 
-fn choose_sockets(node: &mut NodeSettings, gateway: &mut GatewaySettings) {
-    let gateway = &mut gateway.released;
+fn choose_sockets(node: &mut weft_node::Config, gateway: &mut weft_gateway::Config) {
     for (listen, transport) in [
         (&mut node.p2p.listen, Transport::Udp),
         (&mut gateway.coap.listen, Transport::Udp),

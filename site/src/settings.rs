@@ -11,10 +11,10 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 use weft_client::host::Currency;
-use weft_gateway::config::{AddedConfig, ProofInterval};
+use weft_gateway::config::ProofInterval;
 use weft_node::{
-    NodeSettings, Setting,
-    config::{self, ByteSize, Readers, added::Extended},
+    Setting,
+    config::{self, ByteSize, Readers},
 };
 use weft_sdk::{
     Error,
@@ -86,9 +86,6 @@ const FILES: [&str; 5] = [
     "node.tls.certificate_file",
     "node.tls.key_file",
 ];
-
-/// All settings of a gateway.
-pub(crate) type GatewaySettings = Extended<weft_gateway::Config, AddedConfig>;
 
 /// Content of `site.toml`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -347,7 +344,7 @@ impl SiteSettings {
     }
 
     /// The settings of the node. Its own port is for this process; the front serves all others.
-    pub(crate) fn node(&self, folder: &Folder) -> Result<NodeSettings, Error> {
+    pub(crate) fn node(&self, folder: &Folder) -> Result<weft_node::Config, Error> {
         let defaults = [
             Setting::new("api.open_offers", "true".to_owned()),
             Setting::new("currency.seller", self.name.clone()),
@@ -356,22 +353,22 @@ impl SiteSettings {
             Setting::new("machine.live_bytes", NODE_LIVE_BYTES.to_string()),
         ];
         let given = [&defaults[..], &self.of_part("node.")].concat();
-        let mut node = NodeSettings::load(None, [], &given).map_err(invalid_part)?;
+        let mut node = weft_node::Config::load(None, [], &given).map_err(invalid_part)?;
         node.node.data_dir = folder.node();
         node.node.key_file = folder.node_key();
         node.node.genesis_file = folder.genesis();
         node.api.listen = (Ipv4Addr::LOCALHOST, 0).into();
         node.api.readers = Readers::Tokens;
         node.p2p.listen = everywhere(self.ports.peers);
-        node.added.p2p.listed_only = true;
+        node.p2p.listed_only = true;
         Ok(node)
     }
 
     /// The settings of the gateway, without the address of its node.
-    pub(crate) fn gateway(&self, folder: &Folder) -> Result<GatewaySettings, Error> {
+    pub(crate) fn gateway(&self, folder: &Folder) -> Result<weft_gateway::Config, Error> {
         let defaults = [Setting::new("queue.proof_interval", String::from(ProofInterval::MINUTE))];
         let given = [&defaults[..], &self.of_part("gateway.")].concat();
-        let gateway = config::load::<GatewaySettings>(None, "WEFT_GATEWAY_", [], &given);
+        let gateway = config::load::<weft_gateway::Config>(None, "WEFT_GATEWAY_", [], &given);
         let mut gateway = gateway.map_err(invalid_part)?;
         let limits = gateway.check();
         limits.map_err(|(key, actual, rule)| {

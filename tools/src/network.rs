@@ -30,7 +30,7 @@ use weft_core::{
 };
 use weft_keys::Seed;
 use weft_node::{
-    ChainMarker, NodeSettings,
+    ChainMarker, Config,
     config::{FixedPeer, Setting},
     genesis_file,
 };
@@ -118,7 +118,7 @@ impl Network {
     }
 
     /// The configuration of node `index`: all other nodes are fixed peers on loopback.
-    pub(crate) fn config(&self, index: usize) -> NodeSettings {
+    pub(crate) fn config(&self, index: usize) -> Config {
         let mut config = config_in(&self.dir, index);
         let others = self.members.iter().enumerate().filter(|(other, _)| *other != index);
         config.p2p.peers = others
@@ -144,13 +144,13 @@ impl Network {
         &self,
         index: usize,
         set: &[Setting],
-    ) -> Result<NodeSettings, Failure> {
+    ) -> Result<Config, Failure> {
         let file = self.config_file(index);
         let mut config = self.config(index);
         let title = format!("Node {index} of network {:?}", self.genesis.label);
         store_config(&file, &title, &config)?;
         if !set.is_empty() {
-            config = NodeSettings::load(Some(&file), [], set)?;
+            config = Config::load(Some(&file), [], set)?;
             store_config(&file, &title, &config)?;
         }
         Ok(config)
@@ -198,8 +198,8 @@ pub(crate) fn store_genesis(dir: &Path, genesis: &Genesis, protocol: u16) -> Res
 }
 
 /// Default settings, with the files of node `index` in the folder of its network.
-pub(crate) fn config_in(dir: &Path, index: usize) -> NodeSettings {
-    let mut config = NodeSettings::default();
+pub(crate) fn config_in(dir: &Path, index: usize) -> Config {
+    let mut config = Config::default();
     config.node.data_dir = dir.join(format!("node{index}"));
     config.node.key_file = key_file(dir, index);
     config.node.genesis_file = dir.join("genesis.toml");
@@ -268,7 +268,7 @@ pub(crate) fn make_folder(dir: &Path) -> Result<PathBuf, Failure> {
 }
 
 /// Writes a configuration file that can be moved with its folder. `file` is an absolute path.
-pub(crate) fn store_config(file: &Path, title: &str, config: &NodeSettings) -> Result<(), Failure> {
+pub(crate) fn store_config(file: &Path, title: &str, config: &Config) -> Result<(), Failure> {
     let text = format!(
         "# {title}. Settings that are not listed have their defaults.\n\
          # Environment variables such as WEFT_API__LISTEN override this file, and flags\n\
@@ -282,9 +282,8 @@ pub(crate) fn store_config(file: &Path, title: &str, config: &NodeSettings) -> R
 }
 
 /// The settings that differ from the defaults, as TOML.
-fn settings(config: &NodeSettings) -> String {
-    let defaults: toml::Table =
-        toml::from_str(&NodeSettings::default().to_toml()).unwrap_or_default();
+fn settings(config: &Config) -> String {
+    let defaults: toml::Table = toml::from_str(&Config::default().to_toml()).unwrap_or_default();
     let mut table: toml::Table = toml::from_str(&config.to_toml()).unwrap_or_default();
     table.retain(|name, section| {
         let (Some(section), default) = (section.as_table_mut(), defaults.get(name)) else {

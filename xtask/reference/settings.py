@@ -28,12 +28,9 @@ def page(root: Path) -> str:
     for title, package, note in (("Node", "node", NODE), ("Gateway", "gateway", GATEWAY)):
         structs = source.structs("\n".join(source.texts(root / package / "src")))
         lines += [f"## {title}", "", note, ""]
-        parts = structs["Config"] + structs["AddedConfig"]
-        for name in dict.fromkeys(part.name for part in parts):
-            section = [part for part in parts if part.name == name]
-            lines += [f"### {title}: `[{name}]`", "", section[0].doc, ""]
-            fields = [field for part in section for field in structs[part.kind]]
-            rows = [(markdown.code(one.name), *split(one.doc)) for one in fields]
+        for section in structs["Config"]:
+            lines += [f"### {title}: `[{section.name}]`", "", section.doc, ""]
+            rows = [(markdown.code(one.name), *split(one.doc)) for one in structs[section.kind]]
             lines += markdown.table(("Key", "Default", "Meaning"), rows)
     return markdown.page(lines)
 

@@ -8,7 +8,7 @@ from pathlib import Path
 
 STRUCT = re.compile(r"^(?:pub(?:\([a-z]+\))? )?struct (\w+) \{\n(.*?)^\}", re.MULTILINE | re.DOTALL)
 FIELD = re.compile(
-    r"((?:^ +///[^\n]*\n)*)(?:^ +#\[[^\n]*\]\n)*^ +(?:pub(?:\([a-z]+\))? )?(\w+): ([^\n]+),$",
+    r"((?:^ +///[^\n]*\n)*)((?:^ +#\[[^\n]*\]\n)*)^ +(?:pub(?:\([a-z]+\))? )?(\w+): ([^\n]+),$",
     re.MULTILINE,
 )
 
@@ -23,9 +23,13 @@ class Field:
 
 
 def structs(code: str) -> dict[str, list[Field]]:
-    """Returns the structs of a source text by name."""
+    """Returns the structs of a source text by name, without the fields that serde skips."""
     return {
-        name: [Field(name, kind, text(doc)) for doc, name, kind in FIELD.findall(body)]
+        name: [
+            Field(name, kind, text(doc))
+            for doc, attributes, name, kind in FIELD.findall(body)
+            if "#[serde(skip)]" not in attributes
+        ]
         for name, body in STRUCT.findall(code)
     }
 

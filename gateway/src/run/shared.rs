@@ -24,7 +24,7 @@ use crate::{
     agreements::ReportedStreams,
     clock::Clock,
     commands::Commands,
-    config::{AddedConfig, Config},
+    config::Config,
     control::Control,
     device::{DeviceDirectory, OperatorToken},
     epcis::Epcis,
@@ -57,7 +57,6 @@ const DRAIN_TIME: Duration = Duration::from_secs(3);
 #[derive(Clone, Copy)]
 pub(super) struct HostedConfig<'a> {
     pub(super) config: &'a Config,
-    pub(super) added: &'a AddedConfig,
     pub(super) host: &'a Host,
 }
 
@@ -89,12 +88,12 @@ impl Shared {
         stuck: &watch::Sender<Option<String>>,
         stop: &watch::Receiver<bool>,
     ) -> Result<Self, StartError> {
-        let HostedConfig { config, added, host } = *config;
+        let HostedConfig { config, host } = *config;
         let anonymous = node;
         let node = &host.node_client(node);
         let metrics = Arc::new(Metrics::new());
         let (queue, incoming) = mpsc::channel(INGEST_QUEUE_MAX);
-        let backlog = Arc::new(Mutex::new(Backlog::new(limits(config, added))));
+        let backlog = Arc::new(Mutex::new(Backlog::new(limits(config))));
         let registry = &config.gateway.devices_file;
         let devices = open_devices(registry, &clock, host)?;
         let chunks = ChunkStore::new(config, DeletionRules::open(registry)?, &metrics, stuck);
@@ -182,7 +181,7 @@ impl Shared {
 
     pub(super) fn open_listeners(
         &self,
-        HostedConfig { config, added, host }: HostedConfig<'_>,
+        HostedConfig { config, host }: HostedConfig<'_>,
         tls: Option<Tls>,
         epcis: &Arc<Epcis>,
         stop: &watch::Receiver<bool>,
@@ -219,7 +218,7 @@ impl Shared {
             certificate: tls.as_ref().map(|tls| tls.certificate.clone()),
             stop: stop.clone(),
         });
-        let origins = [added.http.cors_origins.as_slice(), &config.devices.cors_origins].concat();
+        let origins = [config.http.cors_origins.as_slice(), &config.devices.cors_origins].concat();
         let http =
             Arc::new(http.allow_origins(&origins).behind(host.front.as_deref(), &self.ingest));
         let for_mqtt = ConnectionLimits::new(mqtt_slots, usize::MAX, DRAIN_TIME);

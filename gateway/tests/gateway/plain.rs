@@ -6,7 +6,6 @@ use tokio::io::AsyncWriteExt as _;
 use weft_core::keys::{HostKey, Scheme};
 use weft_gateway::{
     Clock, Gateway,
-    config::AddedConfig,
     device::{DeviceName, TokenHash},
     hosted::{Host, PlainPorts},
 };
@@ -42,7 +41,7 @@ async fn open(network: &TestNetwork, clock: &Clock, is_open_to_devices: bool) ->
     let host = Host { plain_ports: Some(ports), ..Host::default() };
     let key = Arc::new(HostKey::from_seed(Scheme::MlDsa44, &[9; 32]).unwrap());
     let config = network.config(&unreachable_node());
-    Gateway::open_with(config, AddedConfig::default(), host, key, clock.clone()).await.unwrap()
+    Gateway::open_with(config, host, key, clock.clone()).await.unwrap()
 }
 
 /// The return code of CONNACK, over TCP and over WebSocket.

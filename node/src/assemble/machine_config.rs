@@ -10,17 +10,17 @@ use weft_core::{
 
 use crate::ops::{
     chain_marker::ChainMarker,
-    config::{Config, added::NodeSettings},
+    config::Config,
     peer_check::{PeerCheck, describe_missing_chain},
 };
 
 /// Guards a start with an empty or old store. Returns the data directory if its chain marker is
 /// due, and the check of the peers.
-pub(super) fn join(machine: &mut Machine, config: &NodeSettings) -> (Option<PathBuf>, PeerCheck) {
+pub(super) fn join(machine: &mut Machine, config: &Config) -> (Option<PathBuf>, PeerCheck) {
     let may_start_chain = ChainMarker::read(&config.node.data_dir) != Some(ChainMarker::Started);
-    let has_members = config.added.p2p.site.as_ref().is_some_and(|site| !site.members.is_empty());
+    let has_members = config.site.as_ref().is_some_and(|site| !site.members.is_empty());
     machine.join(has_members || !config.p2p.peers.is_empty(), may_start_chain);
-    if config.added.p2p.site.is_some() {
+    if config.site.is_some() {
         machine.allow_rest();
     }
     let is_new_chain = may_start_chain && machine.status().round == Round::ZERO;

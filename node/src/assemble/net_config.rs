@@ -7,9 +7,9 @@ use weft_core::message::PeerAddress;
 use weft_net::NetConfig;
 
 use super::queue_limits;
-use crate::{NodeSettings, ops::config::FixedPeer};
+use crate::{Config, ops::config::FixedPeer};
 
-pub(super) async fn net_config(config: &NodeSettings) -> NetConfig {
+pub(super) async fn net_config(config: &Config) -> NetConfig {
     let p2p = &config.p2p;
     let found = join_all(p2p.peers.iter().map(|peer| find(peer, config))).await;
     NetConfig {
@@ -25,7 +25,7 @@ pub(super) async fn net_config(config: &NodeSettings) -> NetConfig {
 
 /// Resolves the address of a fixed peer, if possible of the same IP version as the node's own
 /// socket. The node starts without a peer that cannot be resolved.
-async fn find(peer: &FixedPeer, config: &NodeSettings) -> Option<PeerAddress> {
+async fn find(peer: &FixedPeer, config: &Config) -> Option<PeerAddress> {
     let found = match lookup_host(format!("{}:{}", peer.host, peer.port)).await {
         Ok(found) => found.collect::<Vec<_>>(),
         Err(error) => {
@@ -35,7 +35,7 @@ async fn find(peer: &FixedPeer, config: &NodeSettings) -> Option<PeerAddress> {
     };
     let listen = config.p2p.listen;
     // The socket of a site has both versions, although its peer may serve only IPv4.
-    let reachable = if config.added.p2p.site.is_some() && listen.is_ipv6() {
+    let reachable = if config.site.is_some() && listen.is_ipv6() {
         BuyerEndpoint::choose(found.iter().copied())
     } else {
         found.iter().copied().find(|address| address.is_ipv4() == listen.is_ipv4())

@@ -164,7 +164,7 @@ const fn seed(byte: u8) -> Seed {
 async fn default_queue_limits_are_those_of_the_simulator() {
     let (shipped, simulated) = (queue_limits(&Config::default()), QueueLimits::default());
     assert_eq!(shipped, simulated);
-    let net = net_config(&Config::default().into()).await;
+    let net = net_config(&Config::default()).await;
     assert_eq!(usize::try_from(net.events_bytes), Ok(simulated.event_bytes_max));
     assert_eq!(net.events_max, simulated.events_max);
     assert_eq!(net.events_bytes, NetConfig::default().events_bytes);
@@ -174,7 +174,7 @@ async fn default_queue_limits_are_those_of_the_simulator() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_peer_that_requests_damaged_data_does_not_stop_the_node() {
     let [dir, other_dir] = [(); 2].map(|()| tempfile::tempdir().unwrap());
-    let mut parts = Components::open(config(&dir).into(), genesis(), key(1)).await.unwrap();
+    let mut parts = Components::open(config(&dir), genesis(), key(1)).await.unwrap();
     let store = Arc::new(Failing::default());
     parts.store = store.clone();
     let (url, id, p2p) = (format!("http://{}", parts.api.plain), parts.id, parts.p2p);
@@ -216,7 +216,7 @@ async fn a_failure_in_the_writer_thread_stops_the_node_too() {
 
 async fn fail_a_write(wake_bytes_min: usize) {
     let dir = tempfile::tempdir().unwrap();
-    let mut parts = Components::open(config(&dir).into(), genesis(), key(1)).await.unwrap();
+    let mut parts = Components::open(config(&dir), genesis(), key(1)).await.unwrap();
     parts.wake_bytes_min = wake_bytes_min;
     let store = Arc::new(Failing::default());
     parts.store = store.clone();

@@ -18,7 +18,7 @@ use weft_core::{
 };
 
 use super::{
-    config::added::{NodeSettings, SitePeers},
+    config::{Config, SitePeers},
     health::LACKS_CHAIN,
 };
 
@@ -36,13 +36,13 @@ pub(crate) struct PeerCheck {
 
 impl PeerCheck {
     /// Begins the check of an open store. The first start of a chain asks nobody.
-    pub(crate) fn begin(machine: &mut Machine, config: &NodeSettings, is_new_chain: bool) -> Self {
+    pub(crate) fn begin(machine: &mut Machine, config: &Config, is_new_chain: bool) -> Self {
         let file = config.node.data_dir.join(FILE);
         let unseen = unseen_identity(&config.node.data_dir);
         let is_copy = unseen.is_some() || identity(&config.node.data_dir).is_none();
         if !is_new_chain {
             let peers = Vec::from_iter(config.p2p.peers.iter().map(|peer| peer.id));
-            match &config.added.p2p.site {
+            match &config.site {
                 Some(site) => check_members(machine, site, &peers, is_copy),
                 None => machine.check_peers(&peers, is_copy, PATIENCE),
             }

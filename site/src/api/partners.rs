@@ -122,7 +122,7 @@ pub(super) async fn join(
     let signed = check_signed(&site, &request).await?;
     let host = site.hosts().into_iter().next().unwrap_or_default();
     let own = card(&site.plan.folder, settings, site.plan.kind, &host)?;
-    let currency = settings.node(&site.plan.folder)?.added.currency.stated();
+    let currency = settings.node(&site.plan.folder)?.currency.stated();
     let roster = site.members.roster();
     let owner = &request.card.facts.owner;
     let mut balance = 0;

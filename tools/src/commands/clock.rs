@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use weft_client::host::network::{AcceptClock, NodeClocks};
 use weft_core::time::Time;
-use weft_node::NodeSettings;
+use weft_node::Config;
 use weft_text::format::{date, span};
 
 use crate::{
@@ -42,9 +42,8 @@ enum Action {
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
-    let config =
-        args.config.as_deref().map(|file| NodeSettings::load(Some(file), environment(), &[]));
-    let config = config.transpose()?.map(|settings| settings.released);
+    let config = args.config.as_deref().map(|file| Config::load(Some(file), environment(), &[]));
+    let config = config.transpose()?;
     let node = config.as_ref().map_or_else(|| args.target.client(), local_client)?;
     let mut clocks = node.clocks().await?;
     if let Some(Action::Accept { key, yes }) = args.action {

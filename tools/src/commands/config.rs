@@ -9,7 +9,7 @@ use std::path::PathBuf;
 
 use serde_json::json;
 use weft_node::{
-    Config, Node, NodeSettings, Setting,
+    Config, Node, Setting,
     config::{ConfigError, InForce},
 };
 
@@ -51,7 +51,7 @@ pub(crate) fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let (Action::Check(sources) | Action::Print(sources)) = &args.action;
     let file = sources.config.as_deref();
     let is_check = matches!(args.action, Action::Check(_));
-    let of_node = NodeSettings::explain(file, environment(), &sources.set);
+    let of_node = Config::explain(file, environment(), &sources.set);
 
     let settings = if sources.gateway || of_node.as_ref().is_err_and(is_of_gateway) {
         let (settings, config) = gateway::load(file, &sources.set)?;
@@ -73,8 +73,8 @@ pub(crate) fn run(args: &Args, output: Output) -> Result<(), Failure> {
 fn is_of_gateway(error: &ConfigError) -> bool {
     let ConfigError::UnknownKey { key, .. } = error else { return false };
     let section = key.split('.').next().unwrap_or(key);
-    json!(gateway::GatewaySettings::default()).get(section).is_some()
-        && json!(NodeSettings::default()).get(section).is_none()
+    json!(weft_gateway::Config::default()).get(section).is_some()
+        && json!(Config::default()).get(section).is_none()
 }
 
 fn summarize(settings: &[InForce], output: Output) -> Result<(), Failure> {
@@ -96,18 +96,9 @@ fn print(settings: &[InForce], output: Output) -> Result<(), Failure> {
     output.show(&shown, || text(settings))
 }
 
-/// TOML with the source of each value in a comment. An added setting that nobody has set is itself
-/// a comment, so that the released `Config` and an earlier program can load the text.
+/// TOML with the source of each value in a comment.
 fn text(settings: &[InForce]) -> String {
-    let released = [json!(Config::default()), json!(weft_gateway::Config::default())];
-    let is_listed = |setting: &InForce| {
-        let path = format!("/{}/{}", setting.section, setting.name);
-        setting.origin.is_some() || released.iter().any(|keys| keys.pointer(&path).is_some())
-    };
-    let line = |setting: &InForce| {
-        let mark = if is_listed(setting) { "" } else { "# " };
-        format!("{mark}{} = {}", setting.name, setting.value)
-    };
+    let line = |setting: &InForce| format!("{} = {}", setting.name, setting.value);
     let wide = settings.iter().map(|setting| line(setting).chars().count()).max().unwrap_or(0);
     let wide = wide.min(56);
     let mut text = String::new();
@@ -115,9 +106,7 @@ fn text(settings: &[InForce]) -> String {
     for setting in settings {
         if setting.section != current {
             let gap = if current.is_empty() { "" } else { "\n" };
-            let mut keys = settings.iter().filter(|other| other.section == setting.section);
-            let mark = if keys.any(is_listed) { "" } else { "# " };
-            text.push_str(&format!("{gap}{mark}[{}]\n", setting.section));
+            text.push_str(&format!("{gap}[{}]\n", setting.section));
             current = &setting.section;
         }
         let origin = setting.origin.as_deref().unwrap_or("default");
@@ -134,13 +123,12 @@ mod tests {
     fn printed_settings_load_again_and_name_their_source() {
         let environment = [("WEFT_LOG__FILTER".to_owned(), "debug".to_owned())];
         let given = [Setting::new("api.listen", "127.0.0.1:1"), Setting::new("p2p.peers", "")];
-        let (settings, config) = NodeSettings::explain(None, environment, &given).unwrap();
+        let (settings, config) = Config::explain(None, environment, &given).unwrap();
         let printed = text(&settings);
         let dir = tempfile::tempdir().unwrap();
         let file = dir.path().join("node.toml");
         std::fs::write(&file, &printed).unwrap();
-        assert_eq!(NodeSettings::load(Some(&file), [], &[]).unwrap(), config);
-        assert_eq!(Config::load(Some(&file), [], &[]).unwrap(), config.released);
+        assert_eq!(Config::load(Some(&file), [], &[]).unwrap(), config);
         let origin = |name: &str| {
             let line = printed.lines().find(|line| line.starts_with(name)).unwrap();
             line.split_once("# ").unwrap().1.to_owned()
@@ -148,6 +136,6 @@ mod tests {
         assert_eq!(origin("listen = \"127.0.0.1:1\""), "the command line");
         assert_eq!(origin("filter"), "environment variable WEFT_LOG__FILTER");
         assert_eq!(origin("retention"), "default");
-        assert!(printed.contains("\n# exempt_accounts = []"), "{printed}");
+        assert!(printed.contains("\nexempt_accounts = []"), "{printed}");
     }
 }

@@ -79,7 +79,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let network = Network::open_or_make_with(&args.out, &plan, &schemes, args.protocol, &ports)?;
     for index in 0..network.members.len() {
         network.write_config(index)?;
-        let data_dir = network.config(index).released.node.data_dir;
+        let data_dir = network.config(index).node.data_dir;
         chain_start::note_marker(&data_dir)?;
     }
     let nodes: Vec<_> = network

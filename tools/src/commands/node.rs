@@ -7,7 +7,7 @@ use std::{path::PathBuf, pin::pin};
 
 use serde_json::json;
 use weft_core::keys::Sign as _;
-use weft_node::{Config, Node, NodeSettings, Setting, StopCause};
+use weft_node::{Config, Node, Setting, StopCause};
 use weft_sdk::key_source;
 
 use crate::{
@@ -70,7 +70,7 @@ pub(crate) struct Args {
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
-    let config = NodeSettings::load(Some(&args.config), environment(), &args.settings())?;
+    let config = Config::load(Some(&args.config), environment(), &args.settings())?;
     logs::start(args.log.as_deref(), &config.log)?;
     if args.key.is_some() {
         check_key(&config)?;
@@ -82,7 +82,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let mut ended = pin!(shutdown_signal());
     let node = tokio::select! {
         ended = &mut ended => return ended,
-        node = Node::open_with(config) => node.map_err(|error| not_started(&error))?,
+        node = Node::open(config) => node.map_err(|error| not_started(&error))?,
     };
     let mut stopped = pin!(node.stopped());
     program::warn_if_unoptimised(output);

@@ -17,7 +17,7 @@ use jiff::tz::TimeZone;
 use serde_json::{Value, json};
 use weft_client::host::{StreamPattern, machine_time, time_text};
 use weft_core::time::Time;
-use weft_node::NodeSettings;
+use weft_node::Config;
 use weft_node::tokens::{ReaderToken, Scope, TokenFileError, TokenName, TokenStore};
 
 use crate::args::environment;
@@ -251,7 +251,7 @@ impl NodeSelection {
     fn data_dirs(&self) -> Result<Vec<PathBuf>, Failure> {
         let dirs = match (&self.config, &self.data_dir) {
             (Some(file), _) => {
-                vec![NodeSettings::load(Some(file), environment(), &[])?.released.node.data_dir]
+                vec![Config::load(Some(file), environment(), &[])?.node.data_dir]
             }
             (None, Some(dir)) => vec![dir.clone()],
             (None, None) => network_dirs(self.dir.as_deref().unwrap_or(DEV_FOLDER.as_ref()))?,
@@ -276,7 +276,7 @@ fn network_dirs(dir: &Path) -> Result<Vec<PathBuf>, Failure> {
         let name = entry.file_name();
         let index = name.to_str().and_then(|name| name.strip_prefix("node")?.strip_suffix(".toml"));
         if index.is_some_and(|index| index.bytes().all(|byte| byte.is_ascii_digit())) {
-            dirs.push(NodeSettings::load(Some(&entry.path()), [], &[])?.released.node.data_dir);
+            dirs.push(Config::load(Some(&entry.path()), [], &[])?.node.data_dir);
         }
     }
     dirs.sort();

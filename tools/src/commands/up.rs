@@ -129,7 +129,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let is_prepared = prepared.is_ok();
     let served = match prepared {
         Ok(mut prepared) => {
-            prepared.node.added.node.outage = Span::from_millis(outage_ms);
+            prepared.node.outage = Span::from_millis(outage_ms);
             prepared.notes.iter().for_each(|note| output.note(note));
             let is_new = prepared.is_new;
             let on_start = async |site: &Site| -> Result<(), Failure> {

@@ -10,15 +10,13 @@ use std::{
 
 use serde_json::json;
 use weft_gateway::{
-    Addresses, Clock, Config, FilesError, Gateway, GatewayFiles, StartError,
-    config::{AddedConfig, SealMode},
-    device::Registry,
-    hosted::Host,
+    Addresses, Clock, Config, FilesError, Gateway, GatewayFiles, StartError, config::SealMode,
+    device::Registry, hosted::Host,
 };
 use weft_keys::RetryingKey;
 use weft_node::{
     Setting,
-    config::{ConfigError, InForce, added::Extended, explain},
+    config::{ConfigError, InForce, explain},
 };
 use weft_registry::ACCOUNT_FILE;
 use weft_sdk::{
@@ -45,9 +43,6 @@ const ENVIRONMENT_PREFIX: &str = "WEFT_GATEWAY_";
 /// The setting with the registry.
 const DEVICES: &str = "gateway.devices_file";
 
-/// All settings of a gateway.
-pub(crate) type GatewaySettings = Extended<Config, AddedConfig>;
-
 /// Arguments by which a gateway finds its files.
 #[derive(Debug, clap::Args)]
 pub(crate) struct FileArgs {
@@ -70,11 +65,7 @@ pub(crate) struct FileArgs {
 
 impl FileArgs {
     /// Loads the settings that `weft gateway` has with these arguments and `node`.
-    pub(crate) fn load(
-        &self,
-        node: Option<&str>,
-        output: Output,
-    ) -> Result<GatewaySettings, Failure> {
+    pub(crate) fn load(&self, node: Option<&str>, output: Output) -> Result<Config, Failure> {
         let flags = [
             ("gateway.node", node),
             (DEVICES, self.devices.as_deref()),
@@ -111,12 +102,12 @@ impl From<FilesError> for Failure {
 pub(crate) fn load(
     file: Option<&Path>,
     given: &[Setting],
-) -> Result<(Vec<InForce>, GatewaySettings), Failure> {
-    let (own, _) = explain::<GatewaySettings>(file, ENVIRONMENT_PREFIX, environment(), given)?;
+) -> Result<(Vec<InForce>, Config), Failure> {
+    let (own, _) = explain::<Config>(file, ENVIRONMENT_PREFIX, environment(), given)?;
     let inherited = inherited(&own)?;
     let given = [given, &inherited].concat();
     let (mut settings, config) =
-        explain::<GatewaySettings>(file, ENVIRONMENT_PREFIX, environment(), &given)?;
+        explain::<Config>(file, ENVIRONMENT_PREFIX, environment(), &given)?;
     for setting in &mut settings {
         if inherited.iter().any(|one| one.key == key_of(setting)) {
             setting.origin = Some("the context or its variable".to_owned());
@@ -195,7 +186,7 @@ pub(crate) fn check(config: &Config) -> Result<(), Failure> {
 /// Opens a gateway and creates its key file if it is missing. The gateway waits for an agent or a
 /// token that does not sign, until `is_stopping` is set.
 pub(crate) async fn open(
-    config: GatewaySettings,
+    config: Config,
     host: Host,
     is_stopping: Arc<AtomicBool>,
     output: Output,
@@ -211,8 +202,7 @@ pub(crate) async fn open(
     let id_file = registry.with_file_name(ACCOUNT_FILE);
     let is_fleet = config.queue.seal == SealMode::Fleet;
     let is_of_site = host.node_token.is_some();
-    let Extended { released, added } = config;
-    let opening = Gateway::open_with(released, added, host, Arc::new(key), Clock::default());
+    let opening = Gateway::open_with(config, host, Arc::new(key), Clock::default());
     let gateway = opening.await.map_err(|error| not_started(&error))?;
     let id = format!("{}\n", gateway.account().first_key());
     // The folder may be read-only. Commands then ask for the account of the gateway.

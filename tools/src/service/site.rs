@@ -46,7 +46,7 @@ pub(crate) async fn serve(
     asked: impl Future<Output = Result<(), Failure>>,
     output: Output,
 ) -> Result<End, Failure> {
-    let node = Node::open_with(prepared.node.clone()).await;
+    let node = Node::open(prepared.node.clone()).await;
     let node = node.map_err(|error| with_site_advice(not_started(&error)))?;
     let end = Box::pin(serve_with(&node, folder, prepared, on_start, asked, output)).await;
     node.shutdown().await;

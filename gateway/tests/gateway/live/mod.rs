@@ -24,7 +24,6 @@ use weft_core::{
 };
 use weft_gateway::{
     Clock, Gateway,
-    config::AddedConfig,
     hosted::Host,
     live::{LiveFollower, LiveQuery, LiveReadings, LostProof},
     shared::SharedCopies,
@@ -54,13 +53,13 @@ async fn site_with_copies(
     shared: SharedCopies,
 ) -> Gateway {
     let url = node.map_or_else(unreachable_node, |node| format!("http://{}", node.api_addr()));
-    let mut added = AddedConfig::default();
-    added.queue.proof_interval = "1h".to_owned().try_into().unwrap();
+    let mut config = network.config(&url);
+    config.queue.proof_interval = "1h".to_owned().try_into().unwrap();
     let node_token = node.map(|node| node.reader_token().to_owned());
     let host =
         Host { node_token, opens_private: true, has_soft_quota: true, shared, ..Host::default() };
     let key = Arc::new(HostKey::from_seed(Scheme::MlDsa44, &[9; 32]).unwrap());
-    Gateway::open_with(network.config(&url), added, host, key, Clock::default()).await.unwrap()
+    Gateway::open_with(config, host, key, Clock::default()).await.unwrap()
 }
 
 /// Adds a reader token for one pattern to the node.

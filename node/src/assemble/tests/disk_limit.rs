@@ -24,7 +24,7 @@ async fn refuses_readings_until_it_has_space(is_archive: bool) {
     let (genesis, dir) = (Genesis { committee, ..genesis() }, tempfile::tempdir().unwrap());
     let mut config = config(&dir);
     config.node.archive = is_archive;
-    let mut parts = Components::open(config.into(), genesis.clone(), key(1)).await.unwrap();
+    let mut parts = Components::open(config, genesis.clone(), key(1)).await.unwrap();
     let store = Arc::new(Failing { free_bytes: Some(9 << 30).into(), ..Failing::default() });
     parts.store = store.clone();
     parts.wake_bytes_min = 0;

@@ -27,10 +27,10 @@ async fn post_near_the_limit(exempts: Exempt) {
     let [funded, poor] = [2, 3].map(|account| registration(account).body.issuer);
     let genesis = Genesis { committee, accounts: vec![(funded, Amount(1_000))], ..genesis() };
     let dir = tempfile::tempdir().unwrap();
-    let mut config = NodeSettings::from(config(&dir));
+    let mut config = config(&dir);
     let listed = registration(4).body.issuer.text(genesis.kind);
-    config.added.node.exempt_accounts = vec![listed.try_into().unwrap()];
-    config.added.node.exempt_all = exempts == Exempt::All;
+    config.node.exempt_accounts = vec![listed.try_into().unwrap()];
+    config.node.exempt_all = exempts == Exempt::All;
     // One key can then save up 9 kB.
     config.node.disk_max = Some(ByteSize(1_000_000));
     let exempt = config.node.data_dir.join("exempt-accounts");

@@ -45,8 +45,8 @@ impl SiteNode {
         let committee = Committee::of([seed(1).key().unwrap().public_key().clone()]).unwrap();
         let genesis = Genesis { committee, ..genesis() };
         let dir = tempfile::tempdir().unwrap();
-        let mut config = NodeSettings::from(config(&dir));
-        config.added.p2p.site = Some(SitePeers::default());
+        let mut config = config(&dir);
+        config.site = Some(SitePeers::default());
         set(&mut config);
         let mut parts = Components::open(config, genesis.clone(), key(number)).await.unwrap();
         parts.store = store.clone();

@@ -15,7 +15,7 @@ use std::{
 use serde::{Serialize, de::DeserializeOwned};
 use toml::{Table, Value};
 
-use super::{Config, added::NodeSettings, hint};
+use super::{Config, hint};
 
 /// Prefix of the node's environment variables.
 const ENVIRONMENT_PREFIX: &str = "WEFT_";
@@ -90,15 +90,6 @@ pub enum ConfigError {
     },
 }
 
-/// A configuration with the origin of each setting.
-#[derive(Clone, Debug, PartialEq)]
-pub struct Effective {
-    /// The settings.
-    pub config: Config,
-    /// Origins by key; settings without one have the default value.
-    origins: BTreeMap<String, String>,
-}
-
 /// One setting with its value and origin.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct InForce {
@@ -111,13 +102,6 @@ pub struct InForce {
     /// The origin: a file, `environment variable NAME`, or `the command line`. `None` for a
     /// default.
     pub origin: Option<String>,
-}
-
-impl Effective {
-    /// Returns all settings, section by section.
-    pub fn settings(&self) -> Vec<InForce> {
-        list(&self.config, &self.origins)
-    }
 }
 
 fn list(config: &impl Serialize, origins: &BTreeMap<String, String>) -> Vec<InForce> {
@@ -140,34 +124,6 @@ fn list(config: &impl Serialize, origins: &BTreeMap<String, String>) -> Vec<InFo
 impl Config {
     /// Loads and checks a configuration: `file` if there is one, then variables of `environment`
     /// that start with `WEFT_` and contain `__`, then `given`.
-    pub fn load(
-        file: Option<&Path>,
-        environment: impl IntoIterator<Item = (String, String)>,
-        given: &[Setting],
-    ) -> Result<Self, ConfigError> {
-        Self::explain(file, environment, given).map(|effective| effective.config)
-    }
-
-    /// Loads and checks a configuration, and returns the origin of each setting.
-    pub fn explain(
-        file: Option<&Path>,
-        environment: impl IntoIterator<Item = (String, String)>,
-        given: &[Setting],
-    ) -> Result<Effective, ConfigError> {
-        let Layers { config, origins, .. } =
-            Layers::<Self>::read(file, ENVIRONMENT_PREFIX, own_variables(environment), given)?;
-        config.check()?;
-        Ok(Effective { config, origins })
-    }
-
-    /// Encodes the settings as a configuration file.
-    pub fn to_toml(&self) -> String {
-        toml::to_string_pretty(self).expect("settings are texts, numbers, flags and lists of texts")
-    }
-}
-
-impl NodeSettings {
-    /// As [`Config::load`], with the added settings.
     pub fn load(
         file: Option<&Path>,
         environment: impl IntoIterator<Item = (String, String)>,

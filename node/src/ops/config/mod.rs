@@ -8,9 +8,8 @@
 //! Left out on purpose: parameters that all nodes share (`weft_core::params`, in the genesis), and
 //! timers of the machine (`weft_core::machine::Limits`, of which only the sizes are here).
 
-#[doc(hidden)]
-pub mod added;
 mod byte_size;
+mod currency;
 mod hint;
 mod history_url;
 mod layers;
@@ -23,12 +22,19 @@ mod tls;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
-use serde::{Deserialize, Serialize};
-use weft_core::epoch::{PROTOCOL_NEWEST, PROTOCOL_RELEASED};
+use serde::{Deserialize, Serialize, Serializer};
+use weft_core::{
+    address::{Address, AddressError, NetworkKind},
+    digest::NodeId,
+    epoch::{PROTOCOL_NEWEST, PROTOCOL_RELEASED},
+    machine::WindowBudget,
+    time::Span,
+};
 
 pub use byte_size::{ByteSize, ParseByteSizeError};
+pub use currency::CurrencyConfig;
 pub use history_url::{HistoryUrl, ParseHistoryUrlError};
-pub use layers::{ConfigError, Effective, InForce, Setting, explain, load};
+pub use layers::{ConfigError, InForce, Setting, explain, load};
 pub use market::MarketConfig;
 pub use origin::{ParseOriginError, WebOrigin};
 pub use period::{ParsePeriodError, Period};
@@ -38,7 +44,9 @@ pub(crate) use tls::unusable;
 pub use weft_client::host::Readers;
 pub use weft_client::host::{FixedPeer, ParsePeerError};
 
-/// The settings of a node, as of version 0.2.0. Later settings have their defaults.
+/// The settings of a node.
+///
+/// Each key needs a default that TOML can express, because the defaults are the schema.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Config {
@@ -60,6 +68,25 @@ pub struct Config {
     pub market: MarketConfig,
     /// Logging.
     pub log: LogConfig,
+    /// Texts about the base unit, which anybody can read at `GET /v1/market/currency`.
+    pub currency: CurrencyConfig,
+    /// The other sites of the network, if this node is part of a site. No file or flag sets this.
+    #[serde(skip)]
+    pub site: Option<SitePeers>,
+    /// Time for which the process of a site has waited for this start. No file or flag sets this.
+    #[serde(skip)]
+    pub outage: Span,
+}
+
+/// The nodes that the validator of a site asks for their chains before it signs.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct SitePeers {
+    /// All other members of the network. The site admits and dials them itself.
+    pub members: Vec<NodeId>,
+    /// The members with a direct link to this site. After a restore, the validator waits for them.
+    pub links: Vec<NodeId>,
+    /// Whether the validator waits for nobody. The commits that only members have are then lost.
+    pub accepts_rollback: bool,
 }
 
 /// Files and history of a node.
@@ -90,6 +117,12 @@ pub struct NodeConfig {
     /// to clients that ask for pruned data, and never opens it. Default empty.
     #[serde(with = "none_is_empty")]
     pub history: Option<HistoryUrl>,
+    /// Whether all accounts count as funded near the disk limit, so that the readings of anybody
+    /// can displace old ones. Default false.
+    pub exempt_all: bool,
+    /// Addresses that count as funded near the disk limit, in addition to those in the file
+    /// `exempt-accounts` of the data directory. Default none.
+    pub exempt_accounts: Vec<AccountAddress>,
 }
 
 impl Default for NodeConfig {
@@ -102,7 +135,34 @@ impl Default for NodeConfig {
             disk_max: None,
             archive: false,
             history: None,
+            exempt_all: false,
+            exempt_accounts: Vec::new(),
         }
+    }
+}
+
+/// Address of an account, as text with a valid checksum.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[serde(try_from = "String")]
+pub struct AccountAddress {
+    text: String,
+    pub(crate) address: Address,
+}
+
+impl TryFrom<String> for AccountAddress {
+    type Error = AddressError;
+
+    fn try_from(text: String) -> Result<Self, AddressError> {
+        // Settings are read before the genesis, which has the kind of the network.
+        let parse = |kind| Address::parse(&text, kind);
+        let address = parse(NetworkKind::Test).or_else(|_| parse(NetworkKind::Public))?;
+        Ok(Self { text, address })
+    }
+}
+
+impl Serialize for AccountAddress {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_str(&self.text)
     }
 }
 
@@ -132,6 +192,13 @@ pub struct P2pConfig {
     /// reads its peers in turn. Small on purpose: a queue here delays all issuers, while a queue at
     /// a peer delays that peer alone. Default 512 KiB, some 200 transactions.
     pub receive_bytes: u32,
+    /// Whether only the nodes of `p2p.peers` become peers, and so get the ledger. A site also
+    /// admits its members. Default false; true at a site.
+    pub listed_only: bool,
+    /// Memory for wider receive windows on long links, in equal shares for the validators and the
+    /// nodes of `p2p.peers`. Sending to them may take twice as much. With 0, a link carries 320 KiB
+    /// of transactions per round trip. Default 64 MiB.
+    pub window_budget_bytes: u64,
 }
 
 impl Default for P2pConfig {
@@ -144,6 +211,8 @@ impl Default for P2pConfig {
             peers_max: 64,
             send_bytes: 4 << 20,
             receive_bytes: 512 << 10,
+            listed_only: false,
+            window_budget_bytes: WindowBudget::DEFAULT_BYTES,
         }
     }
 }
@@ -194,6 +263,9 @@ pub struct ApiConfig {
     pub clients_max: usize,
     /// Bodies that wait for proof of work; further ones get 503. Default 256.
     pub work_queue: usize,
+    /// Whether a buyer needs no reader token for the sealed batches of a listed offer, and for
+    /// their proofs. Default false; true at a site.
+    pub open_offers: bool,
 }
 
 impl Default for ApiConfig {
@@ -214,6 +286,7 @@ impl Default for ApiConfig {
             work_burst: 1 << 26,
             clients_max: 16_384,
             work_queue: 256,
+            open_offers: false,
         }
     }
 }
@@ -441,4 +514,43 @@ const fn within(
         return Ok(());
     }
     Err(ConfigError::Rule { key, actual, rule })
+}
+
+#[cfg(test)]
+mod tests {
+    use weft_core::digest::KeyId;
+
+    use super::*;
+
+    #[test]
+    fn each_layer_replaces_the_exempt_accounts() {
+        let accounts = [1, 2, 3].map(|byte| Address::of(KeyId([byte; 32])));
+        let [first, second, third] = accounts.map(|account| account.text(NetworkKind::Test));
+        let dir = tempfile::tempdir().unwrap();
+        let file = dir.path().join("node.toml");
+        let text = format!("[node]\narchive = true\nexempt_accounts = ['{first}']");
+        std::fs::write(&file, text).unwrap();
+        let variable = ("WEFT_NODE__EXEMPT_ACCOUNTS".to_owned(), second);
+        let flag = Setting::new("node.exempt_accounts", third);
+        let loaded = [
+            Config::load(Some(&file), [], &[]),
+            Config::load(Some(&file), [variable.clone()], &[]),
+            Config::load(Some(&file), [variable], &[flag]),
+        ];
+        for (settings, account) in loaded.map(Result::unwrap).into_iter().zip(accounts) {
+            assert!(settings.node.archive);
+            assert_eq!(settings.node.exempt_accounts[0].address, account);
+            assert_eq!(toml::from_str(&settings.to_toml()), Ok(settings));
+        }
+    }
+
+    #[test]
+    fn an_error_names_the_key_and_the_values_of_a_site_are_no_keys() {
+        let error = |key: &str, value: &str| {
+            Config::load(None, [], &[Setting::new(key, value)]).unwrap_err().to_string()
+        };
+        assert!(error("node.exempt", "").contains("exempt_accounts"));
+        assert!(error("node.exempt_accounts", "x").starts_with("setting node.exempt_accounts in"));
+        assert!(error("site.accepts_rollback", "true").starts_with("unknown setting"));
+    }
 }

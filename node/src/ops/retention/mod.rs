@@ -39,7 +39,7 @@ use self::{
     share::{ShareMonitor, UnfundedShare},
     target::StoredHistory,
 };
-use crate::{api::context::SharedApi, lock::lock, ops::config::added::NodeSettings};
+use crate::{api::context::SharedApi, lock::lock, ops::config::Config};
 
 /// Shortest pause between two measurements.
 const PAUSE_MIN: Duration = Duration::from_secs(1);
@@ -100,7 +100,7 @@ pub(crate) struct DiskMonitor {
 
 impl DiskMonitor {
     /// Measures once, so that a full node refuses readings from its first request on.
-    pub(crate) fn new(config: &NodeSettings, store: &dyn Store) -> Self {
+    pub(crate) fn new(config: &Config, store: &dyn Store) -> Self {
         let policy = Policy::of(config);
         let space = store.space().unwrap_or_default();
         let state = Controller::new(policy).state(&space);

@@ -8,7 +8,7 @@ use weft_core::time::Span;
 use weft_storage::Space;
 
 use super::DiskLevel;
-use crate::ops::config::{Retention, added::NodeSettings};
+use crate::ops::config::{Config, Retention};
 
 /// One part in this many of the disk stays free.
 const RESERVE_PART: u64 = 10;
@@ -36,14 +36,14 @@ pub(crate) struct Policy {
 }
 
 impl Policy {
-    pub(super) fn of(settings: &NodeSettings) -> Self {
+    pub(super) fn of(settings: &Config) -> Self {
         let config = &settings.node;
         let expires = !config.archive && config.retention != Retention::UNLIMITED;
         Self {
             archive: config.archive,
             max_age: expires.then(|| config.retention.span()),
             disk_max_bytes: config.disk_max.map(|size| size.0),
-            is_site: settings.added.p2p.site.is_some(),
+            is_site: settings.site.is_some(),
         }
     }
 
@@ -178,7 +178,7 @@ pub(super) mod tests {
 
     #[test]
     fn a_node_without_a_limit_holds_its_history_against_a_snapshot() {
-        let mut settings = NodeSettings::default();
+        let mut settings = Config::default();
         assert!(Policy::of(&settings).keeps_all());
         settings.node.retention = "90d".parse().unwrap();
         assert!(!Policy::of(&settings).keeps_all());

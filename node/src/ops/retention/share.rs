@@ -26,7 +26,7 @@ use weft_core::{
 use weft_storage::Store;
 
 use super::{DiskUsage, RetentionState};
-use crate::{NodeSettings, lock::lock, recent::Recent};
+use crate::{Config, lock::lock, recent::Recent};
 
 /// File in the data directory with the addresses that count as funded, one per line.
 pub(crate) const EXEMPT_FILE: &str = "exempt-accounts";
@@ -68,11 +68,11 @@ pub(crate) struct ShareCharge {
 }
 
 impl UnfundedShare {
-    pub(super) fn new(config: &NodeSettings) -> Self {
+    pub(super) fn new(config: &Config) -> Self {
         Self {
             path: config.node.data_dir.join(EXEMPT_FILE),
-            exempts_all: config.added.node.exempt_all,
-            configured: config.added.node.exempt_accounts.iter().map(|it| it.address).collect(),
+            exempts_all: config.node.exempt_all,
+            configured: config.node.exempt_accounts.iter().map(|it| it.address).collect(),
             exempt: Mutex::default(),
             common: Mutex::new(Instant::now()),
             by_key: Recent::new(KEYS_MAX),
@@ -224,7 +224,7 @@ mod tests {
 
     /// Bytes that the keys get in a week, if each one tries to take all in every minute.
     fn flood(keys: u8) -> (u64, UnfundedShare, Instant) {
-        let share = UnfundedShare::new(&NodeSettings::default());
+        let share = UnfundedShare::new(&Config::default());
         let mut now = Instant::now();
         let mut taken = 0;
         for _ in 0..7 * 24 * 60 {
@@ -251,7 +251,7 @@ mod tests {
 
     #[test]
     fn refunded_bodies_use_nothing() {
-        let share = UnfundedShare::new(&NodeSettings::default());
+        let share = UnfundedShare::new(&Config::default());
         let now = Instant::now();
         for _ in 0..LIMIT / READING {
             share.refund(share.take(KeyId::ZERO, READING, LIMIT, now).unwrap());

@@ -28,7 +28,7 @@ use weft_core::{
     units::CommitIndex,
 };
 use weft_keys::Key;
-use weft_node::NodeSettings;
+use weft_node::Config;
 use weft_sdk::{
     governance::{
         Sites,
@@ -94,9 +94,8 @@ pub(super) struct Args {
 }
 
 pub(super) async fn run(args: &Args, target: &Target, output: Output) -> Result<(), Failure> {
-    let config =
-        args.config.as_deref().map(|file| NodeSettings::load(Some(file), environment(), &[]));
-    let config = config.transpose()?.map(|settings| settings.released);
+    let config = args.config.as_deref().map(|file| Config::load(Some(file), environment(), &[]));
+    let config = config.transpose()?;
     let node = config.as_ref().map_or_else(|| target.client(), local_client)?;
     let sites = &Sites::load(&node).await;
     if let Some(out) = &args.out {

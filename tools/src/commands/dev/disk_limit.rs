@@ -4,7 +4,7 @@
 
 use std::path::Path;
 
-use weft_node::{NodeSettings, Setting, config::ByteSize};
+use weft_node::{Config, Setting, config::ByteSize};
 use weft_text::files::replace_private_file;
 
 use crate::failure::Failure;
@@ -30,7 +30,7 @@ pub(super) fn create(dir: &Path, set: &[Setting]) -> Result<Option<ByteSize>, Fa
 /// Returns the limit of a folder, after a change through `set`.
 pub(super) fn update(dir: &Path, set: &[Setting]) -> Result<Option<ByteSize>, Failure> {
     if set.iter().any(|setting| setting.key == SETTING) {
-        store(dir, NodeSettings::load(None, [], set)?.node.disk_max)?;
+        store(dir, Config::load(None, [], set)?.node.disk_max)?;
     }
     let file = dir.join(FILE);
     let text = weft_durable::read_text(&file).unwrap_or_default();

@@ -115,7 +115,7 @@ impl DemoGateway {
         let token = register(&config.gateway.devices_file, &network.dir().join(TOKEN_FILE))?;
         let page = format!("{}/#/stream/{DEVICE}%2Ftemp", node.url());
         let site = Site::new(site_plan(network, &config)?, home)?;
-        let server = gateway::open(config.into(), site.host(), Arc::default(), output).await?;
+        let server = gateway::open(config, site.host(), Arc::default(), output).await?;
         site.attach(home, &server);
         let announcement = site.announce()?;
         let Addresses { mqtt, http, coap, .. } = server.addresses();

@@ -30,7 +30,7 @@ use tokio::{
 use weft_client::host::{EventFilter, EventKinds, NodeClient, NodeEvent};
 use weft_core::{epoch::PROTOCOL_NEWEST, keys::Scheme};
 use weft_node::{
-    Node, NodeSettings, Setting, StopCause,
+    Config, Node, Setting, StopCause,
     config::{ByteSize, LogConfig},
     genesis_file,
 };
@@ -185,7 +185,7 @@ fn open_network(args: &Args, count: u16, output: Output) -> Result<Network, Fail
 
 /// Validates `--set` before the folder changes.
 fn check_settings(args: &Args) -> Result<(), Failure> {
-    NodeSettings::load(None, [], &args.set)?;
+    Config::load(None, [], &args.set)?;
     match args.set.iter().find(|setting| OWN_SETTINGS.contains(&setting.key.as_str())) {
         None => Ok(()),
         Some(Setting { key, .. }) => {
@@ -196,7 +196,7 @@ fn check_settings(args: &Args) -> Result<(), Failure> {
 }
 
 /// Writes the configurations, for commands that take `--config`, and returns them.
-fn configure(network: &Network, args: &Args, is_new: bool) -> Result<Vec<NodeSettings>, Failure> {
+fn configure(network: &Network, args: &Args, is_new: bool) -> Result<Vec<Config>, Failure> {
     let mut shared =
         Vec::from(SHARED_MEMORY.map(|(key, bytes)| Setting::new(key, bytes.to_string())));
     // An existing network can run a later protocol than --protocol names.
@@ -212,8 +212,8 @@ fn configure(network: &Network, args: &Args, is_new: bool) -> Result<Vec<NodeSet
     let mut configs = Vec::new();
     for (index, member) in network.members.iter().enumerate() {
         let mut config = network.write_config_with(index, &set)?;
-        // Not in the file: it must open no port later, and earlier programs must still read it.
-        config.added.node.exempt_all |= exempts_all;
+        // Not in the file, from which a later `weft node` could start.
+        config.node.exempt_all |= exempts_all;
         if index == 0 {
             config.api.listen = args.reach().listen(member.ports.api);
         }

@@ -11,7 +11,7 @@ use weft_core::{
     epoch::{ConfigChange, PROTOCOL_NEWEST},
     time::Time,
 };
-use weft_node::{Node, NodeSettings};
+use weft_node::{Config, Node};
 use weft_sdk::network::{START_TIME_MAX, fetch};
 
 use super::reach::api_url;
@@ -30,8 +30,8 @@ const POLL: Duration = Duration::from_millis(20);
 const QUIET: Duration = Duration::from_secs(30);
 
 /// Starts all nodes, and waits until they are ready.
-pub(super) async fn run(configs: Vec<NodeSettings>, output: Output) -> Result<Vec<Node>, Failure> {
-    let nodes = try_join_all(configs.into_iter().map(Node::open_with)).await;
+pub(super) async fn run(configs: Vec<Config>, output: Output) -> Result<Vec<Node>, Failure> {
+    let nodes = try_join_all(configs.into_iter().map(Node::open)).await;
     let nodes = nodes.map_err(|error| not_started(&error))?;
     let ready = nodes.iter().enumerate().map(|(index, node)| async move {
         let result = tokio::select! {

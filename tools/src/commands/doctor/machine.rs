@@ -11,7 +11,7 @@ use sysinfo::Disks;
 use tokio::time::timeout;
 use weft_client::host::NodeClient;
 use weft_core::{genesis::Genesis, keys::Sign as _};
-use weft_node::{Config, NodeSettings, genesis_file};
+use weft_node::{Config, genesis_file};
 use weft_text::ids::short;
 
 use super::{Finding, expiry, peers, ports, running};
@@ -26,7 +26,7 @@ const DISK_BYTES_MIN: u64 = 1 << 30;
 const ANSWER_TIME: Duration = Duration::from_secs(3);
 
 pub(super) async fn look(file: &Path) -> Vec<Finding> {
-    let config = match NodeSettings::load(Some(file), environment(), &[]) {
+    let config = match Config::load(Some(file), environment(), &[]) {
         Ok(config) => config,
         Err(error) => return vec![Finding::failure("settings", &Failure::from(error))],
     };

@@ -15,7 +15,7 @@ use weft_core::{
     keys::PublicKey,
     units::Amount,
 };
-use weft_node::{NodeSettings, config::FixedPeer};
+use weft_node::{Config, config::FixedPeer};
 use weft_text::{labels, parse::parse_amount};
 
 use super::host::Host;
@@ -142,7 +142,7 @@ impl FounderArgs {
 
 impl Founder<'_> {
     /// Adds the addresses of this node and of its peers.
-    fn config(&self, mut config: NodeSettings, all: &[Self]) -> NodeSettings {
+    fn config(&self, mut config: Config, all: &[Self]) -> Config {
         let peer = |one: &Self| FixedPeer {
             id: NodeId::from(one.key.id()),
             host: one.host.name.to_string(),

@@ -14,7 +14,7 @@ use weft_core::{
     keys::{Scheme, Sign as _},
 };
 use weft_keys::Seed;
-use weft_node::{NodeSettings, Setting, config::FixedPeer, genesis_file};
+use weft_node::{Config, Setting, config::FixedPeer, genesis_file};
 use weft_sdk::Settings;
 
 use crate::{
@@ -61,7 +61,7 @@ pub(super) async fn run(
         return Err(Failure::usage(format!("cannot set {key}: the file is created in --out"))
             .next("move the file afterwards, and change node.toml"));
     }
-    let mut config = NodeSettings::load(None, [], &args.set)?;
+    let mut config = Config::load(None, [], &args.set)?;
     let genesis = load_genesis(args, source, output).await?;
     let seed = Seed::generate(genesis.params.schemes.first().copied().unwrap_or(Scheme::MlDsa44))?;
     let key = seed.key()?.public_key().clone();
