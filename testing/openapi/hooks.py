@@ -51,7 +51,6 @@ def needs_valid_values(case: Case) -> bool:
 def before_call(_context: HookContext, case: Case, kwargs: dict[str, Any]) -> None:
     """Sends the request as drawn, and then makes its parameters valid."""
     shorten_poll(case)
-    case.headers.update(known.PROTOCOL)
     if not needs_valid_values(case):
         return
     random = Random(repr((case.path_parameters, case.query)))

@@ -12,8 +12,6 @@ from sample import ATTACHMENT_BYTES
 
 FILE = "known.json"
 NAMED_STREAM = "named/temp"
-# Without this header, a node refuses bytes that earlier clients cannot decode.
-PROTOCOL = {"weft-protocol": "8"}
 # A command of an operator without a signature. A signed command could end the epoch.
 UNSIGNED_COMMAND = bytes(256)
 # The tag of ML-DSA-44.
@@ -52,7 +50,7 @@ def collect(weft: Weft, api: str) -> Known:
     grant = weft.value("grant", "create", device, *access, *owner)
     token = record_post(weft, api, "grant", "token", grant["grant"], "--key", "net/demo1.key")
     ids = [tx["id"] for tx in get("/v1/transactions?limit=1000")["transactions"]]
-    transactions = [ask(api, "GET", f"/v1/transactions/{tx}?raw=1", PROTOCOL).body for tx in ids]
+    transactions = [ask(api, "GET", f"/v1/transactions/{tx}?raw=1").body for tx in ids]
     bodies = [tx[ATTACHMENT_BYTES:] for tx in transactions]
     key = get(f"/v1/keys/{facts['key']}")
     requests = {

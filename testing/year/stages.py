@@ -18,7 +18,7 @@ from checks import (
     require,
 )
 from clock import DAY, HOUR, MINUTE
-from network import CLOCK_TOLERANCE, PROTOCOL
+from network import CLOCK_TOLERANCE
 from pattern_sale import pattern_sale
 from plant import (
     BANK,
@@ -75,7 +75,7 @@ def _prune_nodes(plant: Plant) -> None:
     net.run_rounds(BANK, lambda: all(net.finality(node)["lowest"] > newest for node in net.indices))
     # A node still has these bodies. No client must wait for their proofs, or send them again.
     for node, (route, name) in product(net.indices, paths):
-        answer = net.get(node, f"/v1/{route}/{name}?protocol={PROTOCOL}")
+        answer = net.get(node, f"/v1/{route}/{name}")
         if answer.get("code") != "pruned":
             raise StepError(f"node {node} answers {answer} at /v1/{route} for a pruned commit")
 

@@ -44,7 +44,7 @@ export interface Payment {
 /** A longer input is refused. The proof of a transaction has some kilobytes per handover. */
 export const INPUT_BYTES_MAX = 16 << 20;
 
-/** The newest protocol whose proofs this package can decode. */
+/** A node of 0.4.0 sends the proof of a bundle only to a client that states this protocol. */
 const PROTOCOL = 8;
 
 /**

@@ -128,18 +128,6 @@ impl Agreement {
         voters.filter(move |voter| self.vote_periods.get(voter).is_none_or(|one| now <= one.expiry))
     }
 
-    /// The agreement without the fields that programs of protocol 6 cannot decode.
-    #[must_use]
-    pub fn for_protocol_6(&self) -> Self {
-        Self {
-            vote_periods: BTreeMap::new(),
-            proposed_at: None,
-            kept_until: None,
-            extension: None,
-            ..self.clone()
-        }
-    }
-
     /// The value that the object holds: the bond and the remaining deposits.
     pub fn value(&self) -> Amount {
         let deposits = self.deposits.iter().flatten();

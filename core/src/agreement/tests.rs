@@ -209,7 +209,6 @@ fn bytes_of_protocol_7_are_frozen() {
     object.votes.push(SettlementVote { member, digest: [9; 32] });
     let mut expected = object.to_bytes();
     object.vote_periods.insert(member, VotePeriod { cast: Time::from_millis(6), expiry });
-    assert_eq!(object.for_protocol_6().to_bytes(), expected);
     expected[32 + spec().to_bytes().len()] += 4;
     let after_votes = expected.windows(32).rposition(|bytes| bytes == [9; 32]).unwrap() + 32;
     expected.splice(after_votes..after_votes, [le(6), [255; 8]].concat());

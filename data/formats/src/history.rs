@@ -10,17 +10,14 @@
 //! Invariant: positions, records, outcomes, attachments and bodies are equal on every node. Seals,
 //! links and the borders of pages can differ.
 //!
-//! Clients that cannot decode protocol 8 get a projection of the transactions of a commit.
-//!
-//! Each member of an applied bundle is a transaction with a position of its own, so later
-//! transactions of the commit move up. Cursors of tables and connectors count these positions.
+//! Cursors of tables and connectors count in the *projection* of a commit. There, each member of an
+//! applied bundle has a position of its own, so later transactions of the commit move up.
 
 use std::fmt;
 use std::str::FromStr;
 
 use weft_core::codec::{Decode, DecodeError, Encode, Reader, encode_list, encode_option};
 use weft_core::commit::{Certificate, CommitRecord, Leaf, Path};
-use weft_core::epoch::PROTOCOL_BUNDLES;
 use weft_core::keys::PublicKey;
 use weft_core::outcome::Outcome;
 use weft_core::params::LEAVES_MAX;
@@ -149,7 +146,7 @@ pub struct CertifiedCommit {
 pub struct HistoryTransaction {
     /// Ids and outcome.
     pub leaf: Leaf,
-    /// The body. Can be missing only if the transaction took no effect, or in a projection.
+    /// The body. Can be missing only if the transaction took no effect, or in a stored projection.
     pub body: Option<Body>,
     /// With proofs, and with a body: attachment and seal.
     pub sealed: Option<(Attachment, Seal)>,
@@ -322,22 +319,10 @@ impl HistoryTransaction {
         })
     }
 
-    /// Number of transactions in the result of [`Self::project`].
+    /// Number of positions in the projection: one per member of an applied bundle, or else one.
     pub fn projected_count(&self) -> usize {
         let bundle = self.applied().and_then(|body| body.payload.bundle());
         bundle.map_or(1, |bundle| bundle.members().len())
-    }
-
-    /// The members of an applied bundle, or else the transaction. A body that only protocol 8 has
-    /// is left out.
-    pub fn project(self) -> Vec<Self> {
-        match &self.body {
-            _ if self.has_members() => self.members().collect(),
-            Some(body) if !body.payload.is_known_in(PROTOCOL_BUNDLES - 1) => {
-                vec![Self { leaf: self.leaf, body: None, sealed: None }]
-            }
-            _ => vec![self],
-        }
     }
 }
 

@@ -3,7 +3,7 @@
 
 import { contentForm } from "../verify/content.js";
 import { announce, el, facts, panel, replace } from "../shared/dom.js";
-import { at, proof, PROTOCOL } from "../shared/node.js";
+import { at, proof } from "../shared/node.js";
 import { deal, LISTED, together } from "../shared/said.js";
 import { readTrust, verifier } from "../verify/verifier.js";
 import { accountLink, bytes, commitLink, epochLink, kind, moment, streamLink, whole }
@@ -20,7 +20,7 @@ export function proofPanel(id) {
   const chosen = el("input", { type: "file", onchange: () => replace(result) });
   const verify = async (spoiled) => {
     const trust = await readTrust(chosen.files[0]);
-    save.href = at(`/v1/proofs/${id}?trust=${trust.epoch}&protocol=${PROTOCOL}`);
+    save.href = at(`/v1/proofs/${id}?trust=${trust.epoch}`);
     return run(id, trust, spoiled);
   };
   const act = (button, judged) => button.addEventListener("click", async () => {

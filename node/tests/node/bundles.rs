@@ -1,4 +1,4 @@
-//! Bundles: each member is a reading of its own on every route, also for released clients.
+//! Bundles: each member is a reading of its own on every route.
 
 use std::{assert_matches, collections::BTreeSet};
 
@@ -165,12 +165,10 @@ impl Fleet {
         assert_eq!(Transaction::from_bytes(&bytes).unwrap().body.id(), self.body);
         let found = self.get(&format!("/v1/ids?prefix={tx}")).await.json;
         assert_eq!(column(&found["ids"], "id"), self.ids(&[3]));
-        let evidence = self.get(&format!("/v1/proofs/reading/{body}?protocol=8")).await.expect(200);
+        let evidence = self.get(&format!("/v1/proofs/reading/{body}")).await.expect(200);
         assert_eq!(MemberEvidence::from_bytes(&evidence.bytes).unwrap().opening.index(), 3);
-        for route in ["transactions", "proofs", "proofs/reading"] {
-            let refusal = self.get(&format!("/v1/{route}/{tx}?raw=1")).await;
-            assert_eq!(refusal.code(), (406, "outdated_client"));
-        }
+        assert_eq!(self.get(&format!("/v1/transactions/{tx}?raw=1")).await.bytes, bytes);
+        self.get(&format!("/v1/proofs/{tx}")).await.expect(200);
     }
 
     async fn check_proofs(&self) {
@@ -199,7 +197,7 @@ impl Fleet {
         }
         let whole = self.events("kinds=committed", &self.operator, "0", 1).await;
         assert_eq!(whole[0].data["id"], self.tx.to_string());
-        // Released clients drop an event whose leaf they have passed.
+        // A script may drop an event whose leaf it has passed.
         for (query, count, leaves) in [
             ("kinds=readings", 4, 4),
             ("kinds=readings&protocol=8", 4, 1),

@@ -90,7 +90,7 @@ async fn pages_have_each_transaction_once_with_a_certificate() {
     api.until_epoch(1).await;
     let commit = api.settle(&ann.reading("hall/temp", "new")).await.json["commit"].as_u64();
     let from = HistoryPosition::end_of(CommitIndex(commit.unwrap()));
-    check_projection(&api, &client, &ann, from).await;
+    check_bundles(&api, &client, &ann, from).await;
 }
 
 fn bundle(ann: &Account, count: u64) -> SealedBody {
@@ -105,46 +105,21 @@ fn bundle(ann: &Account, count: u64) -> SealedBody {
     ann.say(Payload::Bundle(Bundle::new([7; 16], (0..count).map(member).collect()).unwrap()))
 }
 
-/// The page of a client that states no protocol.
-async fn released_page(api: &Api, after: HistoryPosition) -> HistoryPage {
-    let answer = api.get_bytes(&format!("/v1/history?proofs=true&after={after}")).await;
-    HistoryPage::from_bytes(&answer.expect(200).bytes).unwrap()
-}
-
-/// Released clients get each member once, at consecutive positions, and no payload of protocol 8.
-async fn check_projection(api: &Api, client: &NodeClient, ann: &Account, from: HistoryPosition) {
+/// The bytes have whole bundles for each client, and JSON lists each member by default.
+async fn check_bundles(api: &Api, client: &NodeClient, ann: &Account, from: HistoryPosition) {
     let confirmation = Payload::GrantConfirmation(GrantConfirmation { grants: vec![BodyId::ZERO] });
     let sent = [bundle(ann, 3), ann.say(confirmation), ann.reading("fleet/0", "3"), bundle(ann, 2)];
     assert!(client.submit_bodies(&sent).await.unwrap().refused.is_none());
     let ids = sent.each_ref().map(|sealed| sealed.body.id());
     api.until_certified(client.settled(ids[3]).await.unwrap().fate.commit.unwrap()).await;
-    let whole = bodies(&[client.history_page(Some(from), true).await.unwrap()]);
+    let answer = api.get_bytes(&format!("/v1/history?proofs=true&after={from}")).await;
+    let page = HistoryPage::from_bytes(&answer.expect(200).bytes).unwrap();
+    assert!(page.commits.iter().all(|commit| commit.link.is_some() == (commit.record.leaves > 0)));
+    let whole = bodies(&[page]);
     assert_eq!(Vec::from_iter(whole.iter().map(|(_, id)| *id)), ids);
 
     let members = |at: usize, count| (0..count).map(move |index| ids[at].member(index));
     let expected = Vec::from_iter(members(0, 3).chain([ids[1], ids[2]]).chain(members(3, 2)));
-    let projected = |page: &HistoryPage| {
-        let all = page.commits.iter().flat_map(|commit| &commit.transactions);
-        Vec::from_iter(all.map(|one| one.leaf.body))
-    };
-    let page = released_page(api, from).await;
-    assert_eq!(projected(&page), expected);
-    let mut read = 0;
-    for commit in &page.commits {
-        assert_eq!(commit.transactions.len(), commit.record.leaves as usize);
-        let has_members = commit.transactions.iter().any(|one| !ids.contains(&one.leaf.body));
-        assert_eq!(commit.link.is_some(), commit.record.leaves > 0 && !has_members);
-        for (leaf, one) in (0..).zip(&commit.transactions) {
-            let is_reading = one.body.as_ref().map(|body| body.payload.reading().is_some());
-            assert_eq!(is_reading, (one.leaf.body != ids[1]).then_some(true));
-            read += 1;
-            if read < expected.len() {
-                let rest = released_page(api, HistoryPosition::new(commit.record.index, leaf));
-                assert_eq!(projected(&rest.await), expected[read..], "a cursor inside a bundle");
-            }
-        }
-    }
-
     let shown = api.get(&format!("/v1/history?after={from}")).await.expect(200);
     let commits = shown.json["commits"].as_array().unwrap().iter();
     let shown = Vec::from_iter(commits.flat_map(|it| it["transactions"].as_array().unwrap()));

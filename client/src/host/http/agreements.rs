@@ -39,6 +39,7 @@ const PAGE: u16 = 1_000;
 #[serde(bound = "T: Decode")]
 struct ObjectAnswer<T> {
     bytes: Base64<T>,
+    /// A node of 0.4.0 has the whole agreement here, and only the fields of protocol 6 in `bytes`.
     full_bytes: Option<Base64<T>>,
 }
 

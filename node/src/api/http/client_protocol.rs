@@ -1,38 +1,21 @@
-//! Client protocol: the newest protocol whose payloads, steps and objects a client can decode.
+//! Client protocol: whether JSON shows a bundle as one transaction, or each member as one.
 //!
-//! A client states it in the header `weft-protocol`. A page of another origin uses the parameter
-//! `protocol`, because an older node would refuse the preflight for that header.
+//! A client that knows bundles states protocol 8 in the header `weft-protocol` or the parameter
+//! `protocol`. The default is the members, so a script that looks for readings misses none. Signed
+//! bytes are the same for all clients.
 
-use axum::{
-    extract::FromRequestParts,
-    http::{StatusCode, request::Parts},
-};
+use axum::{extract::FromRequestParts, http::request::Parts};
 use weft_client::host::codes::PROTOCOL_HEADER;
-use weft_core::{epoch::PROTOCOL_BUNDLES, tx::Payload};
-
-use super::problem::{ApiResult, Problem};
+use weft_core::epoch::PROTOCOL_BUNDLES;
 
 /// The protocol that a request states; 0 for a client that states none.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct ClientProtocol(u16);
 
 impl ClientProtocol {
-    /// Whether the client can decode the data of protocol 8.
+    /// Whether the client reads a bundle as one transaction.
     pub(crate) const fn knows_bundles(self) -> bool {
         self.0 >= PROTOCOL_BUNDLES
-    }
-
-    /// Refuses signed bytes that the client cannot decode. No projection of them would verify.
-    pub(crate) fn require_known(self, payload: &Payload) -> ApiResult<()> {
-        if self.knows_bundles() || payload.is_known_in(PROTOCOL_BUNDLES - 1) {
-            return Ok(());
-        }
-        let what = if payload.bundle().is_some() { "a bundle" } else { "a payload" };
-        let detail = format!(
-            "the signed bytes have {what} of protocol {PROTOCOL_BUNDLES}, which this client cannot \
-             decode; upgrade the client, or add protocol={PROTOCOL_BUNDLES} to a request by hand"
-        );
-        Err(Problem::new(StatusCode::NOT_ACCEPTABLE, "outdated_client", detail))
     }
 }
 

@@ -138,7 +138,7 @@ enum EventData {
 /// Each member of a bundle has its own `attached` and `readings` event. It also has its own
 /// `committed` event if the request has `attached`, a stream, a device, or a token for some
 /// streams. Without `protocol=8`, `leaf` counts members like transactions in `readings`, and in
-/// `committed` beside `attached`, because earlier clients drop an event with a repeated `leaf`.
+/// `committed` beside `attached`, so that no two of these events share a position.
 ///
 /// A body under a key that the ledger does not authorise for its issuer appears only as `committed`
 /// in a stream without a filter.

@@ -28,7 +28,6 @@ use super::table::{Routes, routes};
 use crate::api::{
     context::{Api, SharedApi},
     http::{
-        ClientProtocol,
         params::{Params, Segment},
         problem::{ApiResult, Problem},
     },
@@ -66,14 +65,12 @@ struct ProofParams {
         (status = 200, body = Vec<u8>, content_type = "application/octet-stream"),
         (status = 400, body = Problem),
         (status = 404, description = "Unknown, or not certified yet", body = Problem),
-        (status = 406, description = "`outdated_client`: add `protocol=8`", body = Problem),
         (status = 409, description = "No signatures lead from the trusted epoch", body = Problem),
     )
 ))]
 async fn proof(
     State(api): State<SharedApi>,
     Extension(reader): Extension<Reader>,
-    protocol: ClientProtocol,
     Segment(id): Segment<TxId>,
     Params(ProofParams { trust }): Params<ProofParams>,
 ) -> ApiResult<Response> {
@@ -98,7 +95,6 @@ async fn proof(
     {
         return Err(refusal);
     }
-    protocol.require_known(&body.payload)?;
     let not_yet = |detail: String| {
         Problem::new(StatusCode::NOT_FOUND, codes::NOT_FINAL, detail)
             .retry_after(Duration::from_secs(1))

@@ -21,7 +21,6 @@ use weft_storage::Store;
 
 use super::table::{Routes, routes};
 use crate::api::context::{Api, FinalityWait, SharedApi, WaitParams};
-use crate::api::http::ClientProtocol;
 use crate::api::http::params::{Cursor, Paging, Params, Segment, page};
 use crate::api::http::problem::{ApiResult, Problem};
 use crate::api::services::authenticity::{authenticate, stored_body};
@@ -100,7 +99,6 @@ struct TransactionParams {
         (status = 401, body = Problem),
         (status = 403, body = Problem),
         (status = 404, body = Problem),
-        (status = 406, description = "`outdated_client`: add `protocol=8`", body = Problem),
     )
 ))]
 async fn transaction(
@@ -108,7 +106,6 @@ async fn transaction(
     Extension(reader): Extension<Reader>,
     Segment(id): Segment<TxId>,
     Params(query): Params<TransactionParams>,
-    protocol: ClientProtocol,
     headers: HeaderMap,
 ) -> ApiResult<Response> {
     let as_of = api.as_of();
@@ -134,7 +131,6 @@ async fn transaction(
         {
             return Err(if tx_status.needs_attachment() { resubmit() } else { refusal });
         }
-        protocol.require_known(&tx.body.payload)?;
         let octets = [(header::CONTENT_TYPE, HeaderValue::from_static(OCTETS))];
         return Ok((octets, bytes).into_response());
     }

@@ -1,7 +1,7 @@
 //! Whole commit: joins the parts of a commit, and splits the commit into records.
 //!
-//! Invariant: a record has the position that the projection for released programs gives it, so
-//! these programs and this one continue each other's cursors.
+//! Invariant: a record has its position in the projection of its commit, where each member of a
+//! bundle counts. Stored cursors use that numbering.
 
 use std::{collections::HashMap, sync::Arc};
 

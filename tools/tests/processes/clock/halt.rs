@@ -76,13 +76,12 @@ async fn an_offer_is_renewed_and_an_agreement_extended_after_a_halt() {
         site.run(&format!("agree show {id} --steps")).ok().contains("halt       of the ledger")
     );
 
-    // A request without a protocol is that of a released client.
     let current = node.agreement(&id.parse().unwrap()).await.unwrap().unwrap();
     let shown = json(&site.get(&format!("/v1/agreements/{id}")).1);
-    let earlier: Agreement = decoded(shown.get("full_bytes").unwrap_or(&shown["bytes"]));
     assert!(current.end_in_force() > current.spec.end);
-    assert_eq!((earlier.spec.end, earlier.extension), (current.end_in_force(), None));
+    let Agreement { spec, extension, .. } = decoded(&shown["bytes"]);
+    assert_eq!((spec, extension), (current.spec, current.extension));
     let page = json(&site.get(&format!("/v1/agreements/{id}/steps")).1);
     let halt = page["steps"].as_array().unwrap().iter().find(|step| step["action"] == "halt");
-    assert_matches!(decoded::<Step>(&halt.unwrap()["bytes"]).action, Action::TopUp { .. });
+    assert_matches!(decoded::<Step>(&halt.unwrap()["bytes"]).action, Action::Halt { .. });
 }

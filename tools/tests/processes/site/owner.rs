@@ -53,7 +53,7 @@ fn the_owner_issues_tokens_watches_and_sells_without_a_flag() {
 
     // The gateway's batch has the name of the offered stream, but another issuer.
     let batch = site.value("grant read vault/temp");
-    let proof = format!("/v1/proofs/{}?protocol=8", batch["body"].as_str().unwrap());
+    let proof = format!("/v1/proofs/{}", batch["body"].as_str().unwrap());
     assert_eq!(get(&site, &proof, "").0, 401);
 
     check_firmware_hints(&site);

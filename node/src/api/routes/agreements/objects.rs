@@ -23,7 +23,6 @@ use crate::api::{
         ledger_state::{IndexKey, LedgerState},
     },
     http::{
-        ClientProtocol,
         params::{Paging, Params, Segment, page},
         problem::ApiResult,
     },
@@ -81,12 +80,8 @@ struct AgreementView {
     steps: u64,
     /// Locked value of the first party in base units, as a decimal string.
     bond: String,
-    /// The Agreement, encoded in Base64, without the fields that protocols 7 and 8 add.
+    /// The Agreement, encoded in Base64.
     bytes: String,
-    /// The Agreement with all fields of the protocol that the client states, if it differs from
-    /// `bytes`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    full_bytes: Option<String>,
     /// Commit of this state.
     commit: u64,
     /// Time of that commit.
@@ -133,7 +128,7 @@ struct SourceView {
 }
 
 impl AgreementView {
-    fn of(agreement: &Agreement, ledger: LedgerState<'_>, client: ClientProtocol) -> Self {
+    fn of(agreement: &Agreement, ledger: LedgerState<'_>) -> Self {
         let LedgerState { archive, kind, commit, time, .. } = ledger;
         let (status, result, ended) = match agreement.status {
             Status::Proposed => ("proposed", None, None),
@@ -141,9 +136,6 @@ impl AgreementView {
             Status::Ended { result, at } => ("ended", Some(result), Some(at.as_millis())),
         };
         let spec = &agreement.spec;
-        let earlier = without_extension(agreement);
-        let reduced = earlier.for_protocol_6();
-        let full = if client.knows_bundles() { agreement } else { &earlier };
         let parties = spec.parties.iter().zip(&agreement.deposits);
         let pledge = |(pledge, holder): (&Pledge, &Option<u8>)| PledgeView {
             address: pledge.device.text(kind),
@@ -175,20 +167,11 @@ impl AgreementView {
             timer: agreement.timer_in_force().map(Time::as_millis),
             steps: agreement.steps,
             bond: agreement.bond.to_string(),
-            bytes: base64(&reduced),
-            full_bytes: (reduced != *full).then(|| base64(full)),
+            bytes: base64(agreement),
             commit: commit.0,
             time: time.as_millis(),
         }
     }
-}
-
-/// The agreement for programs that know no halts. They find the end in force in the specification.
-fn without_extension(agreement: &Agreement) -> Agreement {
-    let mut earlier = agreement.clone();
-    earlier.spec.end = agreement.end_in_force();
-    earlier.extension = None;
-    earlier
 }
 
 impl PartyView {
@@ -215,15 +198,10 @@ impl PartyView {
 async fn agreement(
     State(api): State<SharedApi>,
     Segment(id): Segment<BodyId>,
-    client: ClientProtocol,
 ) -> ApiResult<Json<AgreementView>> {
     let found = api.read_ledger(move |ledger| {
-        let agreement = ledger.archive.agreement(&id);
-        Some(AgreementView::of(
-            &agreement.or_else(|| unstarted(ledger.archive, &id))?,
-            ledger,
-            client,
-        ))
+        let agreement = ledger.archive.agreement(&id).or_else(|| unstarted(ledger.archive, &id))?;
+        Some(AgreementView::of(&agreement, ledger))
     });
     found.await?.map(Json).ok_or_else(|| no_agreement(&id))
 }
@@ -249,15 +227,13 @@ async fn agreements(
     State(api): State<SharedApi>,
     Segment(text): Segment<String>,
     Params(paging): Params<Paging>,
-    client: ClientProtocol,
 ) -> ApiResult<Json<AgreementPage>> {
     let account = api.address(&text)?;
     let (after, limit) = paging.read_ids()?;
     let after = after.map(BodyId);
     let found = api.read_ledger(move |ledger| {
         let ids = ledger.archive.agreements_of(&account, after, limit);
-        let show =
-            |id: &BodyId| Some(AgreementView::of(&ledger.archive.agreement(id)?, ledger, client));
+        let show = |id: &BodyId| Some(AgreementView::of(&ledger.archive.agreement(id)?, ledger));
         let (agreements, next) = page(&ids, after, |last| Some(*last), show);
         AgreementPage { agreements, next: next.map_or("0".to_owned(), |last| last.to_string()) }
     });
@@ -272,7 +248,6 @@ async fn agreements(
 async fn all_agreements(
     State(api): State<SharedApi>,
     Params(paging): Params<Paging>,
-    client: ClientProtocol,
 ) -> ApiResult<Json<AgreementPage>> {
     let (after, limit) = paging.read_ids::<{ IndexKey::BYTES }>()?;
     let after = after.and_then(IndexKey::from_bytes);
@@ -282,7 +257,7 @@ async fn all_agreements(
         let show = |key: &IndexKey| {
             let agreement = ledger.archive.agreement(&BodyId(key.id))?;
             let is_proposer = agreement.spec.party(0)?.first_key().0 == key.group;
-            is_proposer.then(|| AgreementView::of(&agreement, ledger, client))
+            is_proposer.then(|| AgreementView::of(&agreement, ledger))
         };
         let (agreements, next) = page(&keys, after, |last| Some(*last), show);
         AgreementPage { agreements, next: IndexKey::cursor(next) }

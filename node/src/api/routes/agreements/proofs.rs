@@ -18,7 +18,6 @@ use crate::api::{
         ledger_state::{LedgerState, not_proven, octets},
     },
     http::{
-        ClientProtocol,
         params::Segment,
         problem::{ApiResult, Problem},
     },
@@ -26,10 +25,7 @@ use crate::api::{
         proofs::locate_decisive,
         table::{Routes, routes},
     },
-    services::{
-        members::{Located, read_body},
-        pruned::has_lost_commit,
-    },
+    services::{members::Located, pruned::has_lost_commit},
 };
 
 /// Longest wait for a certified state root: two periods of state roots. An agreement with frequent
@@ -84,24 +80,17 @@ async fn agreement_proof(
         (status = 200, body = Vec<u8>, content_type = "application/octet-stream"),
         (status = 400, body = Problem),
         (status = 404, body = Problem),
-        (status = 406, description = "`outdated_client`: add `protocol=8`", body = Problem),
         (status = 409, description = "No applied reading", body = Problem),
     )
 ))]
 async fn reading_evidence(
     State(api): State<SharedApi>,
-    protocol: ClientProtocol,
     Segment(id): Segment<TxId>,
 ) -> ApiResult<Response> {
     let recent = api.committed();
     let as_of = api.as_of();
     let found = api.read(move |store| {
         let Located { id: tx, member } = locate_decisive(store, id)?;
-        if let Err(outdated) =
-            protocol.require_known(&read_body(store, &store.entry(&tx)?.body)?.payload)
-        {
-            return Some(Err(outdated));
-        }
         let archive = Archive::new(store);
         if archive.place(&tx).is_none_or(|place| place.index >= recent) {
             let early = || not_proven(&format!("no commit follows that of {id} yet"));

@@ -9,11 +9,10 @@ use weft_core::{
     digest::BodyId,
     machine::Archive,
     time::Time,
-    units::Amount,
 };
 
 use super::{base64, is_last_step};
-use crate::api::{http::ClientProtocol, views::text_or_hex};
+use crate::api::views::text_or_hex;
 
 /// Step of an agreement. Fields that do not apply to the action are missing.
 #[derive(Default, Serialize)]
@@ -76,8 +75,7 @@ pub(crate) struct StepView {
     /// Digest over all earlier steps, in hexadecimal. Absent if an older program stored the step.
     #[serde(skip_serializing_if = "Option::is_none")]
     history_before: Option<String>,
-    /// The Step, encoded in Base64. A client that does not state protocol 8 gets a halt as a top-up
-    /// of 0, which it can decode and apply.
+    /// The Step, encoded in Base64.
     bytes: String,
 }
 
@@ -131,7 +129,6 @@ impl StepView {
         number: u64,
         step: &Step,
         kind: NetworkKind,
-        client: ClientProtocol,
     ) -> Self {
         let view = match &step.action {
             Action::Propose { .. } => Self::by("propose", Member::Party(0)),
@@ -178,7 +175,7 @@ impl StepView {
             history_before: archive
                 .history_before(agreement, number, step.commit)
                 .map(|digest| HEXLOWER.encode(&digest)),
-            bytes: encode_for(client, step),
+            bytes: base64(step),
             ..view
         }
     }
@@ -216,13 +213,6 @@ impl StepView {
     fn named(action: &'static str) -> Self {
         Self { action, ..Self::default() }
     }
-}
-
-fn encode_for(client: ClientProtocol, step: &Step) -> String {
-    if client.knows_bundles() || !matches!(step.action, Action::Halt { .. }) {
-        return base64(step);
-    }
-    base64(&Step { action: Action::TopUp { party: 0, amount: Amount::ZERO }, ..*step })
 }
 
 impl EffectView {

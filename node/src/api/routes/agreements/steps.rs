@@ -15,7 +15,6 @@ use crate::api::http::problem::Problem;
 use crate::api::{
     context::{SharedApi, ledger_state::LedgerState},
     http::{
-        ClientProtocol,
         params::{LIMIT_DEFAULT, LIMIT_MAX, Params, Segment, positive},
         problem::ApiResult,
     },
@@ -80,7 +79,6 @@ async fn steps(
     State(api): State<SharedApi>,
     Segment(id): Segment<BodyId>,
     Params(params): Params<StepParams>,
-    client: ClientProtocol,
 ) -> ApiResult<Json<StepPage>> {
     let from = params.from.unwrap_or(0);
     let limit = positive("limit", params.limit.as_deref(), LIMIT_MAX)?.unwrap_or(LIMIT_DEFAULT);
@@ -90,9 +88,7 @@ async fn steps(
     let mut stop = api.stopping.clone();
     loop {
         let certified = progress.borrow().certified;
-        let read = || {
-            api.read_ledger(move |ledger| read_page(ledger, &id, from, limit, certified, client))
-        };
+        let read = || api.read_ledger(move |ledger| read_page(ledger, &id, from, limit, certified));
         let mut page = read().await?;
         if matches!(page, Err(NoPage::Pruned(_))) {
             sleep(WRITE_TIME).await;
@@ -129,7 +125,6 @@ fn read_page(
     from: u64,
     limit: usize,
     certified: CommitIndex,
-    client: ClientProtocol,
 ) -> Result<StepPage, NoPage> {
     // The object is read first: each step that it counts is then stored or pruned.
     let agreement = archive.agreement(id);
@@ -150,7 +145,7 @@ fn read_page(
             if is_full || *number != next || step.commit > certified {
                 break 'page;
             }
-            let view = StepView::of(archive, id, next, step, kind, client);
+            let view = StepView::of(archive, id, next, step, kind);
             next += 1;
             bytes += view.encoded_bytes();
             steps.push(view);

@@ -176,8 +176,7 @@ impl CommitEvents<'_> {
         let selected = self.unsent(&steps).filter(|((id, _), _)| is_selected(id));
         let events = selected.filter_map(|((id, step_number), number)| {
             let (_, step) = archive.steps(id, *step_number, 1).pop()?;
-            let client = self.protocol;
-            encode(number, &StepView::of(archive, id, *step_number, &step, self.network, client))
+            encode(number, &StepView::of(archive, id, *step_number, &step, self.network))
         });
         let events = events.collect();
         // Checked last: pruning can remove the steps during the reads.

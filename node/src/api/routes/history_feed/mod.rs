@@ -57,8 +57,8 @@ struct FeedParams {
 
 /// Returns up to 4 MiB of commits and transactions in ledger order, up to the newest certified
 /// commit. Waits up to 20 s for a commit. With `Accept: application/octet-stream`, the response has
-/// the bytes of docs/spec/tables.md. Without the header `weft-protocol: 8`, each member of an
-/// applied bundle is a transaction of its own.
+/// the bytes of docs/spec/tables.md. JSON lists each member of an applied bundle as a transaction
+/// of its own, unless the request has `protocol=8` or the header `weft-protocol: 8`.
 #[cfg_attr(test, utoipa::path(
     get, path = "/v1/history", tag = "ledger", params(FeedParams),
     responses(
@@ -81,7 +81,7 @@ async fn ledger_history(
     let accept = headers.get(header::ACCEPT).and_then(|value| value.to_str().ok());
     let is_binary = accept.is_some_and(|accept| accept.contains(OCTETS));
     let proofs = is_binary && params.proofs == Some(true);
-    let page = api.await_page(after, proofs, is_binary && !protocol.knows_bundles()).await?;
+    let page = api.await_page(after, proofs).await?;
     if is_binary {
         return Ok(([(header::CONTENT_TYPE, OCTETS)], page.to_bytes()).into_response());
     }
@@ -94,7 +94,6 @@ impl Api {
         &self,
         after: Option<HistoryPosition>,
         proofs: bool,
-        is_projected: bool,
     ) -> ApiResult<HistoryPage> {
         let wait = Duration::from_millis(self.config.request_timeout_ms) * 2 / 3;
         let until = Instant::now() + wait.min(WAIT_MAX);
@@ -113,7 +112,7 @@ impl Api {
                 .next_back()
                 .map(|(_, certificate)| certificate.clone());
             let last = reached.certified.min(reached.committed);
-            let request = PageRequest { after, last, proofs, is_projected, newest };
+            let request = PageRequest { after, last, proofs, newest };
             let page = self.read_page(request).await?;
             if !page.commits.is_empty() {
                 return Ok(page);

@@ -44,8 +44,6 @@ pub(super) struct PageRequest {
     /// Newest commit that is certified and executed.
     pub(super) last: CommitIndex,
     pub(super) proofs: bool,
-    /// Whether the client needs the [projection](HistoryTransaction::project), with its positions.
-    pub(super) is_projected: bool,
     /// Certificate for the commits after the newest stored one.
     pub(super) newest: Option<Arc<Certificate>>,
 }
@@ -130,48 +128,20 @@ impl PageReader<'_> {
         let index = commit.record.index;
         let leaves = Archive::new(self.store).leaves(index).ok_or(PageError::Missing(index))?;
         commit.confirmed = confirmation_time(self.store, &commit.record);
-        let mut is_provable = true;
-        if self.request.is_projected {
-            is_provable = !self.add_projected(&mut commit, &leaves)?;
-        } else {
-            for leaf in leaves.iter().skip(first_leaf as usize) {
-                if !self.has_room(&commit) {
-                    break;
-                }
-                self.add(&mut commit, self.read_transaction(leaf, index)?);
+        for leaf in leaves.iter().skip(first_leaf as usize) {
+            if !self.has_room(&commit) {
+                break;
             }
+            self.add(&mut commit, self.read_transaction(leaf, index)?);
         }
         if commit.confirmed.is_none() && needs_confirmation(&commit) {
             return Ok(None);
         }
-        if self.request.proofs && first_leaf == 0 && is_provable {
+        if self.request.proofs && first_leaf == 0 {
             let Some(link) = self.link(&commit, &leaves) else { return Ok(None) };
             commit.link = Some(link);
         }
         Ok(Some(commit))
-    }
-
-    /// Adds the projection from `first_leaf` on, and sets its length in the record. Returns whether
-    /// the commit has an applied bundle, so that record and leaves are not the certified ones.
-    fn add_projected(
-        &mut self,
-        commit: &mut HistoryCommit,
-        leaves: &[Leaf],
-    ) -> Result<bool, PageError> {
-        let index = commit.record.index;
-        let mut has_members = false;
-        commit.record.leaves = 0;
-        for leaf in leaves {
-            let found = self.read_transaction(leaf, index)?;
-            has_members |= found.has_members();
-            for projected in found.project() {
-                if commit.record.leaves >= commit.first_leaf && self.has_room(commit) {
-                    self.add(commit, projected);
-                }
-                commit.record.leaves += 1;
-            }
-        }
-        Ok(has_members)
     }
 
     const fn has_room(&self, commit: &HistoryCommit) -> bool {
