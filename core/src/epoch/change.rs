@@ -12,7 +12,7 @@ use alloc::vec::Vec;
 use super::config::{NODES_RULE, decode_round_time, encode_round_time};
 use super::{
     GOVERNORS_MAX, Governors, NetworkConfig, NodePolicy, PROTOCOL_DEVICES, PROTOCOL_EPOCHS,
-    PROTOCOL_ROUND_TIME,
+    PROTOCOL_ROUND_TIME, ProtocolRules,
 };
 use crate::address::{Address, NetworkKind};
 use crate::codec::{Decode, DecodeError, Encode, Reader, encode_option};
@@ -204,9 +204,10 @@ fn find<'a>(node: &NodeId, all: &'a mut [Validator]) -> Result<&'a mut Validator
 impl ConfigChange {
     /// Whether programs of `protocol` can decode the change.
     pub const fn is_known_in(&self, protocol: u16) -> bool {
+        let rules = ProtocolRules::of(protocol);
         match self {
-            Self::RoundTime(_) => protocol >= PROTOCOL_ROUND_TIME,
-            Self::Members(_) | Self::Nodes(_) => protocol >= PROTOCOL_DEVICES,
+            Self::RoundTime(_) => rules.round_time,
+            Self::Members(_) | Self::Nodes(_) => rules.members,
             _ => true,
         }
     }

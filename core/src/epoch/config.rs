@@ -10,7 +10,7 @@
 
 use alloc::vec::Vec;
 
-use super::{PROTOCOL_DEVICES, PROTOCOL_EPOCHS, PROTOCOL_GENESIS, PROTOCOL_ROUND_TIME};
+use super::{PROTOCOL_EPOCHS, PROTOCOL_GENESIS, ProtocolRules};
 use crate::{
     address::Address,
     codec::{Decode, DecodeError, Encode, Reader, encode_list, encode_option},
@@ -88,9 +88,15 @@ impl NetworkConfig {
         }
     }
 
+    /// The rules of the protocol version.
+    #[inline]
+    pub const fn rules(&self) -> ProtocolRules {
+        ProtocolRules::of(self.protocol)
+    }
+
     /// The round time in force.
     pub fn round_time(&self) -> RoundTime {
-        if self.protocol < PROTOCOL_ROUND_TIME {
+        if !self.rules().round_time {
             return RoundTime::MAX;
         }
         self.fixed_round_time.unwrap_or_else(|| RoundTime::default_for(self.committee.len()))
@@ -166,10 +172,10 @@ impl Decode for NetworkConfig {
             members: reader.option("members")?,
             nodes: NodePolicy::decode(reader)?,
         };
-        if config.fixed_round_time.is_some() && config.protocol < PROTOCOL_ROUND_TIME {
+        if config.fixed_round_time.is_some() && !config.rules().round_time {
             return broken("round_ms is zero before protocol 3");
         }
-        if config.members.is_some() && config.protocol < PROTOCOL_DEVICES {
+        if config.members.is_some() && !config.rules().members {
             return broken("members is zero before protocol 4");
         }
         if config.nodes == NodePolicy::Members && config.members.is_none() {

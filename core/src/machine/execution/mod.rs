@@ -28,7 +28,7 @@ use crate::codec::{Decode as _, Encode as _};
 use crate::commit::{Certificate, CommitRecord, Leaf, Signer};
 use crate::committee::Committee;
 use crate::digest::{DIGEST_BYTES, KeyId};
-use crate::epoch::{Handover, PROTOCOL_DEVICES, PROTOCOL_ROUND_TIME, PendingConfig, Signal};
+use crate::epoch::{Handover, PendingConfig, Signal};
 use crate::machine::consensus::ConsensusState;
 use crate::machine::interface::{
     Context, Event, Reads, ShareLimits, Shared, StateKey, Table, Tables, Timer,
@@ -305,8 +305,8 @@ impl Execution {
         self.ledger.assert_supply();
         self.ledger.changes.write(at.index, &mut tables);
         let CommitHeader { leader, time, last, window_root } = *header;
-        let is_timed = self.ledger.config.protocol >= PROTOCOL_DEVICES
-            && self.chain.begins_root_period(at.time);
+        let is_timed =
+            self.ledger.config.rules().timed_state_roots && self.chain.begins_root_period(at.time);
         let is_due = last && (self.chain.is_state_root_due() || is_timed || window_root.is_some());
         let state_root = is_due.then(|| Ledger::state_root(&mut tables));
         let executed =
@@ -354,7 +354,7 @@ impl Execution {
     ) -> Option<PrunedLog> {
         self.anchor = self.chain.last();
         // With short rounds, all leaders would add 27 kB to each commit.
-        let is_abridged = cx.shared.epoch.config.protocol >= PROTOCOL_ROUND_TIME;
+        let is_abridged = cx.shared.epoch.config.rules().abridged_consensus_state;
         let abridged = is_abridged.then(|| state.abridged());
         let mut tables = cx.tables();
         tables.write_state(StateKey::Consensus, abridged.as_ref().unwrap_or(state));

@@ -3,7 +3,7 @@
 //! Invariant: every queue of the machine has its limit here.
 
 use crate::{
-    epoch::{NetworkConfig, PROTOCOL_RELEASED, PROTOCOL_ROUND_TIME},
+    epoch::{NetworkConfig, PROTOCOL_RELEASED},
     time::Span,
     units::Amount,
 };
@@ -241,7 +241,7 @@ impl RoundLimits {
     /// The limits in an epoch with `config`. From protocol 3 on, the config sets the pause.
     #[must_use]
     pub fn under(self, config: &NetworkConfig) -> Self {
-        if config.protocol < PROTOCOL_ROUND_TIME {
+        if !config.rules().round_time {
             return self;
         }
         Self { min: config.round_time().span(), ..self }

@@ -42,9 +42,9 @@ use crate::message::Message;
 use crate::params::IDS_MAX;
 use crate::time::{Span, Time};
 
-/// Size of the largest committee with a mesh in protocols 3 to 6. Their validators can run programs
-/// that expect the tree in a larger committee.
-const EARLY_MEMBERS_MAX: usize = 7;
+/// Size of the largest committee with a mesh in protocols 3 to 6. All validators must agree on it:
+/// a member of a mesh does not relay what a validator on the tree would expect from it.
+const SMALL_MESH_MAX: usize = 7;
 
 /// Size of the largest committee without relays. One validator can be the entry of all
 /// transactions. With or without relays, it then sends at most 20 copies of each.
@@ -429,15 +429,12 @@ pub(crate) struct Mesh<'a> {
 }
 
 impl<'a> Mesh<'a> {
-    /// The mesh of the current epoch. Validators of earlier protocols expect relayed transactions.
+    /// The mesh of the current epoch.
     pub(crate) fn of(shared: &'a Shared) -> Self {
         let own = shared.own;
         let members = shared.committee.nodes();
-        let exists = match shared.epoch.config.protocol {
-            0..3 => false,
-            3..7 => members.len() <= EARLY_MEMBERS_MAX,
-            7.. => true,
-        };
+        let rules = shared.epoch.config.rules();
+        let exists = rules.full_mesh || (rules.small_mesh && members.len() <= SMALL_MESH_MAX);
         if exists && members.contains(&own) { Self { own, members } } else { Self::default() }
     }
 

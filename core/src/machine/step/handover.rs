@@ -157,7 +157,7 @@ impl Components {
 
     /// Whether programs of protocol 1 can still follow this network. Only a governor may end that.
     pub(super) fn may_have_old_peers(&self, shared: &Shared) -> bool {
-        shared.epoch.config.protocol < PROTOCOL_EPOCHS && !self.execution.has_governance_state()
+        !shared.epoch.config.rules().epochs && !self.execution.has_governance_state()
     }
 
     /// Whether proposals and approvals may be attached. Programs of protocol 1 reject them and ban

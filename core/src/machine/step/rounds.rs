@@ -16,7 +16,6 @@ use crate::{
     address::Address,
     checkpoint::{Checkpoint, Content, VerifiedCheckpoint},
     digest::{NodeId, TxId},
-    epoch::PROTOCOL_BUNDLES,
     keys::Sign,
     params::{TIPS_MAX, VOTES_MAX},
     units::Round,
@@ -115,11 +114,10 @@ impl Components {
             || self.is_refreshing_time(cx.now, cx.shared)
     }
 
-    /// Whether the round budget slows the rounds. A single validator sends no checkpoints, and
-    /// programs of earlier protocols have no budget.
+    /// Whether the round budget slows the rounds. A single validator sends no checkpoints.
     pub(super) fn is_slowed(&self, cx: &Context<'_>) -> bool {
         self.consensus.budget.is_empty()
-            && cx.shared.epoch.config.protocol >= PROTOCOL_BUNDLES
+            && cx.shared.epoch.config.rules().round_budget
             && cx.shared.committee.len() > 1
             && !self.is_changing_epoch(cx)
     }

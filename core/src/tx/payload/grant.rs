@@ -10,7 +10,7 @@ use crate::{
     codec::{Decode, DecodeError, Encode, Reader, encode_list},
     device::{Actions, BatchProof, Grant, NO_ADDRESS, Purpose, Rights, Scope, optional_address},
     digest::{BodyId, DIGEST_BYTES},
-    epoch::{PROTOCOL_DEVICES, PROTOCOL_RECOVERY},
+    epoch::ProtocolRules,
     time::Time,
 };
 
@@ -72,16 +72,16 @@ pub struct GrantConfirmation {
 }
 
 impl GrantIssuance {
-    /// The first protocol version that has this issuance.
-    pub(super) fn protocol(&self) -> u16 {
-        let is_later = match self {
-            Self::New { rights, .. } => {
-                rights.actions == Actions::INSTALL || rights.is_privacy_set()
+    /// Whether a protocol with `rules` has this issuance.
+    pub(super) fn is_known_under(&self, rules: ProtocolRules) -> bool {
+        match self {
+            Self::New { rights, .. } if rights.actions == Actions::INSTALL => {
+                rules.firmware_releases
             }
-            Self::Approval { .. } => false,
-            Self::Join(_) => true,
-        };
-        if is_later { PROTOCOL_RECOVERY } else { PROTOCOL_DEVICES }
+            Self::New { rights, .. } if rights.is_privacy_set() => rules.privacy_sets,
+            Self::Join(_) => rules.privacy_sets,
+            Self::New { .. } | Self::Approval { .. } => rules.devices,
+        }
     }
 }
 

@@ -26,10 +26,7 @@ use alloc::vec::Vec;
 use crate::address::Address;
 use crate::agreement::CODE_BYTES_MAX;
 use crate::codec::{Decode, DecodeError, Encode, Reader, encode_blob};
-use crate::epoch::{
-    PROTOCOL_AGREEMENTS, PROTOCOL_BUNDLES, PROTOCOL_CORRECTIONS, PROTOCOL_DEVICES,
-    PROTOCOL_RECOVERY,
-};
+use crate::epoch::ProtocolRules;
 use crate::params::PAYLOAD_BYTES_MAX;
 use crate::tx::Reading;
 
@@ -128,32 +125,32 @@ pub enum Payload {
 impl Payload {
     /// Whether transactions with an anchor of `protocol` may contain the payload.
     pub fn is_known_in(&self, protocol: u16) -> bool {
+        let rules = ProtocolRules::of(protocol);
         match self {
             Self::GovernanceProposal(proposal) => {
                 proposal.changes.iter().all(|change| change.is_known_in(protocol))
             }
-            Self::GrantIssuance(issuance) => protocol >= issuance.protocol(),
-            Self::Bundle(_)
-            | Self::CountStart(_)
-            | Self::CountEnd(_)
-            | Self::DescribedOffer(_)
-            | Self::OfferUpdate(_)
-            | Self::SelectorPublication(_)
-            | Self::GrantConfirmation(_) => protocol >= PROTOCOL_BUNDLES,
+            Self::GrantIssuance(issuance) => issuance.is_known_under(rules),
+            Self::Bundle(_) => rules.bundles,
+            Self::CountStart(_) | Self::CountEnd(_) => rules.counted_streams,
+            Self::DescribedOffer(_) | Self::OfferUpdate(_) => rules.offer_updates,
+            Self::SelectorPublication(_) => rules.selectors,
+            Self::GrantConfirmation(_) => rules.confirmed_names,
             Self::AgreementCall(call) if matches!(call.input, CallInput::MemberEvidence(_)) => {
-                protocol >= PROTOCOL_BUNDLES
+                rules.bundles
             }
             Self::ModulePublication(module) if module.code.len() > CODE_BYTES_MAX => {
-                protocol >= PROTOCOL_BUNDLES
+                rules.long_modules
             }
-            Self::AgreementVote(_) | Self::AgreementTopUp(_) => protocol >= PROTOCOL_CORRECTIONS,
-            other if other.is_agreement_operation() => protocol >= PROTOCOL_AGREEMENTS,
-            other if other.is_recovery() => protocol >= PROTOCOL_RECOVERY,
-            other => !other.is_device_operation() || protocol >= PROTOCOL_DEVICES,
+            Self::AgreementVote(_) => rules.expiring_votes,
+            Self::AgreementTopUp(_) => rules.top_ups,
+            other if other.is_agreement_operation() => rules.agreements,
+            other if other.is_recovery() => rules.key_recovery,
+            other => !other.is_device_operation() || rules.devices,
         }
     }
 
-    /// Whether the payload is a proposal or an approval. Programs of protocol 1 reject both.
+    /// Whether the payload is a proposal or an approval.
     pub const fn is_governance(&self) -> bool {
         matches!(self, Self::GovernanceProposal(_) | Self::GovernanceApproval(_))
     }

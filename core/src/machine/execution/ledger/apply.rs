@@ -11,7 +11,6 @@ use super::{
 };
 use crate::{
     digest::BodyId,
-    epoch::PROTOCOL_BUNDLES,
     machine::interface::{Table, Tables},
     object::{Object, ObjectKey},
     outcome::Outcome,
@@ -38,7 +37,7 @@ impl Ledger {
     }
 
     fn write_for(&mut self, body: BodyId, mut effect: Effect, at: Moment, tables: &mut Tables<'_>) {
-        if self.config.protocol >= PROTOCOL_BUNDLES {
+        if self.config.rules().sequence_restarts {
             replay::restart_sequences(&mut effect, at, tables);
         }
         retirement::forward_balances(&mut effect.accounts, tables);
@@ -79,17 +78,19 @@ impl Ledger {
 
     /// Removes what belongs to a removed object. None of that holds value or has an index entry.
     fn remove_dependants(&mut self, removed: &Object, tables: &mut Tables<'_>) {
+        let rules = self.config.rules();
         let key = match removed {
             Object::Module(module) => return self.modules.forget(&module.id),
             Object::CountedStream(count) if count.end.is_some() => {
                 return counts::leaves::forget(&count.id, tables);
             }
-            Object::Listing(listing) => ObjectKey::offer_details(&listing.id),
-            Object::Grant(grant) => ObjectKey::confirmation(&grant.id),
+            Object::Listing(listing) if rules.offer_updates => {
+                ObjectKey::offer_details(&listing.id)
+            }
+            Object::Grant(grant) if rules.confirmed_names => ObjectKey::confirmation(&grant.id),
             _ => return,
         };
-        if self.config.protocol >= PROTOCOL_BUNDLES && tables.bytes(Table::Object, &key.0).is_some()
-        {
+        if tables.bytes(Table::Object, &key.0).is_some() {
             remove(&key, self.snapshot, tables);
         }
     }

@@ -11,7 +11,7 @@ use crate::{
     account::Account,
     address::Address,
     digest::BodyId,
-    epoch::NetworkConfig,
+    epoch::{NetworkConfig, ProtocolRules},
     machine::interface::Tables,
     object::{Object, ObjectKey},
     outcome::Outcome,
@@ -33,10 +33,8 @@ pub(super) struct Changeset<'a> {
     pub(super) now: Time,
     /// Bond of a new Device, Grant, count or recovery policy.
     pub(super) bond: Amount,
-    /// Whether the corrections of protocol 7 are in force.
-    pub(super) is_corrected: bool,
-    /// The protocol in force.
-    pub(super) protocol: u16,
+    /// The rules of the protocol in force.
+    pub(super) rules: ProtocolRules,
     /// Minimum amount that opens an account.
     pub(super) dust: Amount,
     effect: Effect,
@@ -48,11 +46,11 @@ impl<'a> Changeset<'a> {
         issuer: &Account,
         tables: &'a Tables<'a>,
     ) -> Self {
-        let MarketContext { at, id, by, dust, is_corrected, protocol } = context;
+        let MarketContext { at, id, by, dust, rules } = context;
         let accounts = Changes::from([(*by, Change::to(issuer.clone()))]);
         let effect = Effect { accounts, ..Effect::default() };
         let bond = Amount(dust.0.saturating_mul(BOND_DUSTS));
-        Self { tables, id, issuer: *by, now: at.time, bond, is_corrected, protocol, dust, effect }
+        Self { tables, id, issuer: *by, now: at.time, bond, rules, dust, effect }
     }
 
     /// Begins changes that no body causes. The account `by` takes the place of the issuer.

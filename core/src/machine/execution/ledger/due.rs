@@ -14,7 +14,6 @@ use super::{
     plan::{Effect, paid},
 };
 use crate::{
-    epoch::PROTOCOL_AGREEMENTS,
     machine::interface::{Table, Tables},
     market::{
         objects::{Ending, Settlement},
@@ -32,7 +31,7 @@ impl Ledger {
         if at.time <= self.quiet_until {
             return;
         }
-        if self.config.protocol >= PROTOCOL_AGREEMENTS {
+        if self.config.rules().agreements {
             self.run_timers(at, tables);
         }
         let due = due_between(Table::Due, self.due_from, at.time, DUE_AT_ONCE, tables);

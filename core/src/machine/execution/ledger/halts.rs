@@ -13,7 +13,6 @@ use super::{
     object_index::due_between, plan::Effect,
 };
 use crate::{
-    epoch::PROTOCOL_BUNDLES,
     halt::{GAP_MAX, Halt, Halts},
     machine::interface::{Table, Tables},
     market::terms::RENEWAL_PERIOD,
@@ -24,7 +23,7 @@ use crate::{
 impl Ledger {
     /// Handles the time from `last`, the time of the record before `at`.
     pub(crate) fn note_gap(&mut self, last: Time, at: Moment, tables: &mut Tables<'_>) {
-        if self.config.protocol < PROTOCOL_BUNDLES || at.time.since(last) <= GAP_MAX {
+        if !self.config.rules().halts || at.time.since(last) <= GAP_MAX {
             return;
         }
         let key = ObjectKey::halts();

@@ -167,7 +167,7 @@ fn effect(
             let accounts = pay(transfer, context.by, &mut payer, context.dust, tables)?;
             let is_retired =
                 |(to, change): (_, &Change)| retirement::is_retired(to, &change.after, tables);
-            if context.is_corrected && accounts.iter().any(is_retired) {
+            if context.rules.retired_devices && accounts.iter().any(is_retired) {
                 return Err(Outcome::NoDevice);
             }
             *issuer = payer;

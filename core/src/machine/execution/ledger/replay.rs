@@ -7,7 +7,7 @@ use super::{
     Executed, Moment, account, devices, market::ObjectChange, object, plan::Effect, recent_record,
 };
 use crate::{
-    epoch::{NetworkConfig, PROTOCOL_BUNDLES, PROTOCOL_CORRECTIONS},
+    epoch::NetworkConfig,
     machine::interface::Tables,
     object::{Object, ObjectKey},
     outcome::Outcome,
@@ -25,9 +25,9 @@ const REFUSAL_LIFETIME: Span = Span::from_secs(8 * 24 * 3_600);
 
 /// Whether the body of an issuer that is no member uses its sequence.
 pub(super) fn is_refusal_final(body: &Body, config: &NetworkConfig, tables: &Tables<'_>) -> bool {
-    let opens_account = config.protocol < PROTOCOL_BUNDLES && !is_harmless(body);
-    config.protocol >= PROTOCOL_CORRECTIONS
-        && (opens_account || account(&body.issuer, tables).is_some())
+    let rules = config.rules();
+    let opens_account = !rules.outsiders_leave_nothing && !is_harmless(body);
+    rules.final_refusals && (opens_account || account(&body.issuer, tables).is_some())
 }
 
 /// Whether a refused registration may take effect later. A late reading or join harms nobody, and a
@@ -48,7 +48,7 @@ pub(super) fn remember_refusal(
 ) -> Effect {
     let key = ObjectKey::refused_body(&tx.body_id);
     let mut effect = Effect::default();
-    if config.protocol >= PROTOCOL_BUNDLES && !is_harmless(tx.body) {
+    if config.rules().outsiders_leave_nothing && !is_harmless(tx.body) {
         let after = Some(Object::RefusedBody { id: tx.body_id, until: now + REFUSAL_LIFETIME });
         effect.objects.push(ObjectChange { key, before: object(&key, tables), after });
     }
@@ -62,10 +62,8 @@ pub(super) fn check(
     config: &NetworkConfig,
     tables: &Tables<'_>,
 ) -> Result<(), Outcome> {
-    if config.protocol < PROTOCOL_BUNDLES {
-        return Ok(());
-    }
-    if body.sequence.registers() && !is_harmless(body) {
+    let rules = config.rules();
+    if rules.outsiders_leave_nothing && body.sequence.registers() && !is_harmless(body) {
         let is_old = body.time != Time::ZERO && body.time + REGISTRATION_LIFETIME <= now;
         let is_refused = matches!(
             object(&ObjectKey::refused_body(&body_id), tables),
@@ -79,7 +77,8 @@ pub(super) fn check(
         recent_record(beacon.index, index, config, tables)
             .is_some_and(|one| one.reference() == *beacon)
     };
-    if body.sequence >= SequenceRestart::FLOOR_MIN
+    if rules.sequence_restarts
+        && body.sequence >= SequenceRestart::FLOOR_MIN
         && let Some(Object::SequenceRestart(restart)) =
             object(&ObjectKey::sequence_restart(&body.issuer), tables)
         && !restart.admits(body, is_true)

@@ -9,7 +9,6 @@ use crate::{
     address::Address,
     agreement::{Action, Agreement, Answer, Effect, Event, InvalidStep, Spec, Step},
     digest::{BodyId, DIGEST_BYTES},
-    epoch::PROTOCOL_BUNDLES,
     object::{Object, ObjectKey},
     outcome::Outcome,
     units::{Amount, CommitIndex},
@@ -34,7 +33,7 @@ impl Course {
         let body = Some(set.id);
         let step = Step { commit: at.index, time: at.time, body, action };
         let mut agreement = Agreement::proposed(&step).expect("the step is a proposal");
-        agreement.proposed_at = set.is_corrected.then_some(at.time);
+        agreement.proposed_at = set.rules.buyers_get_no_role.then_some(at.time);
         let course = Self { agreement, at, body };
         course.store(step, [0; DIGEST_BYTES], set);
         course
@@ -91,7 +90,7 @@ impl Course {
             }
         }
         if self.agreement.has_ended() {
-            if self.agreement.start.is_none() && set.protocol >= PROTOCOL_BUNDLES {
+            if self.agreement.start.is_none() && set.rules.unstarted_proposals_leave {
                 // The next record removes the proposal, and returns its bond.
                 self.agreement.kept_until = Some(self.at.time);
             }

@@ -37,7 +37,7 @@ use crate::{
         Action, Agreement, Event, REACTION_PERIOD, Status, StoredModule, TIMER_FUEL, VOTE_LIFETIME,
     },
     digest::{BodyId, ModuleId},
-    epoch::{NetworkConfig, PROTOCOL_BUNDLES},
+    epoch::NetworkConfig,
     halt::Halt,
     machine::interface::{Table, Tables},
     object::{Object, ObjectKey},
@@ -94,7 +94,7 @@ impl Modules {
             _ => Ok(()),
         };
         // Otherwise an issuer could hide a report from the module by giving it too little fuel.
-        let lacks_fuel = meter.has_run_out() && config.protocol >= PROTOCOL_BUNDLES;
+        let lacks_fuel = meter.has_run_out() && config.rules().readings_need_fuel;
         let is_applied_anyway = body.payload.reading().is_some() && !lacks_fuel;
         let mut plan = Plan::from(match result {
             Ok(()) => Ok(set.finish(issuer)),
@@ -174,7 +174,7 @@ pub(super) fn keep_for_grants(
     let (course, mut set) = without_body(ended.clone(), at, config, tables);
     let expiries =
         course.possible_grants().filter_map(|(device, to)| device.unpaid_until(&to, &set));
-    let last = expiries.max().filter(|_| set.is_corrected)?;
+    let last = expiries.max().filter(|_| set.rules.agreements_outlast_grants)?;
     let kept = Agreement { kept_until: Some(last), ..ended.clone() };
     set.set(ObjectKey::agreement(&ended.id), Some(Object::Agreement(kept.into())));
     Some(set.into_effect())

@@ -4,7 +4,6 @@ use super::{super::changeset::Changeset, module};
 use crate::{
     agreement::{self, StoredModule, StoredSelector},
     digest::ModuleId,
-    epoch::PROTOCOL_BUNDLES,
     market::terms::may_expire,
     object::{Object, ObjectKey},
     outcome::Outcome,
@@ -22,7 +21,7 @@ pub(super) fn publish(
     let module = match module(&id, set.tables) {
         Some(stored) => stored,
         None => {
-            let is_long = set.protocol >= PROTOCOL_BUNDLES;
+            let is_long = set.rules.long_modules;
             let instrument = if is_long { weft_vm::instrument_long } else { weft_vm::instrument };
             let code = instrument(&publication.code).or(Err(Outcome::NoModule))?.into();
             StoredModule { id, holder: set.issuer, bond: Amount::ZERO, expiry: Time::ZERO, code }

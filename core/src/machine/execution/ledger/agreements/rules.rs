@@ -18,7 +18,7 @@ use crate::{
     address::Address,
     agreement::{Action, Agreement, Event, Member, RESULT_LIFETIME, ReadingEvidence, Status},
     digest::BodyId,
-    epoch::{NetworkConfig, PROTOCOL_BUNDLES},
+    epoch::NetworkConfig,
     market::terms::may_expire,
     object::{Object, ObjectKey},
     outcome::Outcome,
@@ -117,16 +117,19 @@ pub(super) fn settle(
     }
     let member = open.spec.member(&set.issuer);
     let effects = vote.settlement.effects.clone();
-    if set.protocol >= PROTOCOL_BUNDLES {
-        if open.status == Status::Active && open.spec.parties.len() == 1 {
-            // Others rely on such an agreement, and its only party has chosen the arbiters.
-            return Err(Outcome::NotAllowed);
-        }
-        if effects.is_empty() && vote.expiry >= set.now && is_invited(member, &open) {
-            return Course::new(open, at, Some(set.id)).take(Action::Expire, set);
-        }
+    let is_sole = open.status == Status::Active && open.spec.parties.len() == 1;
+    if set.rules.sole_party_cannot_settle && is_sole {
+        // Others rely on such an agreement, and its only party has chosen the arbiters.
+        return Err(Outcome::NotAllowed);
     }
-    let action = if set.is_corrected {
+    if set.rules.declines
+        && effects.is_empty()
+        && vote.expiry >= set.now
+        && is_invited(member, &open)
+    {
+        return Course::new(open, at, Some(set.id)).take(Action::Expire, set);
+    }
+    let action = if set.rules.expiring_votes {
         let sold = sales::sold_voters(&open, set);
         Action::ExpiringVote { member, effects, expiry: vote.expiry, sold }
     } else {

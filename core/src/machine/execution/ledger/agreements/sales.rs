@@ -45,5 +45,5 @@ pub(super) fn sold_voters(agreement: &Agreement, set: &Changeset<'_>) -> Vec<Mem
 }
 
 fn sale(account: &Address, since: Option<Time>, set: &Changeset<'_>) -> Option<(u32, Time)> {
-    sale_since(account, since.filter(|_| set.is_corrected)?, set.tables)
+    sale_since(account, since.filter(|_| set.rules.buyers_get_no_role)?, set.tables)
 }

@@ -7,7 +7,6 @@ use crate::{
     address::Address,
     device::{AccountRef, Actions, Grant, GrantState, Receiver, Rights},
     digest::BodyId,
-    epoch::PROTOCOL_BUNDLES,
     market::terms::may_expire,
     object::{Object, ObjectKey},
     outcome::Outcome,
@@ -118,7 +117,7 @@ fn set_expiry(
     let unpaid = if is_unpaid { set.bond } else { Amount::ZERO };
     set.debit(payer(&grant), unpaid)?;
     // Only a Grant without an expiry publishes a name, and the oldest name counts.
-    let is_published = set.protocol >= PROTOCOL_BUNDLES
+    let is_published = set.rules.confirmed_names
         && grant.rights.actions == Actions::COMMAND
         && (grant.expiry.is_some() && expiry.is_none());
     let created = if is_published { set.now } else { grant.created };

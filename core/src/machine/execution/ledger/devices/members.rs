@@ -16,7 +16,7 @@ use crate::{
     agreement::{Member, Status},
     device::AccountRef,
     digest::NodeId,
-    epoch::{NetworkConfig, PROTOCOL_CORRECTIONS},
+    epoch::NetworkConfig,
     machine::interface::Tables,
     object::Object,
     time::Time,
@@ -46,7 +46,7 @@ impl MemberCache {
     ) -> bool {
         let needs_no_membership = || {
             is_exit(&body.payload)
-                || (config.protocol >= PROTOCOL_CORRECTIONS && has_role(body, now, tables))
+                || (config.rules().roles_need_no_membership && has_role(body, now, tables))
         };
         self.admits(&body.issuer, config, now, tables)
             || (needs_no_membership() && account(&body.issuer, tables).is_some())

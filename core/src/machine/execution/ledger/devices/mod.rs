@@ -38,7 +38,7 @@ use crate::{
     address::Address,
     device::{Device, Grant, GrantLink},
     digest::{BodyId, KeyId},
-    epoch::{NetworkConfig, PROTOCOL_DEVICES},
+    epoch::NetworkConfig,
     machine::interface::Tables,
     object::{Object, ObjectKey},
     outcome::Outcome,
@@ -82,7 +82,7 @@ pub(super) fn follow_rotation(
     config: &NetworkConfig,
     tables: &Tables<'_>,
 ) -> Option<ObjectChange> {
-    if config.protocol < PROTOCOL_DEVICES {
+    if !config.rules().devices {
         return None;
     }
     let before = device(issuer, tables)?;

@@ -46,16 +46,18 @@ pub(super) fn claim(claim: &DeviceClaim, set: &mut Changeset<'_>) -> Result<(), 
 
 /// Whether the owner was retired before protocol 7, so that the key holder may choose a new one.
 fn is_orphan(device: &Device, set: &Changeset<'_>) -> bool {
-    set.is_corrected && device.lock.is_none() && generation(&device.owner, set.tables).is_none()
+    set.rules.devices_own_nothing
+        && device.lock.is_none()
+        && generation(&device.owner, set.tables).is_none()
 }
 
 fn check_new_owner(set: &Changeset<'_>) -> Result<(), Outcome> {
-    let is_refused = set.is_corrected && !may_own(&set.issuer, set.tables);
+    let is_refused = set.rules.devices_own_nothing && !may_own(&set.issuer, set.tables);
     if is_refused { Err(Outcome::NotAllowed) } else { Ok(()) }
 }
 
 pub(super) fn check_owns_nothing(device: &Address, set: &Changeset<'_>) -> Result<(), Outcome> {
-    let is_refused = set.is_corrected && owns_devices(device, set.tables);
+    let is_refused = set.rules.devices_own_nothing && owns_devices(device, set.tables);
     if is_refused { Err(Outcome::NotAllowed) } else { Ok(()) }
 }
 
@@ -107,7 +109,7 @@ fn authorize(
     set: &Changeset<'_>,
 ) -> Result<(), Outcome> {
     // An earlier owner of the owner can have given the Grant.
-    if set.is_corrected && !may_own(&device.owner, set.tables) {
+    if set.rules.devices_own_nothing && !may_own(&device.owner, set.tables) {
         return Err(Outcome::NoGrant);
     }
     let chain = chain(id, set.tables);

@@ -47,7 +47,11 @@ impl Pledged {
         set: &mut Changeset<'_>,
     ) -> Result<(), Outcome> {
         let device = self.locked(set);
-        let to = if set.is_corrected { new_owner(to, set).unwrap_or(device.owner) } else { to };
+        let to = if set.rules.devices_own_nothing {
+            new_owner(to, set).unwrap_or(device.owner)
+        } else {
+            to
+        };
         if device.owner != to {
             let generation = device.generation.checked_add(1).ok_or(Outcome::DeviceTaken)?;
             ownership::store(ownership::sold(device, to, generation, set.now), set);

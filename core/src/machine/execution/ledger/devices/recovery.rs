@@ -10,7 +10,7 @@ use super::{
 use crate::{
     address::Address,
     digest::KeyId,
-    epoch::{NetworkConfig, PROTOCOL_BUNDLES},
+    epoch::NetworkConfig,
     halt::Halt,
     machine::interface::Tables,
     object::{Object, ObjectKey},
@@ -82,7 +82,7 @@ fn approve(
     set: &Changeset<'_>,
 ) -> Result<(), Outcome> {
     let is_device = device(&set.issuer, set.tables).is_some();
-    let is_withdrawal = set.is_corrected && key.is_none();
+    let is_withdrawal = set.rules.device_guardians_withdraw && key.is_none();
     if (is_device && !is_withdrawal) || !policy.set_approval(&set.issuer, key, set.now) {
         return Err(Outcome::RecoveryRefused);
     }
@@ -93,7 +93,7 @@ fn store(mut policy: RecoveryPolicy, set: &mut Changeset<'_>) {
     // A recovery that kept the policy beyond its end can have stopped. No record searches the past.
     policy.ends = policy.ends.map(|ends| ends.max(set.now));
     let account = policy.account;
-    if set.protocol >= PROTOCOL_BUNDLES {
+    if set.rules.halts {
         let until = policy.pending().map(|pending| pending.from).filter(|from| *from > set.now);
         let delay = until.map(|until| Object::RecoveryDelay { account, until });
         if set.get(&ObjectKey::recovery_delay(&account)) != delay {

@@ -34,7 +34,7 @@ pub(super) fn retire(device: &Device, set: &mut Changeset<'_>) {
     set.credit(owner, balance);
     set.credit(owner, bond);
     set.set(ObjectKey::device(&id), None);
-    if set.is_corrected {
+    if set.rules.retired_devices {
         let retired = Object::RetiredDevice(RetiredDevice { owner, generation, since });
         set.set(ObjectKey::retired_device(&id), Some(retired));
     }

@@ -30,7 +30,7 @@ use super::{Moment, object};
 use crate::{
     address::Address,
     digest::BodyId,
-    epoch::{NetworkConfig, PROTOCOL_CORRECTIONS},
+    epoch::{NetworkConfig, ProtocolRules},
     machine::interface::Tables,
     market::objects::{Channel, Listing, Settlement},
     object::{Object, ObjectKey},
@@ -49,10 +49,8 @@ pub(super) struct MarketContext<'a> {
     pub(super) by: &'a Address,
     /// Minimum amount that opens an account.
     pub(super) dust: Amount,
-    /// Whether the corrections of protocol 7 are in force.
-    pub(super) is_corrected: bool,
-    /// The protocol in force.
-    pub(super) protocol: u16,
+    /// The rules of the protocol in force.
+    pub(super) rules: ProtocolRules,
 }
 
 impl<'a> MarketContext<'a> {
@@ -62,8 +60,7 @@ impl<'a> MarketContext<'a> {
         by: &'a Address,
         config: &NetworkConfig,
     ) -> Self {
-        let is_corrected = config.protocol >= PROTOCOL_CORRECTIONS;
-        Self { at, id, by, dust: config.params.dust, is_corrected, protocol: config.protocol }
+        Self { at, id, by, dust: config.params.dust, rules: config.rules() }
     }
 }
 
