@@ -40,7 +40,7 @@ use self::{counter_writer::CounterWriter, pending_chunk::PendingChunk};
 use crate::{
     frame::{Again, Code, Hello, Refusal, Tick, ToBuyer, ToSeller, Welcome},
     hello::{Exporter, hello_digest},
-    ledger::worth,
+    ledger::{covers, worth},
     paid_chunk::PaidChunk,
     purchase::RepeatGuard,
     window::{WINDOW_MAX, Window},
@@ -218,8 +218,11 @@ impl Buyer {
             Input::Batch { body, found } => self.handle_batch(body, found.as_deref(), out),
             Input::Channel(Some(channel)) => {
                 self.settings.channel = *channel;
-                // A top-up may have removed the cause of the refusal.
-                self.last_refusal = None;
+                // A top-up may have removed the cause of the refusal. The seller reports an
+                // exhausted channel only once, so that report stays for as long as it is true.
+                if !self.is_reported_exhausted() {
+                    self.last_refusal = None;
+                }
                 self.writer.require_write_of_keys();
                 self.pay(out);
             }
@@ -487,6 +490,17 @@ impl Buyer {
     fn report_waiting(&mut self, refusal: Refusal, out: &mut Out) {
         self.last_refusal = Some(refusal);
         out.events.push(Event::Waiting(refusal));
+    }
+
+    /// Whether the seller has reported an exhausted channel, and no top-up has changed that.
+    fn is_reported_exhausted(&self) -> bool {
+        match self.last_refusal {
+            Some(Refusal { code: Code::ChainUsed, .. }) => true,
+            Some(Refusal { code: Code::DepositUsed, expected, .. }) => {
+                !u32::try_from(expected).is_ok_and(|end| covers(&self.settings.channel, end))
+            }
+            _ => false,
+        }
     }
 
     /// Ends the purchase if the seller reported an exhausted channel, and if all chunks received
