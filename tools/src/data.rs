@@ -8,13 +8,10 @@ use std::{
 };
 
 use serde_json::Value;
-use weft_client::host::series::Selector;
 use weft_core::{digest::BodyId, tx::StreamName};
 use weft_job::{
-    CREDENTIALS_FILE, Job, Options, Remote, SealedStream, SeriesJob, Source, Task, VERSION,
-    parse_credentials,
+    CREDENTIALS_FILE, Job, Remote, SealedStream, Source, Task, VERSION, parse_credentials,
 };
-use weft_keys::committee_file::VARIABLE;
 use weft_market::access::{FLEET_DEVICE, FLEET_STREAM};
 use weft_node::config::FixedPeer;
 use weft_sdk::{
@@ -43,22 +40,7 @@ const JOB_BYTES_MAX: usize = 16_384;
 
 /// Replaces this process by `weft-data`. Returns only on failure.
 pub(crate) fn run(task: Task, output: Output) -> Result<(), Failure> {
-    run_with(task, None, Options::default(), output)
-}
-
-/// As [`run`], with the stream of a proof and with options.
-pub(crate) fn run_with(
-    task: Task,
-    stream: Option<String>,
-    options: Options,
-    output: Output,
-) -> Result<(), Failure> {
-    let job = job_of(task, Selector::default(), output.is_json());
-    replace_process(&job.with_options(options).with_stream(stream))
-}
-
-fn replace_process(job: &SeriesJob) -> Result<(), Failure> {
-    let line = encode(job)?;
+    let line = encode(task, output.is_json())?;
     if line.len() > JOB_BYTES_MAX {
         let cause = format!("the arguments are too long: {} bytes", line.len());
         return Err(Failure::usage(cause).next(format!("use at most {JOB_BYTES_MAX} bytes")));
@@ -73,8 +55,6 @@ fn replace_process(job: &SeriesJob) -> Result<(), Failure> {
         drop(write);
     }
     let mut command = Command::new(program::find(PROGRAM));
-    // The released job has no room for the trusted committee.
-    command.envs(committee_file::saved().map(|file| (VARIABLE, file)));
     Err(not_started(program::replace(command.stdin(reader))))
 }
 
@@ -86,7 +66,7 @@ impl DataProcess {
         let mut command = Command::new(program::find(PROGRAM));
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut process = Self(command.spawn().map_err(not_started)?);
-        let line = encode(&job_of(task, Selector::default(), true))?;
+        let line = encode(task, true)?;
         process.0.stdin.iter_mut().try_for_each(|it| it.write_all(&line)).map_err(not_started)?;
         Ok(process)
     }
@@ -125,12 +105,9 @@ impl Drop for DataProcess {
     }
 }
 
-fn job_of(task: Task, selector: Selector, json: bool) -> SeriesJob {
-    SeriesJob::new(Job { version: VERSION.to_owned(), json, task }, selector)
-}
-
-fn encode(job: &SeriesJob) -> Result<Vec<u8>, Failure> {
-    let mut line = serde_json::to_vec(job).map_err(Failure::usage)?;
+fn encode(task: Task, json: bool) -> Result<Vec<u8>, Failure> {
+    let job = Job { version: VERSION.to_owned(), json, task };
+    let mut line = serde_json::to_vec(&job).map_err(Failure::usage)?;
     line.push(b'\n');
     Ok(line)
 }
@@ -227,25 +204,14 @@ impl SourceArgs {
             Some(gateway) => Some(self.sealed(gateway, target).await?),
             None => None,
         };
-        Ok(Source { node: target.job()?, sealed, accept_gap: self.accept_gap, once: self.once })
-    }
-
-    /// As [`run_with`], for a task with the result of [`Self::source`].
-    pub(crate) fn run(
-        &self,
-        task: Task,
-        selector: Selector,
-        mut options: Options,
-        output: Output,
-    ) -> Result<(), Failure> {
-        options.with_private = self.with_private;
-        let key = self.gateway.as_ref().map(|_| self.reader_key()).transpose()?;
-        let job = job_of(task, selector, output.is_json());
-        replace_process(&job.with_options(options).with_reader_key(key))
-    }
-
-    fn reader_key(&self) -> Result<PathBuf, Failure> {
-        Ok(self.key.clone().map_or_else(default_key_file, Ok)?)
+        Ok(Source {
+            node: target.job()?,
+            sealed,
+            accept_gap: self.accept_gap,
+            once: self.once,
+            with_private: self.with_private,
+            committee: committee_file::saved(),
+        })
     }
 
     /// Whether one of the arguments is given.
@@ -262,7 +228,8 @@ impl SourceArgs {
             }
             None => FLEET_DEVICE,
         };
-        let account = address_of(Some(&self.reader_key()?))?;
+        let key = self.key.clone().map_or_else(default_key_file, Ok)?;
+        let account = address_of(Some(&key))?;
         let endpoint = resolve_endpoint(gateway).await?;
         Ok(SealedStream {
             endpoint: endpoint.id.0,
@@ -271,8 +238,7 @@ impl SourceArgs {
             device: device.first_key().0,
             grant: grant.map(|grant| grant.0),
             account: account.first_key().0,
-            scheme: String::new(),
-            seed: [0; 32],
+            key,
         })
     }
 }

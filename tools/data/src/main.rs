@@ -24,11 +24,10 @@ mod rows;
 mod source;
 mod store;
 
-use std::{env, io, path::Path, process::ExitCode};
+use std::{env, io, process::ExitCode};
 
 use serde::de::IgnoredAny;
-use weft_formats::series::Selector;
-use weft_job::{Job, Options, SeriesJob, Task, VERSION};
+use weft_job::{Job, Task, VERSION};
 
 use crate::{failure::Failure, output::Output};
 
@@ -40,19 +39,15 @@ fn main() -> ExitCode {
     }
     let (output, result) = match read_job() {
         Ok(job) => {
-            let options = job.options();
-            let key = job.reader_key().map(Path::to_owned);
-            let stream = job.stream().map(str::to_owned);
-            let (job, selector) = job.into_parts();
             let output = Output::new(job.json);
-            (output, run(job.task, &selector, options, key.as_deref(), stream.as_deref(), output))
+            (output, run(job.task, output))
         }
         Err(failure) => (Output::new(false), Err(failure)),
     };
     result.map_or_else(|failure| failure.report(output), |()| ExitCode::SUCCESS)
 }
 
-fn read_job() -> Result<SeriesJob, Failure> {
+fn read_job() -> Result<Job, Failure> {
     let other = |version: &str| {
         Failure::usage(format!("weft-data {VERSION} cannot run the job of weft {version}"))
             .next("install both programs from the same source")
@@ -63,26 +58,17 @@ fn read_job() -> Result<SeriesJob, Failure> {
     serde_json::from_str(&line).ok().filter(|_| job.version == VERSION).ok_or(other(&job.version))
 }
 
-fn run(
-    task: Task,
-    selector: &Selector,
-    options: Options,
-    key: Option<&Path>,
-    stream: Option<&str>,
-    output: Output,
-) -> Result<(), Failure> {
+fn run(task: Task, output: Output) -> Result<(), Failure> {
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
     let runtime =
         runtime.map_err(|error| Failure::failed(format!("cannot start threads: {error}")))?;
     runtime.block_on(async {
         match task {
-            Task::Export(job) if options.check => {
-                export::check::run(&job, key, options.repair, output).await
-            }
-            Task::Export(job) => export::run(&job, key, options, output).await,
-            Task::Forward(job) => forward::run(&job, key, selector, options, output).await,
+            Task::Export(job) if job.check => export::check::run(&job, output).await,
+            Task::Export(job) => export::run(&job, output).await,
+            Task::Forward(job) => forward::run(&job, output).await,
             Task::Sql(job) => query::sql::run(&job, output).await,
-            Task::Proof(job) => query::proof::run(&job, options, stream, output).await,
+            Task::Proof(job) => query::proof::run(&job, output).await,
             Task::Readings(job) => query::readings::run(&job, output).await,
             Task::Parquet => convert::run(),
         }

@@ -12,16 +12,10 @@ mod cursor;
 mod exit;
 mod mark;
 
-use std::{
-    net::SocketAddr,
-    path::{Path, PathBuf},
-};
+use std::{net::SocketAddr, path::PathBuf};
 
 use serde::{Deserialize, Serialize};
-use weft_formats::{
-    Decoded,
-    series::{Selector, Tags},
-};
+use weft_formats::{Decoded, series::Selector};
 
 pub use self::{
     credentials::{CREDENTIALS_FILE, parse_credentials},
@@ -44,98 +38,6 @@ pub struct Job<T = Task> {
     pub task: T,
 }
 
-/// A [`Job`] with its series and [`Options`], for which the released type has no fields.
-#[derive(Serialize, Deserialize)]
-pub struct SeriesJob {
-    #[serde(flatten)]
-    job: Job,
-    #[serde(default)]
-    tags: Tags,
-    #[serde(default)]
-    fields: Vec<String>,
-    #[serde(default)]
-    options: Options,
-    #[serde(default)]
-    reader_key: Option<PathBuf>,
-    #[serde(default)]
-    stream: Option<String>,
-}
-
-/// Further options of a task.
-#[derive(Clone, Copy, Default, Serialize, Deserialize)]
-#[serde(default)]
-#[non_exhaustive]
-pub struct Options {
-    /// Whether [`Task::Export`] compares the tables with its source, in place of an export.
-    pub check: bool,
-    /// Whether the comparison adds the missing rows.
-    pub repair: bool,
-    /// Whether [`Task::Forward`] continues at the cursor of another target or selection.
-    pub adopt_cursor: bool,
-    /// For [`Task::Proof`]: the index of a reading, which selects the member of a bundle.
-    pub member_item: Option<u16>,
-    /// Whether an export or a connector also takes the private streams of the node's site.
-    pub with_private: bool,
-}
-
-impl SeriesJob {
-    /// Only [`Task::Forward`] applies the selector.
-    pub fn new(job: Job, selector: Selector) -> Self {
-        let reader_key = job.task.sealed().and_then(|sealed| {
-            sealed.scheme.strip_prefix(SealedStream::KEY_PREFIX).map(PathBuf::from)
-        });
-        let options = Options::default();
-        Self {
-            job,
-            tags: selector.tags,
-            fields: selector.fields,
-            options,
-            reader_key,
-            stream: None,
-        }
-    }
-
-    /// Replaces the options.
-    #[must_use]
-    pub fn with_options(self, options: Options) -> Self {
-        Self { options, ..self }
-    }
-
-    /// The options.
-    pub const fn options(&self) -> Options {
-        self.options
-    }
-
-    /// Sets the path or URI of the key that reads a [`SealedStream`], in place of its seed.
-    #[must_use]
-    pub fn with_reader_key(self, reader_key: Option<PathBuf>) -> Self {
-        Self { reader_key, ..self }
-    }
-
-    /// The key of [`Self::with_reader_key`].
-    pub fn reader_key(&self) -> Option<&Path> {
-        self.reader_key.as_deref()
-    }
-
-    /// For [`Task::Proof`]: sets the stream whose chunk is meant, among those of a bundle.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn with_stream(self, stream: Option<String>) -> Self {
-        Self { stream, ..self }
-    }
-
-    /// The stream of [`Self::with_stream`].
-    #[doc(hidden)]
-    pub fn stream(&self) -> Option<&str> {
-        self.stream.as_deref()
-    }
-
-    /// The job and its selector.
-    pub fn into_parts(self) -> (Job, Selector) {
-        (self.job, Selector::new(self.tags, self.fields))
-    }
-}
-
 /// Work of `weft-data`.
 #[derive(Serialize, Deserialize)]
 pub enum Task {
@@ -151,17 +53,6 @@ pub enum Task {
     Readings(ReadingQuery),
     /// `weft export --out FILE.parquet`: reads one [`ExportedReading`] per line, and prints a file.
     Parquet,
-}
-
-impl Task {
-    const fn sealed(&self) -> Option<&SealedStream> {
-        match self {
-            Self::Export(Export { source, .. }) | Self::Forward(Forward { source, .. }) => {
-                source.sealed.as_ref()
-            }
-            Self::Sql(_) | Self::Proof(_) | Self::Readings(_) | Self::Parquet => None,
-        }
-    }
 }
 
 /// Address and credentials of a node.
@@ -199,6 +90,10 @@ pub struct Source {
     pub accept_gap: bool,
     /// Whether to end after the data that is final at the start.
     pub once: bool,
+    /// Whether to also take the private streams of the node's site.
+    pub with_private: bool,
+    /// File with the trusted committee, which verifies the batches of sealed and private chunks.
+    pub committee: Option<PathBuf>,
 }
 
 /// Sealed stream at a gateway, and the account that reads it.
@@ -216,16 +111,8 @@ pub struct SealedStream {
     pub grant: Option<[u8; 32]>,
     /// Address of the reader.
     pub account: [u8; 32],
-    /// Scheme of the reader's key. Ignored if the job has a [`SeriesJob::reader_key`].
-    pub scheme: String,
-    /// Secret seed of that key. Ignored like the scheme.
-    pub seed: [u8; 32],
-}
-
-impl SealedStream {
-    /// The earlier way to name a key: this text and a path or URI, as the scheme.
-    /// [`SeriesJob::new`] converts it to [`SeriesJob::reader_key`].
-    pub const KEY_PREFIX: &str = "open ";
+    /// Path or URI of the reader's key.
+    pub key: PathBuf,
 }
 
 /// Export into tables.
@@ -243,6 +130,10 @@ pub struct Export {
     pub proofs: bool,
     /// Whether a store without conditional writes is allowed.
     pub single_writer: bool,
+    /// Whether to compare the tables with the source, in place of an export.
+    pub check: bool,
+    /// Whether the comparison adds the missing rows.
+    pub repair: bool,
 }
 
 /// Delivery of rows to another system.
@@ -254,8 +145,12 @@ pub struct Forward {
     pub target: Remote,
     /// Patterns of stream names; empty for all streams.
     pub streams: Vec<String>,
+    /// The series of those streams.
+    pub selector: Selector,
     /// File with the position.
     pub cursor: PathBuf,
+    /// Whether to continue at the cursor of another target or selection.
+    pub adopt_cursor: bool,
     /// Whether a new cursor begins at the newest data.
     pub from_now: bool,
     /// Addresses of the user and of the gateway, whose sensors come first for a name.
@@ -292,6 +187,10 @@ pub struct ProofQuery {
     pub out: PathBuf,
     /// Index of a sealed reading, and the file for its path.
     pub item: Option<(u16, PathBuf)>,
+    /// Stream of that reading, which selects its chunk among those of a bundle.
+    pub stream: Option<String>,
+    /// Index of a public reading, which selects the member of a bundle.
+    pub member_item: Option<u16>,
 }
 
 /// Selection of readings from tables.

@@ -3,11 +3,11 @@
 use std::path::PathBuf;
 
 use weft_client::host::StreamFilter;
-use weft_job::{Forward, Options, Task};
+use weft_job::{Forward, Task};
 
 use crate::{
     args::series::SeriesArgs,
-    data::{RemoteArgs, SourceArgs},
+    data::{self, RemoteArgs, SourceArgs},
     failure::Failure,
     output::Output,
     target::Target,
@@ -70,13 +70,13 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         target: args.remote.remote(&args.url, &args.target)?,
         source: args.source.source(&args.target).await?,
         streams: args.streams.iter().map(ToString::to_string).collect(),
+        selector,
         cursor: args.cursor,
+        adopt_cursor: args.adopt_cursor,
         from_now: args.from_now,
         callers: args.source.callers(),
         all_issuers: args.all_issuers,
         skip: args.skip,
     });
-    let mut options = Options::default();
-    options.adopt_cursor = args.adopt_cursor;
-    args.source.run(task, selector, options, output)
+    data::run(task, output)
 }

@@ -4,7 +4,7 @@ use std::{fs, path::PathBuf, time::Duration};
 
 use serde::Serialize;
 use weft_client::host::{content::history::HistoryPosition, series::Selector};
-use weft_job::{Options, ProofQuery, Task};
+use weft_job::{ProofQuery, Task};
 use weft_report::{Choices, Report, ReportOptions};
 use weft_sdk::{ReadOptions, Share, VerifiedRange};
 use weft_site::SiteClient;
@@ -288,11 +288,18 @@ fn from_history(args: Args, output: Output) -> Result<(), Failure> {
     let trust = args.trust.map_or_else(|| data::trusted_epoch(args.committee), Ok)?;
     let (url, at) = args.history.zip(args.at).expect("the parser requires an id or a history");
     let history = args.remote.remote(&url, &args.target)?;
-    let mut options = Options::default();
-    options.member_item = args.item.filter(|_| args.path.is_none());
+    let member_item = args.item.filter(|_| args.path.is_none());
     let item = args.item.zip(args.path);
-    let query = ProofQuery { history, position: at.0, trust, out: args.out, item };
-    data::run_with(Task::Proof(query), args.stream, options, output)
+    let query = ProofQuery {
+        history,
+        position: at.0,
+        trust,
+        out: args.out,
+        item,
+        stream: args.stream,
+        member_item,
+    };
+    data::run(Task::Proof(query), output)
 }
 
 async fn prove_range(stream: &str, args: &Args, output: Output) -> Result<(), Failure> {

@@ -1,10 +1,12 @@
 //! Selector: chooses series of a stream by tags and fields, for every reader of readings.
 
+use serde::{Deserialize, Serialize};
+
 use super::{Tags, names::is_name_of};
 use crate::{Decoded, NamedValue, table};
 
 /// A choice of series. The default selects all.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Selector {
     /// Tags that a series must have. An empty value selects the series without that tag.

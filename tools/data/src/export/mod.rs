@@ -12,10 +12,10 @@ mod tables;
 #[cfg(test)]
 mod tests;
 
-use std::{path::Path, slice, time::Duration};
+use std::{slice, time::Duration};
 
 use serde_json::json;
-use weft_job::{Export, Options};
+use weft_job::Export;
 
 use self::{
     network::NetworkFiles,
@@ -36,20 +36,15 @@ use crate::{
 /// Pause between requests for the newest commits. Each such page adds one certificate.
 const PAUSE: Duration = Duration::from_secs(2);
 
-pub(crate) async fn run(
-    job: &Export,
-    key: Option<&Path>,
-    options: Options,
-    output: Output,
-) -> Result<(), Failure> {
+pub(crate) async fn run(job: &Export, output: Output) -> Result<(), Failure> {
     let mut store = HistoryStore::open(&job.history)?;
     // Before the ledger is opened, so that the tables get the proofs of the listed chunks.
-    let site = Site::open(&job.source, options, output).await?;
+    let site = Site::open(&job.source, output).await?;
     let streams = match &site {
         Some(site) => site.streams().await?,
         None => Vec::new(),
     };
-    let mut source = Source::open(&job.source, key, job.proofs, PAUSE, output).await?;
+    let mut source = Source::open(&job.source, job.proofs, PAUSE, output).await?;
     if let Some(log) = DeltaLog::load(&store, Table::Readings).await? {
         log.check_network(&source.genesis.id().to_string())?;
     }

@@ -82,7 +82,7 @@ impl Cursor {
         connector: &Connector<'_>,
         source: &Source,
     ) -> Result<Self, Failure> {
-        let Connector { job, selector, address: target, options, .. } = connector;
+        let Connector { job, address: target, .. } = connector;
         let name = path.display();
         let unusable = |cause: &dyn std::fmt::Display| {
             Failure::usage(format!("cannot use the cursor {name}: {cause}"))
@@ -99,8 +99,8 @@ impl Cursor {
             receiver: Some(target.private_digest()),
             selection: Some(Selection {
                 streams: job.streams.iter().cloned().collect(),
-                tags: selector.tags.clone(),
-                fields: selector.fields.iter().cloned().collect(),
+                tags: job.selector.tags.clone(),
+                fields: job.selector.fields.iter().cloned().collect(),
             }),
             position: None,
             commit: None,
@@ -113,7 +113,7 @@ impl Cursor {
             if (genesis, feed) != (&state.genesis, &state.feed) {
                 return Err(unusable(&format!("it is for {name}, {feed}, genesis {genesis}")));
             }
-            if let Some(other) = found.other_job(&state, target).filter(|_| !options.adopt_cursor) {
+            if let Some(other) = found.other_job(&state, target).filter(|_| !job.adopt_cursor) {
                 return Err(unusable(&other).next(JOB_CHOICES));
             }
             state.position = *position;

@@ -17,13 +17,13 @@ mod prometheus;
 mod target;
 mod webhook;
 
-use std::{cell::Cell, path::Path, time::Duration};
+use std::{cell::Cell, time::Duration};
 
 use serde_json::json;
 use weft_client::host::{StreamFilter, machine_time};
 use weft_core::{time::Span, units::CommitIndex};
-use weft_formats::{history::HistoryPosition, series::Selector};
-use weft_job::{CommitMark, Forward, Options};
+use weft_formats::history::HistoryPosition;
+use weft_job::{CommitMark, Forward};
 
 use self::{
     address::TargetAddress,
@@ -54,20 +54,14 @@ const PAUSE: Duration = Duration::from_millis(50);
 /// Age of a commit below which a connector has no backlog.
 const CAUGHT_UP: Span = Span::from_secs(60);
 
-pub(crate) async fn run(
-    job: &Forward,
-    key: Option<&Path>,
-    selector: &Selector,
-    options: Options,
-    output: Output,
-) -> Result<(), Failure> {
+pub(crate) async fn run(job: &Forward, output: Output) -> Result<(), Failure> {
     let patterns = job.streams.iter().map(|text| text.parse()).collect::<Result<_, _>>();
     let patterns = patterns.map_err(Failure::usage)?;
     let address = target::address(&job.target)?;
-    let site = Site::open(&job.source, options, output).await?;
-    let mut source = Source::open(&job.source, key, false, PAUSE, output).await?;
+    let site = Site::open(&job.source, output).await?;
+    let mut source = Source::open(&job.source, false, PAUSE, output).await?;
     let notes_omission = Cell::new(site.is_none());
-    let connector = Connector { job, patterns, selector, address, options, notes_omission, output };
+    let connector = Connector { job, patterns, address, notes_omission, output };
     let mut cursor = Cursor::open(&job.cursor, &connector, &source)?;
     let mut target = connector.connect(&source, &cursor).await?;
     let mut private = None;
@@ -115,9 +109,7 @@ pub(crate) async fn run(
 struct Connector<'a> {
     job: &'a Forward,
     patterns: Vec<StreamFilter>,
-    selector: &'a Selector,
     address: TargetAddress,
-    options: Options,
     /// Whether the job omits private readings, and has not said so yet.
     notes_omission: Cell<bool>,
     output: Output,
@@ -208,7 +200,7 @@ struct Sender<'a, 'job> {
 
 impl Sender<'_, '_> {
     async fn add(&mut self, record: &Record, source: &Source) -> Result<(), Failure> {
-        let Connector { job, selector, output, .. } = *self.connector;
+        let Connector { job, output, .. } = *self.connector;
         if let Some(queued) = self.queued.filter(|queued| queued + 1 < record.position) {
             let gap = source.feed.gap(queued, record.position);
             if !job.source.accept_gap {
@@ -226,7 +218,7 @@ impl Sender<'_, '_> {
         let mut messages = Vec::new();
         readings::for_each_reading(record, source.genesis.kind, self.cursor.rules, |reading| {
             if self.connector.selects(&reading.stream) {
-                messages.extend(Message::selected(reading, selector, feed, record.final_by()));
+                messages.extend(Message::selected(reading, &job.selector, feed, record.final_by()));
             }
         });
         for message in messages {

@@ -24,7 +24,7 @@ use weft_formats::{
     BodyItems, foreign,
     history::{CertifiedCommit, CommitLink, HistoryPosition, HistoryTransaction},
 };
-use weft_job::{Options, ProofQuery};
+use weft_job::ProofQuery;
 use weft_market::access::ProvenReading;
 
 use crate::{
@@ -38,23 +38,18 @@ use crate::{
     store::HistoryStore,
 };
 
-pub(crate) async fn run(
-    job: &ProofQuery,
-    options: Options,
-    stream: Option<&str>,
-    output: Output,
-) -> Result<(), Failure> {
+pub(crate) async fn run(job: &ProofQuery, output: Output) -> Result<(), Failure> {
     let store = HistoryStore::open(&job.history)?;
     let at = HistoryPosition(job.position);
     let linked = link(&store, assemble(&store, at).await?, job.trust).await?;
     let proof = match &job.item {
         Some((item, file)) => {
-            let opened = opened_chunk(&store, at, stream).await?;
+            let opened = opened_chunk(&store, at, job.stream.as_deref()).await?;
             let reading = prove_reading(&opened.chunk, at, *item)?;
             write(file, &[ProvenReading::FILE_HEADER, &reading.to_bytes()].concat())?;
             select_batch(linked, &opened.batch)
         }
-        None => select(linked, options.member_item, at, output)?,
+        None => select(linked, job.member_item, at, output)?,
     };
     let proof = proof.to_bytes();
     if job.out.as_os_str() == "-" {

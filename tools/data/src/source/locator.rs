@@ -2,7 +2,7 @@
 //!
 //! Invariant: a record names a commit only if the account of the gateway posted its batch there.
 
-use std::time::Duration;
+use std::{path::Path, time::Duration};
 
 use weft_client::host::{NodeClient, codes, machine_time};
 use weft_core::{
@@ -52,11 +52,12 @@ pub(super) struct ChunkLocator {
 impl ChunkLocator {
     pub(super) fn new(
         node: &NodeClient,
+        committee: Option<&Path>,
         issuer: Address,
         stream: StreamName,
         output: Output,
     ) -> Result<Self, Failure> {
-        let trust = trusted_committee()?;
+        let trust = committee.map(committee_file::load).transpose().map_err(Failure::usage)?;
         Ok(Self { node: node.clone(), trust, issuer, stream, is_unproved: false, output })
     }
 
@@ -152,12 +153,6 @@ pub(super) fn end_of_gap(cursor: u64) -> Record {
     let committed = machine_time();
     let content = Content::Empty;
     Record { position: cursor + 1, cursor, mark: None, leaf: 0, committed, content }
-}
-
-/// The committee that `weft` passes in the variable.
-fn trusted_committee() -> Result<Option<Trust>, Failure> {
-    let file = std::env::var_os(committee_file::VARIABLE).filter(|file| !file.is_empty());
-    file.map(|file| committee_file::load(file.as_ref())).transpose().map_err(Failure::usage)
 }
 
 /// The sequence of a chunk, in the 31 bits of the column `leaf`.

@@ -12,7 +12,7 @@ pub(crate) mod samples;
 mod sealed;
 mod site;
 
-use std::{path::Path, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use data_encoding::HEXLOWER;
 use weft_client::host::{ClientError, NodeClient};
@@ -242,7 +242,6 @@ impl Source {
     /// Connects to the origin. `pause` is the time between requests for the newest commits.
     pub(crate) async fn open(
         job: &weft_job::Source,
-        key: Option<&Path>,
         proofs: bool,
         pause: Duration,
         output: Output,
@@ -250,8 +249,10 @@ impl Source {
         let (node, genesis) = open_node(&job.node).await?;
         let (feed, reader) = match &job.sealed {
             Some(sealed) => {
+                let committee = job.committee.as_deref();
                 let reader =
-                    SealedReader::open(&node, genesis.kind, sealed, key, job.once, output).await?;
+                    SealedReader::open(&node, genesis.kind, sealed, committee, job.once, output)
+                        .await?;
                 (reader.feed.clone(), Reader::Sealed(Box::new(reader)))
             }
             None => {

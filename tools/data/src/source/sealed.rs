@@ -12,7 +12,7 @@ use weft_core::{
     tx::StreamName,
 };
 use weft_job::SealedStream;
-use weft_keys::{Fault, Key, Seed};
+use weft_keys::{Fault, Key};
 use weft_market::access::{
     AccessClient, AccessClientError, ChunkEvent, ChunkQuery, Denial, FLEET_DEVICE, Query, Request,
 };
@@ -58,7 +58,7 @@ impl SealedReader {
         node: &NodeClient,
         kind: NetworkKind,
         job: &SealedStream,
-        key: Option<&Path>,
+        committee: Option<&Path>,
         once: bool,
         output: Output,
     ) -> Result<Self, Failure> {
@@ -66,7 +66,7 @@ impl SealedReader {
         let dialer = Dialer {
             socket: BuyerEndpoint::open().await.map_err(Failure::failed)?,
             endpoint: PeerAddress { id: NodeId(job.endpoint), address: job.address },
-            key: open_key(job, key)?,
+            key: weft_keys::open(&job.key).map_err(Failure::usage)?,
             account: Address::of(KeyId(job.account)),
             device: Address::of(KeyId(job.device)),
             query: ChunkQuery { grant: job.grant.map(BodyId), stream, next: 0, follow: !once },
@@ -80,7 +80,7 @@ impl SealedReader {
         };
         let stream = &dialer.query.stream;
         let feed = Feed::sealed(issuer, AccountRef { address: dialer.device, generation }, stream);
-        let locator = ChunkLocator::new(node, issuer, stream.clone(), output)?;
+        let locator = ChunkLocator::new(node, committee, issuer, stream.clone(), output)?;
         Ok(Self { feed, dialer, locator, session: None, next: 0, has_begun: false, output })
     }
 
@@ -143,14 +143,6 @@ impl SealedReader {
         };
         timeout(IDLE_TIME, session.next_event()).await.ok().transpose()
     }
-}
-
-fn open_key(job: &SealedStream, uri: Option<&Path>) -> Result<Key, Failure> {
-    if let Some(uri) = uri {
-        return weft_keys::open(uri).map_err(Failure::usage);
-    }
-    let scheme = job.scheme.parse().map_err(Failure::usage)?;
-    Key::from_seed(&Seed { scheme, bytes: job.seed }).map_err(Failure::usage)
 }
 
 impl Dialer {

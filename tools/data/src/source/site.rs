@@ -3,7 +3,7 @@
 //! Invariant: a stream has the feed and the positions that `--gateway --private` gives it, so the
 //! two ways continue each other. An erasure is no gap, because no source has its readings.
 
-use std::{collections::VecDeque, time::Duration};
+use std::{collections::VecDeque, path::PathBuf, time::Duration};
 
 use data_encoding::BASE64;
 use serde::{Deserialize, de::DeserializeOwned};
@@ -12,7 +12,6 @@ use weft_core::{
     address::Address, codec::Decode as _, device::AccountRef, digest::KeyId, genesis::Genesis,
     tx::StreamName,
 };
-use weft_job::Options;
 use weft_market::access::{CutChunk, Response};
 
 use super::{
@@ -41,6 +40,7 @@ pub(crate) struct Site {
     client: GatewayClient,
     node: NodeClient,
     genesis: Genesis,
+    committee: Option<PathBuf>,
     output: Output,
 }
 
@@ -86,10 +86,9 @@ impl Site {
     /// the readings that wait for the end of its proof interval.
     pub(crate) async fn open(
         job: &weft_job::Source,
-        options: Options,
         output: Output,
     ) -> Result<Option<Self>, Failure> {
-        if !options.with_private {
+        if !job.with_private {
             return Ok(None);
         }
         let client = client_of(&job.node)?;
@@ -101,7 +100,7 @@ impl Site {
         {
             output.note("note: readings that the site has not proved yet are left out");
         }
-        Ok(Some(Self { client, node, genesis, output }))
+        Ok(Some(Self { client, node, genesis, committee: job.committee.clone(), output }))
     }
 
     /// The number of private streams that a job omits; 0 unless it has a login at a site.
@@ -126,11 +125,12 @@ impl Site {
 
     /// The source of a stream. It ends at the chunk that was the last one in the list.
     pub(crate) fn source(&self, stream: &SiteStream) -> Result<Source, Failure> {
-        let Self { node, genesis, output, .. } = self;
+        let Self { node, genesis, committee, output, .. } = self;
+        let name = stream.name.clone();
         let reader = SiteReader {
             site: self.clone(),
             stream: stream.clone(),
-            locator: ChunkLocator::new(node, stream.issuer, stream.name.clone(), *output)?,
+            locator: ChunkLocator::new(node, committee.as_deref(), stream.issuer, name, *output)?,
             frames: VecDeque::new(),
             next: 0,
             has_begun: false,

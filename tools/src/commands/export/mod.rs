@@ -12,10 +12,7 @@ mod summaries;
 use std::{io::Write, path::PathBuf};
 
 use serde_json::json;
-use weft_client::host::{
-    content::table::{self, CellStyle},
-    series::Selector,
-};
+use weft_client::host::content::table::{self, CellStyle};
 use weft_job::ExportedReading;
 use weft_sdk::query::{MergedQuery, Query, is_sealed};
 
@@ -26,7 +23,7 @@ use self::{
 };
 use crate::{
     args::query::QueryArgs,
-    data::{RemoteArgs, SourceArgs},
+    data::{self, RemoteArgs, SourceArgs},
     failure::{Exit, Failure},
     files::destination::Destination,
     output::Output,
@@ -168,8 +165,8 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     match (&args.stream, &args.to) {
         (_, Some(url)) => {
             let history = args.remote.remote(url, target)?;
-            let (task, options) = args.tables.task(args.source.source(target).await?, history);
-            args.source.run(task, Selector::default(), options, output)
+            let task = args.tables.task(args.source.source(target).await?, history);
+            data::run(task, output)
         }
         (Some(stream), None) if !args.source.is_used() => write_file(stream, &args, output).await,
         _ => Err(Failure::usage("--once, --accept-gap, --with-private and --gateway need --to")

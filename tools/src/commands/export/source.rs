@@ -17,7 +17,7 @@ use weft_client::host::{
     time_text::parse_span,
 };
 use weft_core::time::Time;
-use weft_job::{Export, ExportedReading, Options, ReadingQuery, Remote, Source, Task};
+use weft_job::{Export, ExportedReading, ReadingQuery, Remote, Source, Task};
 use weft_sdk::query::{MergedQuery, Query};
 use weft_text::parse::wildcard_filter;
 
@@ -289,15 +289,20 @@ pub(super) struct TableArgs {
 
 impl TableArgs {
     /// The task of the exporter.
-    pub(super) fn task(&self, source: Source, history: Remote) -> (Task, Options) {
+    pub(super) fn task(&self, source: Source, history: Remote) -> Task {
         let Self { span: span_ms, file_rows, no_proofs, single_writer, check, repair } = *self;
         let source = Source { once: source.once || check, ..source };
         let proofs = !no_proofs;
-        let job = Export { source, history, span_ms, file_rows, proofs, single_writer };
-        let mut options = Options::default();
-        options.check = check;
-        options.repair = repair;
-        (Task::Export(job), options)
+        Task::Export(Export {
+            source,
+            history,
+            span_ms,
+            file_rows,
+            proofs,
+            single_writer,
+            check,
+            repair,
+        })
     }
 }
 

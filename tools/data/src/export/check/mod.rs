@@ -6,7 +6,7 @@
 mod identity;
 pub(super) mod table;
 
-use std::{path::Path, time::Duration};
+use std::time::Duration;
 
 use serde_json::json;
 use weft_job::Export;
@@ -23,14 +23,10 @@ use crate::{
     store::HistoryStore,
 };
 
-pub(crate) async fn run(
-    job: &Export,
-    key: Option<&Path>,
-    repair: bool,
-    output: Output,
-) -> Result<(), Failure> {
+pub(crate) async fn run(job: &Export, output: Output) -> Result<(), Failure> {
+    let repair = job.repair;
     let mut store = HistoryStore::open(&job.history)?;
-    let mut source = Source::open(&job.source, key, job.proofs, Duration::ZERO, output).await?;
+    let mut source = Source::open(&job.source, job.proofs, Duration::ZERO, output).await?;
     let genesis = source.genesis.id().to_string();
     DeltaLog::open(&store, Table::Readings).await?.check_network(&genesis)?;
     let mut network = None;

@@ -26,7 +26,14 @@ pub(super) async fn read(
     let Some(node) = job.node.as_ref().filter(|_| !logs.is_empty()) else { return Ok(None) };
     let node =
         weft_job::Node { url: node.url.clone(), ca: node.ca.clone(), token: node.token.clone() };
-    let source = weft_job::Source { node, sealed: None, accept_gap: false, once: true };
+    let source = weft_job::Source {
+        node,
+        sealed: None,
+        accept_gap: false,
+        once: true,
+        with_private: false,
+        committee: None,
+    };
     match fetch(&source, logs, output).await {
         Err(failure) if failure.exit != Exit::Failed => {
             output.note(&format!("note: the result has only exported rows: {}", failure.cause));
@@ -42,7 +49,7 @@ async fn fetch(
     output: Output,
 ) -> Result<Option<Vec<Vec<RecordBatch>>>, Failure> {
     let proofs = logs.iter().any(|log| log.table.is_for_proofs());
-    let mut source = Source::open(job, None, proofs, Duration::ZERO, output).await?;
+    let mut source = Source::open(job, proofs, Duration::ZERO, output).await?;
     let mut tables = Vec::new();
     for log in logs {
         log.check_network(&source.genesis.id().to_string())?;
