@@ -10,7 +10,6 @@ use crate::{
         Axis, Bar, Caption, Curve, Figure, Figures, Point, Shape, Style, USE_OF, Value,
     },
     scenario::{
-        added::AddedParameters,
         claims,
         config::{FigureSpec, View},
         heading,
@@ -184,7 +183,7 @@ impl<'a> PlanSamples<'a> {
             let tps = fixed("load.tps", &load.tps);
             let bytes = fixed("load.bytes", &load.bytes);
             let posters = fixed("load.posters", &load.posters);
-            parts.push(match scenario.fleet() {
+            parts.push(match &scenario.fleet {
                 Some(fleet) => format!(
                     "{} sensors with {} B every {} at {} gateways",
                     fixed("fleet.sensors", &fleet.sensors),
@@ -192,7 +191,7 @@ impl<'a> PlanSamples<'a> {
                     fixed("fleet.interval", &fleet.interval),
                     fixed("fleet.gateways", &fleet.gateways),
                 ),
-                None if AddedParameters::from(scenario).saturates => {
+                None if load.saturate => {
                     format!("{posters} issuers, one reading of {bytes} B per transaction")
                 }
                 None => format!("{posters} issuers, {tps} tx/s of {bytes} B in all"),
@@ -209,8 +208,7 @@ impl<'a> PlanSamples<'a> {
             let loss = fixed("net.loss", &net.loss);
             parts.push(format!("{delay}, jitter {jitter} ms, loss {loss}"));
             let uplink = Some(net.uplink_bytes_per_ms).filter(|rate| *rate > 0);
-            let link = AddedParameters::from(scenario).link_bytes_per_ms;
-            for (name, rate) in [("link", link), ("uplink", uplink)] {
+            for (name, rate) in [("link", net.link_bytes_per_ms), ("uplink", uplink)] {
                 let rate = rate.map(|rate| fixed(&format!("net.{name}_bytes_per_ms"), &rate));
                 parts.extend(rate.map(|rate| format!("{name}s of {rate} B/ms")));
             }
@@ -226,7 +224,7 @@ impl<'a> PlanSamples<'a> {
                 model.transactions
             ));
         }
-        for (path, values) in scenario.swept() {
+        for (path, values) in &scenario.sweep {
             let values: Vec<String> = values.iter().map(plain).collect();
             parts.push(format!("{path} = {}", values.join(", ")));
         }

@@ -9,10 +9,7 @@ use std::{collections::BTreeMap, path::Path};
 use serde::{Deserialize, Serialize};
 use weft_research::tangle::Model;
 
-use crate::scenario::{
-    file::File,
-    setting::{Costs, FaultPlan, Load, Net, Nodes, Times},
-};
+use crate::scenario::setting::{Costs, FaultPlan, Fleet, Load, Net, Nodes, Times};
 
 /// Engine that runs a scenario.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -57,34 +54,45 @@ impl Default for Runs {
 
 /// A scenario.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(from = "File", into = "File")]
+#[serde(deny_unknown_fields, default)]
 pub struct Scenario {
     /// Description.
     pub scenario: Head,
     /// Number of runs.
     pub run: Runs,
     /// Nodes only: durations.
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub time: Option<Times>,
     /// Nodes only: number and topology.
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub nodes: Option<Nodes>,
     /// Nodes only: links.
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub net: Option<Net>,
     /// Nodes only: offered load.
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub load: Option<Load>,
+    /// Nodes only: sensors behind gateways, in place of the issuers of `load`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) fleet: Option<Fleet>,
     /// Nodes only: processing costs.
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub costs: Option<Costs>,
     /// Nodes only: faults.
+    #[serde(rename = "fault", skip_serializing_if = "Vec::is_empty")]
     pub faults: Vec<FaultPlan>,
     /// Abstract Tangle only: the model.
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub tangle: Option<Model>,
     /// Swept parameters by path, as `"load.tps" = [50, 100]`; every combination is run.
-    /// The key `[fleet]` holds that table of the file, and is no parameter.
     pub sweep: BTreeMap<String, Vec<toml::Value>>,
     /// Expectations by name of a value, as `finality_p99_ms = "<2500"`.
     pub expect: BTreeMap<String, String>,
     /// Figures.
+    #[serde(rename = "figure", skip_serializing_if = "Vec::is_empty")]
     pub figures: Vec<FigureSpec>,
     /// Measurements on real processes, drawn beside simulated values and compared with them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
     pub measured: Vec<Measured>,
 }
 
@@ -152,7 +160,7 @@ impl Scenario {
             ("nodes", self.nodes.is_some()),
             ("net", self.net.is_some()),
             ("load", self.load.is_some()),
-            ("fleet", self.fleet().is_some()),
+            ("fleet", self.fleet.is_some()),
             ("costs", self.costs.is_some()),
             ("fault", !self.faults.is_empty()),
         ];
@@ -174,9 +182,8 @@ impl Scenario {
                 self.net.get_or_insert_default();
                 self.load.get_or_insert_default();
                 let costs = self.costs.get_or_insert_default().fill(folder)?;
-                if let Some(mut fleet) = self.fleet() {
-                    fleet.costs = fleet.costs.or(costs);
-                    self.set_fleet(&fleet);
+                if let Some(fleet) = &mut self.fleet {
+                    fleet.costs = fleet.costs.take().or(costs);
                 }
             }
             Engine::Tangle => {

@@ -18,7 +18,6 @@ use super::config::Scenario;
 use super::plan::Plan;
 use super::read::BadScenario;
 use super::{overrides, selector};
-use crate::scenario::added::{self, AddedParameters};
 use crate::scenario::config::{FigureSpec, View};
 use crate::scenario::metrics::{self, Kind};
 use crate::scenario::setting::{self, FaultKind, FaultPlan, Nodes};
@@ -49,7 +48,7 @@ fn no_effect(setting: &str, cause: &str, next: &str) -> String {
 
 /// Each entry and each value of a sweep must give other runs.
 fn sweep(scenario: &Scenario) -> Result<(), String> {
-    for (key, values) in scenario.swept() {
+    for (key, values) in &scenario.sweep {
         let fail = |cause: &str, next| Err(no_effect(&format!("the sweep of {key}"), cause, next));
         if overrides::resolve(scenario, key)?.starts_with("run.") {
             return fail("all points run the same seeds", "set the seeds under [run]");
@@ -144,7 +143,7 @@ fn ranges(scenario: &Scenario) -> Result<(), String> {
         return Err(no_effect(&setting, "the range is empty", &format!("write [{high}, {low}]")));
     }
     let seconds = time.duration.seconds() - time.warmup.seconds();
-    match scenario.fleet().filter(|fleet| fleet.rate() * seconds < READINGS_MIN) {
+    match scenario.fleet.as_ref().filter(|fleet| fleet.rate() * seconds < READINGS_MIN) {
         Some(_) => {
             let cause = format!("fewer than {READINGS_MIN} readings follow the warm-up");
             Err(no_effect("[fleet]", &cause, "raise time.duration or fleet.sensors"))
@@ -162,7 +161,6 @@ fn changed_paths(scenario: &Scenario) -> Result<Vec<String>, String> {
     let mut default = table(&default)?;
     let mut paths = overrides::paths(&own);
     paths.retain(|path| overrides::slot(&mut own, path) != overrides::slot(&mut default, path));
-    paths.extend(added::stated(scenario).map(str::to_owned));
     Ok(paths)
 }
 
@@ -190,14 +188,13 @@ fn of_nodes(scenario: &Scenario) -> Vec<Ignored> {
         "load.spam_",
     ];
     let is_alone = nodes.validators + nodes.followers + nodes.byzantine == 1;
-    let has_other_round = protocol::ignores_round_min(scenario, nodes);
-    let is_unlimited =
-        net.uplink_bytes_per_ms == 0 && AddedParameters::from(scenario).link_bytes_per_ms.is_none();
+    let has_other_round = protocol::ignores_round_min(nodes);
+    let is_unlimited = net.uplink_bytes_per_ms == 0 && net.link_bytes_per_ms.is_none();
     let checks_are_free = costs.source.is_empty() && costs.verify_us == 0 && costs.hash_us == 0;
-    let saturates = AddedParameters::from(scenario).saturates;
+    let saturates = load.saturate;
     vec![
         (saturates, &["load.tps", "load.waits"], "load.saturate submits as fast as nodes admit"),
-        (scenario.fleet().is_some(), issuers, "[fleet] replaces these issuers"),
+        (scenario.fleet.is_some(), issuers, "[fleet] replaces these issuers"),
         (is_alone, &["net.", "nodes.seeks"], "a single node has no links"),
         (!net.rtt.is_empty(), &["net.delay_ms"], "net.rtt gives the delays"),
         (is_unlimited, &["net.queue_ms"], "no link or uplink has a limit of bytes_per_ms"),

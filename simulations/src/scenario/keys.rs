@@ -54,18 +54,17 @@ pub(crate) fn all() -> Vec<Key> {
 
 /// A scenario with the tables of both engines.
 fn defaults() -> Scenario {
-    let mut scenario = Scenario {
+    Scenario {
         time: Some(Times::default()),
         nodes: Some(Nodes::default()),
         net: Some(Net::default()),
         load: Some(Load::default()),
+        fleet: Some(Fleet::default()),
         tangle: Some(Model::default()),
         figures: vec![FigureSpec::default()],
         measured: vec![Measured::default()],
         ..Scenario::default()
-    };
-    scenario.set_fleet(&Fleet::default());
-    scenario
+    }
 }
 
 /// The page `docs/reference/scenarios.md`.
@@ -105,11 +104,15 @@ mod tests {
     use toml::Value;
 
     use super::*;
-    use crate::scenario::{added, read, setting::FaultKind};
+    use crate::scenario::{
+        read,
+        setting::{FaultKind, OPTIONAL},
+    };
 
     #[test]
     fn exactly_the_keys_and_faults_of_the_parser_are_explained() {
-        let mut paths = Vec::from_iter(added::paths().chain(["sweep", "expect"]).map(String::from));
+        let mut paths =
+            Vec::from_iter(OPTIONAL.into_iter().chain(["sweep", "expect"]).map(String::from));
         for scenario in [defaults(), read::open("fleet").unwrap(), read::open("partition").unwrap()]
         {
             let table = Table::try_from(scenario).unwrap();

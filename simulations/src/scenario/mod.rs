@@ -7,7 +7,6 @@
 //! Invariant: a scenario gives the same samples on any number of threads and machines. Left out on
 //! purpose: command line (`cli`) and formatting (`report`).
 
-pub(crate) mod added;
 pub mod campaign;
 pub mod chart;
 mod claims;
@@ -16,7 +15,6 @@ mod effect;
 mod excerpt;
 mod expect;
 mod expectations;
-mod file;
 pub(crate) mod heading;
 mod journal;
 pub(crate) mod keys;

@@ -28,11 +28,11 @@ impl PlanSamples<'_> {
         for (index, point) in self.plan.points.iter().enumerate() {
             let place = heading::place(self.plan, point);
             let place = if place.is_empty() { place } else { format!("{place}: ") };
-            let verdicts = match point.scenario.fleet() {
+            let verdicts = match &point.scenario.fleet {
                 Some(fleet) => {
                     let value = |name: &str| self.complete_mean(index, name);
-                    let advice = |percent| sizing::traffic_advice(&fleet, percent);
-                    let verdict = sizing::verdict(&fleet, &self.cause(index), &value);
+                    let advice = |percent| sizing::traffic_advice(fleet, percent);
+                    let verdict = sizing::verdict(fleet, &self.cause(index), &value);
                     [verdict, value("round_traffic").and_then(advice)]
                 }
                 None => [self.throughput(index), self.shortfall(index)],

@@ -75,7 +75,7 @@ impl Observer {
         let window = [parts.time.warmup, parts.time.duration].map(|span| begin + span.span());
         let nodes = usize::try_from(parts.nodes.validators + parts.nodes.followers).unwrap_or(0);
         let sizing = parts.fleet.as_ref().map(|_| Sizing::new(nodes, window));
-        let saturation = parts.added.saturates.then(Saturation::default);
+        let saturation = parts.load.saturate.then(Saturation::default);
         let marks = [None, None];
         Self { begin, window, groups, tips: Vec::new(), lag: Vec::new(), sizing, saturation, marks }
     }

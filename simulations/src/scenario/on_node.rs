@@ -9,7 +9,6 @@ use weft_core::{epoch::PROTOCOL_BUNDLES, machine::Limits, time::Span, units::Amo
 use crate::{
     checkers::{RunOutcome, Violation},
     scenario::{
-        added::AddedParameters,
         campaign::{Extras, Stop, hex},
         config::Scenario,
         journal,
@@ -45,7 +44,6 @@ pub(super) struct Parts<'a> {
     pub(super) costs: &'a Costs,
     protocol: u16,
     pub(super) faults: &'a [FaultPlan],
-    pub(super) added: AddedParameters,
 }
 
 /// Runs one seed. `moved` receives the progress in permille.
@@ -61,16 +59,15 @@ pub(super) fn run(
     else {
         return failed("the scenario lacks default tables".into());
     };
-    let added = AddedParameters::from(scenario);
-    let fleet = scenario.fleet();
-    let protocol = protocol::of(scenario, nodes);
+    let fleet = scenario.fleet.clone();
+    let protocol = protocol::of(nodes);
     let faults = &scenario.faults;
-    let parts = Parts { time, nodes, net, load, fleet, costs, protocol, faults, added };
+    let parts = Parts { time, nodes, net, load, fleet, costs, protocol, faults };
     let settings = match settings(&parts, seed) {
         Ok(settings) => settings,
         Err(what) => return failed(what),
     };
-    let (mut world, groups) = match populate(&parts, settings, protocol::changes(scenario, nodes)) {
+    let (mut world, groups) = match populate(&parts, settings, protocol::changes(nodes)) {
         Ok(populated) => populated,
         Err(broken) => {
             let is_late = broken.rule.outcome() == RunOutcome::NoProgress;
@@ -121,7 +118,7 @@ fn settings(parts: &Parts<'_>, seed: u64) -> Result<Settings, String> {
     settings.links = Links {
         delay: net.delay_ms.map(ms),
         jitter: ms(net.jitter_ms),
-        bytes_per_ms: parts.added.link_bytes_per_ms,
+        bytes_per_ms: net.link_bytes_per_ms,
         loss_ppm: per_million(net.loss),
         uplink_bytes_per_ms: (net.uplink_bytes_per_ms > 0).then_some(net.uplink_bytes_per_ms),
         regions: setting::regions(net)?,
@@ -156,7 +153,7 @@ fn settings(parts: &Parts<'_>, seed: u64) -> Result<Settings, String> {
 /// Initial balances of streams, in the order in which [`groups`] adds them.
 fn funds(parts: &Parts<'_>) -> Vec<Amount> {
     let load = parts.load;
-    if load.waits && !parts.added.saturates {
+    if load.waits && !load.saturate {
         return Vec::new();
     }
     let honest = std::iter::repeat_n(Amount(load.owns), count(load.posters));
@@ -175,7 +172,7 @@ fn populate(
     changes: Vec<Change>,
 ) -> Result<(World, IssuerGroups), Violation> {
     let Parts { nodes, load, .. } = parts;
-    let mut world = World::with_transport(settings, &parts.added.transport);
+    let mut world = World::with_transport(settings, &parts.net.transport());
     let validators = match nodes.topology {
         Topology::Mesh => world.mesh(count(nodes.validators)),
         Topology::Line => world.line(count(nodes.validators)),
@@ -221,7 +218,7 @@ fn groups(world: &mut World, parts: &Parts<'_>, homes: &[usize]) -> IssuerGroups
     let interval = Interval::at_rate(load.tps / load.posters as f64);
     let bytes = count(load.bytes);
     let add_honest = |home: &usize| match load.waits {
-        _ if parts.added.saturates => world.add_saturating_stream(*home, bytes, span),
+        _ if parts.load.saturate => world.add_saturating_stream(*home, bytes, span),
         true => world.add_scheduled_poster(*home, interval, bytes, span),
         false => world.add_stream(Some(*home), interval, bytes, span),
     };

@@ -8,12 +8,12 @@ use std::path::Path;
 use toml::{Table, Value};
 
 use crate::scenario::{
-    added, claims,
+    claims,
     config::Scenario,
     expect, measured,
     read::{BadScenario, check, meant, nearest},
     selector,
-    setting::{Costs, Fleet},
+    setting::{Costs, OPTIONAL},
 };
 
 /// Main parameters of tables, and newer names of parameters.
@@ -61,22 +61,27 @@ pub(crate) fn set_all(
 fn replace(scenario: &Scenario, path: &str, value: &Value) -> Result<Scenario, BadScenario> {
     let bad = |what: String| BadScenario::new(format!("{path}={value}"), what);
     let path = resolve(scenario, path).map_err(bad)?;
-    if added::is_path(&path) {
-        return Ok(added::select(scenario, &path, value));
-    }
     let mut table = Table::try_from(scenario).map_err(|error| bad(error.to_string()))?;
-    let slot = slot(&mut table, &path).ok_or_else(|| bad(format!("no parameter `{path}`")))?;
-    // Integers are accepted for floats.
-    *slot = match (&*slot, value) {
-        (Value::Float(_), Value::Integer(whole)) => Value::Float(*whole as f64),
-        _ => value.clone(),
-    };
+    if let Some(slot) = slot(&mut table, &path) {
+        // Integers are accepted for floats.
+        *slot = match (&*slot, value) {
+            (Value::Float(_), Value::Integer(whole)) => Value::Float(*whole as f64),
+            _ => value.clone(),
+        };
+    } else if let Some((name, key)) = path.split_once('.')
+        && let Some(Value::Table(section)) = table.get_mut(name)
+    {
+        // An optional parameter that had no value.
+        section.insert(key.to_owned(), value.clone());
+    } else {
+        return Err(bad(format!("no parameter `{path}`")));
+    }
     let changed: Result<Scenario, _> = table.try_into();
     let mut changed = changed.map_err(|error| bad(meant(error.message())))?;
     if let (Some(costs), SOURCE) = (&mut changed.costs, path.as_str()) {
         *costs = Costs { source: costs.source.clone(), ..Costs::default() };
-        if let Some(fleet) = changed.fleet() {
-            changed.set_fleet(&Fleet { costs: None, ..fleet });
+        if let Some(fleet) = &mut changed.fleet {
+            fleet.costs = None;
         }
     }
     changed.fill(Path::new("")).map_err(bad)?;
@@ -120,9 +125,13 @@ pub(crate) fn narrow(before: &Scenario, after: &mut Scenario) {
 /// An unknown or ambiguous path; the message names similar ones.
 pub(crate) fn resolve(scenario: &Scenario, path: &str) -> Result<String, String> {
     let table = Table::try_from(scenario).map_err(|error| error.to_string())?;
-    let has_table = |path: &&str| path.split('.').next().is_some_and(|it| table.contains_key(it));
-    let mut paths = Vec::from_iter(added::paths().filter(has_table).map(str::to_owned));
-    paths.extend(self::paths(&table));
+    let mut paths = paths(&table);
+    for optional in OPTIONAL {
+        let has_table = optional.split_once('.').is_some_and(|(name, _)| table.contains_key(name));
+        if has_table && !paths.iter().any(|path| path == optional) {
+            paths.push(optional.to_owned());
+        }
+    }
     let meant = MEANT.iter().find(|(table, _)| *table == path).map_or(path, |(_, path)| *path);
     if let Some(found) = paths.iter().find(|found| *found == meant) {
         return Ok(found.clone());
@@ -136,7 +145,7 @@ pub(crate) fn resolve(scenario: &Scenario, path: &str) -> Result<String, String>
         }
         (None, _) => {}
     }
-    if path.starts_with("fleet.") && scenario.fleet().is_none() {
+    if path.starts_with("fleet.") && scenario.fleet.is_none() {
         return Err(format!("no parameter `{path}` without [fleet]; run the scenario `fleet`"));
     }
     let near = nearest(path, paths.iter().map(String::as_str)).unwrap_or_default();

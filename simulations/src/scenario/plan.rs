@@ -73,14 +73,14 @@ impl Plan {
 
     /// The plan of runs that have ended. An earlier release may have ignored some of its settings.
     pub(crate) fn of_stored(scenario: Scenario) -> Result<Self, BadScenario> {
-        let counts = scenario.swept().map(|(_, values)| values.len() as u64);
+        let counts = scenario.sweep.values().map(|values| values.len() as u64);
         let runs = counts.fold(scenario.run.seeds, u64::saturating_mul);
         if runs == 0 || runs > JOBS_MAX {
             let what = format!("{runs} runs: from 1 to {JOBS_MAX}");
             return Err(BadScenario::new("sweep", what));
         }
         let mut sets = vec![Vec::new()];
-        for (path, values) in scenario.swept() {
+        for (path, values) in &scenario.sweep {
             let extended = |set: Vec<(String, Value)>| {
                 values
                     .iter()

@@ -14,7 +14,7 @@ pub(crate) fn table(plan: &Plan, samples: &[Sample]) -> Result<Vec<u8>, csv::Err
     let mut names = Vec::from_iter(found.metrics().map(|metric| metric.name));
     names.retain(|name| samples.iter().any(|sample| sample.values.contains_key(*name)));
     let mut writer = csv::Writer::from_writer(Vec::new());
-    let paths = plan.scenario.swept().map(|(path, _)| path.as_str());
+    let paths = plan.scenario.sweep.keys().map(String::as_str);
     writer.write_record(paths.chain(names.iter().copied()).chain(["limit"]))?;
     for (index, point) in plan.points.iter().enumerate() {
         let mut row = Vec::from_iter(point.set.iter().map(|(_, value)| plain(value)));

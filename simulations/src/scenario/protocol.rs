@@ -5,12 +5,12 @@ use weft_core::{
     params::RoundTime,
 };
 
-use super::{added::AddedParameters, config::Scenario, setting::Nodes};
+use super::setting::Nodes;
 use crate::world::operators::Change;
 
 /// The protocol under which the load of a scenario runs.
-pub(super) fn of(scenario: &Scenario, nodes: &Nodes) -> u16 {
-    let upgrade = changes(scenario, nodes).into_iter().find_map(|change| match change {
+pub(super) fn of(nodes: &Nodes) -> u16 {
+    let upgrade = changes(nodes).into_iter().find_map(|change| match change {
         Change::Protocol(protocol) => Some(protocol),
         _ => None,
     });
@@ -18,19 +18,19 @@ pub(super) fn of(scenario: &Scenario, nodes: &Nodes) -> u16 {
 }
 
 /// The changes from the genesis to the rules of a scenario, each for one proposal.
-pub(super) fn changes(scenario: &Scenario, nodes: &Nodes) -> Vec<Change> {
+pub(super) fn changes(nodes: &Nodes) -> Vec<Change> {
     let round = round_time(nodes);
     // Only the first protocols allow any pause between rounds.
     let default = if round.is_some() { PROTOCOL_NEWEST } else { PROTOCOL_GENESIS };
-    let protocol = AddedParameters::from(scenario).protocol.unwrap_or(default);
+    let protocol = nodes.protocol.unwrap_or(default);
     let fixed = round.filter(|round| *round < RoundTime::MAX && protocol >= PROTOCOL_ROUND_TIME);
     let upgrade = (protocol > PROTOCOL_GENESIS).then_some(Change::Protocol(protocol));
     upgrade.into_iter().chain(fixed.map(|round| Change::RoundMs(round.as_millis()))).collect()
 }
 
 /// Whether the protocol of a scenario has a round time that cannot be `nodes.round_min`.
-pub(super) fn ignores_round_min(scenario: &Scenario, nodes: &Nodes) -> bool {
-    round_time(nodes).is_none() && of(scenario, nodes) >= PROTOCOL_ROUND_TIME
+pub(super) fn ignores_round_min(nodes: &Nodes) -> bool {
+    round_time(nodes).is_none() && of(nodes) >= PROTOCOL_ROUND_TIME
 }
 
 /// `nodes.round_min`, if a network can agree on it.

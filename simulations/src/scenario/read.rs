@@ -4,11 +4,7 @@
 
 use std::path::Path;
 
-use serde::Deserialize as _;
-use toml::de::{DeTable, Deserializer};
-
 use crate::scenario::{
-    added,
     config::{Engine, Scenario, is_name},
     expect, metrics, overrides, shipped,
 };
@@ -54,11 +50,7 @@ pub fn open(name: &str) -> Result<Scenario, BadScenario> {
 /// # Errors
 /// The first mistake, with its line.
 pub fn parse(file: &str, text: &str) -> Result<Scenario, BadScenario> {
-    let parsed = DeTable::parse(text).and_then(|mut file| {
-        added::move_to_sweep(file.get_mut());
-        Scenario::deserialize(Deserializer::from(file))
-    });
-    let mut scenario = parsed.map_err(|error| {
+    let mut scenario = toml::from_str::<Scenario>(text).map_err(|error| {
         let line = error.span().map(|span| line_of(text, span.start));
         let place = line.map_or_else(|| file.to_owned(), |line| format!("{file}:{line}"));
         BadScenario::new(place, meant(error.message()))
@@ -96,7 +88,7 @@ pub(crate) fn check(file: &str, scenario: &Scenario) -> Result<(), BadScenario> 
                 .map_err(|what| BadScenario::new(file, format!("figure {}: {what}", spec.id)))?;
         }
     }
-    for (path, _) in scenario.swept() {
+    for path in scenario.sweep.keys() {
         overrides::resolve(scenario, path)
             .map_err(|what| BadScenario::new(file, format!("sweep: {what}")))?;
     }
@@ -123,16 +115,7 @@ pub(crate) fn meant(message: &str) -> String {
         return "select the protocol under [nodes], as protocol = 2".to_owned();
     }
     let kind = if message.starts_with("unknown variant") { "value" } else { "key" };
-    let mut known: Vec<&str> = quoted.collect();
-    // The parser names no table, so one released key identifies it.
-    for (table, released) in
-        [("nodes", "round_min"), ("net", "uplink_bytes_per_ms"), ("load", "posters")]
-    {
-        if known.contains(&released) {
-            known.extend(added::keys(table));
-        }
-    }
-    match nearest(key, known.into_iter()) {
+    match nearest(key, quoted) {
         Some(near) => format!("unknown {kind} `{key}`; did you mean `{near}`?"),
         None => message.to_owned(),
     }

@@ -52,7 +52,7 @@ pub(super) fn swept<'a>(
 ) -> Result<(&'a String, &'a Vec<Value>), String> {
     let full = overrides::resolve(scenario, path)?;
     let is_meant = |key: &str| overrides::resolve(scenario, key).is_ok_and(|other| other == full);
-    let found = scenario.swept().find(|(key, _)| is_meant(key));
+    let found = scenario.sweep.iter().find(|(key, _)| is_meant(key));
     found.ok_or_else(|| format!("`{path}` is not swept; add it to [sweep], or name a swept one"))
 }
 

@@ -1,7 +1,7 @@
 //! Parameters of a simulated network of nodes.
 //!
-//! Invariant: every field has a unit and a default, and a written scenario contains all of them.
-//! Left out on purpose: their effect (`on_node`).
+//! Invariant: every field has a unit and a default, and a written scenario contains all that are
+//! not `None`. Left out on purpose: their effect (`on_node`).
 
 mod costs;
 mod fleet;
@@ -9,15 +9,22 @@ mod fleet;
 use std::path::Path;
 
 use serde::{Deserialize, Deserializer, Serialize};
-use weft_core::time::Span;
+use weft_core::{
+    epoch::{PROTOCOL_GENESIS, PROTOCOL_NEWEST},
+    machine::WindowBudget,
+    time::Span,
+};
 
 use crate::{
-    scenario::{added::AddedParameters, config::Scenario, shipped, span::Duration},
-    world::links::Regions,
+    scenario::{config::Scenario, shipped, span::Duration},
+    world::{links::Regions, transport::Transport},
 };
 
 pub use self::costs::Costs;
 pub(crate) use self::fleet::{Fleet, FleetCosts, Hardware};
+
+/// The parameters that a written scenario can lack, although it has their table.
+pub(super) const OPTIONAL: [&str; 3] = ["nodes.protocol", "net.link_bytes_per_ms", "net.queue_ms"];
 
 /// Durations, in virtual time.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -76,6 +83,9 @@ pub struct Nodes {
     /// with fair queueing over issuers. Default 0: the node's own default, which exceeds simulated
     /// loads.
     pub take_bytes_per_s: u64,
+    /// Protocol version. Default none: the newest one that allows `round_min`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub protocol: Option<u16>,
 }
 
 impl Default for Nodes {
@@ -90,6 +100,7 @@ impl Default for Nodes {
             round_min: Duration::from_millis(50),
             leader_timeout: Duration::from_millis(200),
             take_bytes_per_s: 0,
+            protocol: None,
         }
     }
 }
@@ -104,8 +115,7 @@ impl Nodes {
     }
 }
 
-/// Links between nodes. A file can also set `link_bytes_per_ms`, `queue_ms`, `loss_burst` and
-/// `window` in this table; [`Scenario::sweep`] holds their values.
+/// Links between nodes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Net {
@@ -119,8 +129,32 @@ pub struct Net {
     pub jitter_ms: u64,
     /// Share of lost packets. Default 0.
     pub loss: f64,
+    /// Mean number of packets that are lost in a row. Default 1: losses are independent.
+    pub loss_burst: f64,
     /// Upload bandwidth of a node, in bytes per ms; 1,250 are 10 Mbit/s. Default 0: unlimited.
     pub uplink_bytes_per_ms: u64,
+    /// Bandwidth of each direction of each link, in bytes per ms. Default none: unlimited.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub link_bytes_per_ms: Option<u64>,
+    /// Longest wait at a limited link or uplink, in ms. Default none: the queue has no limit.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub queue_ms: Option<u64>,
+    /// Whether congestion control and flow control limit a sender. Default true.
+    pub window: bool,
+    /// Memory that a node may add to its receive windows, in bytes. Default 64 MiB.
+    pub window_budget_bytes: u64,
+}
+
+impl Net {
+    #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "1 to 1,000")]
+    pub(super) fn transport(&self) -> Transport {
+        Transport {
+            queue: self.queue_ms.map(Span::from_millis),
+            loss_burst_permille: (self.loss_burst * 1e3).round() as u64,
+            window: self.window,
+            window_budget_bytes: self.window_budget_bytes,
+        }
+    }
 }
 
 fn number_or_range<'de, D: Deserializer<'de>>(deserializer: D) -> Result<[u64; 2], D::Error> {
@@ -143,7 +177,12 @@ impl Default for Net {
             delay_ms: [10, 40],
             jitter_ms: 5,
             loss: 0.0,
+            loss_burst: 1.0,
             uplink_bytes_per_ms: 0,
+            link_bytes_per_ms: None,
+            queue_ms: None,
+            window: true,
+            window_budget_bytes: WindowBudget::DEFAULT_BYTES,
         }
     }
 }
@@ -167,6 +206,9 @@ pub enum Home {
 pub struct Load {
     /// Transactions per second of all honest issuers together. Default 40.
     pub tps: f64,
+    /// Whether the issuers submit as fast as the nodes admit, in place of `tps`, until the rate is
+    /// steady. Default false.
+    pub saturate: bool,
     /// Number of honest issuers. Default 8.
     pub posters: u64,
     /// Size of a reading, in bytes; signature and key of a transaction add about 3,000. Default 64.
@@ -198,6 +240,7 @@ impl Default for Load {
     fn default() -> Self {
         Self {
             tps: 40.0,
+            saturate: false,
             posters: 8,
             bytes: 64,
             waits: true,
@@ -366,7 +409,17 @@ pub(crate) fn check(scenario: &Scenario) -> Result<(), String> {
     let parties = nodes.validators + nodes.followers + nodes.byzantine;
     within("nodes in all", parties as f64, 1.0, PARTIES_MAX as f64)?;
     regions(net)?;
-    super::added::check(scenario)?;
+    if let Some(protocol) = nodes.protocol {
+        within("nodes.protocol", protocol.into(), PROTOCOL_GENESIS.into(), PROTOCOL_NEWEST.into())?;
+    }
+    if let Some(rate) = net.link_bytes_per_ms {
+        within("net.link_bytes_per_ms", rate as f64, 1.0, 125e6)?;
+    }
+    if let Some(ms) = net.queue_ms {
+        within("net.queue_ms", ms as f64, 1.0, 60_000.0)?;
+    }
+    within("net.loss_burst", net.loss_burst, 1.0, 1_000.0)?;
+    within("net.window_budget_bytes", net.window_budget_bytes as f64, 0.0, (1_u64 << 40) as f64)?;
     within("net.loss", net.loss, 0.0, 0.5)?;
     within("net.delay_ms", net.delay_ms.first().copied().unwrap_or(0) as f64, 0.0, 10_000.0)?;
     within("load.tps", load.tps, 0.001, 1e6)?;
@@ -378,8 +431,7 @@ pub(crate) fn check(scenario: &Scenario) -> Result<(), String> {
         return Err("load.home is \"followers\", but nodes.followers is 0".into());
     }
     let has_timed_parts = !scenario.faults.is_empty() || load.clients > 0;
-    if AddedParameters::from(scenario).saturates && (has_timed_parts || scenario.fleet().is_some())
-    {
+    if load.saturate && (has_timed_parts || scenario.fleet.is_some()) {
         return Err("load.saturate ends a run once its rate is steady, so it excludes faults, \
                     load.clients and [fleet]; remove those, or state a rate with load.tps"
             .into());
@@ -390,5 +442,5 @@ pub(crate) fn check(scenario: &Scenario) -> Result<(), String> {
             return Err(format!("fault {:?} is for validators", fault.kind));
         }
     }
-    scenario.fleet().as_ref().map_or(Ok(()), Fleet::check)
+    scenario.fleet.as_ref().map_or(Ok(()), Fleet::check)
 }

@@ -1,7 +1,6 @@
 //! Tests of scenario errors, overrides and reproducibility.
 
 use super::{
-    added::AddedParameters,
     campaign::{self, Stop, Unwatched},
     chart,
     config::Scenario,
@@ -51,13 +50,13 @@ fn transport_keys_are_read_from_files_and_overrides() {
     let scenario = overrides::set(&scenario, "net.window", &overrides::value("false")).unwrap();
     let written = read::parse("again.toml", &scenario.text().unwrap()).unwrap();
     let plan = Plan::new(written).unwrap();
-    let AddedParameters { link_bytes_per_ms: rate, transport, .. } =
-        (&plan.points[0].scenario).into();
+    let net = plan.points[0].scenario.net.as_ref().unwrap();
+    let (rate, transport) = (net.link_bytes_per_ms, net.transport());
     assert_eq!((rate, transport.queue.map(|queue| queue.as_millis())), (Some(250), Some(40)));
     assert_eq!((transport.loss_burst_permille, transport.window), (2_500, false));
     for (text, cause) in [
-        ("window = 1", "net.window is 1: write true or false"),
-        ("link_bytes_per_ms = 0", "a whole number from 1 to"),
+        ("window = 1", "my.toml:4: invalid type: integer `1`, expected a boolean"),
+        ("link_bytes_per_ms = 0", "net.link_bytes_per_ms is 0: from 1 to"),
         ("queue_m = 1", "my.toml:4: unknown key `queue_m`; did you mean `queue_ms`?"),
     ] {
         let error = error(&node(&format!("[net]\n{text}\n")));
@@ -69,11 +68,12 @@ fn transport_keys_are_read_from_files_and_overrides() {
 fn the_protocol_is_a_key_of_nodes_as_well_as_of_the_sweep() {
     let parse = |text| read::parse("my.toml", &node(text)).unwrap();
     let scenario = parse("[nodes]\nprotocol = 2\n");
-    assert_eq!(AddedParameters::from(&scenario).protocol, Some(2));
-    assert_eq!(scenario, parse("[sweep]\n'nodes.protocol' = [2]\n"));
+    assert_eq!(scenario.nodes.as_ref().unwrap().protocol, Some(2));
+    let swept = Plan::new(parse("[sweep]\n'nodes.protocol' = [2]\n")).unwrap();
+    assert_eq!(swept.points[0].scenario.nodes, scenario.nodes);
     assert_eq!(overrides::set(&parse(""), "protocol", &overrides::value("2")), Ok(scenario));
     for (text, cause) in [
-        ("[nodes]\nprotocol = 0", "nodes.protocol is 0: write a whole number from 1 to"),
+        ("[nodes]\nprotocol = 0", "nodes.protocol is 0: from 1 to"),
         ("[nodes]\nprotocl = 2", "my.toml:4: unknown key `protocl`; did you mean `protocol`?"),
         ("[load]\nprotocol = 2", "my.toml:4: select the protocol under [nodes]"),
     ] {

@@ -34,7 +34,6 @@ const PACKET_BYTES: u64 = 1_452;
 
 /// Parameters of the transport, in addition to [`Links`](super::Links).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Transport {
     /// Longest wait in the queue of a limited link or uplink; later packets are dropped. Default
     /// none: the queue has no limit.

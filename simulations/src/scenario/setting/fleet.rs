@@ -132,7 +132,7 @@ impl Scenario {
     /// intervals, after one in which the gateways start.
     pub(crate) fn times(&self) -> Option<Times> {
         let time = self.time.clone()?;
-        let Some(gathering) = self.fleet().and_then(|fleet| fleet.gathering()) else {
+        let Some(gathering) = self.fleet.as_ref().and_then(Fleet::gathering) else {
             return Some(time);
         };
         let ms = |duration: Duration| duration.span().as_millis();
