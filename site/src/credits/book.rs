@@ -103,6 +103,10 @@ impl Book {
         if let Some(doubt) = unpaid.doubt {
             return self.defer(entry, &format!("it may be paid already: {doubt}")).map(|()| false);
         }
+        // The customer has paid, so a refusal would lose the top-up once the provider gives up.
+        if let Some(obstacle) = unpaid.obstacle {
+            return self.defer(entry, &obstacle).map(|()| false);
+        }
         if sender != Sender::Hook {
             return Ok(true);
         }
@@ -300,15 +304,27 @@ mod tests {
     #[test]
     fn only_an_approval_passes_a_doubt() {
         let mut book = Book::default();
-        let doubt = || Unpaid { doubt: Some("pruned".to_owned()), is_declined: false };
+        let doubt = || Unpaid { doubt: Some("pruned".to_owned()), ..unpaid() };
         assert!(book.admit(&entry(1, 0), Sender::Owner, unpaid()).unwrap());
         assert!(!book.admit(&entry(2, 0), Sender::Owner, doubt()).unwrap());
         assert!(book.admit(&entry(2, 0), Sender::Approval, doubt()).unwrap());
     }
 
     #[test]
+    fn a_credit_that_the_signer_would_refuse_waits_and_uses_no_limit() {
+        let blocked = || Unpaid { obstacle: Some("lab has left".to_owned()), ..unpaid() };
+        for sender in [Sender::Hook, Sender::Owner] {
+            let mut book = Book { daily_limit: LIMIT, ..Book::default() };
+            assert!(!book.admit(&entry(1, 0), sender, blocked()).unwrap());
+            assert_eq!(book.find("1").unwrap().cause, "lab has left");
+            assert_eq!((book.waiting(), book.used(0)), (1, 0));
+            assert!(!book.admit(&entry(1, 0), sender, unpaid()).unwrap(), "the owner decides");
+        }
+    }
+
+    #[test]
     fn only_an_approval_passes_a_decline_that_the_book_lacks() {
-        let declined = || Unpaid { doubt: None, is_declined: true };
+        let declined = || Unpaid { is_declined: true, ..unpaid() };
         for sender in [Sender::Hook, Sender::Owner] {
             let mut book = Book { daily_limit: LIMIT, ..Book::default() };
             assert!(!book.admit(&entry(1, 0), Sender::DryRun, declined()).unwrap());

@@ -1,4 +1,4 @@
-//! Former members: ends the shares with a site that has dropped out, so that no return opens them.
+//! Former members: refuses payments to and from a site that has dropped out, and ends its shares.
 //!
 //! Invariant: an ended Grant cannot return, so absence alone ends none. The end of a link must have
 //! cut the reader off, and this site must lack no card or validator that could keep it a member.
@@ -6,15 +6,46 @@
 use std::time::Duration;
 
 use tokio::time::timeout;
-use weft_core::time::Time;
+use weft_core::{time::Time, tx::Payload};
 use weft_registry::parse_address;
-use weft_sdk::Error;
+use weft_sdk::{Error, ErrorKind};
 
 use super::Members;
 use crate::{api::shares, journal, site::Site};
 
 /// Pause while a departure waits.
 const RETRY_PAUSE: Duration = Duration::from_secs(2);
+
+/// Refuses a transfer from or to a site that has left. No validator takes the bodies of such a
+/// site, so it could neither use nor return the money.
+pub(crate) fn check_payment(site: &Site, payload: &Payload) -> Result<(), Error> {
+    let Payload::Transfer(transfer) = payload else { return Ok(()) };
+    let access = site.access.get();
+    if access.is_behind {
+        return Ok(());
+    }
+    let roster = site.members.roster();
+    let refusal = |name: &str| {
+        let cause = format!("nothing was sent, because {name} has left the network");
+        Error::new(ErrorKind::Refused, cause).with_code("former_member")
+    };
+    // A returning site is a partner a moment before it is a member.
+    if roster.has_left && access.partners.is_empty() {
+        return Err(refusal("this site")
+            .next("ask a member for a new ticket, and return with `weft up --join TICKET`"));
+    }
+    for output in transfer.outputs() {
+        let address = output.to.text(site.plan.kind);
+        if let Some((_, name)) = roster.former().find(|(account, _)| **account == address)
+            && site.members.is_cut_off(&address)
+            && !access.partners.values().any(|partner| partner.card.owner == address)
+        {
+            return Err(refusal(name)
+                .next(format!("pay it once it is back; `weft invite {name}` makes a ticket")));
+        }
+    }
+    Ok(())
+}
 
 /// Runs until the future is dropped.
 pub(crate) async fn run(site: &Site) -> ! {
@@ -65,7 +96,7 @@ async fn end_shares(site: &Site) -> Result<bool, Error> {
 }
 
 impl Members {
-    pub(crate) fn is_cut_off(&self, site: &str) -> bool {
+    fn is_cut_off(&self, site: &str) -> bool {
         self.file.get().notes.get(site).is_some_and(|note| note.is_cut_off)
     }
 

@@ -28,6 +28,8 @@ const SUFFIX_CHARS: usize = 12;
 
 #[derive(Default)]
 pub(crate) struct Roster {
+    /// Whether this site has ended its last link, and the network goes on without it.
+    pub(super) has_left: bool,
     own: Option<(NodeId, String)>,
     /// By name.
     members: Vec<Member>,
@@ -146,7 +148,13 @@ impl Roster {
         sole_inviters.retain(|(_, lost)| !lost.is_empty());
 
         let former = chosen.into_iter().filter(|(id, _)| !listed.contains(id));
+        // A renewal interrupts a membership too, but it ends no link.
+        let has_left = !own.links.is_empty()
+            && own.links.values().all(|link| link.is_ended)
+            && !in_network.is_empty()
+            && !in_network.contains(own.owner.as_str());
         Self {
+            has_left,
             own: Some((own.node(), own.name.clone())),
             removed: Arc::new(sources.removed_accounts(own, &members)),
             members,

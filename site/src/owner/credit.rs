@@ -30,7 +30,7 @@ use weft_sdk::{
 };
 
 use super::{SigningLock, await_current, close, journal, poster};
-use crate::site::Site;
+use crate::{members::former, site::Site};
 
 /// Time for which a signed credit can take effect. A customer's proof contains the signed body, and
 /// could bring an undone credit back beside its replay. So a restored site waits this long.
@@ -66,6 +66,8 @@ pub(crate) struct Unpaid {
     pub(crate) doubt: Option<String>,
     /// Whether a decline of the id took effect.
     pub(crate) is_declined: bool,
+    /// The reason for which the signer would refuse the transfer now.
+    pub(crate) obstacle: Option<String>,
 }
 
 impl Credit {
@@ -158,7 +160,9 @@ pub(crate) async fn sign(
         return Ok(Some(signed));
     }
     let is_declined = has_decline(&lock, credit)?;
-    if !admit(Unpaid { doubt: site.signer.later.blind_spot(), is_declined })? {
+    let obstacle =
+        former::check_payment(site, &order.payload).err().map(|it| it.cause().to_owned());
+    if !admit(Unpaid { doubt: site.signer.later.blind_spot(), is_declined, obstacle })? {
         return Ok(None);
     }
     lock.sign_new(&order).await.map(Some)

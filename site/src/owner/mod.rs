@@ -70,7 +70,7 @@ use self::{
     ids::{Attempt, Claim, Decision},
     later::{LaterPayments, moves_money},
 };
-use crate::{folder::Folder, site::Site};
+use crate::{folder::Folder, members::former, site::Site};
 
 /// Wait for a program that has locked the key file: longer than one of its changes takes.
 const LOCK_TIME: Duration = Duration::from_secs(100);
@@ -251,12 +251,13 @@ async fn sign(site: &Site, mut order: Order) -> Result<Signed, Error> {
         if !is_guarded || *site.signer.is_current.borrow() {
             break;
         }
+        // The ledger of a site that has left never catches up.
+        former::check_payment(site, &order.payload)?;
         // Other changes can sign during the wait, so the loop then looks the id up again.
         drop(lock);
         await_current(site).await?;
         lock = SigningLock::acquire(site).await?;
     }
-    refuse_former_member(site, &order.payload)?;
     if is_guarded {
         lock.await_foreign().await?;
         // The sequence follows from the same state, so a later body of a lost site collides.
@@ -269,28 +270,6 @@ async fn sign(site: &Site, mut order: Order) -> Result<Signed, Error> {
         }
     }
     lock.sign_new(&order).await
-}
-
-/// A company that has left can sign nothing, so it could neither use nor return the money.
-fn refuse_former_member(site: &Site, payload: &Payload) -> Result<(), Error> {
-    let Payload::Transfer(transfer) = payload else { return Ok(()) };
-    let roster = site.members.roster();
-    let access = site.access.get();
-    for output in transfer.outputs() {
-        let address = output.to.text(site.plan.kind);
-        // A returning site is a partner a moment before it is a member.
-        if let Some((_, name)) = roster.former().find(|(account, _)| **account == address)
-            && site.members.is_cut_off(&address)
-            && !access.is_behind
-            && !access.partners.values().any(|partner| partner.card.owner == address)
-        {
-            let cause = format!("nothing was sent, because {name} has left the network");
-            return Err(Error::new(ErrorKind::Refused, cause)
-                .with_code("former_member")
-                .next(format!("pay it once it is back; `weft invite {name}` makes a ticket")));
-        }
-    }
-    Ok(())
 }
 
 async fn await_current(site: &Site) -> Result<(), Error> {
@@ -388,6 +367,7 @@ impl<'a> SigningLock<'a> {
     /// Signs and stores a new body.
     async fn sign_new(&mut self, order: &Order) -> Result<Signed, Error> {
         let site = self.site;
+        former::check_payment(site, &order.payload)?;
         let sealed = self.seal(order).await?;
         crate::journal::note_signature(site, sealed.body.id(), Some(&order.payload))?;
         // The store of the seller keeps its batches.

@@ -75,6 +75,12 @@ fn money_with_a_value_moves_only_as_named() {
     lab.run("invite acme --end --leave --yes").ok();
     WAIT.every_ms(200).until(|| acme.run("share --json").ok().trim().is_empty());
     acme.run(&format!("send {address} 5000")).fails(4, &["lab has left the network"]);
+    lab.run(&format!("send {} 5000", acme.run("address").ok())).fails(4, &["this site has left"]);
+    let hook = acme.value("market hook --limit 9000")["token"].take();
+    let top_up = format!(r#"{{"id": "p1", "to": "{}", "amount": 5000}}"#, address.trim());
+    let held = acme.http("POST", "/site/v1/credits", hook.as_str().unwrap(), &top_up).unwrap();
+    assert_eq!(held.0, 202);
+    acme.run("market credits approve p1").fails(4, &["lab has left the network"]);
 
     // The repeat of the first invitation pays no second time.
     lab.kill();
