@@ -146,9 +146,7 @@ impl Counter {
         let node = self.client.node();
         let network = node.network().await?;
         // Each try would leave a transaction, and no reading can become final meanwhile.
-        if network.config.protocol < weft_core::epoch::PROTOCOL_BUNDLES
-            || stalled_since(&self.node).is_some()
-        {
+        if !network.config.rules().counted_streams || stalled_since(&self.node).is_some() {
             return Err(Error::new(ErrorKind::Unreachable, "the ledger cannot count yet"));
         }
         if self.state().counted.is_none() {

@@ -18,7 +18,6 @@ use weft_core::{
     address::{Address, NetworkKind},
     agreement::{Action, Agreement, Event, Spec},
     digest::BodyId,
-    epoch::PROTOCOL_AGREEMENTS,
     time::Time,
 };
 
@@ -100,7 +99,7 @@ impl LedgerFollower<StepEvent> for StepFollower<'_> {
     async fn read_all(&mut self) -> Result<Option<StepCursor>, ClientError> {
         let network = self.node.network().await?;
         let newest = StepCursor::after_commit(network.last_commit.index);
-        if network.config.protocol < PROTOCOL_AGREEMENTS {
+        if !network.config.rules().agreements {
             self.cursor = Some(newest);
             self.reported.followed.send_replace(NO_AGREEMENTS);
             return Ok(None);

@@ -43,7 +43,6 @@ use weft_core::{
     address::NetworkKind,
     codec::Decode as _,
     digest::BodyId,
-    epoch::PROTOCOL_BUNDLES,
     keys::Sign as _,
     time::{Span, Time},
     tx::{CommitRef, SealedBody},
@@ -342,7 +341,7 @@ impl DeliveryPipeline {
     /// Returns whether protocol 8 is in force, and then lets readings gather in bundles.
     pub(super) async fn follow_protocol(&self) -> bool {
         let network = self.sender.node.network().await;
-        let has_protocol = network.is_ok_and(|it| it.config.protocol >= PROTOCOL_BUNDLES);
+        let has_protocol = network.is_ok_and(|it| it.config.rules().bundles);
         if has_protocol && self.sender.uses_bundles {
             self.backlog().allow_bundles();
             tracing::info!("busy devices share bundles");

@@ -4,10 +4,7 @@ use clap::value_parser;
 use weft_client::host::network::NetworkInfo;
 use weft_core::{
     address::{Address, NetworkKind},
-    epoch::{
-        ConfigChange, Governors, NetworkConfig, NodePolicy, PROTOCOL_DEVICES, PROTOCOL_NEWEST,
-        PROTOCOL_ROUND_TIME,
-    },
+    epoch::{ConfigChange, Governors, NetworkConfig, NodePolicy, PROTOCOL_NEWEST},
     keys::Scheme,
     params::{RoundTime, WORK_BITS_MAX},
     units::Amount,
@@ -194,7 +191,7 @@ fn round_time(text: &str, in_force: &NetworkConfig) -> Result<Option<RoundTime>,
         let cause = format!("invalid round_ms {text:?}: allowed is 5 to 50");
         return Err(Failure::usage(cause).next("propose a whole number of ms, or `auto`"));
     }
-    if in_force.protocol < PROTOCOL_ROUND_TIME {
+    if !in_force.rules().round_time {
         let cause = format!("round_ms needs protocol 3, but {} is in force", in_force.protocol);
         return Err(Failure::new(Exit::Refused, cause).next(UPGRADE_STEP));
     }
@@ -202,7 +199,7 @@ fn round_time(text: &str, in_force: &NetworkConfig) -> Result<Option<RoundTime>,
 }
 
 fn require_devices(field: &str, in_force: &NetworkConfig) -> Result<(), Failure> {
-    if in_force.protocol >= PROTOCOL_DEVICES {
+    if in_force.rules().members {
         return Ok(());
     }
     let cause = format!("{field} needs protocol 4, but {} is in force", in_force.protocol);

@@ -103,7 +103,7 @@ impl Draft {
     pub(super) fn fit_network(&mut self, ledger: &Ledger) -> Result<(), Error> {
         let template = self.rules.template.filter(|_| self.named_terms.is_some());
         let earlier = template.and_then(|template| template.earlier_code());
-        let Some(code) = earlier.filter(|_| !ledger.has_protocol(PROTOCOL_BUNDLES)) else {
+        let Some(code) = earlier.filter(|_| !ledger.rules().long_modules) else {
             return Ok(());
         };
         if self.terms.len() > metered::Terms::BYTES {

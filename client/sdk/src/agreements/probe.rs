@@ -14,7 +14,6 @@ use weft_client::host::{
 use weft_core::{
     agreement::{Agreement, Status},
     device::DeviceState,
-    epoch::PROTOCOL_BUNDLES,
     tx::{ContentType, StreamName},
 };
 use weft_text::ids::short;
@@ -113,7 +112,7 @@ impl Probe<'_> {
                 self.check_free(&sensor).await?;
             }
             Some(GatewaySensor { name, device, is_confirmed, .. }) => {
-                if device.is_some() && !is_confirmed && ledger.has_protocol(PROTOCOL_BUNDLES) {
+                if device.is_some() && !is_confirmed && ledger.rules().confirmed_names {
                     self.warn(&format!(
                         "the owner of {name} names a gateway that has not confirmed the name, so \
                          the readings can be those of another device: ask its operator"

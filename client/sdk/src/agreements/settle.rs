@@ -51,14 +51,14 @@ impl AgreementSession {
                 .next("select one of the three"));
         }
         let member = self.agreement.spec.member(&self.session.account.address());
-        let has_declines = self.session.ledger.has_protocol(PROTOCOL_BUNDLES);
+        let rules = self.session.ledger.rules();
         let is_active = self.agreement.status == Status::Active;
-        if has_declines && is_active && self.agreement.spec.parties.len() == 1 {
+        if rules.sole_party_cannot_settle && is_active && self.agreement.spec.parties.len() == 1 {
             let cause = "an agreement with one party cannot be settled: others rely on its result";
             return Err(Error::new(ErrorKind::Refused, cause)
                 .next("wait until its module ends it; `weft agree show` has the latest end"));
         }
-        let is_invited = has_declines && self.is_invited(member);
+        let is_invited = rules.declines && self.is_invited(member);
         let action = match is_invited && vote.refund {
             true => Action::Expire,
             false => Action::Vote { member, effects: effects.clone() },

@@ -11,7 +11,6 @@ use weft_core::{
     address::Address,
     agreement::{Agreement, Source, Spec},
     device::Device,
-    epoch::PROTOCOL_BUNDLES,
     tx::StreamName,
 };
 use weft_registry::DeviceName;
@@ -180,7 +179,7 @@ fn is_served_here(claim: &Sensor, ledger: &Ledger) -> bool {
 
 /// Whether the account of `source` has confirmed that it signs for the device of `claim`.
 async fn is_confirmed_on_ledger(claim: &Sensor, source: &DefinedSource, ledger: &Ledger) -> bool {
-    let Some(device) = claim.device.filter(|_| ledger.has_protocol(PROTOCOL_BUNDLES)) else {
+    let Some(device) = claim.device.filter(|_| ledger.rules().confirmed_names) else {
         return false;
     };
     let [address, signer] = [device.address, source.account].map(|one| one.text(ledger.kind));

@@ -108,7 +108,7 @@ async fn of_present_sensor(origin: &Source, field: Field, ledger: &Ledger) -> Re
     let tagged = field.clone().with_tags(tags);
     // The highest copy that a name must hold.
     let fits = tagged.stream(&stream, 99).is_some()
-        || ledger.has_protocol(PROTOCOL_BUNDLES) && tagged.definition(&stream, 99).is_some();
+        || ledger.rules().selectors && tagged.definition(&stream, 99).is_some();
     Ok(if fits { tagged } else { field })
 }
 

@@ -4,7 +4,6 @@ use weft_core::{
     address::Address,
     agreement::{Agreement, STATEMENT_BYTES_MAX},
     commit::merkle,
-    epoch::PROTOCOL_BUNDLES,
     tx::CallInput,
 };
 use weft_templates::{Record as _, Template, ballot};
@@ -54,7 +53,7 @@ impl AgreementSession {
             return Err(Error::usage(cause).next(format!("write at most {STATEMENT_BYTES_MAX}")));
         }
         let ledger = &self.session.ledger;
-        let is_early_protocol = !ledger.has_protocol(PROTOCOL_BUNDLES);
+        let is_early_protocol = !ledger.rules().sole_party_cannot_settle;
         if let Some(warning) = ballot_warning(&self.rules, &self.agreement, is_early_protocol) {
             ledger.notes.note(&format!("warning    {warning}"));
         }

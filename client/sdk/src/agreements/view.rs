@@ -5,7 +5,6 @@ use weft_core::{
     address::{Address, NetworkKind},
     agreement::{Agreement, Member, Status, Topic},
     device::Device,
-    epoch::PROTOCOL_BUNDLES,
     time::Time,
 };
 use weft_templates::{Needs, UnknownTime};
@@ -65,7 +64,7 @@ impl<'a> Overview<'a> {
             sensors,
             kind: ledger.kind,
             now: ledger.time,
-            is_early_protocol: !ledger.has_protocol(PROTOCOL_BUNDLES),
+            is_early_protocol: !ledger.rules().sole_party_cannot_settle,
         })
     }
 

@@ -10,7 +10,7 @@ use weft_core::{
     address::{Address, NetworkKind},
     codec::Encode as _,
     device::{AccountRef, Device, Rights},
-    epoch::PROTOCOL_DEVICES,
+    epoch::{PROTOCOL_DEVICES, ProtocolRules},
     keys::KeyError,
     time::Time,
     tx::{GrantIssuance, GrantUpdate, Payload, SealedBody},
@@ -102,8 +102,9 @@ impl Ledger {
         require_protocol(features, protocol, self.protocol)
     }
 
-    pub const fn has_protocol(&self, protocol: u16) -> bool {
-        self.protocol >= protocol
+    /// The rules of the protocol in force.
+    pub const fn rules(&self) -> ProtocolRules {
+        ProtocolRules::of(self.protocol)
     }
 
     /// Parses an address, the name of a claimed device, or a label.

@@ -6,7 +6,7 @@ use weft_core::{
     address::{Address, NetworkKind},
     committee::Committee,
     digest::NodeId,
-    epoch::{Governors, NetworkConfig, NodePolicy, PROTOCOL_BUNDLES},
+    epoch::{Governors, NetworkConfig, NodePolicy},
 };
 use weft_text::labels::labelled;
 
@@ -64,7 +64,7 @@ fn committee_differences(old: &Committee, new: &Committee, sites: &Sites) -> Vec
 
 /// The warnings for those who approve a change from `old` to `new`.
 pub fn warnings(old: &NetworkConfig, new: &NetworkConfig, sites: &Sites) -> Vec<String> {
-    let adds_bundles = old.protocol < PROTOCOL_BUNDLES && new.protocol >= PROTOCOL_BUNDLES;
+    let adds_bundles = !old.rules().bundles && new.rules().bundles;
     let verifiers = "released programs that verify bytes cannot read bundles, or agreements after \
                      a halt; upgrade them first. Other clients continue";
     let verifiers = adds_bundles.then(|| verifiers.to_owned());

@@ -8,7 +8,7 @@ use weft_core::{
     commit::CommitRecord,
     committee::Author,
     digest::{BodyId, CommitId, ConfigId, NodeId},
-    epoch::{Governors, Handover, NetworkConfig},
+    epoch::{Governors, Handover, NetworkConfig, ProtocolRules},
     genesis::Genesis,
     time::Time,
     tx::GovernanceProposal,
@@ -306,6 +306,11 @@ impl ConfigInfo {
             required_weight: config.required_weight(),
             bytes: Encoded(config.clone()),
         }
+    }
+
+    /// The rules of the protocol version.
+    pub const fn rules(&self) -> ProtocolRules {
+        ProtocolRules::of(self.protocol)
     }
 
     /// The config.

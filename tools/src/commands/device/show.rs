@@ -17,7 +17,6 @@ use weft_core::{
     address::Address,
     codec::Decode as _,
     device::Device,
-    epoch::PROTOCOL_BUNDLES,
     keys::HostVerifier,
     object::{Object, ObjectKey},
     time::Time,
@@ -119,7 +118,7 @@ async fn show_device(
         let is_third_party = ![device.id, device.owner].contains(&signer);
         let state = match confirmed {
             Some(time) => format!(", confirmed {}", minute(time)),
-            None if is_third_party && ledger.has_protocol(PROTOCOL_BUNDLES) => {
+            None if is_third_party && ledger.rules().confirmed_names => {
                 ", not confirmed by that account".to_owned()
             }
             None => String::new(),

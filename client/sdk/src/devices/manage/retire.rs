@@ -5,7 +5,6 @@ use weft_core::{
     address::Address,
     agreement::{Agreement, Source, Status},
     device::Device,
-    epoch::{PROTOCOL_AGREEMENTS, PROTOCOL_CORRECTIONS},
     tx::DeviceOperation,
     units::Amount,
 };
@@ -158,7 +157,7 @@ pub(super) async fn agreement_with_source(
 /// The running agreements that `account` has accepted. Others can name an account as a party
 /// without its consent, which must not prevent a retirement.
 async fn running(account: &Address, ledger: &Ledger) -> Result<Vec<Agreement>, Error> {
-    if !ledger.has_protocol(PROTOCOL_AGREEMENTS) {
+    if !ledger.rules().agreements {
         return Ok(Vec::new());
     }
     let mut all = match ledger.node.agreements_of(account).await.map_err(Error::from) {
@@ -177,5 +176,5 @@ async fn running(account: &Address, ledger: &Ledger) -> Result<Vec<Agreement>, E
 
 /// Whether value for a retired device goes to its last owner.
 const fn forwards_value(ledger: &Ledger) -> bool {
-    ledger.has_protocol(PROTOCOL_CORRECTIONS)
+    ledger.rules().retired_devices
 }
