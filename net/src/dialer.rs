@@ -24,7 +24,7 @@ use crate::{
     gauge::Gauge,
     handshake::{self, HandshakeError},
     shared::Shared,
-    tls::{PEER_ALPNS, SERVER_NAME, Tls},
+    tls::{ALPN, SERVER_NAME, Tls},
 };
 
 /// Maximum number of dials at once. Further ones fail immediately.
@@ -178,9 +178,9 @@ async fn open(shared: &Arc<Shared>, target: PeerAddress) -> Result<(), Handshake
     let expected = Some(target.id);
     let gauge = Arc::<Gauge>::default();
     let transport = endpoint::transport(&shared.config, Some(gauge.clone()));
-    let dialled =
-        connect(&shared.endpoint, &shared.tls, transport, PEER_ALPNS, expected, target.address);
-    let connection = timeout_at(deadline, dialled).await.map_err(late)??;
+    let dialled = connect(&shared.endpoint, &shared.tls, transport, ALPN, expected, target.address);
+    let connection = timeout_at(deadline, dialled).await.map_err(late)?;
+    let connection = connection.map_err(HandshakeError::name_outdated_peer)?;
     let registered = async {
         let exchanged = timeout_at(deadline, handshake::dial(&connection, &shared.hello)).await;
         shared.register(connection.clone(), gauge, exchanged.map_err(late)??, None)
@@ -198,9 +198,8 @@ pub(crate) async fn connect_alpn(
     address: SocketAddr,
 ) -> Result<Connection, HandshakeError> {
     let limit = config.handshake_time;
-    let protocols = [alpn];
     let transport = endpoint::transport(config, None);
-    let dialled = connect(endpoint, tls, transport, &protocols, expected, address);
+    let dialled = connect(endpoint, tls, transport, alpn, expected, address);
     timeout(limit, dialled).await.map_err(|_| HandshakeError::Late { limit })?
 }
 
@@ -209,11 +208,11 @@ async fn connect(
     endpoint: &Endpoint,
     tls: &Tls,
     transport: TransportConfig,
-    protocols: &[&[u8]],
+    alpn: &[u8],
     expected: Option<NodeId>,
     address: SocketAddr,
 ) -> Result<Connection, HandshakeError> {
-    let (crypto, presented) = tls.client_offering(expected, protocols)?;
+    let (crypto, presented) = tls.client_offering(expected, alpn)?;
     let mut config = quinn::ClientConfig::new(Arc::new(crypto));
     config.transport_config(Arc::new(transport));
     let connecting = endpoint.connect_with(config, address, SERVER_NAME);

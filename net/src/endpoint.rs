@@ -131,6 +131,7 @@ pub(crate) async fn accept_all(shared: Arc<Shared>) {
 async fn accept_one(shared: Arc<Shared>, incoming: Incoming, permit: ConnectionPermit) {
     let remote = incoming.remote_address();
     if let Err(error) = accept_peer(&shared, incoming, permit).await {
+        let error = error.name_outdated_peer();
         tracing::debug!(%remote, %error, "connection rejected");
     }
 }

@@ -8,7 +8,8 @@
 
 use std::{net::SocketAddr, time::Duration};
 
-use quinn::{Connection, ConnectionError, SendStream};
+use quinn::{Connection, ConnectionError, SendStream, TransportErrorCode};
+use rustls::AlertDescription;
 use weft_core::{
     codec::{Decode as _, DecodeError},
     digest::{GenesisId, NodeId},
@@ -63,12 +64,9 @@ pub enum HandshakeError {
         /// The peer's version.
         actual: u64,
     },
-    /// The network has left epoch 0, and the program of the peer supports protocol 1 only.
-    #[error("the network needs protocol 2, and node {node} supports only 1; upgrade weft there")]
-    Outdated {
-        /// The peer.
-        node: NodeId,
-    },
+    /// The other end does not speak the peer protocol, so TLS found no common ALPN.
+    #[error("the other end does not speak weft/2; if it is a node before 0.4.0, upgrade it")]
+    Outdated,
     /// The peer belongs to another network.
     #[error(
         "expected genesis {expected}, the peer has {actual}; \
@@ -131,10 +129,21 @@ impl HandshakeError {
         }
     }
 
+    /// Names the cause if either end has ended the TLS handshake of a peer for its ALPN.
+    pub(crate) fn name_outdated_peer(self) -> Self {
+        let code = match &self {
+            Self::Lost(ConnectionError::ConnectionClosed(close)) => close.error_code,
+            Self::Lost(ConnectionError::TransportError(error)) => error.code,
+            _ => return self,
+        };
+        let no_alpn = TransportErrorCode::crypto(AlertDescription::NoApplicationProtocol.into());
+        if code == no_alpn { Self::Outdated } else { self }
+    }
+
     /// The close frame for the peer.
     pub(crate) fn close_frame(&self) -> CloseFrame {
         let code = match self {
-            Self::WrongVersion { .. } | Self::Outdated { .. } => CloseCode::WrongVersion,
+            Self::WrongVersion { .. } => CloseCode::WrongVersion,
             Self::WrongGenesis { .. } => CloseCode::WrongNetwork,
             Self::WrongParameters { .. } => CloseCode::WrongParameters,
             Self::Duplicate => CloseCode::Duplicate,

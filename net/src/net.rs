@@ -33,7 +33,7 @@ use crate::{
     registry::Registry,
     shared::{Admitted, Shared},
     status::{FixedPeer, LinkLoad, LinkUsage, PeerInfo},
-    tls::{PEER_ALPNS, Tls},
+    tls::{ALPN, Tls},
     windows::{Windows, span},
 };
 
@@ -204,12 +204,6 @@ impl Net {
         }
     }
 
-    /// Disconnects and from now on refuses peers that offer `weft/1` only. Their programs ban the
-    /// sender of a checkpoint after epoch 0.
-    pub fn require_epochs(&self) {
-        self.shared.registry.require_epochs();
-    }
-
     /// Connected peers, for the API and metrics. Unordered.
     pub fn peers(&self) -> Vec<PeerInfo> {
         self.announced().filter(|peer| !peer.is_closing()).map(|peer| PeerInfo::of(&peer)).collect()
@@ -258,7 +252,7 @@ impl Net {
     /// once per network.
     pub fn accept_alpn(&self, alpn: &'static [u8]) -> Result<AlpnListener, NetError> {
         let shared = &self.shared;
-        let server = shared.tls.server_for(&[PEER_ALPNS, &[alpn]].concat())?;
+        let server = shared.tls.server_for(&[ALPN, alpn])?;
         let (alpn_queue, guests) = AlpnQueue::new(alpn);
         shared.alpn_queue.set(alpn_queue).map_err(|_| NetError::AlpnInUse)?;
         let server = endpoint::server_config(&shared.config, server);

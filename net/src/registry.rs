@@ -10,48 +10,30 @@
 
 use std::{
     collections::HashMap,
-    sync::{
-        Arc, Mutex, MutexGuard, PoisonError,
-        atomic::{AtomicBool, Ordering},
-    },
+    sync::{Arc, Mutex, MutexGuard, PoisonError, atomic::Ordering},
 };
 
 use weft_core::digest::NodeId;
 
-use crate::{endpoint, handshake::HandshakeError, peer::Peer, tls::ALPN_EPOCHS};
+use crate::{handshake::HandshakeError, peer::Peer};
 
 /// All connected peers, by id.
 #[derive(Debug)]
 pub(crate) struct Registry {
     own: NodeId,
     limit: usize,
-    /// Read under the lock of `peers`, so that each outdated peer is either refused or closed.
-    requires_epochs: AtomicBool,
     peers: Mutex<HashMap<NodeId, Arc<Peer>>>,
 }
 
 impl Registry {
     pub(crate) fn new(own: NodeId, limit: usize) -> Self {
-        Self { own, limit, requires_epochs: AtomicBool::new(false), peers: Mutex::default() }
-    }
-
-    /// Closes the connections of peers that cannot follow an epoch change, and refuses new ones.
-    pub(crate) fn require_epochs(&self) {
-        self.requires_epochs.store(true, Ordering::Relaxed);
-        for peer in self.all() {
-            if let Err(error) = check_epochs(&peer) {
-                peer.close(error.close_frame());
-            }
-        }
+        Self { own, limit, peers: Mutex::default() }
     }
 
     /// Registers a connection. Returns the connection that it replaces; the caller closes that one
     /// and waits for its end.
     pub(crate) fn admit(&self, new: &Arc<Peer>) -> Result<Option<Arc<Peer>>, HandshakeError> {
         let mut peers = self.peers();
-        if self.requires_epochs.load(Ordering::Relaxed) {
-            check_epochs(new)?;
-        }
         match peers.get(&new.id) {
             Some(old) if !old.is_closing() => {
                 let same_run = old.certificate == new.certificate;
@@ -105,15 +87,6 @@ impl Registry {
     fn peers(&self) -> MutexGuard<'_, HashMap<NodeId, Arc<Peer>>> {
         self.peers.lock().unwrap_or_else(PoisonError::into_inner)
     }
-}
-
-fn check_epochs(peer: &Peer) -> Result<(), HandshakeError> {
-    if endpoint::negotiated(&peer.connection, ALPN_EPOCHS) {
-        return Ok(());
-    }
-    let reason = HandshakeError::Outdated { node: peer.id };
-    tracing::warn!(remote = %peer.remote, %reason, "outdated peer refused");
-    Err(reason)
 }
 
 /// Whether the later of two live connections to `peer` stays.

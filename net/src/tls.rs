@@ -40,13 +40,7 @@ use weft_core::digest::NodeId;
 use crate::identity::{Identity, node_id_of};
 
 /// The ALPN identifier of the peer protocol.
-pub const ALPN: &[u8] = b"weft/1";
-
-/// The same messages, between programs that can follow an epoch change.
-pub const ALPN_EPOCHS: &[u8] = b"weft/2";
-
-/// The identifiers that a node offers to peers, the preferred one first.
-pub(crate) const PEER_ALPNS: &[&[u8]] = &[ALPN_EPOCHS, ALPN];
+pub const ALPN: &[u8] = b"weft/2";
 
 /// A placeholder server name: QUIC requires one, but SNI is disabled.
 pub const SERVER_NAME: &str = "weft.invalid";
@@ -85,7 +79,7 @@ impl Tls {
 
     /// Server configuration for the peer protocol.
     pub fn server(&self) -> Result<QuicServerConfig, Error> {
-        self.server_for(PEER_ALPNS)
+        self.server_for(&[ALPN])
     }
 
     /// Server configuration for connections that negotiate one of `protocols`.
@@ -109,24 +103,14 @@ impl Tls {
         &self,
         expected: NodeId,
     ) -> Result<(QuicClientConfig, Arc<OnceLock<NodeId>>), Error> {
-        self.client_offering(Some(expected), PEER_ALPNS)
+        self.client_offering(Some(expected), ALPN)
     }
 
-    /// The same for another `protocol`.
-    pub fn client_for(
-        &self,
-        expected: NodeId,
-        protocol: &[u8],
-    ) -> Result<(QuicClientConfig, Arc<OnceLock<NodeId>>), Error> {
-        self.client_offering(Some(expected), &[protocol])
-    }
-
-    /// The same for several `protocols`, the preferred one first. Without `expected`, any other
-    /// key is accepted.
+    /// The same for any `protocol`. Without `expected`, any other key is accepted.
     pub(crate) fn client_offering(
         &self,
         expected: Option<NodeId>,
-        protocols: &[&[u8]],
+        protocol: &[u8],
     ) -> Result<(QuicClientConfig, Arc<OnceLock<NodeId>>), Error> {
         let verifier = self.verifier(expected);
         let presented = verifier.presented.clone();
@@ -135,7 +119,7 @@ impl Tls {
             .dangerous()
             .with_custom_certificate_verifier(Arc::new(verifier))
             .with_client_cert_resolver(self.certified.clone());
-        config.alpn_protocols = protocols.iter().map(|protocol| protocol.to_vec()).collect();
+        config.alpn_protocols = vec![protocol.to_vec()];
         config.resumption = Resumption::disabled();
         config.enable_sni = false;
         let config = QuicClientConfig::with_initial(config.into(), initial_suite());

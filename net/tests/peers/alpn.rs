@@ -3,11 +3,8 @@
 use std::assert_matches;
 
 use crate::world::*;
-use weft_core::{
-    machine::ToNet,
-    message::{Message, PeerAddress},
-};
-use weft_net::{AlpnConnection, AlpnEndpoint, CloseCode, HandshakeError, NetError, tls::ALPN};
+use weft_core::message::PeerAddress;
+use weft_net::{AlpnConnection, AlpnEndpoint, CloseCode, HandshakeError, NetConfig, NetError};
 
 const OTHER: &[u8] = b"test-alpn/1";
 
@@ -83,38 +80,15 @@ async fn connections_are_closed_once_the_listener_is_dropped() {
     assert!(String::from_utf8_lossy(&close.reason).contains("no service accepts"));
 }
 
-/// Dials `node` and sends Hello. The control stream lives as long as the second value.
-async fn greet(from: &AlpnEndpoint, node: &Node) -> (quinn::Connection, impl Sized + use<>) {
-    let connection = from.dial(node.address()).await.unwrap();
-    let mut control = connection.open_bi().await.unwrap();
-    control.0.write_all(&frame(&Message::Hello(hello()))).await.unwrap();
-    (connection, control)
-}
-
 #[tokio::test]
-async fn programs_of_protocol_1_are_peers_until_epochs_are_required() {
-    let (mut node, current) = pair().await;
-    let _market = node.net.accept_alpn(OTHER).unwrap();
-    let (old, mut old_listener) = endpoint(3, ALPN).await;
-    let (connection, _control) = greet(&old, &node).await;
-    node.until_up(old.id()).await;
+async fn a_peer_that_speaks_only_weft_1_is_refused_and_named_as_outdated() {
+    let (old, _listener) = endpoint(3, b"weft/1").await;
+    let fixed = vec![PeerAddress { id: old.id(), address: old.local_addr().unwrap() }];
+    let node = Node::with(1, NetConfig { fixed, ..config() }, hello()).await;
+    until("a failed dial", || node.net.fixed()[0].error.is_some()).await;
+    let error = node.net.fixed()[0].error.clone().unwrap();
+    assert_matches!(*error, HandshakeError::Outdated, "{error}");
 
-    node.net.require_epochs();
-    let reason = HandshakeError::Outdated { node: old.id() }.to_string();
-    let refusal = (u64::from(CloseCode::WrongVersion.number()), reason);
-    assert_eq!(closed(&connection).await, refusal, "an open connection");
-    node.until_down(old.id()).await;
-    let (connection, _control) = greet(&old, &node).await;
-    assert_eq!(closed(&connection).await, refusal, "a new inbound connection");
-
-    node.net.send(ToNet::Dial(PeerAddress { id: old.id(), address: old.local_addr().unwrap() }));
-    let dialled = soon("a connection", old_listener.accept()).await.unwrap();
-    let mut control = soon("a stream", dialled.connection.accept_bi()).await.unwrap();
-    control.0.write_all(&frame(&Message::Hello(hello()))).await.unwrap();
-    assert_eq!(closed(&dialled.connection).await, refusal, "a new outbound connection");
-
-    let joining = Node::open(4).await;
-    joining.dial(&node);
-    node.until_up(joining.id).await;
-    assert!(node.up(current.id).is_some());
+    assert_matches!(old.dial(node.address()).await, Err(HandshakeError::Lost(_)));
+    assert!(node.net.peers().is_empty());
 }

@@ -216,7 +216,6 @@ impl Publisher {
         let protocol = config.protocol;
         let validators = config.committee.len();
         tracing::info!(epoch, protocol, validators, %first_commit, "epoch started");
-        self.net.require_epochs();
         self.feed.epoch_started(epoch);
     }
 }

@@ -67,9 +67,6 @@ impl Runner {
     /// is permanent.
     pub(crate) fn run(self, inputs: &Queue<Input>) -> Result<(), StopCause> {
         let Self { machine, mut publisher, disk, group_max, wake_bytes_min, key, successor } = self;
-        if publisher.status.borrow().epoch.current.number() > 0 {
-            publisher.net.require_epochs();
-        }
         publisher.widen_windows(&publisher.status.borrow().epoch.current);
         let store = &*publisher.store.clone();
         let metrics = &*publisher.metrics.clone();
