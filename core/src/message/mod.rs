@@ -71,7 +71,7 @@ pub enum Message {
     GetNewest(Author),
     /// Asks for the receiver's snapshot offer and its range of commits.
     GetSnapshot,
-    /// Asks for a part of the ledger in a snapshot.
+    /// Asks for a report, or carries a wake notice.
     GetObjects(GetObjects),
     /// Asks for commits: the order of transactions without their bodies.
     GetCommits(GetCommits),

@@ -95,12 +95,12 @@ impl Decode for GetCheckpoints {
     }
 }
 
-/// Asks for a part of the ledger.
+/// Asks for a report, or carries a wake notice. Any other request gets an empty answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct GetObjects {
-    /// The commit of the snapshot. An index from 2^63 asks for a report (docs/spec/epochs.md).
+    /// From 2^63, asks for a report (docs/spec/epochs.md). 2^64 - 1 is a wake notice.
     pub snapshot: CommitIndex,
-    /// The first byte of the requested keys.
+    /// The hops of a wake notice.
     pub part: u8,
 }
 

@@ -10,17 +10,17 @@ use rand_chacha::rand_core::Rng as _;
 use super::super::{
     components::Components,
     epochs::{ReportAnswer, Reports},
-    execution::{Archive, KeyRange},
+    execution::Archive,
     interface::{Context, Fault, Input, RequestId, Ticket, Timer},
     keys::KeyList,
     network::{Item, Mesh, Server},
     rest::WakeNotice,
-    sync::{InventoryRequest, Objects, Page, PartRequest},
+    sync::{InventoryRequest, Page, PartRequest},
 };
 use crate::{
     checkpoint::Vote,
     digest::{CommitId, KeyId, NodeId, TxId},
-    message::{End, GetObjects, Message},
+    message::{End, Message},
     params::IDS_MAX,
     units::CommitIndex,
 };
@@ -204,12 +204,9 @@ impl Components {
                 let epoch = if is_stopped { u32::MAX } else { epoch };
                 server.value(Some(ReportAnswer::new(report, recovery, epoch, reads)), &mut spend)
             }
-            Message::GetObjects(GetObjects { snapshot, part }) => {
-                let page =
-                    snapshots.part(*snapshot, KeyRange::of_part(*part), Objects::BYTES_MAX, reads);
-                let whole = page.filter(|page| page.rest.is_empty());
-                server.value(whole.map(|page| Objects(page.objects)), &mut spend)
-            }
+            // No fault: a node of 0.4.0 asks for a whole part after an empty page, and any node
+            // can send a wake notice to one that does not rest.
+            Message::GetObjects(_) => Vec::from([Message::End(End { next: None })]),
             Message::GetCommits(request) if KeyList::is_requested(request) => {
                 server.value(Some(KeyList::of(request, reads)), &mut spend)
             }

@@ -6,7 +6,7 @@ use alloc::vec::Vec;
 
 use super::super::{
     components::Components,
-    execution::{Ledger, Offer, Subtree},
+    execution::{Ledger, Offer, Subtree, SubtreePage},
     interface::{Context, Fault, RequestId, Timer},
     sync::{CommitProof, Page, PartRequest, Stage, SyncRequest, Target},
 };
@@ -65,7 +65,7 @@ impl Components {
         end: Option<End>,
         cx: &mut Context<'_>,
     ) {
-        let Some((peer, mut ask, bytes)) = self.sync.close(id) else { return };
+        let Some((peer, ask, bytes)) = self.sync.close(id) else { return };
         let is_whole = end.is_some() && !bytes.is_empty();
         let has_brought = match &ask {
             SyncRequest::Offer => is_whole && self.handle_offer(peer, &bytes, cx),
@@ -77,10 +77,6 @@ impl Components {
             SyncRequest::Bodies(ids) => self.sync.still_missing(ids).count() < ids.len(),
             SyncRequest::Checkpoints { had } => self.sync.has_new_checkpoints(*had),
         };
-        let may_be_old = match &mut ask {
-            SyncRequest::Part(part) if !has_brought => part.alternate() && end.is_some(),
-            _ => false,
-        };
         let is_offer = ask == SyncRequest::Offer;
         let is_bodies = matches!(ask, SyncRequest::Bodies(_));
         if let Stage::Fetching(fetch) = &mut self.sync.stage
@@ -91,7 +87,7 @@ impl Components {
         if !has_brought && is_bodies {
             let server = self.sync.servers.get_mut(&peer);
             server.into_iter().for_each(|server| server.paused_until = cx.now + PEER_PAUSE);
-        } else if !has_brought && !is_offer && !may_be_old {
+        } else if !has_brought && !is_offer {
             // It deleted what it offered, or is overloaded: its next offer tells.
             self.sync.servers.remove(&peer);
         }
@@ -110,7 +106,7 @@ impl Components {
         cx: &mut Context<'_>,
     ) -> bool {
         let Stage::Fetching(fetch) = &mut self.sync.stage else { return false };
-        let page = part.decode_answer(bytes).ok();
+        let page = SubtreePage::from_bytes(bytes).ok();
         let verified = page.and_then(|page| Some((page.verify(&part.subtree)?, page.objects)));
         let Some(((range, remaining), objects)) = verified else {
             self.network.report_fault(peer, Fault::BadAnswer, cx);

@@ -48,7 +48,7 @@ pub(crate) use self::{
     inventory::{Inventory, InventoryRequest},
     join::{Join, Progress, StoreAge, Wait},
     page::{Commit, Page},
-    part::{Objects, PartRequest},
+    part::PartRequest,
     proof::CommitProof,
 };
 

@@ -1,8 +1,6 @@
 //! Ledger part as sent to peers: keys and objects, ascending by key.
 //!
 //! The request for a page is a `GetCommits` with a range of keys, under the commit 2^63 + snapshot.
-//! Older programs give an empty answer to it, whereas they ban the sender of an unknown message.
-//! `GetObjects` then requests the whole part.
 
 use alloc::vec::Vec;
 
@@ -11,7 +9,7 @@ use bytes::Bytes;
 use crate::{
     codec::{Decode, DecodeError, Encode, Reader, encode_blob, encode_list},
     machine::execution::{KeyRange, Part, Subtree, SubtreePage},
-    message::{GetCommits, GetObjects, Message},
+    message::{GetCommits, Message},
     object::{OBJECT_BYTES_MAX, Object, ObjectKey},
     trie::KEY_BITS,
     units::CommitIndex,
@@ -25,28 +23,14 @@ pub(crate) struct PartRequest {
     pub(crate) subtree: Subtree,
     /// Whether the store is known to have other objects.
     pub(crate) differs: bool,
-    /// The part, if it is requested in one answer.
-    whole: Option<u8>,
 }
 
 impl PartRequest {
     pub(crate) const fn new(subtree: Subtree) -> Self {
-        Self { subtree, differs: false, whole: None }
-    }
-
-    /// Changes to the other form of the request after a failure. Returns whether that is the form
-    /// for older programs.
-    pub(crate) fn alternate(&mut self) -> bool {
-        let range = self.subtree.range;
-        self.whole =
-            range.part().filter(|part| self.whole.is_none() && KeyRange::of_part(*part) == range);
-        self.whole.is_some()
+        Self { subtree, differs: false }
     }
 
     pub(crate) fn message(&self, snapshot: CommitIndex) -> Message {
-        if let Some(part) = self.whole {
-            return Message::GetObjects(GetObjects { snapshot, part });
-        }
         let KeyRange { first, last } = self.subtree.range;
         let [from, to, under] = [first, last, RESERVED | snapshot.0].map(CommitIndex);
         Message::GetCommits(GetCommits { from, to, under })
@@ -58,44 +42,21 @@ impl PartRequest {
         let range = KeyRange { first: request.from.0, last: request.to.0 };
         range.part().map(|_| (snapshot, range))
     }
-
-    pub(crate) fn decode_answer(&self, bytes: &[u8]) -> Result<SubtreePage, DecodeError> {
-        let mut reader = Reader::new(bytes);
-        let rest = if self.whole.is_some() {
-            Vec::new()
-        } else {
-            reader.list("siblings", KEY_BITS.into())?
-        };
-        Ok(SubtreePage { rest, objects: Objects::decode(&mut reader)?.0 })
-    }
 }
 
 impl Encode for SubtreePage {
     fn encode(&self, out: &mut Vec<u8>) {
         encode_list(&self.rest, out);
-        Objects(self.objects.clone()).encode(out);
-    }
-}
-
-/// Objects of a ledger part.
-pub(crate) struct Objects(pub(crate) Part);
-
-impl Objects {
-    /// Length limit of a whole part, which is that of an answer.
-    pub(crate) const BYTES_MAX: u64 = 8 << 20;
-}
-
-impl Encode for Objects {
-    fn encode(&self, out: &mut Vec<u8>) {
-        for (key, object) in &self.0 {
+        for (key, object) in &self.objects {
             out.extend_from_slice(&key.0);
             encode_blob(object, out);
         }
     }
 }
 
-impl Decode for Objects {
+impl Decode for SubtreePage {
     fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        let rest = reader.list("siblings", KEY_BITS.into())?;
         let mut objects: Part = Vec::new();
         while reader.remaining() > 0 {
             let key = ObjectKey(reader.array()?);
@@ -107,6 +68,6 @@ impl Decode for Objects {
             }
             objects.push((key, Bytes::copy_from_slice(bytes)));
         }
-        Ok(Self(objects))
+        Ok(Self { rest, objects })
     }
 }
