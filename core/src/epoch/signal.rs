@@ -1,6 +1,6 @@
 //! Signals: statements of a validator about the next epoch, carried as votes in its checkpoints.
 //!
-//! No commit has an index from 2^63, so programs of protocol 1 store these votes and ignore them.
+//! No commit has an index from 2^63, so no signal can be taken for the vote for a commit.
 
 use crate::{
     checkpoint::Vote,

@@ -94,7 +94,7 @@ async fn a_proof_after_one_replacement_of_four_has_version_1() {
     let [a, b, c] = ["a", "b", "c"].map(|name| world.governor(name));
     api.certify(&device).await;
     let replace = |at: usize| ConfigChange::Replace { node: nodes[at].id(), key: node_key("e") };
-    // The first stored proposal disconnects programs of protocol 1.
+    // Only a governor can post the first proposal.
     let refused = api.settle(&device.say(proposal(replace(3)))).await.expect(409);
     assert_eq!(refused.text("code"), "not_governor");
     assert_eq!(api.outcome(&a, proposal(replace(4))).await, "bad_config");

@@ -13,7 +13,7 @@ use weft_client::host::{
 use weft_core::{
     address::{Address, NetworkKind},
     digest::{BodyId, NodeId},
-    epoch::{ConfigChange, NetworkConfig, PROTOCOL_EPOCHS},
+    epoch::{ConfigChange, NetworkConfig},
     time::Time,
     tx::{GovernanceApproval, GovernanceProposal, Payload},
 };
@@ -87,10 +87,8 @@ impl NetworkView {
         if self.info.accepts_proposals {
             return Ok(());
         }
-        let rule = "proposals need a running quorum, and protocol 2 on all running validators";
-        let too_old = obstacles::too_old(&self.info, PROTOCOL_EPOCHS, &self.sites);
-        Err(Error::new(ErrorKind::Refused, [vec![rule.to_owned()], too_old].concat().join("; "))
-            .next("upgrade and start the validators; `weft committee` shows their state"))
+        Err(Error::new(ErrorKind::Refused, "proposals need a running quorum")
+            .next("start the validators; `weft committee` shows their state"))
     }
 
     /// The config that a proposal changes: the pending one, or else the one in force.

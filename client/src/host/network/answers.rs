@@ -38,8 +38,8 @@ pub struct NetworkInfo {
     pub phase: String,
     /// Weight of the recovery votes so far; only in the phase `recovering`.
     pub recovery_weight: Option<u64>,
-    /// Whether the node takes proposals and approvals; false until all active validators support
-    /// protocol 2.
+    /// Whether the node takes proposals and approvals; in a new network, false until a quorum of
+    /// the validators signs.
     pub accepts_proposals: bool,
     /// The lowest number that no config has used.
     pub next_number: u32,

@@ -23,8 +23,8 @@ pub struct EpochStatus {
     pub phase: Phase,
     /// The validators of the current epoch, by place.
     pub validators: Vec<ValidatorStatus>,
-    /// Whether this node takes proposals and approvals. In protocol 1, all active validators must
-    /// support protocol 2 for that.
+    /// Whether this node takes proposals and approvals. The first proposal of a network needs a
+    /// quorum that signs.
     pub accepts_proposals: bool,
     /// The lowest number that no config has used.
     pub next_number: u32,

@@ -310,9 +310,9 @@ pub enum SubmitRefusal {
         /// The limit.
         limit: usize,
     },
-    /// A proposal or approval would disconnect validators that run a program of protocol 1.
-    #[error("not all active validators support protocol 2; upgrade their programs and retry")]
-    UpgradeNeeded,
+    /// The first proposal of a network, before a quorum of its validators signs.
+    #[error("no quorum of the validators signs yet; start them and retry")]
+    QuorumNeeded,
     /// Before the first proposal, a governance payload of an account that is no governor.
     #[error("the transaction is not signed by a governor; `weft committee` lists the governors")]
     NotGovernor,
@@ -335,7 +335,7 @@ impl SubmitRefusal {
             Self::Behind => "behind",
             Self::AnchorOrder => "anchor_order",
             Self::EnoughAttachments { .. } => "enough_attachments",
-            Self::UpgradeNeeded => "upgrade_needed",
+            Self::QuorumNeeded => "quorum_needed",
             Self::NotGovernor => "not_governor",
             Self::Crowded { .. } => "crowded",
         }

@@ -79,14 +79,14 @@ impl Components {
         let tx = ready.tx.transaction();
         let start = cx.shared.epoch.start;
         if tx.body.payload.is_governance()
-            && self.may_have_old_peers(cx.shared)
+            && self.is_before_first_proposal(cx.shared)
             && !self.is_urgent(ready)
         {
             if !self.execution.is_by_governor(&tx.body, cx.reads) {
                 return Err(SubmitRefusal::NotGovernor);
             }
-            if !self.accepts_proposals(ready.source == Source::Local, cx.shared) {
-                return Err(SubmitRefusal::UpgradeNeeded);
+            if ready.source == Source::Local && !self.accepts_proposals(cx.shared) {
+                return Err(SubmitRefusal::QuorumNeeded);
             }
         }
         let anchor = tx.attachment.anchor.round;

@@ -49,7 +49,7 @@ impl Components {
             pending: pending.map(|(pending, _)| pending.clone()),
             phase: self.epochs.phase(committee),
             validators: committee.authors().zip(committee.nodes()).map(validator).collect(),
-            accepts_proposals: self.accepts_proposals(true, shared),
+            accepts_proposals: self.accepts_proposals(shared),
             next_number: self.execution.next_number(shared),
             standstill: now.since(self.epochs.progress_at),
             needs_recovery_file: self.epochs.unsigned,

@@ -14,7 +14,7 @@ use crate::{
     commit::Signer,
     committee::Author,
     digest::NodeId,
-    epoch::{Handover, NetworkConfig, PROTOCOL_EPOCHS, PendingConfig, Signal},
+    epoch::{Handover, NetworkConfig, PendingConfig, Signal},
     params::GC_DEPTH,
     units::Round,
 };
@@ -155,23 +155,20 @@ impl Components {
         (is_supported && next.last.id() == self.execution.chain.id()).then(|| next.clone())
     }
 
-    /// Whether programs of protocol 1 can still follow this network. Only a governor may end that.
-    pub(super) fn may_have_old_peers(&self, shared: &Shared) -> bool {
+    /// Whether the network is in epoch 0, and its ledger has executed no proposal yet.
+    pub(super) fn is_before_first_proposal(&self, shared: &Shared) -> bool {
         !shared.epoch.config.rules().epochs && !self.execution.has_governance_state()
     }
 
-    /// Whether proposals and approvals may be attached. Programs of protocol 1 reject them and ban
-    /// the sender. A local submission also needs known support by a quorum.
-    pub(in crate::machine) fn accepts_proposals(&self, is_local: bool, shared: &Shared) -> bool {
-        let committee = &shared.committee;
-        let in_force = shared.epoch.config.protocol;
-        if !self.may_have_old_peers(shared) {
+    /// Whether this node takes proposals and approvals from its clients. The first one waits until
+    /// a quorum signs. Otherwise each founder that starts alone would post a proposal of its own.
+    pub(in crate::machine) fn accepts_proposals(&self, shared: &Shared) -> bool {
+        if !self.is_before_first_proposal(shared) {
             return true;
         }
-        let activity = &self.epochs.activity;
+        let committee = &shared.committee;
         let gc_round = self.consensus.engine.gc_round();
-        let active = || committee.authors().filter(|one| activity.round(*one) > Some(gc_round));
-        let supports = |one: Author| activity.protocol(one, in_force) >= Some(PROTOCOL_EPOCHS);
-        active().all(supports) && (!is_local || committee.weigh(active()) >= committee.quorum())
+        let is_active = |one: &Author| self.epochs.activity.round(*one) > Some(gc_round);
+        committee.weigh(committee.authors().filter(is_active)) >= committee.quorum()
     }
 }

@@ -77,7 +77,8 @@ impl Components {
             check.store = StoreAge::Outdated;
         }
         // In protocol 1 the validator continues in its epoch, and a later renewal is of no use.
-        if self.may_have_old_peers(cx.shared) && !self.is_joining() && !self.sync.is_active() {
+        if self.is_before_first_proposal(cx.shared) && !self.is_joining() && !self.sync.is_active()
+        {
             self.join.peers.store = StoreAge::Current;
         }
     }
@@ -183,7 +184,7 @@ impl Components {
     /// The place of this validator, if it is a quorum alone in an epoch that it may end.
     pub(super) fn sole_author(&self, shared: &Shared) -> Option<Author> {
         let validator = self.consensus.validator.as_ref()?;
-        let may_end = self.join.peers.is_quorum_alone && !self.may_have_old_peers(shared);
+        let may_end = self.join.peers.is_quorum_alone && !self.is_before_first_proposal(shared);
         may_end.then(|| validator.author())
     }
 

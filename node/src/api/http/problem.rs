@@ -185,7 +185,7 @@ impl From<SubmitRefusal> for Problem {
             }
             SubmitRefusal::UnknownParent { .. }
             | SubmitRefusal::AnchorOrder
-            | SubmitRefusal::UpgradeNeeded
+            | SubmitRefusal::QuorumNeeded
             | SubmitRefusal::NotGovernor
             | SubmitRefusal::EnoughAttachments { .. } => {
                 Self::new(StatusCode::CONFLICT, code, detail)

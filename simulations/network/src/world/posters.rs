@@ -197,7 +197,7 @@ impl World {
             }
             Outcome::Refused(
                 refusal @ (SubmitRefusal::Refused(_)
-                | SubmitRefusal::UpgradeNeeded
+                | SubmitRefusal::QuorumNeeded
                 | SubmitRefusal::NotGovernor),
             ) => {
                 panic!("a valid body was refused: {refusal}")

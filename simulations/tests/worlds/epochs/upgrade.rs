@@ -61,14 +61,10 @@ fn upgrade_waits_for_an_old_validator_that_the_new_quorum_needs() {
 }
 
 #[test]
-fn proposals_are_held_back_while_a_validator_has_protocol_1() {
+fn the_first_change_waits_for_a_validator_with_protocol_1_like_any_upgrade() {
     let mut world = with_old_program(33, 1);
-    let attached = status(&world, 0).next;
-    propose(&mut world, secs(0), &[params(0)]);
-    world.run(secs(10)).unwrap();
-    for node in 0..4 {
-        assert!(!status(&world, node).epoch.accepts_proposals);
-        assert_eq!(status(&world, node).next, attached);
-    }
+    propose(&mut world, secs(600), &[params(0)]);
+    world.run(secs(5)).unwrap();
+    assert!(epoch(&world, 1) == 0 && status(&world, 1).epoch.pending.is_some());
     upgrade(&mut world);
 }

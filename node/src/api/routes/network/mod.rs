@@ -57,8 +57,8 @@ struct NetworkInfo {
     /// Weight of the recovery votes so far; only in the phase `recovering`.
     #[serde(skip_serializing_if = "Option::is_none")]
     recovery_weight: Option<u64>,
-    /// Whether the node takes proposals and approvals; false until all active validators support
-    /// protocol 2.
+    /// Whether the node takes proposals and approvals; in a new network, false until a quorum of
+    /// the validators signs.
     accepts_proposals: bool,
     /// The lowest number that no config has used.
     next_number: u32,
