@@ -31,7 +31,7 @@ run() {
 # Private readings, with a subscriber, alarm rules, searches and proofs.
 run fleet --site --no-influxdb --sensors 10 --alarms 10 --rate 2000 --seconds 10
 # Public readings through a gateway.
-run gateway --throughput --devices 20 --rate 5000 --seconds 4
+run gateway --devices 20 --rate 5000 --seconds 4
 # Payments among four validators, and in a channel.
 run transfers --accounts 2000 --count 12000
 run chunks --nodes 1 --buyers 4 --chunks 500

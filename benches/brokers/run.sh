@@ -78,7 +78,7 @@ row() {
 measure() {
     name=$1
     shift
-    "$bench" --json gateway --throughput --devices "$devices" --window "$window" \
+    "$bench" --json gateway --devices "$devices" --window "$window" \
         --seconds "$duration" "$@" >"$dir/result.json" 2>"$dir/bench.log" ||
         fail "the load failed for $name: $(cat "$dir/bench.log" "$dir/result.json")"
     jq -r '[.acknowledged_per_second, .publish_to_ack.p50_ms, .publish_to_ack.p99_ms,

@@ -6,9 +6,12 @@ use clap::value_parser;
 use weft_cli::{failure::Failure, network::Network};
 use weft_client::host::NodeClient;
 use weft_core::{epoch::PROTOCOL_NEWEST, message::PeerAddress};
-use weft_testing::ChildProcess;
 
-use crate::{process::spawn, usage::Usage, workload::ReadingSize};
+use crate::{
+    process::{Service, weft},
+    usage::Usage,
+    workload::ReadingSize,
+};
 
 /// Proof of work for a small transaction. Low, because benchmarks do not measure it.
 pub(super) const WORK_BITS: u8 = 4;
@@ -49,7 +52,7 @@ pub(super) struct ClusterArgs {
 
 /// A running node.
 pub(super) struct ClusterNode {
-    pub(super) process: ChildProcess,
+    pub(super) process: Service,
     pub(super) client: NodeClient,
     pub(super) address: PeerAddress,
 }
@@ -73,11 +76,10 @@ impl ClusterNode {
         log: &Path,
     ) -> Result<Self, Failure> {
         let member = network.members.get(index).ok_or_else(|| Failure::failed("no such node"))?;
-        let args = ["node", "--json", "--log", "warn", "--config"].map(str::to_owned);
-        let mut args = Vec::from(args);
-        args.push(network.config_file(index).display().to_string());
-        args.extend(more);
-        let process = spawn(&format!("node {index}"), &args, log).await?;
+        let mut command = weft();
+        command.args(["node", "--json", "--log", "warn", "--config"]);
+        command.arg(network.config_file(index)).args(more);
+        let process = Service::start(&format!("node {index}"), command, log).await?;
         let client = NodeClient::new(&format!("http://{}", member.ports.api_address()))?;
         let address = PeerAddress { id: member.id, address: member.ports.p2p_address() };
         Ok(Self { process, client, address })

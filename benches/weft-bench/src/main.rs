@@ -5,8 +5,7 @@
 
 #![forbid(unsafe_code)]
 
-mod access;
-mod agree;
+mod account;
 mod attach;
 mod bound;
 mod calibrate;
@@ -35,7 +34,6 @@ mod simulator;
 mod stats;
 mod sync;
 mod testnet;
-mod trace;
 mod usage;
 mod wide_area;
 mod workload;
@@ -73,7 +71,7 @@ enum Bench {
     Load(load::Args),
     /// Measure the cost of one reading of many MQTT sensors, with default settings
     Fleet(fleet::Args),
-    /// Check exactly-once delivery of a gateway that is killed repeatedly, or its throughput
+    /// Measure the readings per second of a gateway, and the time until they are provable
     Gateway(gateway::Args),
     /// Measure the time from the disable of a device to its effect at gateways and nodes
     Devices(gateway::disable::Args),
@@ -97,7 +95,7 @@ enum Bench {
     Report(report::Args),
     /// Measure how the cost of a node grows with the number of stored transactions
     Growth(growth::Args),
-    /// Measure the export into tables, or check exactly-once export by two killed exporters
+    /// Measure the export into tables
     Export(export::Args),
     /// Measure how fast a new node syncs, from a snapshot and as an archive
     Sync(sync::Args),
@@ -107,16 +105,8 @@ enum Bench {
     Chunks(payments::chunks::Args),
     /// Buy a stream with many buyers and check that each gets all readings
     Market(market::Args),
-    /// Check access receipts of a gateway that is killed repeatedly, and measure their cost
-    Access(access::Args),
-    /// Run agreements while nodes are killed, and measure the time from a reading to its webhook
-    Agree(agree::Args),
-    /// Measure traces in a large store, and check the events of a gateway that is killed
-    Trace(trace::Args),
-    /// Change the committee or lose disks under load, and measure the pause
-    Committee(epochs::CommitteeArgs),
-    /// Upgrade a network node by node under load
-    Upgrade(epochs::NetworkArgs),
+    /// Change the committee or replace disks under load, and measure the pause
+    Committee(epochs::Args),
 }
 
 fn main() -> ExitCode {
@@ -145,10 +135,6 @@ async fn run(args: Args, output: Output) -> Result<(), Failure> {
         Bench::Transfers(args) => payments::transfers::run(args, output).await,
         Bench::Chunks(args) => payments::chunks::run(args, output).await,
         Bench::Market(args) => market::run(args, output).await,
-        Bench::Access(args) => access::run(args, output).await,
-        Bench::Trace(args) => trace::run(args, output).await,
-        Bench::Agree(args) => agree::run(args, output).await,
-        Bench::Committee(args) => epochs::committee(args, output).await,
-        Bench::Upgrade(args) => epochs::upgrade(args, output).await,
+        Bench::Committee(args) => epochs::run(args, output).await,
     }
 }

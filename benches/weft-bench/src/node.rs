@@ -5,7 +5,7 @@
 //! load generator.
 
 use std::{
-    path::{Path, PathBuf},
+    path::Path,
     time::{Duration, Instant},
 };
 
@@ -30,7 +30,7 @@ const UNLIMITED: u64 = 1 << 40;
 /// Polling interval for the state of the node.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
-/// How long a node may take to become ready or to stop.
+/// How long a node may take to become ready or idle.
 const TIMEOUT: Duration = Duration::from_secs(3_600);
 const WAIT: Wait = Wait::new(TIMEOUT, POLL_INTERVAL);
 
@@ -52,7 +52,6 @@ pub(super) fn network(dir: &Path, followers: u16) -> Result<Network, Failure> {
 /// A running node. Killed when dropped.
 pub(super) struct Node {
     member: ClusterNode,
-    log: PathBuf,
 }
 
 impl Node {
@@ -69,7 +68,7 @@ impl Node {
         let args = ["--data-dir", store.as_str(), "--set", rate.as_str()];
         let args = args.iter().chain(more).map(|arg| (*arg).to_owned());
         let log = network.dir().join(if index == 0 { "node.log" } else { "follower.log" });
-        Ok(Self { member: ClusterNode::start(network, index, args, &log).await?, log })
+        Ok(Self { member: ClusterNode::start(network, index, args, &log).await? })
     }
 
     /// Client for the API of the node.
@@ -146,12 +145,7 @@ impl Node {
 
     /// Sends a shutdown signal and waits until the node has stopped.
     pub(super) async fn stop(mut self) -> Result<(), Failure> {
-        self.member.process.terminate().map_err(Failure::failed)?;
-        let late = self.failed("does not stop");
-        let process = &mut self.member.process;
-        let has_ended = async || process.ended().map(|end| end.is_some()).map_err(Failure::failed);
-        WAIT.try_until_async(late, has_ended).await?;
-        let status = self.member.process.wait().map_err(Failure::failed)?;
+        let status = self.member.process.stop().await?;
         if status.success() { Ok(()) } else { Err(self.failed(&format!("ended with {status}"))) }
     }
 
@@ -161,6 +155,6 @@ impl Node {
     }
 
     fn failed(&self, what: &str) -> Failure {
-        Failure::failed(format!("the node {what}")).next(format!("check {}", self.log.display()))
+        self.member.process.failure(what)
     }
 }

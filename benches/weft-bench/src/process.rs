@@ -4,14 +4,17 @@ use std::{
     fs,
     io::{BufRead as _, BufReader},
     path::{Path, PathBuf},
-    process::{Command, Stdio},
+    process::{Command, ExitStatus, Stdio},
     sync::OnceLock,
+    time::Duration,
 };
 
-use serde_json::Value;
 use tokio::task::spawn_blocking;
 use weft_cli::{failure::Failure, ports::Ports, program, time::now_ms};
-use weft_testing::{ChildProcess, reserve_node_ports};
+use weft_testing::{ChildProcess, Wait, reserve_node_ports};
+
+/// Longest wait for a process to shut down. A node with a large store first ends its compactions.
+const STOP: Wait = Wait::new(Duration::from_secs(3_600), Duration::from_millis(10));
 
 /// Argument for the folder of a benchmark.
 #[derive(Debug, clap::Args)]
@@ -89,9 +92,13 @@ pub(super) fn select_weft(path: &Path) -> Result<(), Failure> {
     Ok(())
 }
 
-/// A command of the selected program, or else of the `weft` beside this program.
+/// A command of the selected program, or else of the `weft` beside this program. Its standard
+/// input is empty.
 pub(super) fn weft() -> Command {
-    Command::new(SELECTED_WEFT.get().cloned().unwrap_or_else(|| program::find("weft")))
+    let program = SELECTED_WEFT.get().cloned().unwrap_or_else(|| program::find("weft"));
+    let mut command = Command::new(program);
+    command.stdin(Stdio::null());
+    command
 }
 
 /// Fails unless another program of Weft is installed.
@@ -102,65 +109,94 @@ pub(super) fn require(name: &str) -> Result<(), Failure> {
     })
 }
 
-/// Starts `weft` with `args`, without a wait. `log` gets its standard error.
-pub(super) fn start_weft(args: &[String], log: &Path) -> Result<ChildProcess, Failure> {
-    let mut command = weft();
-    command.args(args);
-    start_with(Stdio::null(), command, log)
-}
-
-/// Starts `weft` with `args` and waits for its first line of output, which reports that it accepts
-/// connections. `what` names the process in errors, and `log` gets its standard error.
-pub(super) async fn spawn(
-    what: &str,
-    args: &[String],
-    log: &Path,
-) -> Result<ChildProcess, Failure> {
-    let mut command = weft();
-    command.args(args);
-    spawn_command(what, command, log).await
-}
-
-/// As [`spawn`], for a command of [`weft`] with an environment of its own.
-pub(super) async fn spawn_command(
-    what: &str,
-    command: Command,
-    log: &Path,
-) -> Result<ChildProcess, Failure> {
-    let mut child = start_with(Stdio::piped(), command, log)?;
-    let (_, output) = child.take_pipes();
-    let line = spawn_blocking(move || {
-        let mut line = String::new();
-        let read = output.map(|output| BufReader::new(output).read_line(&mut line));
-        matches!(read, Some(Ok(1..)))
-    });
-    if line.await.unwrap_or(false) {
-        return Ok(child);
-    }
-    let log_text = child.errors();
-    let last = log_text.lines().last().unwrap_or("no message").to_owned();
-    Err(Failure::failed(format!("the {what} did not start: {last}"))
-        .next(format!("check {}", log.display())))
-}
-
-/// Runs `weft` in `dir`, and returns a text field of its output.
-pub(super) async fn command(dir: &Path, line: &str, field: &str) -> Result<String, Failure> {
-    let mut command = weft();
-    command.args(line.split(' ')).arg("--json").stdin(Stdio::null());
-    // Without a selected registry, a command would change that of a gateway of the user.
-    command.current_dir(dir).env("WEFT_DEVICES", "devices.toml").env("WEFT_CONTEXT", "");
+/// Runs a command of [`weft`] to its end, and fails unless it succeeds.
+pub(super) async fn run_to_end(mut command: Command) -> Result<(), Failure> {
+    let line = Vec::from_iter(command.get_args().map(|arg| arg.to_string_lossy())).join(" ");
     let ended = spawn_blocking(move || command.output()).await.map_err(Failure::failed)?;
     let ended = ended.map_err(Failure::failed)?;
-    if !ended.status.success() {
-        let errors = String::from_utf8_lossy(&ended.stderr);
-        return Err(Failure::failed(format!("`weft {line}` failed: {}", errors.trim())));
+    if ended.status.success() {
+        return Ok(());
     }
-    let value: Value = serde_json::from_slice(&ended.stdout).map_err(Failure::failed)?;
-    Ok(value.get(field).and_then(Value::as_str).unwrap_or_default().to_owned())
+    let errors = String::from_utf8_lossy(&ended.stderr);
+    Err(Failure::failed(format!("`weft {line}` failed: {}", errors.trim())))
 }
 
-fn start_with(output: Stdio, mut command: Command, log: &Path) -> Result<ChildProcess, Failure> {
-    let args = Vec::from_iter(command.get_args().map(|arg| arg.to_string_lossy())).join(" ");
-    ChildProcess::spawn(command.stdin(Stdio::null()).stdout(output), log)
-        .map_err(|error| Failure::failed(format!("cannot run `weft {args}`: {error}")))
+/// A node, gateway, site, seller or exporter that runs beside the benchmark. Killed when dropped.
+pub(super) struct Service {
+    child: ChildProcess,
+    /// Names the process in errors, such as "the gateway".
+    name: String,
+    log: PathBuf,
+}
+
+impl Service {
+    /// Starts `command` without waiting for it. `log` gets its standard error.
+    pub(super) fn spawn(name: &str, command: &mut Command, log: &Path) -> Result<Self, Failure> {
+        let child = ChildProcess::spawn(command, log)
+            .map_err(|error| Failure::failed(format!("cannot start {name}: {error}")))?;
+        Ok(Self { child, name: name.to_owned(), log: log.to_owned() })
+    }
+
+    /// Starts `command`, and waits for its first line of output, which reports that it accepts
+    /// connections.
+    pub(super) async fn start(
+        name: &str,
+        mut command: Command,
+        log: &Path,
+    ) -> Result<Self, Failure> {
+        let mut service = Self::spawn(name, command.stdout(Stdio::piped()), log)?;
+        let (_, output) = service.child.take_pipes();
+        let has_line = spawn_blocking(move || {
+            let mut line = String::new();
+            let read = output.map(|output| BufReader::new(output).read_line(&mut line));
+            matches!(read, Some(Ok(1..)))
+        });
+        if has_line.await.unwrap_or(false) {
+            return Ok(service);
+        }
+        Err(service.failure_with_log("did not start"))
+    }
+
+    pub(super) fn id(&self) -> u32 {
+        self.child.id()
+    }
+
+    /// The exit status, if the process has ended.
+    pub(super) fn ended(&mut self) -> Result<Option<ExitStatus>, Failure> {
+        self.child.ended().map_err(Failure::failed)
+    }
+
+    /// Fails if the process has ended by itself.
+    pub(super) fn check_running(&mut self) -> Result<(), Failure> {
+        match self.ended()? {
+            None => Ok(()),
+            Some(status) => Err(self.failure_with_log(&format!("ended early ({status})"))),
+        }
+    }
+
+    /// Sends SIGTERM, and waits for the exit status.
+    pub(super) async fn stop(&mut self) -> Result<ExitStatus, Failure> {
+        self.child.terminate().map_err(Failure::failed)?;
+        let late = self.failure("does not stop");
+        STOP.try_until_async(late, async || Ok(self.ended()?.is_some())).await?;
+        self.child.wait().map_err(Failure::failed)
+    }
+
+    pub(super) fn kill(&mut self) {
+        self.child.end();
+    }
+
+    /// A failure that names the process and its log. `what` continues the name: "does not stop".
+    pub(super) fn failure(&self, what: &str) -> Failure {
+        Failure::failed(format!("{} {what}", self.name))
+            .next(format!("check {}", self.log.display()))
+    }
+
+    /// Like [`Self::failure`], and quotes the last error in the log, or else its last line.
+    pub(super) fn failure_with_log(&self, what: &str) -> Failure {
+        let log = self.child.errors();
+        let error = log.lines().rfind(|line| line.starts_with("error"));
+        let quoted = error.or_else(|| log.lines().next_back()).unwrap_or("no message");
+        self.failure(&format!("{what}: {quoted}"))
+    }
 }

@@ -1,11 +1,8 @@
-//! Test network: node processes that can be killed and restarted, and the commands of an operator.
+//! Test network: node processes, and the commands of an operator.
 
-use std::{fs, path::Path, process::Stdio};
+use std::{fs, path::Path};
 
-use tokio::{
-    task::spawn_blocking,
-    time::{Duration, Instant},
-};
+use tokio::time::{Duration, Instant};
 use weft_cli::{
     failure::Failure,
     network::{Network, Plan},
@@ -16,7 +13,7 @@ use weft_testing::Wait;
 
 use crate::{
     cluster::{ClusterArgs, ClusterNode, Metrics, NodeSample, WORK_BITS},
-    process::{free_ports, weft},
+    process::{free_ports, run_to_end, weft},
     usage::{Usage, memory_bytes},
 };
 
@@ -32,7 +29,7 @@ pub(super) struct Testnet {
     /// Indexes of the nodes in the committee.
     pub(super) validators: Vec<usize>,
     /// The settings of each node that starts, as `SECTION.KEY=VALUE`.
-    pub(super) settings: Vec<String>,
+    settings: Vec<String>,
     /// A further setting for each of the first nodes.
     own_settings: Vec<String>,
 }
@@ -141,7 +138,7 @@ impl Testnet {
         self.nodes.get(index).expect("benchmarks name the nodes that they started")
     }
 
-    pub(super) fn node_mut(&mut self, index: usize) -> &mut ClusterNode {
+    fn node_mut(&mut self, index: usize) -> &mut ClusterNode {
         self.nodes.get_mut(index).expect("benchmarks name the nodes that they started")
     }
 
@@ -155,17 +152,13 @@ impl Testnet {
     }
 
     /// Number of validators that decide.
-    pub(super) const fn quorum(&self) -> usize {
+    const fn quorum(&self) -> usize {
         self.validators.len() - (self.validators.len() - 1) / 3
-    }
-
-    pub(super) fn kill(&mut self, index: usize) {
-        self.node_mut(index).process.end();
     }
 
     /// Kills a node, and deletes all its data but the key.
     pub(super) fn lose_disk(&mut self, index: usize) -> Result<(), Failure> {
-        self.kill(index);
+        self.node_mut(index).process.kill();
         fs::remove_dir_all(self.path(&format!("node{index}/store"))).map_err(Failure::failed)
     }
 
@@ -223,17 +216,12 @@ impl Testnet {
     }
 
     /// Runs `weft` without its question, and without its wait for the new epoch.
-    pub(super) async fn command(&self, args: &[&str]) -> Result<(), Failure> {
+    async fn command(&self, args: &[&str]) -> Result<(), Failure> {
         let mut command = weft();
-        command.args(args).args(["--yes", "--no-wait"]).stdin(Stdio::null());
+        command.args(args).args(["--yes", "--no-wait"]);
         command.env("HOME", self.network.dir());
-        let ended = spawn_blocking(move || command.output()).await.map_err(Failure::failed)?;
-        let ended = ended.map_err(Failure::failed)?;
-        if ended.status.success() {
-            return Ok(());
-        }
-        let errors = String::from_utf8_lossy(&ended.stderr);
-        Err(self.failure(&format!("`weft {}` failed: {}", args.join(" "), errors.trim())))
+        let next = format!("check the logs in {}", self.network.dir().display());
+        run_to_end(command).await.map_err(|failure| failure.next(next))
     }
 
     /// Checks that all nodes have the newest commit of node 0. Returns its index.

@@ -20,8 +20,8 @@ fn help_lists_all_benchmarks_and_exit_codes() {
     assert_eq!(code, Some(0), "{help}");
     assert!(help.contains("Usage: weft bench") && help.contains("Exit codes:"), "{help}");
     let names = "load fleet gateway devices signatures handshake pipeline network wide-area \
-                 calibrate regions overload report growth export sync market access agree trace \
-                 committee upgrade transfers chunks";
+                 calibrate regions overload report growth export sync market committee \
+                 transfers chunks";
     for name in names.split(' ') {
         assert!(help.contains(&format!("\n  {name} ")), "{name} is missing: {help}");
     }

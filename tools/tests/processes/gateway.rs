@@ -144,29 +144,9 @@ fn killed_gateway_keeps_acknowledged_messages() {
 
 #[test]
 #[ignore = "needs weft-bench"]
-fn killed_gateway_delivers_messages_of_many_devices_exactly_once() {
-    let nodes = Nodes::start_all(1);
-    let node = nodes.url(0);
-    for (how, more) in [("one by one", &["--one-by-one"][..]), ("together", &[])] {
-        let bench = ["bench", "gateway", "--json", "--node", &node, "--devices", "20"];
-        let times = ["--seconds", "4", "--kill-every", "2", "--set", "queue.batch_wait_ms=1000"];
-        // Long enough for slow machines.
-        let patience = ["--patience", "300"];
-        let report = run(nodes.dir(), &[&bench[..], &times, &patience, more].concat()).ok();
-        let report: Value = serde_json::from_str(&report).unwrap();
-        // Each device sends four messages, and a last one when those are acknowledged.
-        assert_eq!(report["acknowledged"], 20 * 5, "{how}: {report}");
-        assert_eq!((&report["lost"], &report["doubled"]), (&0.into(), &0.into()), "{report}");
-        assert_eq!(report["out_of_order"]["readings"], 0, "{how}: {report}");
-        assert!(report["kills"].as_u64().unwrap() >= 1, "{how}: {report}");
-    }
-}
-
-#[test]
-#[ignore = "needs weft-bench"]
 fn throughput_benchmark_finds_each_reading_in_a_verified_proof() {
     let dir = tempfile::tempdir().unwrap();
-    let bench = ["bench", "gateway", "--json", "--throughput", "--devices", "4", "--seconds", "1"];
+    let bench = ["bench", "gateway", "--json", "--devices", "4", "--seconds", "1"];
     let report = run(dir.path(), &[&bench[..], &["--rate", "400"]].concat()).ok();
     let report: Value = serde_json::from_str(&report).unwrap();
     assert_eq!(report["acknowledged"], 400, "{report}");
@@ -175,7 +155,7 @@ fn throughput_benchmark_finds_each_reading_in_a_verified_proof() {
     for fault in ["lost", "doubled", "out_of_order"] {
         assert_eq!(report[fault], 0, "{report}");
     }
-    run(dir.path(), &["bench", "gateway", "--window", "8"]).fails(2, &["--throughput"]);
+    run(dir.path(), &["bench", "gateway", "--streams", "8"]).fails(2, &["--broker"]);
 }
 
 #[test]

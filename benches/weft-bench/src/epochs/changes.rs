@@ -15,14 +15,11 @@ use crate::testnet::Testnet;
 const STEADY_PER_CHANGE: Duration = Duration::from_millis(500);
 /// Load after each change.
 const SETTLE_TIME: Duration = Duration::from_secs(1);
-/// Delays from the last approval to the kill, in ms. They cover signals, closing and the switch.
-const KILL_DELAYS_MS: [u64; 5] = [250, 0, 100, 175, 325];
 
 pub(super) async fn run(
     net: &mut Testnet,
     load: &Load,
     count: usize,
-    kills: bool,
     output: Output,
 ) -> Result<Measured, Failure> {
     sleep(SETTLE_TIME).await;
@@ -31,29 +28,17 @@ pub(super) async fn run(
     let steady = load.take_finality();
     let mut switches = Latencies::default();
     let mut first_commits = Vec::new();
-    for (number, delay) in (0..count).zip(KILL_DELAYS_MS.into_iter().cycle()) {
+    for number in 0..count {
         let epoch = net.epoch().await?;
         let (command, validators) = plan(net, number);
         let command: Vec<&str> = command.iter().map(String::as_str).collect();
         output.note(&format!("change {}: weft {}", number + 1, command.join(" ")));
         let approved = net.approve(&command).await?;
-        let stays = |node: &usize| *node != 0 && net.validators.contains(node);
-        let killed = validators.iter().copied().filter(stays).cycle().nth(number).filter(|_| kills);
         net.validators = validators;
-        load.expect_failures_at(killed);
-        if let Some(node) = killed {
-            sleep(Duration::from_millis(delay).saturating_sub(approved.elapsed())).await;
-            net.kill(node);
-        }
         net.wait_for_end_of(epoch).await?;
         switches.record(approved.elapsed());
         first_commits.push(net.client(0).network().await?.first_commit);
         sleep(SETTLE_TIME).await;
-        if let Some(node) = killed {
-            net.restart(node).await?;
-            net.wait_until_ready(node).await?;
-        }
-        load.expect_failures_at(None);
     }
     Ok(report(&switches, &first_commits, [steady, load.take_finality()]))
 }

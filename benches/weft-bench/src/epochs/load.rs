@@ -49,8 +49,6 @@ pub(super) struct Load {
 #[derive(Default)]
 struct Tally {
     is_ending: bool,
-    /// The node at which requests may fail.
-    stopped: Option<usize>,
     /// Readings that are not final, with the time at which each was due.
     open: HashMap<BodyId, Instant>,
     acknowledged: Vec<BodyId>,
@@ -84,9 +82,8 @@ pub(super) struct Readings {
     acknowledged: usize,
     missing: usize,
     doubled: usize,
-    /// Failed requests to running nodes, by code.
+    /// Failed requests, by code.
     failed: BTreeMap<String, u64>,
-    failed_at_stopped: u64,
 }
 
 impl Load {
@@ -95,7 +92,7 @@ impl Load {
         let entry = async |node| {
             let client = net.client(node).clone();
             let sender = Sender::register(client.clone()).await?;
-            Ok::<_, Failure>(Entry { sender, sequence: 1, node, client })
+            Ok::<_, Failure>(Entry { sender, sequence: 1, client })
         };
         let entries = try_join_all((0..entries).cycle().take(SENDERS).map(entry)).await?;
         let genesis = net.client(0).genesis().await?;
@@ -105,24 +102,14 @@ impl Load {
         Ok(Self { tally, posting, following })
     }
 
-    /// Names the node at which requests may fail from now on.
-    pub(super) fn expect_failures_at(&self, node: Option<usize>) {
-        lock(&self.tally).stopped = node;
-    }
-
     /// Returns the finality since the last call.
     pub(super) fn take_finality(&self) -> Finality {
         mem::take(&mut lock(&self.tally).finality)
     }
 
-    /// Sends no further readings.
-    pub(super) fn end(&self) {
-        lock(&self.tally).is_ending = true;
-    }
-
     /// Ends the load, and counts each acknowledged reading in the commits of node 0.
     pub(super) async fn finish(self, net: &Testnet) -> Result<Readings, Failure> {
-        self.end();
+        lock(&self.tally).is_ending = true;
         self.posting.await.map_err(Failure::failed)??;
         self.following.abort();
         let Tally { acknowledged, readings, .. } = mem::take(&mut *lock(&self.tally));
@@ -151,7 +138,6 @@ impl Load {
 struct Entry {
     sender: Sender,
     sequence: u64,
-    node: usize,
     client: NodeClient,
 }
 
@@ -178,7 +164,7 @@ async fn post(
         entry.sequence += count;
         lock(&tally).open.extend(bodies.iter().map(|sealed| (sealed.body.id(), due)));
         let request = submit(entry.client.clone(), Attacher::new(&genesis), bodies);
-        requests.spawn(count_answer(request, entry.node, tally.clone()));
+        requests.spawn(count_answer(request, tally.clone()));
         entries.rotate_left(1);
     }
     requests.join_all().await;
@@ -198,10 +184,8 @@ async fn submit(
 
 async fn count_answer(
     request: impl Future<Output = Result<SubmittedBodies, ClientError>>,
-    node: usize,
     tally: Arc<Mutex<Tally>>,
 ) {
-    let was_stopped = lock(&tally).stopped == Some(node);
     let answer = request.await;
     let mut tally = lock(&tally);
     let failure = match answer {
@@ -211,12 +195,8 @@ async fn count_answer(
         }
         Err(error) => Some(error_code(&error)),
     };
-    match failure {
-        None => {}
-        Some(_) if was_stopped || tally.stopped == Some(node) => {
-            tally.readings.failed_at_stopped += 1
-        }
-        Some(code) => *tally.readings.failed.entry(code).or_default() += 1,
+    if let Some(code) = failure {
+        *tally.readings.failed.entry(code).or_default() += 1;
     }
 }
 
@@ -242,23 +222,20 @@ impl Readings {
     pub(super) fn value(&self) -> Value {
         json!({
             "acknowledged": self.acknowledged, "missing": self.missing, "doubled": self.doubled,
-            "failed": self.failed, "failed_at_stopped": self.failed_at_stopped,
+            "failed": self.failed,
         })
     }
 }
 
 impl fmt::Display for Readings {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { acknowledged, missing, doubled, failed, failed_at_stopped: stopped } = self;
-        let running: u64 = failed.values().sum();
+        let Self { acknowledged, missing, doubled, failed } = self;
+        let requests: u64 = failed.values().sum();
         writeln!(
             f,
             "readings   {acknowledged} acknowledged, {missing} missing, {doubled} doubled"
         )?;
-        writeln!(
-            f,
-            "requests   {running} failed at running nodes, {stopped} at a restarting node"
-        )?;
+        writeln!(f, "requests   {requests} failed")?;
         failed.iter().try_for_each(|(code, count)| writeln!(f, "           {count} {code}"))
     }
 }

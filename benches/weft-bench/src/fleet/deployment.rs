@@ -26,10 +26,10 @@ use crate::{
     cluster::{Metrics, NodeSample},
     gateway::{
         Connection, Load, Protocol,
-        process::{Files, Process},
+        process::{Files, Gateway},
         register_with,
     },
-    process::{command, free_ports},
+    process::{free_ports, run_to_end, weft},
     testnet::Testnet,
     usage::Usage,
 };
@@ -39,7 +39,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The processes. Killed when dropped.
 pub(super) struct Deployment {
-    gateway: Process,
+    gateway: Gateway,
     /// Reads the metrics of the gateway.
     gateway_api: NodeClient,
     pub(super) gateway_key: HostKey,
@@ -68,7 +68,9 @@ impl Deployment {
         let ports = free_ports(args.nodes)?;
         let api = ports.first().ok_or_else(|| Failure::failed("no free port"))?.api_address();
         let init = format!("init --nodes {} --out net --base-port {}", args.nodes, api.port());
-        command(dir, &init, "genesis").await?;
+        let mut command = weft();
+        command.args(init.split(' ')).current_dir(dir).env("WEFT_CONTEXT", "");
+        run_to_end(command).await?;
         let dir = dir.join("net");
         let (genesis, protocol) = genesis_file::load_with_protocol(&dir.join("genesis.toml"))?;
         let plan = Plan { label: &genesis.label, work_bits: genesis.params.work_bits };
@@ -85,8 +87,8 @@ impl Deployment {
         let relay = CountingRelay::start(api).await.map_err(Failure::failed)?;
         let tokens = register_with(&files, args.sensors, false, Quota::default())?;
         let gateway =
-            Process::start(&files, &format!("http://{}", relay.address), &args.set).await?;
-        let gateway_api = NodeClient::new(&format!("http://{}", loopback(gateway.http_port())))?;
+            Gateway::start(&files, &format!("http://{}", relay.address), &args.set).await?;
+        let gateway_api = NodeClient::new(&format!("http://{}", loopback(gateway.http_port)))?;
         let gateway_key = Seed::load(&files.key())?.key()?;
         let issuer = Address::of(gateway_key.public_key().id()).text(genesis.kind);
         let is_registered = async || Ok(net.client(0).account(&issuer).await?.next > 0);
@@ -97,7 +99,7 @@ impl Deployment {
     /// Logs in all sensors of `load`.
     pub(super) async fn connect(&self, load: Load) -> Result<Vec<Connection>, Failure> {
         let token = |sensor: u32| self.tokens.get(sensor as usize).map(|token| token.as_str());
-        load.connect_all(loopback(self.gateway.mqtt_port()), Protocol::Mqtt, token).await
+        load.connect_all(loopback(self.gateway.mqtt_port), Protocol::Mqtt, token).await
     }
 
     /// The node that the benchmark reads. The gateway uses another one, if there is another.
@@ -134,7 +136,7 @@ impl Deployment {
     pub(super) async fn sample(&self) -> Result<Sample, Failure> {
         Ok(Sample {
             protocol: self.protocol,
-            gateway: Usage::of(self.gateway.id())?,
+            gateway: Usage::of(self.gateway.process.id())?,
             nodes: self.net.read().await?,
             api_bytes: self.relay.bytes(),
         })

@@ -27,8 +27,8 @@ use weft_node::key_file::Seed;
 
 use self::device::{ClaimedDevice, Sample};
 use super::{
-    devices::name,
-    process::{Files, Process},
+    name,
+    process::{Files, Gateway},
     register,
 };
 use crate::{
@@ -106,7 +106,9 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let samples = Vec::from_iter(try_join_all(runs).await?.into_iter().flatten());
     let value = args.report(&samples, overload).await?;
     output.show(&value, || text(&value))?;
-    gateways.iter_mut().try_for_each(Process::check)?;
+    for gateway in &mut gateways {
+        gateway.process.check_running()?;
+    }
     drop((devices, gateways));
     drop(cluster);
     folder.remove_if_temporary();
@@ -118,7 +120,7 @@ async fn start_gateway(
     dir: &Path,
     node: &str,
     devices: &mut [ClaimedDevice<'_>],
-) -> Result<Process, Failure> {
+) -> Result<Gateway, Failure> {
     let files = Files::make(Some(dir), 0)?;
     let tokens = register(&files, u32::try_from(devices.len()).map_err(Failure::failed)?, false)?;
     let entry = |(number, device): (u32, &ClaimedDevice<'_>)| {
@@ -126,9 +128,9 @@ async fn start_gateway(
     };
     let claims = String::from_iter((0..).zip(devices.iter()).map(entry));
     fs::write(Claims::path(&files.devices()), claims).map_err(Failure::failed)?;
-    let gateway = Process::start(&files, node, &[]).await?;
+    let gateway = Gateway::start(&files, node, &[]).await?;
     for ((number, device), token) in (0..).zip(devices).zip(tokens) {
-        device.connect(gateway.mqtt_port(), &name(number), token.as_str()).await?;
+        device.connect(gateway.mqtt_port, &name(number), token.as_str()).await?;
     }
     Ok(gateway)
 }

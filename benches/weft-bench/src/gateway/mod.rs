@@ -1,65 +1,74 @@
-//! `weft bench gateway`: checks exactly-once delivery while the gateway is killed repeatedly.
+//! `weft bench gateway`: measures acknowledged readings per second, and the time until they are
+//! provable.
 //!
-//! Devices publish with a third-party MQTT client at a fixed rate (open loop). The gateway is a
-//! separate process that gets SIGKILL at regular intervals and starts again. In the end, each
-//! acknowledged message must be on the ledger exactly once. [`throughput`] and [`fleet`] are
-//! further modes.
+//! The benchmark starts a node and a gateway. With `--broker`, the same devices publish to a
+//! running broker instead, which gives the figures to compare with.
 //!
-//! Invariant: a lost or duplicate message makes the command fail.
+//! Invariant: each acknowledged reading is in exactly one verified proof, in the order of its
+//! device. Otherwise the command fails.
 
-mod devices;
+mod audit;
+mod broker;
 pub(crate) mod disable;
-mod fleet;
-mod ledger;
+mod finality;
+mod load;
 pub(crate) mod process;
+mod protocol;
 mod report;
-mod throughput;
 
-use std::{path::PathBuf, pin::pin, time::Duration};
+use std::{
+    net::SocketAddr,
+    path::PathBuf,
+    pin::pin,
+    time::{Duration, Instant},
+};
 
 use clap::value_parser;
-use tokio::time::{Instant, sleep_until, timeout};
-use weft_core::{address::Address, keys::Sign as _};
+use serde_json::{Value, json};
+use weft_cli::{
+    failure::Failure,
+    network::{Network, Plan},
+    output::Output,
+    ports::loopback,
+    time::now_ms,
+};
+use weft_client::host::NodeClient;
+use weft_core::{epoch::PROTOCOL_RELEASED, params::Params};
 use weft_gateway::device::{Device, Quota, Registrar, Token};
-use weft_node::key_file::Seed;
+use weft_testing::Wait;
 
 use self::{
-    devices::{Fleet, Plan},
-    ledger::Ledger,
-    process::{Files, Process},
-    report::Report,
+    audit::Audit,
+    broker::Broker,
+    finality::Finality,
+    process::{Files, Gateway},
 };
 pub(crate) use self::{
-    devices::{name, stream},
-    throughput::{Connection, DeviceLog, Load, Protocol, extend, scatter, text},
+    load::{Connection, DeviceLog, Load, scatter},
+    protocol::Protocol,
+    report::{extend, text},
 };
-use weft_cli::{failure::Failure, output::Output, target::Target, time::now_ms};
+use crate::{
+    cluster::{ClusterNode, WORK_BITS},
+    process::free_ports,
+    stats::tenths,
+    usage::Usage,
+};
+
+/// The default wait of 10 s saves signatures, and excludes a proof within 1 s. `--set` overrides
+/// this setting.
+const BATCH_WAIT: &str = "queue.batch_wait_ms=250";
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     /// Number of devices, each with its own connection
-    #[arg(
-        long,
-        value_name = "N",
-        default_value_t = 100,
-        value_parser = value_parser!(u32).range(1..=20_000),
-    )]
+    #[arg(long, value_name = "N", default_value_t = 100)]
+    #[arg(value_parser = value_parser!(u32).range(1..=20_000))]
     devices: u32,
-    /// How long each device sends, in seconds; one message per second without --throughput
-    #[arg(
-        long,
-        value_name = "S",
-        default_value_t = 30,
-        value_parser = value_parser!(u32).range(1..=3_600),
-    )]
+    /// How long each device sends, in seconds
+    #[arg(long, value_name = "S", default_value_t = 30)]
+    #[arg(value_parser = value_parser!(u32).range(1..=3_600))]
     seconds: u32,
-    /// Send this many messages per device as fast as the gateway acknowledges, instead of one per
-    /// second
-    #[arg(long, value_name = "N", value_parser = value_parser!(u32).range(10..=10_000_000))]
-    messages: Option<u32>,
-    /// Interval between kills of the gateway, in seconds; 0 = never
-    #[arg(long, value_name = "S", default_value_t = 10)]
-    kill_every: u32,
     /// Post readings one by one instead of in batches
     #[arg(long)]
     one_by_one: bool,
@@ -69,96 +78,125 @@ pub(crate) struct Args {
     /// Folder for the gateway's files [default: temporary, removed after success]
     #[arg(long, value_name = "DIR")]
     dir: Option<PathBuf>,
-    /// Override a setting of the gateway
+    /// Override a setting of the gateway; the benchmark sets queue.batch_wait_ms=250
     #[arg(long, value_name = "SECTION.KEY=VALUE")]
     set: Vec<String>,
-    #[command(flatten)]
-    fleet: fleet::Args,
-    #[command(flatten)]
-    mode: throughput::Args,
-    #[command(flatten)]
-    target: Target,
+    /// Maximum unacknowledged messages per device
+    #[arg(long, value_name = "N", default_value_t = 32)]
+    #[arg(value_parser = value_parser!(u32).range(1..=256))]
+    window: u32,
+    /// Readings per second of all devices together [default: as fast as they are acknowledged]
+    #[arg(long, value_name = "N")]
+    #[arg(value_parser = value_parser!(u32).range(1..=1_000_000))]
+    rate: Option<u32>,
+    /// Proof of work of the network for a small transaction, in bits
+    #[arg(long, value_name = "BITS", default_value_t = WORK_BITS)]
+    #[arg(value_parser = value_parser!(u8).range(..=16))]
+    work_bits: u8,
+    /// Send the load to a running broker instead, at mqtt://IP:PORT or nats://IP:PORT
+    #[arg(long, value_name = "URL")]
+    #[arg(conflicts_with_all = ["set", "dir", "one_by_one", "work_bits"])]
+    broker: Option<Broker>,
+    /// With a NATS broker: number of JetStream streams to create, which the devices share
+    #[arg(long, value_name = "N", default_value_t = 1, requires = "broker")]
+    #[arg(value_parser = value_parser!(u32).range(1..=1_000))]
+    streams: u32,
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
-    if args.mode.throughput {
-        return throughput::run(&args, output).await;
-    }
-    if args.fleet.seal.is_some() {
-        return fleet::run(&args, output).await;
-    }
-    let node = args.target.client()?;
-    let from = node.status().await?.position;
-    let files = Files::make(args.dir.as_deref(), now_ms())?;
-    let tokens = register(&files, args.devices, !args.one_by_one)?;
-    let mut gateway = Process::start(&files, node.url(), &args.set).await?;
-    let kind = node.tips().await?.kind;
-    let key = Seed::load(&files.key())?.key()?;
-    let account = Address::of(key.public_key().id()).text(kind);
-    output.note(&format!(
-        "gateway account {account}, files in {}; {} devices send {} messages each",
-        files.dir().display(),
-        args.devices,
-        args.messages.unwrap_or(args.seconds)
-    ));
-    // Gives all devices a second to connect.
-    let start = Instant::now() + Duration::from_secs(1);
-    let is_paced = args.messages.is_none();
-    let messages = args.messages.unwrap_or(args.seconds);
-    let interval = Duration::from_secs(1);
-    let plan = Plan { port: gateway.mqtt_port(), messages, is_paced, interval, start };
-    let ledger = Ledger::new(args.devices, plan);
-    let mut watching = pin!(ledger.watch(node, account, from));
-    let mut fleet = Fleet::start(tokens, plan);
-    let mut killed = Vec::new();
-    let mut next = kill_time(&args, start);
-    let acknowledgements = loop {
-        tokio::select! {
-            acknowledgements = fleet.ended(start + args.until()) => break acknowledgements,
-            failure = &mut watching => return Err(failure),
-            () = sleep_until(next) => {}
-        }
-        killed.push(gateway.kill_and_start().await?);
-        next = kill_time(&args, Instant::now());
-    };
-    output.note("all messages are sent; waiting until they are final");
-    let sent = Instant::now();
+    let Args { window, rate, broker, streams, .. } = args;
     let patience = Duration::from_secs(args.patience.into());
-    let complete = tokio::select! {
-        complete = timeout(patience, ledger.complete()) => complete.is_ok(),
-        failure = &mut watching => return Err(failure),
-    };
-    let drained = sent.elapsed();
-    gateway.check()?;
-    let written_bytes = gateway.written_bytes()?;
-    let ledger = ledger.counts();
-    let report = Report {
-        devices: acknowledgements,
-        ledger,
-        killed,
-        drained,
-        complete,
-        written_bytes,
-        plan,
-    };
-    let value = report.value();
-    output.show(&value, || Report::text(&value))?;
-    report.verdict(&files)?;
+    let load =
+        Load { devices: args.devices, seconds: args.seconds, window, rate, patience, sensor: None };
+    if let Some(broker) = broker {
+        let value = broker.measure(load, streams).await?;
+        return output.show(&value, || text(&value));
+    }
+    let files = Files::make(args.dir.as_deref(), now_ms())?;
+    output.note(&format!("starting a node and a gateway; files in {}", files.dir().display()));
+    let (value, verdict) = measure(&args, load, &files).await?;
+    output.show(&value, || text(&value))?;
+    verdict.map_err(|failure| failure.next(format!("check {}", files.log().display())))?;
     files.remove_if_temporary();
     Ok(())
 }
 
-impl Args {
-    /// How long the devices may take until all messages are acknowledged.
-    fn until(&self) -> Duration {
-        Duration::from_secs(u64::from(self.seconds) + u64::from(self.patience))
+/// Runs the load against a new node and gateway. Returns the report and the result of the audit.
+async fn measure(
+    args: &Args,
+    load: Load,
+    files: &Files,
+) -> Result<(Value, Result<(), Failure>), Failure> {
+    let plan = Plan { label: "bench", work_bits: args.work_bits };
+    let dir = files.dir().join("net");
+    let schemes = Params::dev().schemes;
+    let network =
+        Network::open_or_make_with(&dir, &plan, &schemes, PROTOCOL_RELEASED, &free_ports(1)?)?;
+    network.write_config(0)?;
+    let node = ClusterNode::start(&network, 0, [], &files.dir().join("node.log")).await?;
+    await_protocol(&node.client, load.patience).await?;
+    let upgraded = node.client.network().await?.last_commit.index;
+    let finality = Finality::new(node.client.clone(), &network.genesis);
+    let tokens = register(files, args.devices, !args.one_by_one)?;
+    let settings = [&[BATCH_WAIT.to_owned()], &args.set[..]].concat();
+    let measured = pin!(async {
+        let mut gateway = Gateway::start(files, node.client.url(), &settings).await?;
+        finality.wait_for_registration(load.patience).await?;
+        let address: SocketAddr = loopback(gateway.mqtt_port);
+        let login = |device: u32| tokens.get(device as usize).map(|token| token.as_str());
+        let processes = [gateway.process.id(), node.process.id(), std::process::id()];
+        let before = usage(processes)?;
+        let logs = load.run(address, Protocol::Mqtt, login).await?;
+        // The audit waits until the last batches are final, so their CPU time counts too.
+        finality.wait_until_quiet(Instant::now() + load.patience).await;
+        let after = usage(processes)?;
+        let audit = Audit::run(&finality, &logs, load.patience).await?;
+        gateway.process.check_running()?;
+        let mut value = report::load_value("weft", load, &logs);
+        extend(&mut value, audit.value());
+        extend(&mut value, cost(&before, &after, &logs));
+        let network = json!({ "work_bits": args.work_bits, "settings": settings });
+        extend(&mut value, network);
+        Ok((value, audit.verdict()))
+    });
+    tokio::select! {
+        measured = measured => measured,
+        failure = finality.follow(upgraded) => Err(failure),
     }
 }
 
-/// Time of the next kill after `now`. Without kills: after the end of the benchmark.
-fn kill_time(args: &Args, now: Instant) -> Instant {
-    let seconds = if args.kill_every == 0 { 86_400 } else { args.kill_every };
-    now + Duration::from_secs(seconds.into())
+/// Waits until the network has the protocol of new networks, so that readings can share bundles.
+async fn await_protocol(node: &NodeClient, patience: Duration) -> Result<(), Failure> {
+    let late = Failure::failed(format!("the node did not reach protocol {PROTOCOL_RELEASED}"))
+        .next("check its log, or raise --patience");
+    let wait = Wait::new(patience, Duration::from_millis(50));
+    wait.try_until_async(late, async || {
+        Ok(node.network().await?.config.protocol >= PROTOCOL_RELEASED)
+    })
+    .await
+}
+
+fn usage([gateway, node, own]: [u32; 3]) -> Result<[Usage; 3], Failure> {
+    Ok([Usage::of(gateway)?, Usage::of(node)?, Usage::of(own)?])
+}
+
+/// CPU time of gateway, node and load generator per reading.
+fn cost(before: &[Usage; 3], after: &[Usage; 3], logs: &[DeviceLog]) -> Value {
+    let count = logs.iter().map(|log| log.acknowledged.count() as usize).sum();
+    let each = after.iter().zip(before).map(|(after, before)| tenths(after.cpu_us(before, count)));
+    let named = report::PROCESSES.into_iter().zip(each);
+    let cpu: serde_json::Map<_, _> = named.map(|(name, us)| (name.to_owned(), us.into())).collect();
+    json!({ "cpu_us": cpu })
+}
+
+/// Name of a device.
+pub(crate) fn name(device: u32) -> String {
+    format!("bench-{device}")
+}
+
+/// Stream of a device on the ledger.
+pub(crate) fn stream(device: u32) -> String {
+    format!("{}/n", name(device))
 }
 
 /// Registers the devices without effective quotas and returns their tokens.

@@ -1,110 +1,80 @@
 //! Report of `weft bench gateway`.
 
-use std::{
-    sync::{Arc, MutexGuard, atomic::Ordering},
-    time::Duration,
-};
-
 use serde_json::{Value, json};
 
 use super::{
-    devices::{Acknowledgements, Plan},
-    ledger::Counts,
-    process::Files,
+    load::{DeviceLog, Load},
+    protocol::READING_BYTES,
 };
-use crate::stats::latency_table;
-use weft_cli::{failure::Failure, time::ms};
+use crate::stats::{Latencies, latency_table, split};
 
-pub(super) struct Report<'a> {
-    pub(super) devices: Arc<Acknowledgements>,
-    pub(super) ledger: MutexGuard<'a, Counts>,
-    /// Downtime after each kill.
-    pub(super) killed: Vec<Duration>,
-    /// Time from the last acknowledgement to the commit of the last message.
-    pub(super) drained: Duration,
-    /// Whether all messages were on the ledger in time.
-    pub(super) complete: bool,
-    /// Bytes that the gateway wrote to disk.
-    pub(super) written_bytes: u64,
-    pub(super) plan: Plan,
+/// Processes whose CPU time is reported.
+pub(super) const PROCESSES: [&str; 3] = ["gateway", "node", "load"];
+
+/// Rows of the latency table, with their fields.
+const STAGES: [(&str, &str); 4] = [
+    ("publish to ack", "publish_to_ack"),
+    ("publish to provable", "publish_to_provable"),
+    ("ack to provable", "ack_to_provable"),
+    ("ack to verified", "ack_to_verified"),
+];
+
+/// Figures that the devices measure, with any server. The rate counts from the first publication
+/// to the last acknowledgement.
+pub(super) fn load_value(server: &str, load: Load, logs: &[DeviceLog]) -> Value {
+    let mut latencies = Latencies::default();
+    let mut span = None;
+    for log in logs {
+        for number in 0..log.acknowledged.count() {
+            let times = log.published.time(number).zip(log.acknowledged.time(number));
+            let Some((published, acknowledged)) = times else { continue };
+            latencies.record(acknowledged.duration_since(published));
+            let (first, last) = span.unwrap_or((published, acknowledged));
+            span = Some((published.min(first), acknowledged.max(last)));
+        }
+    }
+    let micros = span.map_or(0, |(first, last)| last.duration_since(first).as_micros());
+    let per_second = u128::from(latencies.count()) * 1_000_000 / micros.max(1);
+    json!({
+        "event": "gateway_throughput", "server": server, "devices": load.devices,
+        "window": load.window, "rate": load.rate, "seconds": load.seconds, "bytes": READING_BYTES,
+        "acknowledged": latencies.count(),
+        "acknowledged_per_second": u64::try_from(per_second).unwrap_or(u64::MAX),
+        "publish_to_ack": latencies.value(),
+    })
 }
 
-impl Report<'_> {
-    fn acknowledged(&self) -> impl Iterator<Item = u32> {
-        self.devices.acknowledged.iter().map(|count| count.load(Ordering::Relaxed))
+/// Adds the fields of the object `more` to the object `value`.
+pub(crate) fn extend(value: &mut Value, more: Value) {
+    if let (Value::Object(fields), Value::Object(more)) = (value, more) {
+        fields.extend(more);
     }
+}
 
-    fn lost(&self) -> usize {
-        let devices = self.acknowledged().enumerate();
-        devices.map(|(device, count)| self.ledger.lost(device, count)).sum()
-    }
-
-    pub(super) fn value(&self) -> Value {
-        let acknowledged: u64 = self.acknowledged().map(u64::from).sum();
-        let speeds = self.devices.speeds(self.plan);
-        let [first, last] = speeds.unwrap_or_default().map(f64::round);
-        let closed: Vec<_> = self.killed.iter().map(|closed| ms(*closed)).collect();
-        json!({
-            "event": "gateway", "devices": self.devices.acknowledged.len(),
-            "acknowledged": acknowledged, "lost": self.lost(), "doubled": self.ledger.doubled(),
-            "out_of_order": {
-                "acknowledgements": self.devices.disordered.load(Ordering::Relaxed),
-                "readings": self.ledger.disordered,
-            },
-            "kills": closed.len(), "doors_closed_ms": closed,
-            "connections_broken": self.devices.broken.load(Ordering::Relaxed),
-            "bodies": self.ledger.bodies, "bodies_without_effect": self.ledger.without_effect,
-            "accepted": self.devices.latencies().value(),
-            "final": self.ledger.latencies.value(),
-            "complete": self.complete, "drained_ms": ms(self.drained),
-            "written_bytes_each": self.written_bytes / acknowledged.max(1),
-            "speed": { "first_tenth_per_s": first, "last_tenth_per_s": last,
-                "last_to_first": (last / first.max(1.0) * 100.0).round() / 100.0 },
-        })
-    }
-
-    pub(super) fn text(value: &Value) -> String {
-        let stages = ["accepted", "final"].map(|stage| (stage, &value[stage]));
-        let speed = &value["speed"];
-        let end = if value["complete"] == true { "all final" } else { "NOT all final" };
-        format!(
-            "{} devices, {} messages acknowledged, {} kills; {} bodies on the ledger\n\
-             lost {}, duplicates {}, out of order {}, without effect {}\n\n{}\n\
-             downtime       {} ms\n{end:<15}{} ms after the last acknowledgement\n\
-             written        {} bytes per message\n\
-             throughput     {} messages/s in the first tenth, {} in the last\n",
-            value["devices"],
-            value["acknowledged"],
-            value["kills"],
+/// Formats a report.
+pub(crate) fn text(value: &Value) -> String {
+    let stages = STAGES.map(|(stage, field)| (stage, &value[field]));
+    let mut text = format!(
+        "{}: {} readings/s acknowledged; {} readings of {} bytes, {} devices, window {}\n\n{}",
+        value["server"].as_str().unwrap_or_default(),
+        value["acknowledged_per_second"],
+        value["acknowledged"],
+        value["bytes"],
+        value["devices"],
+        value["window"],
+        latency_table(stages.into_iter().filter(|(_, latencies)| latencies.is_object())),
+    );
+    if value["bodies"].is_number() {
+        text.push_str(&format!(
+            "cert: provable, the commit is certified; proof: fetched and verified, a sample\n\n\
+             audit          {} proofs verified; lost {}, duplicates {}, out of order {}\n\
+             CPU time       {} (us per reading)\n",
             value["bodies"],
             value["lost"],
             value["doubled"],
             value["out_of_order"],
-            value["bodies_without_effect"],
-            latency_table(stages),
-            value["doors_closed_ms"],
-            value["drained_ms"],
-            value["written_bytes_each"],
-            speed["first_tenth_per_s"],
-            speed["last_tenth_per_s"],
-        )
+            split(&value["cpu_us"], &PROCESSES),
+        ));
     }
-
-    /// Fails if messages were lost, duplicated or acknowledged in the wrong order.
-    pub(super) fn verdict(&self, files: &Files) -> Result<(), Failure> {
-        let lost = self.lost();
-        let doubled = self.ledger.doubled();
-        let acks = self.devices.disordered.load(Ordering::Relaxed);
-        let cause = if lost + doubled > 0 {
-            format!("{lost} acknowledged messages were lost, {doubled} are duplicates")
-        } else if acks > 0 {
-            format!("{acks} acknowledgements were out of order")
-        } else if !self.complete {
-            "not all messages were sent and final in time".to_owned()
-        } else {
-            return Ok(());
-        };
-        let next = format!("check {} and the queue beside it", files.log().display());
-        Err(Failure::failed(cause).next(next))
-    }
+    text
 }

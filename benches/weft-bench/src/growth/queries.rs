@@ -11,12 +11,13 @@ use std::{
 
 use serde_json::{Value, json};
 use tokio::time::sleep;
-use weft_cli::{failure::Failure, program};
+use weft_cli::failure::Failure;
 use weft_client::host::time_text::{self, TimeZone};
 
 use crate::{
     issuers::{STREAM, Timeline},
     node::Node,
+    process::weft,
     stats::{Latencies, hundredths, tenths},
     usage::memory_bytes,
 };
@@ -31,7 +32,7 @@ const SAMPLE_INTERVAL: Duration = Duration::from_millis(10);
 pub(super) fn read_at(node: &Node, timeline: Timeline, readings: usize) -> Result<Value, Failure> {
     let run = |args: &[&str]| {
         let began = Instant::now();
-        let ended = weft(node, args).output().map_err(Failure::failed)?;
+        let ended = command_at(node, args).output().map_err(Failure::failed)?;
         let failed = |_| Failure::failed(String::from_utf8_lossy(&ended.stderr));
         Ok::<(Value, _), Failure>((
             serde_json::from_slice(&ended.stdout).map_err(failed)?,
@@ -66,7 +67,7 @@ pub(super) async fn export(
     readings: usize,
     file: &Path,
 ) -> Result<Value, Failure> {
-    let mut command = weft(node, &["export", STREAM, "--all-issuers"]);
+    let mut command = command_at(node, &["export", STREAM, "--all-issuers"]);
     command.arg("--out").arg(file).stdout(Stdio::null());
     let began = Instant::now();
     let mut peak = 0;
@@ -88,8 +89,8 @@ pub(super) async fn export(
     Ok(json!({ "rows": readings, "seconds": tenths(seconds), "peak_mib": mib }))
 }
 
-fn weft(node: &Node, args: &[&str]) -> Command {
-    let mut command = Command::new(program::find("weft"));
-    command.args(args).args(["--json", "--node", node.client().url()]).stdin(Stdio::null());
+fn command_at(node: &Node, args: &[&str]) -> Command {
+    let mut command = weft();
+    command.args(args).args(["--json", "--node", node.client().url()]);
     command
 }

@@ -25,9 +25,15 @@ use weft_core::{
     units::Amount,
 };
 
-use super::{ALONE, Args, FLOOD, flood::Flood, readings};
+use super::{
+    ALONE, Args, FLOOD,
+    delivery::{Delivered, Delivery},
+    flood::Flood,
+    readings,
+    shipments::Shipments,
+};
 use crate::{
-    agree::{Account, Delivered, Delivery, Shipments},
+    account::Account,
     network::open_injectors,
     stats::{hundredths, latency_table},
     testnet::Testnet,

@@ -14,8 +14,10 @@
 
 mod attacks;
 mod compute;
+mod delivery;
 pub(crate) mod flood;
 mod report;
+mod shipments;
 
 use std::{path::PathBuf, sync::atomic::AtomicU64};
 

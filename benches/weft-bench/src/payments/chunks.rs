@@ -6,7 +6,6 @@
 
 use std::{
     fs::{self, File},
-    io,
     path::PathBuf,
     pin::pin,
     time::{Duration, Instant},
@@ -19,13 +18,12 @@ use tokio::time::timeout;
 use weft_benches::cpu::process_time;
 use weft_cli::{failure::Failure, output::Output};
 use weft_core::digest::BodyId;
-use weft_testing::ChildProcess;
 
 use super::{SetupArgs, counted, sum_over_nodes};
 use crate::{
-    agree::Account,
+    account::Account,
     market::{Order, Purchase},
-    process::weft,
+    process::{Service, weft},
     stats::{split, tenths},
     testnet::Testnet,
     usage::{Usage, cores, each_us},
@@ -99,9 +97,7 @@ async fn measure(
 ) -> Result<Value, Failure> {
     output.note(&format!("publishing {chunks} chunks"));
     let readings = Vec::from_iter((0..chunks).map(|number| format!("{number:x>READING_BYTES$}")));
-    let mut seller = Seller::start(net, &readings).map_err(|error| {
-        Failure::failed(format!("cannot start the seller: {error}")).next("check --dir")
-    })?;
+    let mut seller = Seller::start(net, &readings)?;
     let order = Order {
         offers: vec![seller.wait_for_chunk(net, chunks - 1).await?],
         buyers,
@@ -112,7 +108,7 @@ async fn measure(
         key: Some(net.path(BUYER_KEY).into()),
     };
     let mut purchase = Purchase::open(&order, net.client(net.nodes.len() - 1), output).await?;
-    seller.watch_during(net, purchase.connect()).await?;
+    seller.watch_during(purchase.connect()).await?;
     let payee = Account::load(net.network(), SELLER_KEY)?.address();
     let balance_before = net.balance(SELLER_NODE, payee).await?;
 
@@ -120,7 +116,7 @@ async fn measure(
     let seller_before = Usage::of(seller.process.id())?;
     let own_before = process_time();
     let start = Instant::now();
-    let tally = seller.watch_during(net, purchase.run(output)).await?;
+    let tally = seller.watch_during(purchase.run(output)).await?;
     let seconds = start.elapsed().as_secs_f64();
     let own = process_time().saturating_sub(own_before);
     let seller_after = Usage::of(seller.process.id())?;
@@ -130,7 +126,8 @@ async fn measure(
     let payments = buyers as usize * chunks as usize;
     let revenue = payments as u64 * PRICE;
     tally.check_readings(&readings).map_err(|cause| net.failure(&cause))?;
-    seller.stop(net).await?;
+    // The seller claims all payments before it ends.
+    seller.process.stop().await?;
     net.check_balance(SELLER_NODE, payee, balance_before + revenue).await?;
 
     let nodes_us =
@@ -153,17 +150,20 @@ async fn measure(
 
 /// A running `weft market sell`. Killed when dropped.
 struct Seller {
-    process: ChildProcess,
+    process: Service,
     /// File with its standard output, one event per line.
     events: PathBuf,
 }
 
 impl Seller {
-    fn start(net: &Testnet, readings: &[String]) -> io::Result<Self> {
+    fn start(net: &Testnet, readings: &[String]) -> Result<Self, Failure> {
         let dir = net.network().dir();
         let input = dir.join("readings.txt");
         let events = dir.join("seller.jsonl");
-        fs::write(&input, readings.join("\n"))?;
+        let failed = |error| {
+            Failure::failed(format!("cannot start the seller: {error}")).next("check --dir")
+        };
+        fs::write(&input, readings.join("\n")).map_err(failed)?;
         // A description would lock a further bond between the two readings of the balance.
         let line = format!(
             "market sell bench/chunks - --json --price {PRICE} --listen 127.0.0.1:0 \
@@ -173,15 +173,17 @@ impl Seller {
         let mut command = weft();
         // The seller must find neither the site nor the context of the user.
         command.current_dir(dir).env("XDG_CONFIG_HOME", dir.join("config")).env("WEFT_CONTEXT", "");
-        command.args(line.split(' ')).stdin(File::open(input)?).stdout(File::create(&events)?);
-        Ok(Self { process: ChildProcess::spawn(&mut command, &dir.join("seller.log"))?, events })
+        command.args(line.split(' ')).stdin(File::open(input).map_err(failed)?);
+        command.stdout(File::create(&events).map_err(failed)?);
+        let process = Service::spawn("the seller", &mut command, &dir.join("seller.log"))?;
+        Ok(Self { process, events })
     }
 
     /// Waits until the chunk `last` is for sale, and returns the offer.
     async fn wait_for_chunk(&mut self, net: &Testnet, last: u32) -> Result<BodyId, Failure> {
         let mut events = String::new();
         net.wait_for("the chunks of the seller", async || {
-            self.check_running(net)?;
+            self.process.check_running()?;
             events = fs::read_to_string(&self.events).map_err(Failure::failed)?;
             Ok(events.lines().rev().find_map(|line| field(line, "chunk")) == Some(last))
         })
@@ -193,7 +195,6 @@ impl Seller {
     /// Fails if the seller ends during `work`, whose buyers would reconnect for ever.
     async fn watch_during<T>(
         &mut self,
-        net: &Testnet,
         work: impl Future<Output = Result<T, Failure>>,
     ) -> Result<T, Failure> {
         let mut work = pin!(work);
@@ -201,22 +202,8 @@ impl Seller {
             if let Ok(result) = timeout(Duration::from_secs(1), &mut work).await {
                 return result;
             }
-            self.check_running(net)?;
+            self.process.check_running()?;
         }
-    }
-
-    fn check_running(&mut self, net: &Testnet) -> Result<(), Failure> {
-        match self.process.ended().map_err(Failure::failed)? {
-            Some(status) => Err(net.failure(&format!("the seller has ended with {status}"))),
-            None => Ok(()),
-        }
-    }
-
-    /// The seller claims all payments before it ends.
-    async fn stop(mut self, net: &Testnet) -> Result<(), Failure> {
-        self.process.terminate().map_err(Failure::failed)?;
-        let has_ended = async || Ok(self.process.ended().map_err(Failure::failed)?.is_some());
-        net.wait_for("the claims of the seller", has_ended).await
     }
 }
 

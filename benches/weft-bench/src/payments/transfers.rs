@@ -26,7 +26,7 @@ use weft_core::{
 
 use super::{SetupArgs, counted, sum_over_nodes};
 use crate::{
-    agree::Account,
+    account::Account,
     generator::{Injector, LoadMode, send_load},
     issuers::Issuers,
     network::{WINDOW, open_injectors},

@@ -9,8 +9,8 @@
 //!
 //! Invariant: results are written after each benchmark, and a failed benchmark stops no other one.
 //!
-//! Left out on purpose: `load`, `market` and the kills of `gateway`, which need a running network,
-//! or hours, and `calibrate`, which checks the simulator and measures no performance.
+//! Left out on purpose: `load` and `market`, which need a running network, and `calibrate`, which
+//! checks the simulator and measures no performance.
 
 mod chart;
 
@@ -32,8 +32,8 @@ use crate::payments::{chunks, transfers};
 use crate::process::require;
 use crate::simulator::SIMULATOR;
 use crate::{
-    access, agree, epochs, export, gateway, growth, handshake, network, overload, pipeline,
-    regions, signatures, sync, usage, wide_area,
+    epochs, export, gateway, growth, handshake, network, overload, pipeline, regions, signatures,
+    sync, usage, wide_area,
 };
 
 #[derive(Debug, clap::Args)]
@@ -187,15 +187,9 @@ const BENCHES: &[Bench] = &[
     basic("growth", ["--sizes 10000,100000,1000000", "--sizes 5000"], growth::text),
     basic("sync", ["", "--count 5000 --busy-seconds 1"], sync::text),
     extra("committee", ["--changes 20", "--changes 2 --rate 50"], epochs::changes_text),
-    basic("gateway", ["--throughput", "--throughput --seconds 3"], gateway::text),
+    basic("gateway", ["", "--seconds 3"], gateway::text),
     extra("devices", ["", "--sessions 5 --disables 5 --seconds 2"], gateway::disable::text),
-    extra("access", ["--seconds 20 --kill-every 8", "--readers 5 --seconds 3"], access::text),
     extra("handshake", ["", "--rounds 3"], handshake::text),
-    extra(
-        "agree",
-        ["--seconds 30 --kill-every 12", "--agreements 20 --rate 20 --seconds 3"],
-        agree::text,
-    ),
     extra("export", ["", "--readings 20000"], export::text).with("weft-data"),
     extra("regions", ["", "--validators 4 --memory 256"], regions::text).with(SIMULATOR),
 ];

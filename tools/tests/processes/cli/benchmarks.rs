@@ -23,9 +23,9 @@ fn pipeline_benchmark_compares_a_node_with_bare_libraries() {
 
 #[test]
 #[ignore = "slow, and needs weft-bench"]
-fn slow_committee_benchmark_keeps_all_readings_while_validators_are_killed() {
+fn slow_committee_benchmark_keeps_all_readings() {
     let dir = tempfile::tempdir().unwrap();
-    let args = ["--json", "bench", "committee", "--changes", "2", "--kill", "--rate", "10"];
+    let args = ["--json", "bench", "committee", "--changes", "2", "--rate", "10"];
     let measured = json(&run(dir.path(), &args).ok());
     assert_eq!(measured["switch"]["count"], 2);
     assert_eq!(measured["readings"]["missing"], 0);
@@ -230,15 +230,4 @@ fn slow_overload_benchmark_measures_an_attack_on_the_compute_budget() {
     for kind in ["agreement_readings", "plain_readings"] {
         assert_eq!(measured[kind]["attacked"]["count"], 100, "{measured}");
     }
-}
-
-#[test]
-#[ignore = "slow, and needs weft-bench"]
-fn slow_agree_benchmark_delivers_each_step_while_processes_are_killed() {
-    let dir = tempfile::tempdir().unwrap();
-    let args = ["--json", "bench", "agree", "--agreements", "12", "--rate", "10", "--seconds", "3"];
-    let measured = json(&run(dir.path(), &[&args[..], &["--kill-every", "1"]].concat()).ok());
-    assert_eq!((&measured["steps"], &measured["missing"]), (&90.into(), &0.into()));
-    assert_eq!((&measured["kills"], &measured["refunded"]), (&2.into(), &2.into()));
-    assert_eq!(measured["balances_correct"], true);
 }

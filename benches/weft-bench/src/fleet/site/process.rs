@@ -10,11 +10,11 @@ use std::{
 use serde_json::Value;
 use weft_cli::{failure::Failure, ports::loopback};
 use weft_client::host::{Authorities, GatewayClient, NodeClient, SiteRequest};
-use weft_testing::{ChildProcess, Wait};
+use weft_testing::Wait;
 
-use crate::process::{reserve_ports, spawn_command, weft};
+use crate::process::{Service, reserve_ports, weft};
 
-/// Limit of a request, and of the stop of the site.
+/// Limit of a request.
 const REQUEST_TIME: Duration = Duration::from_secs(200);
 
 /// Interval between two looks at the site. Each costs the site CPU time.
@@ -22,7 +22,7 @@ pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// A running site. Killed when dropped.
 pub(super) struct SiteProcess {
-    child: ChildProcess,
+    process: Service,
     /// The folder of the benchmark, which has the site's folder and log.
     dir: PathBuf,
     api: GatewayClient,
@@ -47,12 +47,12 @@ impl SiteProcess {
         let mut flags = vec!["--name=bench".to_owned(), format!("--port={}", http.api)];
         flags.extend(ports.map(|(name, port)| format!("--set=ports.{name}={port}")));
         flags.extend(settings.iter().map(|setting| format!("--set=gateway.{setting}")));
-        let child = launch(dir, &flags).await?;
+        let process = launch(dir, &flags).await?;
 
         let url = format!("http://{}", loopback(http.api));
         let login = fs::read_to_string(dir.join("site/local.token")).map_err(Failure::failed)?;
         Ok(Self {
-            child,
+            process,
             dir: dir.to_owned(),
             api: GatewayClient::new(&url, Authorities::default())?.with_token(login.trim()),
             node: NodeClient::new(&url)?.with_token(login.trim()),
@@ -62,21 +62,18 @@ impl SiteProcess {
 
     /// Asks the site to end, and waits for its end.
     pub(super) async fn stop(&mut self) -> Result<(), Failure> {
-        self.child.terminate().map_err(Failure::failed)?;
-        let late = self.failure("the site does not stop");
-        let child = &mut self.child;
-        let has_ended = async || child.ended().map(|end| end.is_some()).map_err(Failure::failed);
-        Wait::new(REQUEST_TIME, POLL_INTERVAL).try_until_async(late, has_ended).await
+        self.process.stop().await?;
+        Ok(())
     }
 
     /// Starts a stopped site.
     pub(super) async fn start(&mut self) -> Result<(), Failure> {
-        self.child = launch(&self.dir, &[]).await?;
+        self.process = launch(&self.dir, &[]).await?;
         Ok(())
     }
 
     pub(super) fn id(&self) -> u32 {
-        self.child.id()
+        self.process.id()
     }
 
     /// A file or folder of the site.
@@ -147,10 +144,10 @@ impl SiteProcess {
 }
 
 /// Starts `weft up`, and waits until it is ready.
-async fn launch(dir: &Path, flags: &[String]) -> Result<ChildProcess, Failure> {
+async fn launch(dir: &Path, flags: &[String]) -> Result<Service, Failure> {
     let mut command = weft();
     command.args(["up", "--json", "--dir"]).arg(dir.join("site")).args(flags);
     // The commands of the user must not find this site, and it must join no network.
     command.env("XDG_CONFIG_HOME", dir.join("config")).env_remove("WEFT_JOIN");
-    spawn_command("site", command, &dir.join("site.log")).await
+    Service::start("the site", command, &dir.join("site.log")).await
 }

@@ -17,25 +17,20 @@ use weft_templates::{
     cold_chain::{Profile, Terms},
 };
 
-use super::{
-    account::{Account, data},
-    delivery::Delivery,
-};
+use super::delivery::Delivery;
+use crate::account::{Account, data};
 
 /// Price of each shipment.
-pub(super) const PRICE: u64 = 120_000;
+const PRICE: u64 = 120_000;
 
 /// Time until the latest arrival, longer than any benchmark.
 const TRIP: Span = Span::from_secs(24 * 3_600);
 
-/// A temperature within the limits, and one outside.
+/// A temperature within the limits.
 const COLD: &str = "4.1";
-const WARM: &str = "8.3";
 
 /// Active agreements.
-pub(crate) struct Shipments {
-    pub(super) buyer: Account,
-    pub(super) seller: Account,
+pub(super) struct Shipments {
     sensor: Account,
     ids: Vec<BodyId>,
     fuel: u32,
@@ -43,7 +38,7 @@ pub(crate) struct Shipments {
 
 impl Shipments {
     /// Publishes the template, and proposes and accepts `count` agreements.
-    pub(crate) async fn start(
+    pub(super) async fn start(
         network: &Network,
         count: usize,
         delivery: &Delivery,
@@ -84,30 +79,14 @@ impl Shipments {
         let ids = delivery.apply((0..count).map(propose)).await?;
         let accept = |id: &BodyId| seller.call(*id, needs.fuel, CallInput::Acceptance);
         delivery.apply(ids.iter().map(accept)).await?;
-        Ok(Self { buyer, seller, sensor, ids, fuel: needs.fuel })
+        Ok(Self { sensor, ids, fuel: needs.fuel })
     }
 
     /// Signs a reading within the limits. The shipments take turns.
-    pub(crate) fn reading(&mut self, turn: usize) -> Result<SealedBody, Failure> {
-        self.report(turn % self.ids.len(), COLD)
-    }
-
-    /// Signs the body that ends a shipment: a reading outside of the limits, or the arrival.
-    pub(super) fn end(&mut self, number: usize, is_warm: bool) -> Result<SealedBody, Failure> {
-        if is_warm {
-            return self.report(number, WARM);
-        }
-        let id = self.id(number);
-        self.buyer.call(id, self.fuel, CallInput::Statement("arrived".into()))
-    }
-
-    fn report(&mut self, number: usize, text: &str) -> Result<SealedBody, Failure> {
-        let id = self.id(number);
-        self.sensor.call(id, self.fuel, CallInput::Reading(data(&stream(number), text)))
-    }
-
-    fn id(&self, number: usize) -> BodyId {
-        *self.ids.get(number).expect("benchmarks name the shipments that they started")
+    pub(super) fn reading(&mut self, turn: usize) -> Result<SealedBody, Failure> {
+        let number = turn % self.ids.len();
+        let id = *self.ids.get(number).expect("the remainder is below the length");
+        self.sensor.call(id, self.fuel, CallInput::Reading(data(&stream(number), COLD)))
     }
 }
 

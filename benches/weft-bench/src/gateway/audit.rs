@@ -16,10 +16,10 @@ use weft_core::{
 };
 
 use super::{
-    super::devices::stream,
     finality::{Finality, ProvableBody},
     load::DeviceLog,
     protocol::reading_number,
+    stream,
 };
 use crate::stats::Latencies;
 

@@ -30,18 +30,18 @@ const PAUSE: Duration = Duration::from_millis(10);
 const STALL_MAX: Duration = Duration::from_secs(60);
 
 /// A running delivery. Stops when dropped.
-pub(crate) struct Delivery {
+pub(super) struct Delivery {
     state: Arc<Mutex<State>>,
     _tasks: JoinSet<()>,
 }
 
 /// Results of the bodies since the last call of [`Delivery::finish`].
 #[derive(Default)]
-pub(crate) struct Delivered {
+pub(super) struct Delivered {
     /// Time until the commit with the lasting outcome.
-    pub(crate) latencies: Latencies,
+    pub(super) latencies: Latencies,
     /// Attachments with a void outcome, mostly `compute_limit`.
-    pub(crate) repeated: u64,
+    pub(super) repeated: u64,
     /// Lasting outcomes other than `applied`, by code.
     refused: BTreeMap<String, u64>,
 }
@@ -58,7 +58,7 @@ struct State {
 
 impl Delivery {
     /// Starts a delivery through `entry`, with the outcomes of `observed`.
-    pub(crate) async fn start(entry: &NodeClient, observed: &NodeClient) -> Result<Self, Failure> {
+    pub(super) async fn start(entry: &NodeClient, observed: &NodeClient) -> Result<Self, Failure> {
         let genesis = entry.genesis().await?;
         let after = observed.status().await?.position;
         let state = Arc::<Mutex<State>>::default();
@@ -69,7 +69,7 @@ impl Delivery {
     }
 
     /// Queues a body that was due at `due`.
-    pub(crate) fn push(&self, sealed: SealedBody, due: Instant) -> BodyId {
+    pub(super) fn push(&self, sealed: SealedBody, due: Instant) -> BodyId {
         let id = sealed.body.id();
         let mut state = lock(&self.state);
         state.open.insert(id, (sealed, due));
@@ -78,7 +78,7 @@ impl Delivery {
     }
 
     /// Delivers `bodies`, and returns their ids.
-    pub(crate) async fn apply(
+    pub(super) async fn apply(
         &self,
         bodies: impl IntoIterator<Item = Result<SealedBody, Failure>>,
     ) -> Result<Vec<BodyId>, Failure> {
@@ -88,7 +88,7 @@ impl Delivery {
     }
 
     /// Waits for all outcomes. Fails unless each is `applied`.
-    pub(crate) async fn finish(&self) -> Result<Delivered, Failure> {
+    pub(super) async fn finish(&self) -> Result<Delivered, Failure> {
         let count = || lock(&self.state).open.len();
         let mut open = count();
         let mut progressed = Instant::now();

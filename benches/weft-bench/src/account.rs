@@ -56,7 +56,7 @@ impl Account {
 }
 
 /// A reading as text.
-pub(super) fn data(stream: &str, text: &str) -> Data {
+pub(crate) fn data(stream: &str, text: &str) -> Data {
     let stream = StreamName::parse(stream).expect("benchmarks use valid stream names");
     Data { stream, content_type: ContentType::TEXT, bytes: text.to_owned().into() }
 }

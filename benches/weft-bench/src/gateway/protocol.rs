@@ -7,7 +7,7 @@
 
 use std::io::Write as _;
 
-use super::super::devices::name;
+use super::name;
 
 /// Length of a reading, in bytes.
 pub(super) const READING_BYTES: usize = 32;
