@@ -249,7 +249,17 @@ def replace_validator(story: Story) -> None:
     _change_committee(story, proposer, "replace", member, _pick_candidate(story, "with"))
 
 
-def _change_committee(story: Story, proposer: Company, verb: str, *changed: str) -> None:
+# Only stored stories take this step.
+@step("companies", 0)
+def crash_during_change(story: Story) -> None:
+    """A validator is killed right after it has approved a new one, as the epoch ends."""
+    proposer = _pick_proposer(story)
+    _change_committee(story, proposer, "add", _pick_candidate(story, "company"), crashes=True)
+
+
+def _change_committee(
+    story: Story, proposer: Company, verb: str, *changed: str, crashes: bool = False
+) -> None:
     world = story.world
     validators = world.ledger.validators ^ set(changed)
     live = world.live()
@@ -270,6 +280,10 @@ def _change_committee(story: Story, proposer: Company, verb: str, *changed: str)
             settle(story)
             story.host(voter).weft("committee", "approve", proposal, "--yes", "--no-wait").ok()
             approvers.append(voter)
+    if crashes:
+        last = story.host(approvers[-1])
+        last.down("KILL")
+        last.up()
     world.ledger.validators = validators
     world.layout += 1
     check_committee(story)

@@ -1,11 +1,12 @@
-# One ticket each leads to four validators. They go on without the founder, stop without a second
-# one, and continue afterwards. Then the founder leaves for good, and a further company joins.
+# One ticket each leads to four validators, although one is killed as the last joins. They go on
+# without the founder, stop without a second one, and continue afterwards. Then the founder leaves
+# for good, and a further company joins.
 invite site=acme company=bolt
 invite site=acme company=cargo
 invite site=bolt company=dairy
 add_validator site=acme company=bolt
 add_validator site=acme company=cargo
-add_validator site=acme company=dairy
+crash_during_change site=acme company=dairy
 stop site=acme signal=KILL
 pay site=dairy id=invoice-1 to=cargo by=dairy
 cut_off site=dairy
