@@ -6,8 +6,8 @@ use serde_json::Value;
 use wast::{Wat, parser};
 
 use crate::{
-    devices::{ACME, ANN, BOB, Dev},
-    support::{Ended, json, run},
+    devices::{ACME, ANN, BOB},
+    support::{Dev, Ended, json, run},
 };
 
 const SENSOR: &str = "--key weft-dev/demo0.key";

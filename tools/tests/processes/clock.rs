@@ -5,14 +5,14 @@ mod halt;
 use std::{
     fs,
     path::Path,
-    process::{Command, Stdio},
+    process::Command,
     time::{SystemTime, UNIX_EPOCH},
 };
 
 use serde_json::Value;
 use weft_testing::WAIT;
 
-use crate::support::{Ended, Nodes, Process, ended, http, json, run, weft};
+use crate::support::{Ended, Gateway, Nodes, Process, ended, http, json, run, weft};
 
 const HOUR_S: u64 = 3_600;
 
@@ -53,7 +53,7 @@ fn readings_get_the_network_time_if_the_clock_is_wrong() {
     for (stream, seconds) in [("ahead", 3 * 3_600), ("boot", -i64::try_from(now_s()).unwrap() + 60)]
     {
         let mut command = weft(dir, &["post", stream, "--data", "21.4", "--node", &node]);
-        wrong_clock(dir, seconds, command.stdin(Stdio::null()));
+        wrong_clock(dir, seconds, &mut command);
         let posted: Ended = ended(&mut command);
         assert!(posted.err.contains("the clock of this machine is"), "{posted:?}");
         posted.ok();
@@ -68,13 +68,9 @@ fn gateway_corrects_times_from_before_its_clock_was_set() {
     let node = nodes.url(0);
     let dir = tempfile::tempdir().unwrap();
     let token = json(&run(dir.path(), &["device", "new", "k", "--json"]).ok())["token"].to_string();
-    let free = ["mqtt", "http", "coap"].map(|name| format!("{name}.listen=127.0.0.1:0"));
-    let mut args = vec!["gateway", "--json", "--node", &node];
-    args.extend(free.iter().flat_map(|listen| ["--set", listen.as_str()]));
-    let mut command = weft(dir.path(), &args);
+    let mut command = Gateway::command(dir.path(), &format!("--json --node {node}"));
     wrong_clock(dir.path(), 60 - i64::try_from(now_s()).unwrap(), &mut command);
-    let gateway = Process::spawn(dir.path(), "gateway", command);
-    let address = gateway.json()["http"].as_str().unwrap().replace("http://", "");
+    let (gateway, address) = Gateway::spawn(dir.path(), command).with_http();
     let (status, answer) =
         http(&address, "POST", "/up/k/boot", token.trim_matches('"'), "21.4").unwrap();
     assert_eq!(status, 201, "{answer}");
@@ -122,10 +118,14 @@ impl Site {
         if is_stepped { fs::write(file, "") } else { fs::remove_file(file) }.unwrap();
     }
 
-    fn start(&self, name: &str, args: &[&str]) -> (Process, Value) {
-        let mut command = weft(self.nodes.dir(), &[&[name, "--json"], args].concat());
+    fn with_clock(&self, mut command: Command) -> Command {
         command.envs(self.stepping.get_envs().map(|(name, value)| (name, value.unwrap())));
-        let process = Process::spawn(self.nodes.dir(), name, command);
+        command
+    }
+
+    fn start(&self, name: &str, args: &[&str]) -> (Process, Value) {
+        let command = weft(self.nodes.dir(), &[&[name, "--json"], args].concat());
+        let process = Process::spawn(self.nodes.dir(), name, self.with_clock(command));
         let ready = process.json();
         (process, ready)
     }
@@ -138,10 +138,8 @@ impl Site {
     fn start_gateway(&self) -> (Process, impl Fn(&str, u64)) {
         let (dir, node) = (self.nodes.dir(), self.nodes.url(0));
         let device = json(&run(dir, &["device", "new", "k", "--json"]).ok());
-        let free = ["mqtt", "http", "coap"].map(|name| format!("--set={name}.listen=127.0.0.1:0"));
-        let (gateway, ready) =
-            self.start("gateway", &["--node", &node, &free[0], &free[1], &free[2]]);
-        let address = ready["http"].as_str().unwrap().replace("http://", "");
+        let command = Gateway::command(dir, &format!("--json --node {node}"));
+        let (gateway, address) = Gateway::spawn(dir, self.with_clock(command)).with_http();
         (gateway, move |stream: &str, time_s| {
             let (path, token) = (format!("/up/{stream}"), device["token"].as_str().unwrap());
             assert_eq!(http(&address, "POST", &path, token, "1").unwrap().0, 201);

@@ -13,7 +13,7 @@ use std::{
 use serde_json::Value;
 use weft_testing::WAIT;
 
-use crate::support::{Ended, Process, base_port, http, json, run};
+use crate::support::{Dev, Ended, Gateway, base_port, http, json, run};
 
 const DEVICES: usize = 5;
 const SENDERS: usize = 10;
@@ -92,27 +92,15 @@ fn set_up(dir: &Path, node: &str) -> Vec<String> {
 #[test]
 #[ignore = "slow"]
 fn slow_no_command_arrives_twice_and_each_one_that_arrived_has_a_proved_receipt() {
-    let (folder, port) = (tempfile::tempdir().unwrap(), base_port());
-    let (dir, api) = (folder.path(), base_port().to_string());
-    let dev =
-        Process::start(dir, "dev", &["dev", "--json", "--quiet", "--nodes=1", "--api-port", &api]);
-    let node = json(&dev.line_with("\"ready\""))["nodes"][0]["api"].as_str().unwrap().to_owned();
-    weft(
-        dir,
-        &format!("network set work_bits 0 --yes --key weft-dev/node0/node.key --node {node}"),
-    )
-    .ok();
+    let (dev, port) = (Dev::start(), base_port());
+    let (dir, node) = (dev.dir.path(), &dev.url);
     let address = format!("127.0.0.1:{}", port + 1);
-    let line = format!(
-        "gateway --json --node {node} --devices devices.toml --set mqtt.listen=127.0.0.1:{port} \
-         --set http.listen={address} --set coap.listen=127.0.0.1:0"
+    let flags = format!(
+        "--json --node {node} --devices devices.toml --set mqtt.listen=127.0.0.1:{port} \
+         --set http.listen={address}"
     );
-    let start = || {
-        let gateway = Process::start(dir, "gateway", &Vec::from_iter(line.split(' ')));
-        gateway.json();
-        gateway
-    };
-    let (mut gateway, tokens) = (Some(start()), set_up(dir, &node));
+    let start = || Gateway::start(dir, &flags).process;
+    let (mut gateway, tokens) = (Some(start()), set_up(dir, node));
     let at = format!("--json --devices devices.toml --node {node}");
     let guest = weft(dir, "address --key weft-dev/demo1.key").ok();
     let grant = format!("grant create --all --command set --to {} {at}", guest.trim());

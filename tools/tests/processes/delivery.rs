@@ -11,7 +11,7 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use crate::support::{DEADLINE, Nodes, Process, base_port, json, run};
+use crate::support::{DEADLINE, Gateway, Nodes, Process, base_port, json, run};
 
 /// Number of kills.
 const KILLS: usize = 5;
@@ -51,16 +51,8 @@ async fn rumqttc_loses_no_message_and_repeats_at_most_a_window_per_kill() {
     let (dir, node) = (nodes.dir(), nodes.url(0));
     let made = json(&run(dir, &["device", "new", "r", "--json", "--work", "99999999999"]).ok());
     let port = base_port();
-    let listen = format!("mqtt.listen=127.0.0.1:{port}");
-    let mut args = vec!["gateway", "--json", "--node", &node];
-    for set in [listen.as_str(), "http.listen=127.0.0.1:0", "coap.listen=127.0.0.1:0"] {
-        args.extend(["--set", set]);
-    }
-    let start = || {
-        let gateway = Process::start(dir, "gateway", &args);
-        gateway.json();
-        gateway
-    };
+    let flags = format!("--json --node {node} --set mqtt.listen=127.0.0.1:{port}");
+    let start = || Gateway::start(dir, &flags).process;
     let mut gateway = start();
 
     let mut options = MqttOptions::new("fixed", "127.0.0.1", port);

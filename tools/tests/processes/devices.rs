@@ -10,13 +10,12 @@ mod remote;
 mod sharing;
 mod trace;
 
-use std::{fs, path::PathBuf};
+use std::fs;
 
 use serde_json::Value;
-use tempfile::TempDir;
 use weft_testing::Wait;
 
-use crate::support::{Ended, Nodes, Process, base_port, http, json, run};
+use crate::support::{Dev, Ended, Gateway, Nodes, Process, base_port, http, json, run};
 
 /// Most checks run the program, so the pause is longer than usual.
 const WAIT: Wait = weft_testing::WAIT.every_ms(100);
@@ -26,62 +25,7 @@ pub(crate) const ANN: &str = "--key weft-dev/demo1.key";
 pub(crate) const BOB: &str = "--key weft-dev/demo2.key";
 pub(crate) const ACME: &str = "--key weft-dev/faucet.key";
 
-pub(crate) struct Dev {
-    _process: Process,
-    pub(crate) dir: TempDir,
-    pub(crate) url: String,
-    /// Addresses and token of the gateway.
-    pub(crate) gateway: Value,
-}
-
 impl Dev {
-    /// Starts one node, and lowers the proof of work, which a claim needs like a registration.
-    pub(crate) fn start() -> Self {
-        let (dir, port) = (tempfile::tempdir().unwrap(), base_port().to_string());
-        let args = ["dev", "--json", "--quiet", "--nodes=1", "--api-port", &port];
-        let process = Process::start(dir.path(), "dev", &args);
-        let ready = json(&process.line_with("\"ready\""));
-        let url = ready["nodes"][0]["api"].as_str().unwrap().into();
-        let dev = Self { _process: process, dir, url, gateway: ready["gateway"].clone() };
-        dev.govern("work_bits 0");
-        dev
-    }
-
-    pub(crate) fn path(&self, name: &str) -> PathBuf {
-        self.dir.path().join(name)
-    }
-
-    pub(crate) fn local(&self, line: &str) -> Ended {
-        run(self.dir.path(), &Vec::from_iter(line.split(' ')))
-    }
-
-    pub(crate) fn run(&self, line: &str) -> Ended {
-        self.local(&format!("{line} --node {}", self.url))
-    }
-
-    /// Runs a command that must succeed, and returns its lines of JSON.
-    #[track_caller]
-    pub(crate) fn lines(&self, line: &str) -> Vec<Value> {
-        self.run(&format!("{line} --json")).ok().lines().map(json).collect()
-    }
-
-    #[track_caller]
-    pub(crate) fn field(&self, line: &str, field: &str) -> String {
-        self.lines(line)[0][field].as_str().unwrap().to_owned()
-    }
-
-    pub(crate) fn govern(&self, setting: &str) {
-        self.run(&format!("network set {setting} --yes --key weft-dev/node0/node.key")).ok();
-    }
-
-    pub(crate) fn address(&self, key: &str) -> String {
-        self.local(&format!("address {key}")).ok().trim().to_owned()
-    }
-
-    pub(crate) fn balance(&self, key: &str) -> u64 {
-        self.field(&format!("balance {key}"), "balance").parse().unwrap()
-    }
-
     /// Sends readings of the demo device until the gateway answers with `status`.
     #[track_caller]
     fn until_gateway_answers(&self, status: u16) {

@@ -2,20 +2,16 @@
 
 use std::fs;
 
-use crate::support::{Process, base_port, json, run};
+use crate::support::{Dev, json};
 
 #[test]
 #[ignore = "long"]
 fn a_proof_tells_which_files_are_as_they_were_posted() {
-    let (folder, port) = (tempfile::tempdir().unwrap(), base_port().to_string());
-    let dir = folder.path();
-    let dev =
-        Process::start(dir, "dev", &["dev", "--json", "--quiet", "--nodes=1", "--api-port", &port]);
-    let node = json(&dev.line_with("\"ready\""))["nodes"][0]["api"].as_str().unwrap().to_owned();
-    let local = |line: &str| run(dir, &Vec::from_iter(line.split(' ')));
-    let online = |line: &str| local(&format!("{line} --node {node}"));
-    let post = |line: &str| online(&format!("post {line} --key weft-dev/demo0.key"));
-    let verify = |line: &str| local(&format!("verify {line} --committee weft-dev/genesis.toml"));
+    let dev = Dev::start_with(&[]);
+    let dir = dev.dir.path();
+    let post = |line: &str| dev.run(&format!("post {line} --key weft-dev/demo0.key"));
+    let verify =
+        |line: &str| dev.local(&format!("verify {line} --committee weft-dev/genesis.toml"));
     let write = |name: &str, content: &str| fs::write(dir.join(name), content).unwrap();
     for hour in ["08", "09", "10"] {
         fs::create_dir_all(dir.join("clips").join(hour)).unwrap();
@@ -29,7 +25,7 @@ fn a_proof_tells_which_files_are_as_they_were_posted() {
     let salts =
         ["08", "09", "10"].map(|hour| dir.join(format!("clips/{hour}/00.mp4.salt")).exists());
     assert_eq!(salts, [false, false, true]);
-    online("proof door --out all.range --key weft-dev/demo0.key").ok();
+    dev.run("proof door --out all.range --key weft-dev/demo0.key").ok();
     assert!(verify("all.range --content clips").ok().contains("3 proved, 0 changed"));
     verify("all.range --content clips/09/00.mp4").ok();
     fs::remove_file(dir.join("clips/08/00.mp4")).unwrap();
@@ -46,7 +42,7 @@ fn a_proof_tells_which_files_are_as_they_were_posted() {
     let sha256 = "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad";
     for (flag, is_public) in [(" --no-blind", true), ("", false)] {
         let id = post(&format!("reports --digest report{flag}")).ok();
-        online(&format!("proof {} --patience 60 --out {is_public}.proof", id.trim())).ok();
+        dev.run(&format!("proof {} --patience 60 --out {is_public}.proof", id.trim())).ok();
         let shown = verify(&format!("{is_public}.proof --content report")).ok();
         assert_eq!(shown.contains(&format!(r#"{{"size":3,"sha256":"{sha256}"}}"#)), is_public);
         verify(&format!("{is_public}.proof --content clips/extra.mp4")).fails(6, &["no digest of"]);

@@ -4,7 +4,7 @@ use std::{fs, path::Path, time::Duration};
 
 use data_encoding::BASE64;
 
-use crate::support::{Nodes, Process, run};
+use crate::support::{Gateway, Nodes, run};
 
 const TLS: [&str; 2] = ["--set=tls.certificate_file=chain.pem", "--set=tls.key_file=tls.pem"];
 
@@ -41,16 +41,13 @@ fn doctor_warns_of_the_certificate_and_the_tokens_of_a_node() {
 fn doctor_follows_the_certificate_of_a_gateway() {
     let dir = tempfile::tempdir().unwrap();
     write_certificate(dir.path(), 0);
-    let ports = ["mqtt.", "http.", "coap.", "mqtt.tls_", "http.tls_"];
-    let ports = ports.map(|name| format!("--set={name}listen=127.0.0.1:0"));
     let nodes = Nodes::init(1);
-    let node = nodes.url(0);
-    let mut args = [&["gateway", "--json", "--node", &node][..], &TLS].concat();
-    args.extend(ports.iter().map(String::as_str));
+    let listeners = "--set=mqtt.tls_listen=127.0.0.1:0 --set=http.tls_listen=127.0.0.1:0";
+    let flags = format!("--json --node {} {} {listeners}", nodes.url(0), TLS.join(" "));
     run(dir.path(), &["device", "new", "k"]).ok();
-    let gateway = Process::start(dir.path(), "gateway", &args);
-    let ready = gateway.json();
-    let doctor = || run(dir.path(), &["doctor", "--gateway", ready["http"].as_str().unwrap()]);
+    let gateway = Gateway::start(dir.path(), &flags);
+    let url = format!("http://{}", gateway.address("http"));
+    let doctor = || run(dir.path(), &["doctor", "--gateway", &url]);
     let expired = doctor();
     assert!(expired.code == 1 && expired.out.contains("expired 24 hours ago"), "{expired:?}");
     write_certificate(dir.path(), 11);

@@ -2,26 +2,21 @@
 
 use std::fs;
 
-use crate::support::{Process, base_port, json, run};
+use crate::support::{Dev, json};
 
 const ACME: &str = "--key weft-dev/faucet.key";
 const TRUST: &str = "--committee weft-dev/genesis.toml";
 
 #[test]
 fn a_release_is_published_checked_and_withdrawn() {
-    let (dir, port) = (tempfile::tempdir().unwrap(), base_port().to_string());
-    let args = ["dev", "--json", "--quiet", "--nodes=1", "--protocol=5", "--api-port", &port];
-    let dev = Process::start(dir.path(), "dev", &args);
-    let ready = json(&dev.line_with("\"ready\""));
-    let url = ready["nodes"][0]["api"].as_str().unwrap();
-    let local = |line: &str| run(dir.path(), &Vec::from_iter(line.split(' ')));
-    let acme = |line: &str| local(&format!("firmware {line} {ACME} --node {url}"));
+    let dev = Dev::start_with(&["--protocol=5"]);
+    let acme = |line: &str| dev.run(&format!("firmware {line} {ACME}"));
     // Two whole parts, so that a cut or an addition lies at the end of a part.
     let image = vec![7; 2 << 16];
     let longer = [&image[..], &[0]].concat();
     let files =
         [("good", &image[..]), ("cut", &image[..1 << 16]), ("long", &longer), ("empty", &[])];
-    files.into_iter().for_each(|(name, bytes)| fs::write(dir.path().join(name), bytes).unwrap());
+    files.into_iter().for_each(|(name, bytes)| fs::write(dev.path(name), bytes).unwrap());
 
     acme("publish t100/1.2 good").fails(2, &["MODEL/MAJOR.MINOR.PATCH"]);
     acme("publish t100/1.10.0 empty").fails(2, &["is empty"]);
@@ -37,9 +32,9 @@ fn a_release_is_published_checked_and_withdrawn() {
     manifest("good --out good").fails(2, &["is no manifest"]);
     manifest("good --out proof").ok();
     manifest("good --out proof").ok();
-    let address = local(&format!("address {ACME}")).ok();
+    let address = dev.local(&format!("address {ACME}")).ok();
     let trust = format!("{TRUST} --manufacturer {}", address.trim());
-    let check = |rest: &str| local(&format!("firmware check {trust} {rest}"));
+    let check = |rest: &str| dev.local(&format!("firmware check {trust} {rest}"));
     assert!(check("proof good --installed t100/1.9.0").ok().contains("t100/1.10.0, 2 of 2 parts"));
     check("proof good --installed t100/1.10.0").fails(4, &["not higher"]);
     check("proof good --installed t100/1.9.0 --max-age 0s").fails(6, &["s old"]);

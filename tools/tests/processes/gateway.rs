@@ -10,11 +10,11 @@ use std::{
 use serde_json::Value;
 use weft_testing::ChildProcess;
 
-use crate::support::{Ended, Nodes, Process, base_port, ended, http, run};
+use crate::support::{Ended, Gateway, Nodes, Process, base_port, ended, http, run};
 
 /// Runs a system tool to its end.
 fn tool(name: &str, args: &[&str]) -> Ended {
-    ended(Command::new(name).args(args).stdin(Stdio::null()))
+    ended(Command::new(name).args(args))
 }
 
 fn port(url: &Value) -> String {
@@ -93,38 +93,37 @@ fn others(dir: &Path, gateway: &Value, last: &str) {
 #[test]
 #[ignore = "needs mosquitto_pub"]
 fn killed_gateway_keeps_acknowledged_messages() {
+    publish_across_kills(&[]);
+}
+
+#[test]
+#[ignore = "needs mosquitto_pub"]
+fn killed_gateway_keeps_the_acknowledged_messages_of_open_batches() {
+    publish_across_kills(&["--batch"]);
+}
+
+/// Checks that each reading of a device with `device_flags` is on the ledger once and in order.
+fn publish_across_kills(device_flags: &[&str]) {
     let dir = tempfile::tempdir().unwrap();
     let nodes = Nodes::start_all(1);
     let node = nodes.url(0);
-    let made: Value =
-        serde_json::from_str(&run(dir.path(), &["device", "new", "k", "--json"]).ok()).unwrap();
+    let new = [&["device", "new", "k", "--json"], device_flags].concat();
+    let made: Value = serde_json::from_str(&run(dir.path(), &new).ok()).unwrap();
     let token = made["token"].as_str().unwrap();
-    let args = [
-        "gateway",
-        "--json",
-        "--node",
-        &node,
-        "--set",
-        "mqtt.listen=127.0.0.1:0",
-        "--set",
-        "http.listen=127.0.0.1:0",
-        "--set",
-        "coap.listen=127.0.0.1:0",
-    ];
+    let flags = format!("--json --node {node} --set queue.batch_wait_ms=1000");
     let mut sent = Vec::new();
     for round in 0..4 {
-        let gateway = Process::start(dir.path(), "gateway", &args);
-        let mqtt = port(&gateway.json()["mqtt"]);
+        let gateway = Gateway::start(dir.path(), &flags);
+        let mqtt = gateway.address("mqtt").replace("127.0.0.1:", "");
         for number in 0..5 {
             let text = format!("{round}.{number}");
             let login = ["-p", &mqtt, "-u", "k", "-P", token, "-q", "1", "-t", "up/k/n", "-m"];
             tool("mosquitto_pub", &[&login[..], &[&text]].concat()).ok();
             sent.push(text);
         }
-        gateway.kill();
+        gateway.process.kill();
     }
-    let gateway = Process::start(dir.path(), "gateway", &args);
-    gateway.json();
+    let gateway = Gateway::start(dir.path(), &flags).process;
     let count = sent.len().to_string();
     let args = ["tail", "k/n", "--from", "0", "--limit", &count, "--node", &node];
     let shown = run(dir.path(), &args).ok();
@@ -183,15 +182,11 @@ fn the_device_list_shows_the_last_messages_at_a_gateway() {
     let weft = |args: &[&str]| run(dir.path(), args);
     let made: Value = serde_json::from_str(&weft(&["device", "new", "a", "--json"]).ok()).unwrap();
     assert!(weft(&["device", "new", "b"]).ok().contains(made["file"].as_str().unwrap()));
-    let listeners = ["mqtt", "http", "coap"].map(|name| format!("--set={name}.listen=127.0.0.1:0"));
-    let mut args = vec!["gateway", "--json", "--node", "127.0.0.1:1"];
-    args.extend(listeners.iter().map(String::as_str));
-    let gateway = Process::start(dir.path(), "gateway", &args);
-    let url = gateway.json()["http"].as_str().unwrap().to_owned();
+    let (gateway, address) = Gateway::start(dir.path(), "--json --node 127.0.0.1:1").with_http();
+    let url = format!("http://{address}");
     let token = made["token"].as_str().unwrap();
     let upload = format!("/up/a/t?token={token}&v=1");
-    let address = url.strip_prefix("http://").unwrap();
-    assert_eq!(http(address, "GET", &upload, token, "").unwrap().0 / 100, 2);
+    assert_eq!(http(&address, "GET", &upload, token, "").unwrap().0 / 100, 2);
     for file in ["devices.toml", "on-another-machine.toml"] {
         let listed = weft(&["device", "list", "--gateway", &url, "--devices", file]).ok();
         assert!(listed.starts_with("a  on   last message 2"), "{listed}");
@@ -201,16 +196,9 @@ fn the_device_list_shows_the_last_messages_at_a_gateway() {
     weft(&["device", "list", "--gateway", &url]).fails(3, &["cannot query the gateway", &url]);
 }
 
-/// Starts a gateway on free ports, and returns it with its HTTP address.
-fn start_gateway(nodes: &Nodes, more: &[&str]) -> (Process, String) {
-    let node = nodes.url(0);
-    let listeners = ["mqtt", "http", "coap"].map(|name| format!("--set={name}.listen=127.0.0.1:0"));
-    let mut args = vec!["gateway", "--json", "--node", &node];
-    args.extend(listeners.iter().map(String::as_str));
-    args.extend(more);
-    let gateway = Process::start(nodes.dir(), "gateway", &args);
-    let address = format!("127.0.0.1:{}", port(&gateway.json()["http"]));
-    (gateway, address)
+/// Starts a gateway with further `flags`, and returns it with its HTTP address.
+fn start_gateway(nodes: &Nodes, flags: &str) -> (Process, String) {
+    Gateway::start(nodes.dir(), &format!("--json --node {} {flags}", nodes.url(0))).with_http()
 }
 
 #[test]
@@ -220,7 +208,7 @@ fn masked_values_cause_one_warning_per_stream_up_to_a_limit_per_device() {
         let made = run(nodes.dir(), &["device", "new", name, "--json"]).ok();
         serde_json::from_str::<Value>(&made).unwrap()["token"].as_str().unwrap().to_owned()
     });
-    let (gateway, address) = start_gateway(&nodes, &[]);
+    let (gateway, address) = start_gateway(&nodes, "");
     let send = |method: &str, path: &str, token: &str, body: &str| {
         let (status, answer) = http(&address, method, &format!("/up/{path}"), token, body).unwrap();
         assert_eq!(status / 100, 2, "{path}: {answer}");
@@ -252,8 +240,8 @@ fn web_origins_count_under_both_names_of_their_setting() {
     let nodes = Nodes::start_all(1);
     run(nodes.dir(), &["device", "new", "a"]).ok();
     let settings =
-        ["--set=http.cors_origins=https://new.test", "--set=devices.cors_origins=https://old.test"];
-    let (gateway, address) = start_gateway(&nodes, &settings);
+        "--set=http.cors_origins=https://new.test --set=devices.cors_origins=https://old.test";
+    let (gateway, address) = start_gateway(&nodes, settings);
     for (name, status) in [("new", "204"), ("old", "204"), ("other", "405")] {
         let mut stream = TcpStream::connect(&address).unwrap();
         let origin = format!("Origin: https://{name}.test");

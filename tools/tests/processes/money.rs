@@ -1,6 +1,9 @@
 //! Locks: each command states what the ledger then takes, and the balance lists all of it.
 
-use crate::devices::{ANN, BOB, Dev};
+use crate::{
+    devices::{ANN, BOB},
+    support::Dev,
+};
 
 /// Runs a command of `key`, and compares its stated locks with the ledger. Returns its output.
 #[track_caller]

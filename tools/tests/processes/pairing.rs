@@ -3,8 +3,8 @@
 use weft_core::address::{Address, NetworkKind};
 
 use crate::{
-    devices::{ANN, Dev},
-    support::{Process, base_port, http, json},
+    devices::ANN,
+    support::{Dev, Gateway, Process, base_port, http, json},
 };
 
 const REGISTRY: &str = "--devices weft-dev/devices.toml";
@@ -60,12 +60,8 @@ fn a_device_of_an_admitted_owner_logs_in_and_keeps_its_token_after_a_kill() {
     dev.run(&format!("device claim --device-key sensor.key {ANN}")).ok();
     dev.run("gateway --set devices.owners=tweft1typo").fails(2, &["devices.owners", "checksum"]);
     let start = || {
-        let ports = ["mqtt", "http", "coap"].map(|one| format!("--set {one}.listen=127.0.0.1:0"));
-        let owners = format!("--set devices.owners={}", dev.address(ANN));
-        let line = format!("gateway --json --node {} {owners} {}", dev.url, ports.join(" "));
-        let gateway = Process::start(dev.dir.path(), "gateway", &Vec::from_iter(line.split(' ')));
-        let address = gateway.json()["http"].as_str().unwrap().replace("http://", "");
-        (gateway, address)
+        let flags = format!("--json --node {} --set devices.owners={}", dev.url, dev.address(ANN));
+        Gateway::start(dev.dir.path(), &flags).with_http()
     };
     let (gateway, address) = start();
     let login = |account: &str, key: &str| {

@@ -10,7 +10,7 @@ use std::{
 
 use tempfile::TempDir;
 
-use crate::support::{DEADLINE, Process, ended, http, json, run, weft};
+use crate::support::{DEADLINE, Gateway, Process, ended, http, json, run};
 
 /// Concurrent devices, so that they share syncs.
 const SENDERS: usize = 4;
@@ -19,13 +19,13 @@ const SENDERS: usize = 4;
 /// the program changes the same page again.
 const READING_BYTES: usize = 8_000;
 
-/// A gateway without a node, on the simulated disk.
-struct Gateway {
+/// A machine with the simulated disk, whose gateway has no node.
+struct Machine {
     dir: TempDir,
     token: String,
 }
 
-impl Gateway {
+impl Machine {
     fn new() -> Self {
         let dir = tempfile::tempdir().unwrap();
         let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/processes/power/disk.c");
@@ -52,15 +52,10 @@ impl Gateway {
 
     /// Starts the gateway. Returns the process and its HTTP address.
     fn start(&self) -> (Process, String) {
-        let free = ["mqtt", "http", "coap"].map(|name| format!("{name}.listen=127.0.0.1:0"));
-        let mut args = vec!["gateway", "--json", "--data-dir", "queue"];
-        args.extend(["--node", "http://127.0.0.1:1"]);
-        args.extend(free.iter().flat_map(|listen| ["--set", listen.as_str()]));
-        let mut command = weft(self.dir.path(), &args);
+        let flags = "--json --data-dir queue --node http://127.0.0.1:1";
+        let mut command = Gateway::command(self.dir.path(), flags);
         command.envs(self.disk());
-        let process = Process::spawn(self.dir.path(), "gateway", command);
-        let http = process.json()["http"].as_str().unwrap().replace("http://", "");
-        (process, http)
+        Gateway::spawn(self.dir.path(), command).with_http()
     }
 
     fn ask(&self, address: &str, method: &str, path: &str, body: &str) -> Option<(u16, String)> {
@@ -149,32 +144,32 @@ fn restore(kept: &Path, name: &str, to: PathBuf, files: &mut Vec<PathBuf>) {
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs LD_PRELOAD")]
 fn power_cut_loses_no_acknowledged_reading() {
-    let gateway = Gateway::new();
-    let (process, http) = gateway.start();
-    let (first, is_refused) = gateway.post(&http, 200);
+    let machine = Machine::new();
+    let (process, http) = machine.start();
+    let (first, is_refused) = machine.post(&http, 200);
     assert!(!is_refused);
-    gateway.cut_power(process);
-    assert_eq!(gateway.lost(&first), 0);
+    machine.cut_power(process);
+    assert_eq!(machine.lost(&first), 0);
 
     // Checks the simulated disk: without real syncs it loses all readings.
-    let (process, http) = gateway.start();
-    fs::write(gateway.path("kept/lies"), "").unwrap();
-    let (second, _) = gateway.post(&http, 40);
-    gateway.cut_power(process);
-    assert_eq!(gateway.lost(&second), second.len());
-    assert_eq!(gateway.lost(&first), 0);
+    let (process, http) = machine.start();
+    fs::write(machine.path("kept/lies"), "").unwrap();
+    let (second, _) = machine.post(&http, 40);
+    machine.cut_power(process);
+    assert_eq!(machine.lost(&second), second.len());
+    assert_eq!(machine.lost(&first), 0);
 }
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs LD_PRELOAD")]
 fn failed_fsync_loses_no_acknowledged_reading_and_the_gateway_recovers() {
-    let gateway = Gateway::new();
-    let (process, http) = gateway.start();
-    let (mut acknowledged, _) = gateway.post(&http, 40);
-    fs::write(gateway.path("kept/fails"), "").unwrap();
-    let (more, is_refused) = gateway.post(&http, 80);
+    let machine = Machine::new();
+    let (process, http) = machine.start();
+    let (mut acknowledged, _) = machine.post(&http, 40);
+    fs::write(machine.path("kept/fails"), "").unwrap();
+    let (more, is_refused) = machine.post(&http, 80);
     assert!(is_refused, "the sync failed");
     acknowledged.extend(more);
-    gateway.cut_power(process);
-    assert_eq!(gateway.lost(&acknowledged), 0);
+    machine.cut_power(process);
+    assert_eq!(machine.lost(&acknowledged), 0);
 }

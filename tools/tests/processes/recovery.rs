@@ -3,8 +3,8 @@
 use std::fs;
 
 use crate::{
-    devices::{ACME, ANN, BOB, Dev},
-    support::json,
+    devices::{ACME, ANN, BOB},
+    support::{Dev, json},
 };
 
 /// The shortest delay is an hour, so `testing/year` covers the activation.

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use crate::support::{Process, base_port, ended, json, run, weft};
+use crate::support::{Gateway, base_port, ended, json, run, weft};
 
 #[test]
 fn flag_and_variable_win_over_a_context_that_holds_in_each_folder() {
@@ -75,9 +75,7 @@ fn a_context_selects_the_form_of_addresses_and_the_host_for_partners() {
     let print = |flags: &str| run(&format!("config print --gateway{flags}")).ok();
     assert!(print("").contains(&node) && print("").contains("plant/devices.toml"));
     assert!(!print(" --set gateway.node=http://127.0.0.1:1").contains(&node));
-    let ports = ["mqtt", "http", "coap"].map(|name| format!("--set={name}.listen=127.0.0.1:0"));
-    let gateway =
-        Process::start(dir.path(), "gateway", &["gateway", &ports[0], &ports[1], &ports[2]]);
-    assert!(gateway.line_with("ready").starts_with("ready without a node: "));
-    assert!(gateway.errors().contains(&format!("no node answers at {node}")));
+    let gateway = Gateway::start(dir.path(), "");
+    assert!(gateway.ready.starts_with("ready without a node: "));
+    assert!(gateway.process.errors().contains(&format!("no node answers at {node}")));
 }

@@ -11,7 +11,7 @@ use weft_core::{
 };
 
 use super::posts::SingleNode;
-use crate::support::{Process, ended, weft};
+use crate::support::{Process, ended_with, weft};
 
 impl SingleNode {
     /// Time and text of the readings in a stream, by sequence number.
@@ -222,7 +222,7 @@ fn posts_a_pipe_row_by_row_and_validates_a_redirected_file() {
     node.write("ragged.csv", b"a,b\n1,2\n3,4,5\n");
     let table = fs::File::open(dir.join("ragged.csv")).unwrap();
     let mut command = weft(dir, &["post", "file", "--csv", "-", "--node", &node.url]);
-    let ended = ended(command.stdin(Stdio::from(table)));
+    let ended = ended_with(&mut command, table, Stdio::piped());
     assert_eq!(ended.out, "");
     ended.fails(2, &["line 3 has 3 fields"]);
 }

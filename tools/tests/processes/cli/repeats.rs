@@ -1,11 +1,11 @@
 //! Tests of repeats without an id: an equal command continues the one whose result never arrived.
 
-use std::{fs, io, thread};
+use std::{fs, io, process::Stdio, thread};
 
 use super::results::{MISSING, PAYER, Receiver, body_of, failing};
 use crate::{
     clock::wrong_clock,
-    support::{CUT, ended, json, proxy, run, weft},
+    support::{CUT, ended, ended_with, json, proxy, run, weft},
 };
 
 #[test]
@@ -75,7 +75,7 @@ fn a_lost_output_is_continued_for_an_hour_of_the_node_and_then_refused_once() {
     };
     let lose_output = |key: &str| {
         let full = fs::File::options().write(true).open("/dev/full").unwrap();
-        ended(send(key).stdout(full)).fails(1, &["took effect"]);
+        ended_with(&mut send(key), Stdio::null(), full).fails(1, &["took effect"]);
     };
 
     lose_output(PAYER[1]);
@@ -86,7 +86,7 @@ fn a_lost_output_is_continued_for_an_hour_of_the_node_and_then_refused_once() {
     // The caller has left, and the call follows the account to its next key.
     let (reader, writer) = io::pipe().unwrap();
     drop(reader);
-    ended(send(PAYER[1]).stdout(writer)).fails(1, &["took effect", "is closed"]);
+    ended_with(&mut send(PAYER[1]), Stdio::null(), writer).fails(1, &["took effect", "is closed"]);
     run(dir, &["key", "new", "next.key"]).ok();
     shop.node.run(&[&["rotate", "--to", "next.key"], &PAYER[..]].concat()).ok();
     assert_eq!(json(&ended(&mut send("next.key")).ok())["repeat"], true);

@@ -14,11 +14,8 @@ fn a_restored_gateway_keeps_readings_private_and_tells_readers_of_the_gap() {
         Process::start(dev.dir.path(), name, &Vec::from_iter(line.split(' ')))
     };
     let start = |folder: &str| {
-        let ports = "--set mqtt.listen=127.0.0.1:0 --set coap.listen=127.0.0.1:0";
-        let line = format!("gateway {} --set http.listen={address} {ports}", files(folder));
-        let gateway = spawn("gateway", &line);
-        gateway.line_with("ready");
-        gateway
+        let flags = format!("{} --set http.listen={address} --node {}", files(folder), dev.url);
+        Gateway::start(dev.dir.path(), &flags).process
     };
     fs::create_dir(dev.path("old")).unwrap();
     let gateway = start("old");

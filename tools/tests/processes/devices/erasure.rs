@@ -17,15 +17,11 @@ struct Site {
 
 impl Site {
     fn start_gateway(&self, batch_wait_ms: u32) -> Process {
-        let line = format!(
-            "gateway --node {} --set http.listen={} --set mqtt.listen=127.0.0.1:0 \
-             --set coap.listen=127.0.0.1:0 --set queue.batch_wait_ms={batch_wait_ms}",
+        let flags = format!(
+            "--node {} --set http.listen={} --set queue.batch_wait_ms={batch_wait_ms}",
             self.dev.url, self.address
         );
-        let gateway =
-            Process::start(self.dev.dir.path(), "gateway", &Vec::from_iter(line.split(' ')));
-        gateway.line_with("ready");
-        gateway
+        Gateway::start(self.dev.dir.path(), &flags).process
     }
 
     fn time(&self, hour: u64) -> u64 {

@@ -4,8 +4,8 @@ use rumqttc::{Client, Event, MqttOptions, Packet, QoS};
 use serde_json::{Value, json};
 use weft_testing::WAIT;
 
-use super::{ACME, ANN, BOB, Dev};
-use crate::support::{DEADLINE, base_port, http, json};
+use super::{ACME, ANN, BOB};
+use crate::support::{DEADLINE, Dev, base_port, http, json};
 
 /// Selects an empty registry, as on another machine.
 const ELSEWHERE: &str = "--devices elsewhere/devices.toml";

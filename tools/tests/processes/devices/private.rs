@@ -25,14 +25,11 @@ impl Story {
     }
 
     fn start_gateway_with(&self, more: &str) -> Process {
-        let line = format!(
-            "gateway --node {} --set http.listen={} --set mqtt.listen=127.0.0.1:0 \
-             --set coap.listen=127.0.0.1:0 --set queue.batch_wait_ms=200{more}",
+        let flags = format!(
+            "--node {} --set http.listen={} --set queue.batch_wait_ms=200{more}",
             self.dev.url, self.address
         );
-        let gateway = self.spawn("gateway", &line);
-        gateway.line_with("ready");
-        gateway
+        Gateway::start(self.dev.dir.path(), &flags).process
     }
 
     fn spawn(&self, name: &str, line: &str) -> Process {

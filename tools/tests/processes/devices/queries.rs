@@ -89,13 +89,9 @@ fn a_query_token_opens_only_what_the_ledger_allows_and_leaves_receipts() {
         let new = json(&dev.local(&format!("{new} --listen {address} --json")).ok());
         new["token"].as_str().unwrap().to_owned()
     });
-    let line = format!(
-        "gateway --node {} --set http.listen={address} --set mqtt.listen=127.0.0.1:0 \
-         --set coap.listen=127.0.0.1:0 --set queue.batch_wait_ms=100",
-        dev.url
-    );
-    let gateway = Process::start(dev.dir.path(), "gateway", &Vec::from_iter(line.split(' ')));
-    gateway.line_with("ready");
+    let flags =
+        format!("--node {} --set http.listen={address} --set queue.batch_wait_ms=100", dev.url);
+    let gateway = Gateway::start(dev.dir.path(), &flags).process;
     for (name, owner) in DEVICES {
         dev.run(&format!("device claim {name} --plain {owner}")).ok();
     }

@@ -79,12 +79,9 @@ fn no_registry_is_created_beside_two_gateways_and_a_killed_one_does_not_count() 
     let dir = tempfile::tempdir().unwrap();
     let [first, second] = ["a", "b"].map(|name| {
         let files = format!("--devices {name}/d.toml --data-dir {name}/queue --key {name}/key");
-        let ports = ["mqtt", "http", "coap"].map(|one| format!("--set {one}.listen=127.0.0.1:0"));
-        let line = format!("gateway --node 127.0.0.1:{} {files} {}", base_port(), ports.join(" "));
+        let flags = format!("--node 127.0.0.1:{} {files}", base_port());
         fs::create_dir(dir.path().join(name)).unwrap();
-        let gateway = Process::start(dir.path(), name, &Vec::from_iter(line.split(' ')));
-        gateway.line_with("ready");
-        gateway
+        Gateway::start(dir.path(), &flags).process
     });
     let add = |name| run(dir.path(), &["device", "new", name]);
     add("x").fails(2, &["a/d.toml", "b/d.toml", "--devices"]);

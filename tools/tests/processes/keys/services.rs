@@ -5,7 +5,7 @@ use std::fs;
 use weft_testing::WAIT;
 
 use super::{AGENT, address, serve};
-use crate::support::{Nodes, Process, http, json, run};
+use crate::support::{Gateway, Nodes, Process, http, json, run};
 
 /// Waits until `service` has logged the start of `count` outages of its key.
 async fn waits_for_key(service: &Process, count: usize) {
@@ -60,13 +60,10 @@ async fn gateway_keeps_readings_while_its_agent_is_down() {
     let (dir, node) = (nodes.dir(), nodes.url(0));
     run(dir, &["key", "new", "key"]).ok();
     let device = json(&run(dir, &["device", "new", "k", "--json"]).ok());
-    let free = ["mqtt", "http", "coap"].map(|name| format!("{name}.listen=127.0.0.1:0"));
-    let mut args = vec!["gateway", "--json", "--node", &node, "--key", AGENT];
-    args.extend(free.iter().flat_map(|listen| ["--set", listen.as_str()]));
+    let flags = format!("--json --node {node} --key {AGENT}");
     let start = || serve(dir, "key", &["--allow", "data"]);
     let agent = start();
-    let gateway = Process::start(dir, "gateway", &args);
-    let listener = gateway.json()["http"].as_str().unwrap().replace("http://", "");
+    let (gateway, listener) = Gateway::start(dir, &flags).with_http();
     let post = |path| http(&listener, "POST", path, device["token"].as_str().unwrap(), "21.4");
     let arrives = |stream| {
         let tail = ["tail", stream, "--from", "0", "--limit", "1", "--node", &node];
@@ -85,7 +82,7 @@ async fn gateway_keeps_readings_while_its_agent_is_down() {
     waits_for_key(&gateway, 2).await;
     assert!(gateway.terminate().success());
     let _agent = start();
-    let _gateway = Process::start(dir, "gateway", &args);
+    let _gateway = Gateway::start(dir, &flags);
     arrives("k/second");
 }
 
@@ -99,12 +96,9 @@ async fn gateway_that_has_posted_for_two_accounts_waits_for_the_choice() {
     run(dir, &["key", "new", "key"]).ok();
     at_node(&["post", "x", "--data", "1", "--key", "net/demo1.key"]).ok();
     at_node(&["rotate", "--key", "net/demo1.key", "--to", "key"]).ok();
-    let free = ["mqtt", "http", "coap"].map(|name| format!("--set={name}.listen=127.0.0.1:0"));
-    let mut args = vec!["gateway", "--json", "--node", &node, "--key", "key"];
-    args.extend(free.iter().map(String::as_str));
+    let flags = format!("--json --node {node} --key key");
     let start_and_post = |path| {
-        let gateway = Process::start(dir, "gateway", &args);
-        let listener = gateway.json()["http"].as_str().unwrap().replace("http://", "");
+        let (gateway, listener) = Gateway::start(dir, &flags).with_http();
         let posted = http(&listener, "POST", path, device["token"].as_str().unwrap(), "21.4");
         assert_eq!(posted.unwrap().0, 201);
         (gateway, listener)
@@ -130,7 +124,7 @@ async fn gateway_that_has_posted_for_two_accounts_waits_for_the_choice() {
     let stranger = address(dir, "net/faucet.key");
     choose(&stranger).fails(4, &["not in force"]);
     choose(&account).ok();
-    let _gateway = Process::start(dir, "gateway", &args);
+    let _gateway = Gateway::start(dir, &flags);
     assert_eq!(issuer("k/second"), account);
 }
 
@@ -145,12 +139,9 @@ fn login_ends_with_the_permission_that_the_agent_lacks() {
     run(dir, &[&claim[..], &["--node", &node]].concat()).ok();
     run(dir, &["device", "new", "k"]).ok();
     let _agent = serve(dir, "key", &["--allow", "data"]);
-    let free = ["mqtt", "http", "coap"].map(|name| format!("--set={name}.listen=127.0.0.1:0"));
     let owners = format!("--set=devices.owners={}", address(dir, "net/demo1.key"));
-    let mut args = vec!["gateway", "--json", "--node", &node, "--key", AGENT, &owners];
-    args.extend(free.iter().map(String::as_str));
-    let gateway = Process::start(dir, "gateway", &args);
-    let (url, account) = (gateway.json()["http"].take(), address(dir, "key"));
+    let gateway = Gateway::start(dir, &format!("--json --node {node} --key {AGENT} {owners}"));
+    let (url, account) = (format!("http://{}", gateway.address("http")), address(dir, "key"));
     let login = ["device", "login", &account, "--key=sensor.key", "--committee=net/genesis.toml"];
-    run(dir, &[&login[..], &["--gateway", url.as_str().unwrap()]].concat()).fails(4, &["--allow"]);
+    run(dir, &[&login[..], &["--gateway", &url]].concat()).fails(4, &["--allow"]);
 }

@@ -11,21 +11,20 @@ use weft_core::agreement::{Action, Event as ModuleEvent};
 use weft_testing::WAIT;
 
 use super::Shipment;
-use crate::support::{DEADLINE, Process, http, json};
+use crate::support::{DEADLINE, Gateway, http, json};
 
-/// A running gateway with the device `box`.
-struct Gateway {
-    process: Process,
-    ready: Value,
+/// The device `box` at its running gateway.
+struct Logger {
+    gateway: Gateway,
     token: String,
 }
 
-impl Gateway {
+impl Logger {
     fn start(shipment: &Shipment, token: &str) -> Self {
-        let listeners =
-            ["mqtt", "http", "coap"].map(|name| format!("--set={name}.listen=127.0.0.1:0"));
-        let process = shipment.spawn("gateway", &format!("gateway --json {}", listeners.join(" ")));
-        Self { ready: process.json(), process, token: token.to_owned() }
+        let dir = shipment.nodes.dir();
+        let mut command = Gateway::command(dir, "--json");
+        command.env("WEFT_NODE", shipment.nodes.url(0));
+        Self { gateway: Gateway::spawn(dir, command), token: token.to_owned() }
     }
 
     fn post(&self, stream: &str, text: &str) {
@@ -33,13 +32,14 @@ impl Gateway {
     }
 
     fn post_with(&self, token: &str, stream: &str, text: &str) {
-        let address = self.ready["http"].as_str().unwrap().trim_start_matches("http://");
-        let answer = http(address, "POST", &format!("/up/{stream}"), token, text);
+        let address = self.gateway.address("http");
+        let answer = http(&address, "POST", &format!("/up/{stream}"), token, text);
         assert_eq!(answer.unwrap().0, 201);
     }
 
     async fn subscribe(&self) -> (AsyncClient, EventLoop) {
-        let (host, port) = self.ready["mqtt"].as_str().unwrap().split_once(':').unwrap();
+        let address = self.gateway.address("mqtt");
+        let (host, port) = address.split_once(':').unwrap();
         let mut options = MqttOptions::new("lock", host, port.parse().unwrap());
         options.set_credentials("box", &self.token).set_keep_alive(Duration::ZERO);
         let (client, mut events) = AsyncClient::new(options, 8);
@@ -81,12 +81,12 @@ fn refuses_other_streams(shipment: &Shipment) {
 /// Runs the stopped node without its vote, so that it accepts bodies but commits none, until the
 /// gateway has delivered some readings of another device. A gateway that does not wait for the
 /// outcome of a report submits its backlog in that time, and one commit then orders all of it.
-fn deliver_without_commits(shipment: &mut Shipment, gateway: &Gateway, token: &str) {
+fn deliver_without_commits(shipment: &mut Shipment, logger: &Logger, token: &str) {
     shipment.run("key new follower.key").ok();
     shipment.nodes.start_with(0, &["--set", "node.key_file=follower.key"]);
     let tail = shipment.spawn("clock", "tail clock/tick --from 0");
     for number in 0..5 {
-        gateway.post_with(token, "clock/tick", &format!("tick-{number}"));
+        logger.post_with(token, "clock/tick", &format!("tick-{number}"));
         tail.line_with(&format!("tick-{number}"));
     }
     shipment.nodes.take(0).kill();
@@ -100,33 +100,33 @@ async fn each_reading_reaches_the_agreement_once_and_in_order_until_its_end() {
     let token = json(&shipment.run("device new box --json").ok())["token"].clone();
     let clock = json(&shipment.run("device new clock --json").ok())["token"].clone();
     let (token, id) = (token.as_str().unwrap(), shipment.id.clone());
-    let mut gateway = Gateway::start(&shipment, token);
+    let mut logger = Logger::start(&shipment, token);
     shipment.run(&format!("device report box/temp {id}")).ok();
     let mut sent = Vec::new();
-    let mut send = |gateway: &Gateway, count| {
+    let mut send = |logger: &Logger, count| {
         for _ in 0..count {
             let text = format!(r#"{{"note":"{:0>80}","temp":4.1}}"#, sent.len());
-            gateway.post("temp", &text);
+            logger.post("temp", &text);
             sent.push(text);
         }
-        gateway.post("door", "closed");
+        logger.post("door", "closed");
     };
     for _ in 0..3 {
-        send(&gateway, 20);
-        gateway.process.kill();
-        gateway = Gateway::start(&shipment, token);
+        send(&logger, 20);
+        logger.gateway.process.kill();
+        logger = Logger::start(&shipment, token);
     }
     // The backlog of an outage needs more fuel than one body has.
     shipment.nodes.take(0).kill();
-    send(&gateway, 60);
-    deliver_without_commits(&mut shipment, &gateway, clock.as_str().unwrap());
+    send(&logger, 60);
+    deliver_without_commits(&mut shipment, &logger, clock.as_str().unwrap());
     shipment.nodes.start(0);
     let steps = reported(&shipment, sent.len()).await;
     assert!(steps.is_sorted_by(|one, next| one.0 < next.0), "one body per commit");
     assert_eq!(Vec::from_iter(steps.into_iter().flat_map(|(_, texts)| texts)), sent);
 
-    let (_client, mut events) = gateway.subscribe().await;
-    gateway.post("temp", "9.5");
+    let (_client, mut events) = logger.subscribe().await;
+    logger.post("temp", "9.5");
     loop {
         let event = timeout(DEADLINE, events.poll()).await.unwrap().unwrap();
         let Event::Incoming(Packet::Publish(message)) = event else { continue };
@@ -137,7 +137,7 @@ async fn each_reading_reaches_the_agreement_once_and_in_order_until_its_end() {
             break;
         }
     }
-    gateway.post("temp", "4.2");
+    logger.post("temp", "4.2");
     let tail = shipment.spawn("tail", "tail box/temp --from 0");
     assert_eq!(json(&tail.line_with("\"text\":\"9.5\""))["text"], "9.5");
     let body = json(&tail.line_with("\"text\":\"4.2\""))["body"].clone();
@@ -148,7 +148,7 @@ async fn each_reading_reaches_the_agreement_once_and_in_order_until_its_end() {
     let rows = shipment.run("export box/temp").ok();
     assert!(rows.contains(&format!("{:0>80}", 119)), "{rows}");
     shipment.run("device report box/temp --stop").ok();
-    loses_no_reading_without_fuel(&mut shipment, &gateway).await;
+    loses_no_reading_without_fuel(&mut shipment, &logger).await;
 }
 
 /// A module that needs about 150,000 fuel for the text `slow`, and never ends for the text `hang`.
@@ -167,7 +167,7 @@ const GREEDY: &str = r#"(module (memory (export "memory") 1) (data (i32.const 0)
         (i64.const 12))
     (func (export "describe") (result i64) (i64.const 0)))"#;
 
-async fn loses_no_reading_without_fuel(shipment: &mut Shipment, gateway: &Gateway) {
+async fn loses_no_reading_without_fuel(shipment: &mut Shipment, logger: &Logger) {
     let text = parser::ParseBuffer::new(GREEDY).unwrap();
     let code = parser::parse::<Wat<'_>>(&text).unwrap().encode().unwrap();
     fs::write(shipment.nodes.dir().join("greedy.wasm"), code).unwrap();
@@ -176,9 +176,9 @@ async fn loses_no_reading_without_fuel(shipment: &mut Shipment, gateway: &Gatewa
     let proposed = json(&shipment.run(&format!("{new} --key net/demo1.key --json")).ok());
     proposed["agreement"].as_str().unwrap().clone_into(&mut shipment.id);
     shipment.run(&format!("device report box/load {}", shipment.id)).ok();
-    gateway.post("load", "hang");
+    logger.post("load", "hang");
     assert_eq!(applied(shipment, 1).await, ["hang"]);
-    gateway.post("load", "slow");
+    logger.post("load", "slow");
     assert_eq!(reported(shipment, 1).await[0].1, ["slow"]);
     assert_eq!(applied(shipment, 2).await, ["hang", "slow"]);
 }

@@ -13,7 +13,7 @@ use weft_client::host::machine_time;
 use weft_testing::WAIT;
 
 use super::Shipment;
-use crate::support::{Nodes, Process, http, json};
+use crate::support::{Gateway, Nodes, Process, http, json};
 
 const TERMS: &str = "cold-chain --min 0 --max 4 --pay 5000 --arrival-by 3d";
 const BUYER: &str = "--key net/demo1.key";
@@ -89,12 +89,10 @@ impl Trip {
 impl Site {
     fn restart(&mut self) {
         self.gateway.take().map(|(process, _)| process.kill());
-        let listeners = ["mqtt", "http", "coap"].map(|it| format!("--set={it}.listen=127.0.0.1:0"));
-        let mut command = self.shipment.command(&format!("gateway --json {}", listeners.join(" ")));
+        let dir = self.shipment.nodes.dir();
+        let mut command = Gateway::command(dir, "--json");
         command.env("WEFT_NODE", &self.url);
-        let process = Process::spawn(self.shipment.nodes.dir(), "gateway", command);
-        let address = process.json()["http"].as_str().unwrap().replace("http://", "");
-        self.gateway = Some((process, address));
+        self.gateway = Some(Gateway::spawn(dir, command).with_http());
     }
 
     fn post(&self, trip: &Trip, sensor: &str, value: &str) {

@@ -7,8 +7,8 @@ use weft_client::host::machine_time;
 use weft_testing::WAIT;
 
 use crate::{
-    devices::{ACME, ANN, BOB, Dev},
-    support::http,
+    devices::{ACME, ANN, BOB},
+    support::{Dev, http},
 };
 
 const COLD: &str = "cold-chain --min 0 --max 4 --pay 5000 --arrival-by 3d";

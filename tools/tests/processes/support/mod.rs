@@ -1,20 +1,32 @@
 //! Test support: runs `weft` and stops all processes, even if a test fails.
 
+mod dev;
+mod gateway;
 mod nodes;
 mod process;
 mod proxy;
 
 use std::{
+    io::Read,
     path::Path,
     process::{Command, Stdio},
+    sync::mpsc::{Receiver, sync_channel},
+    thread,
+    time::Duration,
 };
 
 use serde_json::Value;
+use weft_testing::Wait;
 
+pub(crate) use dev::Dev;
+pub(crate) use gateway::Gateway;
 pub(crate) use nodes::Nodes;
 pub(crate) use process::Process;
 pub(crate) use proxy::{CUT, TIMEOUT, proxy};
 pub(crate) use weft_testing::{DEADLINE, base_port, http_request as http};
+
+/// Time limit of a command. It is below that of a test, so that a hanging command shows its output.
+const COMMAND_WAIT: Wait = Wait::new(Duration::from_secs(200), Duration::from_millis(5));
 
 /// The command `weft` in `dir`, with a clean environment.
 pub(crate) fn weft(dir: &Path, args: &[&str]) -> Command {
@@ -62,14 +74,49 @@ impl Ended {
 }
 
 /// Runs `weft` to its end, with an empty standard input.
+#[track_caller]
 pub(crate) fn run(dir: &Path, args: &[&str]) -> Ended {
-    ended(weft(dir, args).stdin(Stdio::null()))
+    ended(&mut weft(dir, args))
 }
 
-/// Runs a command to its end.
+/// Runs a command to its end, with an empty standard input.
+#[track_caller]
 pub(crate) fn ended(command: &mut Command) -> Ended {
-    let output = command.output().unwrap();
-    let text = |bytes| String::from_utf8(bytes).unwrap();
-    let code = output.status.code().unwrap_or(-1);
-    Ended { code, out: text(output.stdout), err: text(output.stderr) }
+    ended_with(command, Stdio::null(), Stdio::piped())
+}
+
+/// Runs a command to its end. After [`COMMAND_WAIT`], kills it and fails with its output.
+#[track_caller]
+pub(crate) fn ended_with(
+    command: &mut Command,
+    input: impl Into<Stdio>,
+    output: impl Into<Stdio>,
+) -> Ended {
+    let mut child = command.stdin(input).stdout(output).stderr(Stdio::piped()).spawn().unwrap();
+    let pipes = [read_to_end(child.stdout.take()), read_to_end(child.stderr.take())];
+    let is_late = COMMAND_WAIT.retry(|| child.try_wait().unwrap().ok_or(())).is_err();
+    if is_late {
+        child.kill().unwrap();
+    }
+    let code = child.wait().unwrap().code().unwrap_or(-1);
+    let [out, err] = pipes.map(|pipe| {
+        let bytes = pipe.recv_timeout(DEADLINE).expect("no child of the command keeps its output");
+        String::from_utf8(bytes).unwrap()
+    });
+    assert!(!is_late, "{command:?} does not end\noutput: {out}\nerrors: {err}");
+    Ended { code, out, err }
+}
+
+/// Reads a pipe in a thread of its own, so that a full pipe never blocks the command.
+fn read_to_end(pipe: Option<impl Read + Send + 'static>) -> Receiver<Vec<u8>> {
+    let (sender, receiver) = sync_channel(1);
+    thread::spawn(move || {
+        let mut bytes = Vec::new();
+        if let Some(mut pipe) = pipe {
+            pipe.read_to_end(&mut bytes).unwrap();
+        }
+        // The receiver is gone only if the test has already failed.
+        let _ = sender.send(bytes);
+    });
+    receiver
 }
