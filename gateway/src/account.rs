@@ -15,7 +15,7 @@ use weft_client::host::{ClientError, NodeClient, Obstacle};
 use weft_core::{
     address::{Address, NetworkKind},
     digest::KeyId,
-    keys::{KeyError, PublicKey, Sign, SignFailure, Signature},
+    keys::{KeyError, PublicKey, Sign, Signature},
     tx::Body,
 };
 use weft_keys::account_file::AccountLink;
@@ -78,10 +78,7 @@ fn file(config: &Config) -> PathBuf {
 impl GatewayAccount {
     pub(crate) fn open(config: &Config, key: Arc<dyn Sign>) -> Result<Self, StartError> {
         let file = file(config);
-        let recorded = AccountLink::load(&file).map_err(|error| StartError::Queue {
-            dir: config.gateway.data_dir.display().to_string(),
-            cause: error.to_string(),
-        })?;
+        let recorded = AccountLink::load(&file).map_err(StartError::Account)?;
         let own = recorded.filter(|link| link.key == key.public_key().id());
         let address = own.map_or_else(|| key.signs_for(), |link| link.account);
         Ok(Self { key, address, file, recorded, problem: Mutex::default() })
@@ -160,7 +157,7 @@ impl Sign for GatewayAccount {
         self.address
     }
 
-    fn sign_once(&self, message: &[u8]) -> Result<Signature, SignFailure> {
+    fn sign_once(&self, message: &[u8]) -> Result<Signature, KeyError> {
         self.key.sign_once(message)
     }
 }

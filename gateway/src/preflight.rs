@@ -6,7 +6,7 @@ use weft_client::host::{Authorities, NodeClient};
 use weft_tls::ServedCertificate;
 
 use crate::{
-    Clock, Config, FilesError, Gateway, GatewayFiles, StartError,
+    Clock, Config, Gateway, GatewayFiles, StartError,
     config::GatewayConfig,
     device::{DeviceDirectory, Reports},
     hosted::Host,
@@ -16,7 +16,7 @@ impl Gateway {
     /// Checks the node's URL, the certificates and the files of the devices, as a start does.
     pub fn check(config: &Config) -> Result<(), StartError> {
         check_data_dir(&config.gateway.data_dir)?;
-        GatewayFiles::of(config).check_listed().map_err(|error| not_whole(config, error))?;
+        GatewayFiles::of(config).check_listed()?;
         node(&config.gateway)?;
         Tls::open(config)?;
         DeviceDirectory::open(&config.gateway.devices_file, Clock::default(), None)?;
@@ -32,15 +32,6 @@ pub(crate) fn check_data_dir(dir: &Path) -> Result<(), StartError> {
         dir: dir.display().to_string(),
         cause: error.to_string(),
     })
-}
-
-/// Converts an error of the files, for which [`StartError`] can get no variant.
-pub(crate) fn not_whole(config: &Config, error: FilesError) -> StartError {
-    let FilesError::List(error) = error else {
-        let dir = config.gateway.data_dir.display().to_string();
-        return StartError::Queue { dir, cause: error.to_string() };
-    };
-    error.into()
 }
 
 /// TLS configuration of MQTT and HTTP.

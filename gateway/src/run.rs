@@ -25,7 +25,7 @@ use crate::{
     hosted::{AccessHandle, CommandHandle, HistoryHandle, Host, HostedRows, QueueHandle},
     ingest::Ingest,
     live::{JournalHandle, LiveReadings},
-    preflight::{Tls, check_data_dir, node, not_whole},
+    preflight::{Tls, check_data_dir, node},
     private::{NodeHost, PrivateSeries, PrivateService, series::maintain_index},
     queue::{CurrentStore, Limits, StoreError},
     start_error::StartError,
@@ -132,7 +132,7 @@ impl Gateway {
     ) -> Result<Self, StartError> {
         check_data_dir(&config.gateway.data_dir)?;
         let files = GatewayFiles::of(&config);
-        files.check_listed().map_err(|error| not_whole(&config, error))?;
+        files.check_listed()?;
         let node = node(&config.gateway)?;
         let tls = Tls::open_hosted(&config, &host)?;
         let key = Arc::new(GatewayAccount::open(&config, key)?);

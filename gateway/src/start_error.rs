@@ -3,8 +3,9 @@
 use std::net::SocketAddr;
 
 use weft_client::host::ClientError;
+use weft_core::keys::BackendError;
 
-use crate::device::RegistryError;
+use crate::{device::RegistryError, files::FilesError};
 
 /// Error of a gateway that did not start.
 #[derive(Debug, thiserror::Error)]
@@ -12,6 +13,12 @@ pub enum StartError {
     /// The device registry cannot be read.
     #[error(transparent)]
     Registry(#[from] RegistryError),
+    /// A file that the gateway has used before is missing.
+    #[error(transparent)]
+    Files(#[from] FilesError),
+    /// The file that names the account of the key cannot be read.
+    #[error(transparent)]
+    Account(BackendError),
     /// The URL of the node is invalid, or its network is not that of the queue.
     #[error(transparent)]
     Node(#[from] ClientError),

@@ -1,8 +1,8 @@
-//! Ledger errors: whether a failed request to the ledger is worth a retry.
+//! Ledger errors: whether a failed request is worth a retry, and what has become of its body.
 
 use std::{pin::Pin, time::Duration};
 
-use weft_core::outcome::Outcome;
+use weft_core::{digest::BodyId, keys::KeyError, outcome::Outcome};
 
 /// Codes by which a node declines a request. They are no outcomes of the ledger.
 const NOT_FOUND: &str = "not_found";
@@ -22,6 +22,8 @@ pub enum LedgerError {
         cause: String,
         /// Delay before the next attempt, if the node named one.
         retry_after: Option<Duration>,
+        /// The signed body that the failure is about.
+        body: Option<FailedBody>,
     },
     /// Permanent refusal: the same request would be refused again.
     #[error("{cause}")]
@@ -30,10 +32,34 @@ pub enum LedgerError {
         code: String,
         /// Cause of the refusal, and the next step.
         cause: String,
+        /// The signed body that the failure is about.
+        body: Option<FailedBody>,
     },
+    /// The account's key gave no signature.
+    #[error(transparent)]
+    Key(KeyError),
+}
+
+/// A signed body that has not taken effect as far as its sender knows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FailedBody {
+    /// The body may have taken effect, or still can.
+    Open(BodyId),
+    /// The body can never take effect.
+    Refused(BodyId),
 }
 
 impl LedgerError {
+    /// Creates a transient failure that is about no signed body.
+    pub fn passing(cause: impl Into<String>) -> Self {
+        Self::Passing { cause: cause.into(), retry_after: None, body: None }
+    }
+
+    /// Creates a refusal that is about no signed body.
+    pub fn refused(code: &str, cause: impl Into<String>) -> Self {
+        Self::Refused { code: code.to_owned(), cause: cause.into(), body: None }
+    }
+
     /// Whether the same request may succeed later.
     pub const fn is_passing(&self) -> bool {
         matches!(self, Self::Passing { .. })
@@ -78,7 +104,7 @@ impl LedgerError {
     fn outcome(&self) -> Option<Outcome> {
         match self {
             Self::Refused { code, .. } => Outcome::from_code(code),
-            Self::Passing { .. } => None,
+            Self::Passing { .. } | Self::Key(_) => None,
         }
     }
 }

@@ -18,8 +18,6 @@
 pub mod access;
 #[cfg(not(target_family = "wasm"))]
 pub mod dial;
-#[cfg(not(target_family = "wasm"))]
-pub mod failed_body;
 pub mod frame;
 #[cfg(not(target_family = "wasm"))]
 pub mod ledger_error;

@@ -6,6 +6,7 @@
 use std::{fmt::Display, process::ExitCode};
 
 use weft_client::host::{ClientError, PostError, market::MarketError, network::TrustError};
+use weft_core::keys::KeyError;
 use weft_gateway::device::RegistryError;
 use weft_keys::{BackendError, OpenError, genesis_file::GenesisFileError, key_file::KeyFileError};
 use weft_market::access::AccessClientError;
@@ -131,6 +132,7 @@ macro_rules! from_library {
 
 from_library!(ClientError, PostError, TrustError, KeyFileError, BackendError, OpenError);
 from_library!(GenesisFileError, RegistryError, AccessClientError, MarketError, TextError);
+from_library!(KeyError);
 
 impl From<Error> for Failure {
     fn from(error: Error) -> Self {

@@ -13,7 +13,7 @@ use std::{
 
 use clap::Parser;
 use tokio::runtime::Builder;
-use weft_sdk::{argument, files::contexts, key_source};
+use weft_sdk::{argument, files::contexts};
 
 use crate::{failure::Failure, output::Output};
 
@@ -58,7 +58,7 @@ pub(crate) fn run_on_threads<A>(
     threads(&args, &mut runtime);
     match block_on(runtime, command(args, Output::new(is_json).select())) {
         Ok(()) => ExitCode::SUCCESS,
-        Err(failure) => Failure(contexts::explain(key_source::explain(failure.0))).report(is_json),
+        Err(failure) => Failure(contexts::explain(failure.0)).report(is_json),
     }
 }
 

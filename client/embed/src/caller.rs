@@ -10,7 +10,7 @@ use tokio::{
     sync::{Mutex, mpsc},
 };
 use weft_client::host::content::foreign;
-use weft_sdk::{ChangeResult, Error, Note, Notes, argument::parse_optional, key_source};
+use weft_sdk::{ChangeResult, Error, Note, Notes, argument::parse_optional};
 
 /// Size of a request: a group of the longest readings, with a margin. A longer one is refused.
 const REQUEST_BYTES_MAX: u64 = 64 << 20;
@@ -75,7 +75,7 @@ pub(crate) async fn answer<R: DeserializeOwned>(
     let result = tokio::select! {
         biased;
         () = closed => return,
-        result = call => result.map_err(key_source::explain),
+        result = call => result,
     };
     let last = result.as_ref().map_or_else(Reply::error, |()| Reply::End(()));
     // The program may have left.

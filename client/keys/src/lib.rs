@@ -26,29 +26,23 @@ mod pkcs11;
 mod retrying;
 
 use std::{
-    fmt,
+    fmt, mem,
     path::Path,
-    sync::{
-        Arc, Mutex, MutexGuard, PoisonError,
-        atomic::{AtomicBool, Ordering},
-    },
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
 use weft_core::{
     address::Address,
     keys::{
-        Dilithium2Key, HostKey, HostVerifier, KeyError, PublicKey, Scheme, Sign, SignFailure,
-        Signature, Verify as _,
+        Dilithium2Key, HostKey, HostVerifier, KeyError, PublicKey, Scheme, Sign, Signature,
+        Verify as _,
     },
     tx::Body,
 };
 
-pub use self::{
-    error::{BackendError, Fault, OpenError},
-    key_file::Seed,
-    location::Location,
-    retrying::RetryingKey,
-};
+pub use weft_core::keys::{BackendError, Fault};
+
+pub use self::{error::OpenError, key_file::Seed, location::Location, retrying::RetryingKey};
 use crate::key_file::KeyFileError;
 
 /// Opens the key at `uri`, with the account of its [account file](account_file), which
@@ -118,8 +112,8 @@ struct ExternalKey {
     backend: Box<dyn Backend>,
     public: PublicKey,
     account: Option<Address>,
-    last_failure: Mutex<Option<BackendError>>,
-    is_failing: AtomicBool,
+    /// The failure of the last request, so that the log has each cause once.
+    failure: Mutex<Option<BackendError>>,
 }
 
 /// An agent or a token. The returned signatures are not verified yet.
@@ -166,15 +160,9 @@ impl Key {
         public: PublicKey,
         account: Option<Address>,
     ) -> Self {
-        let (last_failure, is_failing) = Default::default();
         let backend = Box::new(backend);
-        Self::of(Secret::External(ExternalKey {
-            backend,
-            public,
-            account,
-            last_failure,
-            is_failing,
-        }))
+        let failure = Mutex::default();
+        Self::of(Secret::External(ExternalKey { backend, public, account, failure }))
     }
 
     /// A key whose signatures come from `sign`, such as a request to a site.
@@ -209,22 +197,6 @@ impl Key {
             Secret::Local { .. } | Secret::Dilithium2(_) => None,
             Secret::External(external) => external.account,
         }
-    }
-
-    /// The cause of the latest [`KeyError::Signing`] of an agent or a token.
-    pub fn last_failure(&self) -> Option<BackendError> {
-        match &self.secret {
-            Secret::Local { .. } | Secret::Dilithium2(_) => None,
-            Secret::External(external) => lock(&external.last_failure).clone(),
-        }
-    }
-
-    /// Splits the text of an error at a failed signature. Returns the step before, and the cause
-    /// that the agent or the token gave, for which [`KeyError`] has no room.
-    pub fn explain<'a>(&self, error: &'a str) -> Option<(&'a str, BackendError)> {
-        let generic = KeyError::Signing { scheme: self.public_key().scheme() }.to_string();
-        let (step, _) = error.split_once(&generic)?;
-        Some((step.trim_end_matches([':', ' ']), self.last_failure()?))
     }
 
     /// Fails unless the back end signs messages that are not bodies, as a node needs.
@@ -266,13 +238,12 @@ impl Sign for Key {
         self.account.or(self.account()).unwrap_or(Address::of(self.public_key().id()))
     }
 
-    fn sign_once(&self, message: &[u8]) -> Result<Signature, SignFailure> {
-        let Secret::External(external) = &self.secret else {
-            return self.sign(message).map_err(|error| SignFailure::new(error.to_string(), false));
-        };
+    fn sign_once(&self, message: &[u8]) -> Result<Signature, KeyError> {
+        let Secret::External(external) = &self.secret else { return self.sign(message) };
+        // The caller logs the failure, which a stranger can provoke.
         let answer = external.backend.sign(message);
         let verified = answer.and_then(|bytes| external.verify(message, bytes));
-        verified.map_err(|error| SignFailure::new(error.to_string(), error.fault == Fault::Refused))
+        verified.map_err(|error| KeyError::Backend(Box::new(error)))
     }
 }
 
@@ -290,17 +261,16 @@ impl ExternalKey {
         answer: Result<Vec<u8>, BackendError>,
     ) -> Result<Signature, KeyError> {
         let verified = answer.and_then(|bytes| self.verify(message, bytes));
-        let was_failing = self.is_failing.swap(verified.is_err(), Ordering::Relaxed);
-        if was_failing && verified.is_ok() {
-            tracing::info!("key signs again");
-        }
-        verified.map_err(|error| {
-            let previous = lock(&self.last_failure).replace(error.clone());
-            if !was_failing || previous.as_ref() != Some(&error) {
+        let failure = verified.as_ref().err();
+        let previous = mem::replace(&mut *lock(&self.failure), failure.cloned());
+        match failure {
+            None if previous.is_some() => tracing::info!("key signs again"),
+            Some(error) if previous.as_ref() != Some(error) => {
                 tracing::error!(%error, "key does not sign");
             }
-            KeyError::Signing { scheme: self.public.scheme() }
-        })
+            _ => {}
+        }
+        verified.map_err(|error| KeyError::Backend(Box::new(error)))
     }
 
     fn verify(&self, message: &[u8], bytes: Vec<u8>) -> Result<Signature, BackendError> {

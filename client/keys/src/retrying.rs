@@ -14,7 +14,7 @@ use std::{
 
 use weft_core::{
     address::Address,
-    keys::{KeyError, PublicKey, Sign, SignFailure, Signature},
+    keys::{KeyError, PublicKey, Sign, Signature},
     tx::Body,
 };
 
@@ -74,7 +74,7 @@ impl Sign for RetryingKey {
         self.key.signs_for()
     }
 
-    fn sign_once(&self, message: &[u8]) -> Result<Signature, SignFailure> {
+    fn sign_once(&self, message: &[u8]) -> Result<Signature, KeyError> {
         self.key.sign_once(message)
     }
 }

@@ -143,7 +143,7 @@ impl CommandGateway {
                 let bytes = HEXLOWER.decode(signed.bytes.as_bytes()).map_err(Error::failed)?;
                 SignedCommandRequest::from_bytes(&bytes).map_err(Error::failed)?
             }
-            None => request.sign(key).map_err(|it| Error::failed(it).next("check the key"))?,
+            None => request.sign(key)?,
         };
         Ok(self.client.command_request(&signed, timeout).await)
     }

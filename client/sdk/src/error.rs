@@ -9,7 +9,7 @@ use weft_client::{
     host::DEFAULT_NODES,
     host::{ClientError, PostError, codes, content::foreign, network::TrustError},
 };
-use weft_core::digest::BodyId;
+use weft_core::{digest::BodyId, keys::KeyError};
 use weft_keys::{
     BackendError, Fault, OpenError, genesis_file::GenesisFileError, key_file::KeyFileError,
 };
@@ -170,8 +170,8 @@ impl std::error::Error for Error {}
 impl From<ClientError> for Error {
     fn from(error: ClientError) -> Self {
         let kind = match &error {
+            ClientError::Draft(DraftError::Key(error)) => return error.clone().into(),
             ClientError::Url { .. } | ClientError::Scheme { .. } => ErrorKind::Usage,
-            ClientError::Draft(DraftError::Key(_)) => ErrorKind::Failed,
             ClientError::Draft(_) => ErrorKind::Usage,
             ClientError::Unreachable { .. } | ClientError::NotANode { .. } => {
                 ErrorKind::Unreachable
@@ -260,6 +260,15 @@ impl From<BackendError> for Error {
             Fault::Refused => ErrorKind::Refused,
         };
         Self::new(kind, error.cause).next(error.next)
+    }
+}
+
+impl From<KeyError> for Error {
+    fn from(error: KeyError) -> Self {
+        match error {
+            KeyError::Backend(error) => (*error).into(),
+            other => Self::failed(other),
+        }
     }
 }
 

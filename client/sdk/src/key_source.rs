@@ -13,7 +13,7 @@ use weft_text::files::is_taken;
 use crate::{Error, site};
 
 /// The keys that this command opened by URI: at most one per argument. A token then gets one
-/// login, and [`explain`] finds the cause of a failed signature.
+/// login.
 static OPENED: Mutex<Vec<(PathBuf, Arc<Key>)>> = Mutex::new(Vec::new());
 
 /// Opens the key at `uri`.
@@ -60,17 +60,6 @@ pub fn stem(uri: &Path, key: &Key) -> Result<PathBuf, Error> {
 /// Sets the next step after a key file failed to open. The failure of a URI has its own.
 pub fn next_for_file(failure: Error, uri: &Path, step: &str) -> Error {
     if Location::of(uri).is_file() { failure.next(step) } else { failure }
-}
-
-/// Replaces the error of a failed signature by the cause that the agent or the token gave.
-pub fn explain(failure: Error) -> Error {
-    let explained = opened().iter().find_map(|(_, key)| {
-        Some(match key.explain(failure.cause())? {
-            ("", actual) => Error::from(actual),
-            (step, actual) => Error::from(actual).during(step),
-        })
-    });
-    explained.unwrap_or(failure)
 }
 
 fn opened() -> MutexGuard<'static, Vec<(PathBuf, Arc<Key>)>> {

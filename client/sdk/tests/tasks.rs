@@ -102,16 +102,17 @@ fn the_result_of_a_market_call_does_not_depend_on_its_words() {
         let error = Error::from(MarketError::Open(OpenError::Ledger(error)));
         error.body().zip(error.result())
     };
-    let refusal = |cause: &str| LedgerError::Refused { code: "late".into(), cause: cause.into() };
+    let refusal =
+        |cause: &str, body| LedgerError::Refused { code: "late".into(), cause: cause.into(), body };
     let [first, second, other] = [1, 2, 3].map(|byte| BodyId([byte; 32]));
     let misleading = [
         format!("transaction {other} is open: x"),
         format!("transaction {other} had no effect: x"),
     ];
     for cause in misleading.iter().map(String::as_str).chain(["any words"]) {
-        assert_eq!(convert(refusal(cause)), None, "{cause}");
-        let open = refusal(cause).about(FailedBody::Open(first));
-        let refused = refusal(&cause.to_uppercase()).about(FailedBody::Refused(second));
+        assert_eq!(convert(refusal(cause, None)), None, "{cause}");
+        let open = refusal(cause, Some(FailedBody::Open(first)));
+        let refused = refusal(cause, Some(FailedBody::Refused(second)));
         assert_eq!(convert(open), Some((first, ChangeResult::Open)), "{cause}");
         assert_eq!(convert(refused), Some((second, ChangeResult::Refused)), "{cause}");
     }

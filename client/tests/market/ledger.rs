@@ -149,7 +149,7 @@ impl Ledger for MemoryLedger {
         let mut state = self.state();
         let is_new = state.bodies.insert(sealed.body.id(), sealed.body.clone()).is_none();
         let applied = if is_new { state.apply(&sealed.body) } else { Ok(()) };
-        let refusal = |code: &str| LedgerError::Refused { code: code.into(), cause: code.into() };
+        let refusal = |code: &str| LedgerError::refused(code, code);
         Box::pin(std::future::ready(applied.map_err(refusal)))
     }
 

@@ -11,6 +11,8 @@
 //! deterministic (FIPS 204 section 3.4, `rnd` = 0), so a replayed run is identical.
 
 #[cfg(feature = "alloc")]
+mod backend;
+#[cfg(feature = "alloc")]
 mod device;
 #[cfg(feature = "host")]
 mod dilithium2;
@@ -26,6 +28,8 @@ mod values;
 use crate::digest::{Domain, Hasher, KeyId};
 
 #[cfg(feature = "alloc")]
+pub use backend::{BackendError, Fault};
+#[cfg(feature = "alloc")]
 pub use device::{DeviceKey, DeviceVerifier};
 #[cfg(feature = "host")]
 pub use dilithium2::Dilithium2Key;
@@ -36,7 +40,7 @@ pub use seed::{SeedKey, Signer, put_public_key, put_signature};
 #[cfg(feature = "alloc")]
 use values::same_scheme;
 #[cfg(feature = "alloc")]
-pub use values::{PublicKey, Sign, SignFailure, Signature, SignatureError, Verify};
+pub use values::{PublicKey, Sign, Signature, SignatureError, Verify};
 
 /// The identifier of a key, computed from its bytes without a length check: `H("weft.key", scheme
 /// || key)`.
@@ -49,8 +53,9 @@ fn key_hasher(scheme: Scheme) -> Hasher {
     Hasher::new(Domain::Key).chain(&[scheme.tag()])
 }
 
-/// Error of a key. Always caused by the caller.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+/// Error of a key. Never caused by a peer. Its variants depend on the feature `alloc`.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
 pub enum KeyError {
     /// The length does not match the scheme.
     #[error("wrong length of a {scheme} {what}: expected {expected} bytes, actual {actual}")]
@@ -80,10 +85,14 @@ pub enum KeyError {
         /// The scheme.
         scheme: Scheme,
     },
-    /// The library, agent or token refused to sign.
-    #[error("the {scheme} key failed to sign; check its agent or token, or create another key")]
+    /// The library, or the signer of a device, gave no signature.
+    #[error("the {scheme} key failed to sign; check its signer, or create another key")]
     Signing {
         /// The scheme.
         scheme: Scheme,
     },
+    /// The agent, token or site that keeps the secret gave no signature.
+    #[cfg(feature = "alloc")]
+    #[error(transparent)]
+    Backend(alloc::boxed::Box<BackendError>),
 }

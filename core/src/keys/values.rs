@@ -4,10 +4,7 @@
 //!
 //! Left out on purpose: the implementations (`device`, `host`).
 
-use alloc::{
-    string::{String, ToString as _},
-    vec::Vec,
-};
+use alloc::vec::Vec;
 
 use bytes::Bytes;
 
@@ -150,26 +147,8 @@ pub trait Sign: Send + Sync {
     }
 
     /// As [`Self::sign`], for a caller that must not wait: a key in another process is asked once.
-    fn sign_once(&self, message: &[u8]) -> Result<Signature, SignFailure> {
-        self.sign(message).map_err(|error| SignFailure::new(error.to_string(), false))
-    }
-}
-
-/// Reason why a key gave no signature.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{cause}")]
-#[non_exhaustive]
-pub struct SignFailure {
-    /// The cause, with the next step.
-    pub cause: String,
-    /// Whether the limits of the signer exclude the message. The cause then names the permission.
-    pub is_refusal: bool,
-}
-
-impl SignFailure {
-    /// Creates a failure.
-    pub const fn new(cause: String, is_refusal: bool) -> Self {
-        Self { cause, is_refusal }
+    fn sign_once(&self, message: &[u8]) -> Result<Signature, KeyError> {
+        self.sign(message)
     }
 }
 

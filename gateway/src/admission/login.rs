@@ -11,7 +11,7 @@
 //! Left out on purpose: a login without a node. Stored tokens stay valid during an outage.
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use aws_lc_rs::rand;
@@ -27,7 +27,7 @@ use weft_core::codec::{encode_blob, encode_text};
 use weft_core::device::{Device, DeviceState};
 use weft_core::digest::KeyId;
 use weft_core::epoch::Trust;
-use weft_core::keys::{HostVerifier, KeyError, PublicKey, Sign, SignFailure, Signature};
+use weft_core::keys::{Fault, HostVerifier, KeyError, PublicKey, Sign, Signature};
 use weft_core::time::Span;
 
 use crate::account::GatewayAccount;
@@ -168,9 +168,9 @@ impl LoginService {
             let address = key.signs_for();
             let credentials = &Credentials::default();
             let verifier = Verifier::new(trust, &HostVerifier, UPTIME);
-            let key = LoginKey::new(&*key);
+            let key = LoginKey(&*key);
             let own = Identity { address, key: &key, credentials };
-            Responder::new(&hello, own, &verifier, &[], &seed).map_err(|error| key.explain(error))
+            Responder::new(&hello, own, &verifier, &[], &seed).map_err(handshake_error)
         });
         let answered = answered.await.map_err(|_| LoginError::Unavailable("it shuts down"))?;
         let (responder, answer) = answered?;
@@ -357,39 +357,29 @@ impl LoginService {
     }
 }
 
-/// A key that keeps the cause of its failure.
-pub(super) struct LoginKey<'a> {
-    key: &'a dyn Sign,
-    failure: OnceLock<SignFailure>,
-}
-
-impl<'a> LoginKey<'a> {
-    pub(super) fn new(key: &'a dyn Sign) -> Self {
-        Self { key, failure: OnceLock::new() }
-    }
-
-    /// Converts the error of a handshake. Of a failed signer, a device learns only the missing
-    /// permission.
-    fn explain(&self, error: PeerError) -> LoginError {
-        let Some(failure) = self.failure.get() else { return error.into() };
-        tracing::warn!(%failure, "cannot sign a login");
-        match failure.is_refusal {
-            true => LoginError::Forbidden(failure.cause.clone()),
-            false => LoginError::Unavailable("its key does not sign"),
-        }
-    }
-}
+/// A key that asks its back end once, because a device waits for the answer.
+struct LoginKey<'a>(&'a dyn Sign);
 
 impl Sign for LoginKey<'_> {
     fn public_key(&self) -> &PublicKey {
-        self.key.public_key()
+        self.0.public_key()
     }
 
     fn sign(&self, message: &[u8]) -> Result<Signature, KeyError> {
-        self.key.sign_once(message).map_err(|failure| {
-            self.failure.get_or_init(|| failure);
-            KeyError::Signing { scheme: self.public_key().scheme() }
-        })
+        self.0.sign_once(message)
+    }
+}
+
+/// Converts the error of a handshake. Of a failed signer, a device learns only the missing
+/// permission.
+fn handshake_error(error: PeerError) -> LoginError {
+    let PeerError::Key(failure) = &error else { return error.into() };
+    tracing::warn!(%failure, "cannot sign a login");
+    match failure {
+        KeyError::Backend(backend) if backend.fault == Fault::Refused => {
+            LoginError::Forbidden(backend.to_string())
+        }
+        _ => LoginError::Unavailable("its key does not sign"),
     }
 }
 

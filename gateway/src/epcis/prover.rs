@@ -85,10 +85,10 @@ impl StreamProver {
         };
         let proof = match timeout(PROOF_TIMEOUT, request).await {
             Ok(Ok(Some(proof))) => proof,
-            Ok(Err(LedgerError::Refused { code, cause })) if code == codes::NOT_PROVEN => {
+            Ok(Err(LedgerError::Refused { code, cause, .. })) if code == codes::NOT_PROVEN => {
                 return Err(InvalidProof(cause));
             }
-            Ok(Err(LedgerError::Refused { code, cause })) if code == codes::NOT_LINKED => {
+            Ok(Err(LedgerError::Refused { code, cause, .. })) if code == codes::NOT_LINKED => {
                 trust.report(Some(cause));
                 return Ok(None);
             }

@@ -229,10 +229,8 @@ impl AccessHost for NodeHost {
 
     fn view<'a>(&'a self, request: &'a Request) -> LedgerFuture<'a, LedgerView> {
         Box::pin(async move {
-            let kind = self.kind().await.map_err(|error| LedgerError::Passing {
-                cause: error.to_string(),
-                retry_after: None,
-            })?;
+            let kind =
+                self.kind().await.map_err(|error| LedgerError::passing(error.to_string()))?;
             self.chunks.wait_until_checked().await;
             let mut view = ledger_view(&self.node, kind, request).await?;
             // The view is then that of a ledger which has deleted the Grant.

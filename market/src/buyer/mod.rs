@@ -51,7 +51,7 @@ pub use self::signature_terms::SignatureTerms;
 pub use self::{
     counter::Counter,
     input::{Input, Ticket},
-    out::{EndReason, Event, Out},
+    out::{ChunkFault, EndReason, Event, Out},
     settings::{Exposure, Limits, PurchaseOptions, Settings},
     terms_request::{TermsRequest, TermsResponse},
 };
@@ -283,7 +283,7 @@ impl Buyer {
             _ if is_lost => self.loss_of_released(),
             // A missing key is the graver news.
             Some(sequence) if self.counter.unkeyed.is_empty() => {
-                EndReason::Cheated { sequence, reason: out::UNMET_DEMAND, lost: Amount::ZERO }
+                EndReason::Cheated { sequence, reason: ChunkFault::UnmetDemand, lost: Amount::ZERO }
             }
             _ => reason,
         };

@@ -126,12 +126,12 @@ pub enum EndReason {
     },
     /// A paid chunk cannot be decrypted to the readings of its batch, or its sensor has not signed
     /// them. The exposure is lost. Batch and key prove the fault of the seller.
-    #[error("chunk {sequence} {}", describe(*.reason, *.lost))]
+    #[error("chunk {sequence} {}", ChunkFault::describe(*.reason, *.lost))]
     Cheated {
         /// Sequence of the chunk.
         sequence: u64,
         /// Cause of the failure.
-        reason: OpenError,
+        reason: ChunkFault,
         /// Value of all chunks paid without a key.
         lost: Amount,
     },
@@ -155,38 +155,33 @@ pub enum EndReason {
     Settled,
 }
 
-impl EndReason {
-    /// The cause, if the signatures of a sensor have ended the purchase.
-    #[doc(hidden)]
-    pub fn signature_fault(&self) -> Option<SignatureFault> {
-        let Self::Cheated { reason, .. } = self else { return None };
-        signature_fault(*reason).or(self.is_unmet_demand().then_some(SignatureFault::Unsigned))
-    }
-
-    /// Whether the last chunk is delivered, but has readings without the signature that the user
-    /// demands. Its seller has promised none, and nothing is lost.
-    #[doc(hidden)]
-    pub fn is_unmet_demand(&self) -> bool {
-        matches!(self, Self::Cheated { reason: UNMET_DEMAND, .. })
-    }
+/// Reason why a paid chunk ends a purchase.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ChunkFault {
+    /// The chunk does not decrypt to the readings of its batch.
+    Unopened(OpenError),
+    /// The signatures of the sensor are invalid, or break the promise of the offer.
+    Signature(SignatureFault),
+    /// The chunk is delivered, but has readings without the signature that the user demands. Its
+    /// seller has promised none, and nothing is lost.
+    UnmetDemand,
 }
 
-pub(super) const UNMET_DEMAND: OpenError = OpenError::Garbage("a demanded signature is missing");
-
-/// The released error types cannot grow, so they carry a fault as its text.
-fn signature_fault(reason: OpenError) -> Option<SignatureFault> {
-    SignatureFault::ALL.into_iter().find(|fault| reason == OpenError::Garbage(fault.text()))
-}
-
-fn describe(reason: OpenError, lost: Amount) -> String {
-    match signature_fault(reason) {
-        Some(fault) if lost == Amount::ZERO => {
-            format!("was paid by an earlier run, and stays refused: {fault}")
+impl ChunkFault {
+    fn describe(self, lost: Amount) -> String {
+        match self {
+            Self::Unopened(error) => {
+                format!("was paid but cannot be decrypted: {error}; lost {lost} base units")
+            }
+            Self::Signature(fault) if lost == Amount::ZERO => {
+                format!("was paid by an earlier run, and stays refused: {fault}")
+            }
+            Self::Signature(fault) => {
+                format!("was paid but is refused: {fault}; lost {lost} base units")
+            }
+            Self::UnmetDemand => "has readings without the demanded signature, so the purchase \
+                 has stopped; repeating it continues behind that chunk"
+                .to_owned(),
         }
-        Some(fault) => format!("was paid but is refused: {fault}; lost {lost} base units"),
-        None if reason == UNMET_DEMAND => "has readings without the demanded signature, so the \
-             purchase has stopped; repeating it continues behind that chunk"
-            .to_owned(),
-        None => format!("was paid but cannot be decrypted: {reason}; lost {lost} base units"),
     }
 }

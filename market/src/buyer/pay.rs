@@ -12,7 +12,7 @@ use weft_core::{
 use weft_formats::signed::{self, Mark, SignatureFault};
 
 use super::{
-    Buyer, Code, Connection, Counter, EndReason, Event, Exposure, Out, ToSeller,
+    Buyer, ChunkFault, Code, Connection, Counter, EndReason, Event, Exposure, Out, ToSeller,
     pending_chunk::{BatchLookup, PENDING_CHUNKS_MAX, PendingChunk},
 };
 use crate::{
@@ -263,9 +263,10 @@ impl Buyer {
             pending.key = Some(key.key);
             return;
         };
-        let opened = open(batch, &key.key, &pending.chunk.ciphertext).and_then(|chunk| {
-            let marks = self.check_signatures(&chunk);
-            Ok((chunk, marks.map_err(|fault| OpenError::Garbage(fault.text()))?))
+        let opened = open(batch, &key.key, &pending.chunk.ciphertext);
+        let opened = opened.map_err(ChunkFault::Unopened).and_then(|chunk| {
+            let marks = self.check_signatures(&chunk).map_err(ChunkFault::Signature)?;
+            Ok((chunk, marks))
         });
         match opened {
             Ok((chunk, marks)) => {
@@ -279,8 +280,10 @@ impl Buyer {
                 let sequence = paid.sequence;
                 let lost = self.exposed();
                 let (code, expected) = match reason {
-                    OpenError::WrongKey => (Code::WrongKey, paid.index.into()),
-                    OpenError::Garbage(_) => (Code::WrongReadings, sequence),
+                    ChunkFault::Unopened(OpenError::WrongKey) => {
+                        (Code::WrongKey, paid.index.into())
+                    }
+                    _ => (Code::WrongReadings, sequence),
                 };
                 self.end(EndReason::Cheated { sequence, reason, lost }, code, expected, out);
             }

@@ -80,9 +80,7 @@ impl TermsRequest {
             OpenError::WrongKey => {
                 EndReason::Broken("the key of a sample does not match its commitment")
             }
-            OpenError::Garbage(_) => {
-                EndReason::Broken("the readings of a sample do not match its batch")
-            }
+            _ => EndReason::Broken("the readings of a sample do not match its batch"),
         })?;
         Ok(Some((sequence, chunk)))
     }

@@ -137,7 +137,7 @@ pub async fn open_channel(
         (Some(found), _) => Ok(BuyerChannel { channel: found.channel, chain, counter }),
         (None, Ok(())) => {
             let cause = "the new channel is already closed; retry".to_owned();
-            Err(LedgerError::Refused { code: Outcome::NoChannel.code().to_owned(), cause }.into())
+            Err(LedgerError::refused(Outcome::NoChannel.code(), cause).into())
         }
         (None, Err(error)) => {
             // After any other error the deposit can be locked, and the next run needs the secret.

@@ -15,7 +15,7 @@ use weft_core::{
     units::Amount,
 };
 use weft_formats::offer::Sensor;
-pub use weft_sealed::ledger_error::{LedgerError, LedgerFuture};
+pub use weft_sealed::ledger_error::{FailedBody, LedgerError, LedgerFuture};
 
 use crate::ledger::OpenChannel;
 

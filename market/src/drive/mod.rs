@@ -42,14 +42,13 @@ mod settlement;
 mod shared_store;
 mod terms_request;
 
-use weft_sealed::{dial, failed_body, link, store::group_commit};
+use weft_sealed::{dial, link, store::group_commit};
 
 #[doc(hidden)]
 pub use self::chunk_eraser::copy_without_erased;
 #[doc(hidden)]
 pub use self::{
     batch_bundler::STREAM_BATCHES_MAX,
-    failed_body::FailedBody,
     settlement::{Lapse, LapseReceiver, settle_channels},
 };
 
@@ -60,7 +59,7 @@ pub use self::{
     chunk_sealer::ChunkSealerError,
     dial::{Dial, DialError, DialFuture},
     group_commit::GroupCommitWriter,
-    ledger::{Ledger, LedgerError, LedgerFuture, Resumption},
+    ledger::{FailedBody, Ledger, LedgerError, LedgerFuture, Resumption},
     link::LinkError,
     refund_request::request_refund,
     retry::retry_transient,

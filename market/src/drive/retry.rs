@@ -21,7 +21,7 @@ where
     let mut backoff = Backoff::new(PAUSE_MIN, PAUSE_MAX);
     loop {
         match request().await {
-            Err(LedgerError::Passing { cause, retry_after }) => {
+            Err(LedgerError::Passing { cause, retry_after, .. }) => {
                 tracing::warn!(%cause, "ledger request failed; retrying");
                 let pause = backoff.next_pause();
                 sleep(retry_after.unwrap_or(pause).min(PAUSE_MAX)).await;

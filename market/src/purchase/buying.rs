@@ -29,7 +29,7 @@ use super::{
     wanted::{EarlyChunk, first_wanted},
 };
 use crate::{
-    buyer::{EndReason, Event},
+    buyer::{ChunkFault, EndReason, Event},
     frame::Code,
     seal::BatchMismatch,
 };
@@ -246,9 +246,10 @@ impl PurchaseRun {
     /// The chunk that the last session has refused for its signatures, if an earlier run has paid
     /// for it. That loss is not one of this run.
     fn note_earlier_refusal(&mut self) -> Option<u64> {
-        let is_refusal = self.reason.signature_fault().is_some() && !self.reason.is_unmet_demand();
         match &mut self.reason {
-            EndReason::Cheated { sequence, lost, .. } if is_refusal && self.may_give_up => {
+            EndReason::Cheated { sequence, lost, reason: ChunkFault::Signature(_) }
+                if self.may_give_up =>
+            {
                 *lost = Amount::ZERO;
                 Some(*sequence)
             }

@@ -8,7 +8,7 @@ use weft_core::{
     units::Amount,
 };
 use weft_market::{
-    buyer::{EndReason, Event, TermsRequest},
+    buyer::{ChunkFault, EndReason, Event, TermsRequest},
     frame::{Code, Quote, Refusal, SealedChunk, ToBuyer, ToSeller, Welcome},
     seal::{BatchMismatch, OpenError},
     seller,
@@ -92,7 +92,7 @@ fn a_wrong_key_ends_the_purchase_and_costs_one_chunk() {
     while world.settle_once() {}
     let wrong = world.key(3, 77);
     world.seller_sends(&ToBuyer::Key(wrong));
-    let (sequence, reason, lost) = (0, OpenError::WrongKey, Amount(9));
+    let (sequence, reason, lost) = (0, ChunkFault::Unopened(OpenError::WrongKey), Amount(9));
     assert_eq!(world.ending(), Some(&EndReason::Cheated { sequence, reason, lost }));
     assert_eq!(world.refusal(), Some(Refusal::new(Code::WrongKey, 3)));
     let next = world.chunk(1, 3);
@@ -115,12 +115,8 @@ fn a_wrong_plaintext_ends_the_purchase_and_costs_one_chunk() {
     assert_eq!(world.payment(), Some(3));
     let key = world.key(3, 0);
     world.seller_sends(&ToBuyer::Key(key));
-    let ending = world.ending().cloned();
-    let Some(EndReason::Cheated { sequence: 0, reason: OpenError::Garbage(_), lost: Amount(9) }) =
-        ending
-    else {
-        panic!("{ending:?}");
-    };
+    let reason = ChunkFault::Unopened(OpenError::InvalidTag);
+    assert_eq!(world.ending(), Some(&EndReason::Cheated { sequence: 0, reason, lost: Amount(9) }));
     assert_eq!(world.refusal(), Some(Refusal::new(Code::WrongReadings, 0)));
 }
 

@@ -57,16 +57,16 @@ pub fn open(batch: &SealedBatch, key: &[u8; 32], ciphertext: &[u8]) -> Result<Ch
         return Err(OpenError::WrongKey);
     }
     let plain = cipher::decrypt(key, nonce(batch), &additional_data(batch), ciphertext)
-        .ok_or(OpenError::Garbage("invalid authentication tag"))?;
-    let chunk = Chunk::from_bytes(&plain).map_err(|_| OpenError::Garbage("not a chunk"))?;
+        .ok_or(OpenError::InvalidTag)?;
+    let chunk = Chunk::from_bytes(&plain).map_err(|_| OpenError::NotAChunk)?;
     if chunk.root() != batch.plain_root {
-        return Err(OpenError::Garbage("wrong root"));
+        return Err(OpenError::WrongRoot);
     }
     if chunk.readings().len() != usize::from(batch.count) {
-        return Err(OpenError::Garbage("wrong number of readings"));
+        return Err(OpenError::WrongCount);
     }
     if span(&chunk) != (batch.first, batch.last) {
-        return Err(OpenError::Garbage("wrong times"));
+        return Err(OpenError::WrongTimes);
     }
     Ok(chunk)
 }
@@ -77,9 +77,21 @@ pub enum OpenError {
     /// The key does not match the commitment in the batch.
     #[error("the key does not match the commitment in the batch")]
     WrongKey,
-    /// The key is right, but the content does not match the batch.
-    #[error("the readings do not match the batch: {0}")]
-    Garbage(&'static str),
+    /// The key is right, but the ciphertext was not sealed for this batch.
+    #[error("the readings do not match the batch: invalid authentication tag")]
+    InvalidTag,
+    /// The plaintext is no list of readings.
+    #[error("the readings do not match the batch: not a chunk")]
+    NotAChunk,
+    /// The readings have another root than the batch states.
+    #[error("the readings do not match the batch: wrong root")]
+    WrongRoot,
+    /// The chunk has another number of readings than the batch states.
+    #[error("the readings do not match the batch: wrong number of readings")]
+    WrongCount,
+    /// The readings span other times than the batch states.
+    #[error("the readings do not match the batch: wrong times")]
+    WrongTimes,
 }
 
 /// Times of the earliest and the latest reading of a chunk.

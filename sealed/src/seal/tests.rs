@@ -1,7 +1,5 @@
 //! Tests of sealing, opening and chunking.
 
-use std::assert_matches;
-
 use proptest::prelude::*;
 use weft_core::{
     market::batch::{Reading, SealLevel, ciphertext_digest},
@@ -74,7 +72,7 @@ fn ciphertext_opens_with_its_own_batch_only() {
     ];
     for other in others {
         let opened = open(&other, &key, &ciphertext);
-        assert_matches!(opened, Err(OpenError::Garbage(_)));
+        assert_eq!(opened, Err(OpenError::InvalidTag));
     }
 }
 
@@ -84,22 +82,22 @@ fn batch_with_wrong_description_is_rejected() {
     let (secret, Sealed { batch, .. }) = sealed();
     let key = secret.key(5);
     let invalid = [
-        SealedBatch { count: 2, ..batch.clone() },
-        SealedBatch { first: Time::from_millis(9), ..batch.clone() },
-        SealedBatch { last: Time::from_millis(31), ..batch.clone() },
-        SealedBatch { plain_root: [9; 32], ..batch.clone() },
+        (SealedBatch { count: 2, ..batch.clone() }, OpenError::WrongCount),
+        (SealedBatch { first: Time::from_millis(9), ..batch.clone() }, OpenError::WrongTimes),
+        (SealedBatch { last: Time::from_millis(31), ..batch.clone() }, OpenError::WrongTimes),
+        (SealedBatch { plain_root: [9; 32], ..batch.clone() }, OpenError::WrongRoot),
     ];
-    for batch in invalid {
+    for (batch, expected) in invalid {
         let mut bytes = chunk().to_bytes();
         let data = additional_data(&batch);
         cipher::encrypt(&key, nonce(&batch), &data, &mut bytes);
         let opened = open(&batch, &key, &bytes);
-        assert_matches!(opened, Err(OpenError::Garbage(_)));
+        assert_eq!(opened, Err(expected));
     }
     let mut bytes = b"no chunk".to_vec();
     let data = additional_data(&batch);
     cipher::encrypt(&key, nonce(&batch), &data, &mut bytes);
-    assert_eq!(open(&batch, &key, &bytes), Err(OpenError::Garbage("not a chunk")));
+    assert_eq!(open(&batch, &key, &bytes), Err(OpenError::NotAChunk));
 }
 
 #[test]

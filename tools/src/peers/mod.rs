@@ -16,7 +16,8 @@ use crate::failure::{Exit, Failure};
 impl From<ConnectionError> for Failure {
     fn from(error: ConnectionError) -> Self {
         let exit = match &error {
-            ConnectionError::Local(_) | ConnectionError::Peer(PeerError::Key(_)) => Exit::Failed,
+            ConnectionError::Peer(PeerError::Key(error)) => return error.clone().into(),
+            ConnectionError::Local(_) => Exit::Failed,
             ConnectionError::Transport(_) => Exit::Unreachable,
             ConnectionError::Peer(PeerError::TooLarge { .. }) => Exit::Usage,
             ConnectionError::Peer(PeerError::Refused(_) | PeerError::Expired) => Exit::Refused,

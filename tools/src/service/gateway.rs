@@ -230,7 +230,11 @@ fn follow_device_commands(config: &mut Config, output: Output) {
 
 fn not_started(error: &StartError) -> Failure {
     match error {
-        StartError::Registry(_) | StartError::Node(_) | StartError::Tls(_) => Failure::usage(error),
+        StartError::Registry(_)
+        | StartError::Files(_)
+        | StartError::Node(_)
+        | StartError::Tls(_) => Failure::usage(error),
+        StartError::Account(error) => error.clone().into(),
         StartError::Listen { .. } => Failure::failed(error).with_code(CANNOT_LISTEN).next(
             "stop the program that uses this address, or set another one, such as \
                   --set mqtt.listen=ADDRESS:PORT",

@@ -1,7 +1,6 @@
 //! Exit codes and next steps for a node that does not start, or stops.
 
 use weft_core::epoch::PROTOCOL_NEWEST;
-use weft_keys::BackendError;
 use weft_node::{StartError, StopCause};
 
 use crate::failure::{CANNOT_LISTEN, Failure};
@@ -9,7 +8,7 @@ use crate::failure::{CANNOT_LISTEN, Failure};
 /// Maps a start error to an exit code: invalid settings, or a failure of this machine.
 pub(crate) fn not_started(error: &StartError) -> Failure {
     if let StartError::Key(error) = error
-        && let Some(error) = BackendError::within(error)
+        && let Some(error) = error.backend()
     {
         return error.clone().into();
     }

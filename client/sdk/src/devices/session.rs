@@ -254,7 +254,7 @@ impl Session {
         payload: impl Fn(Sequence) -> Result<Payload, KeyError>,
     ) -> Result<Signed, Error> {
         let sequence = self.reserve().await?;
-        self.sign(payload(sequence).map_err(Error::failed)?, Some(sequence)).await
+        self.sign(payload(sequence)?, Some(sequence)).await
     }
 
     /// Signs a payload, after a check of its costs. A repeated call gets the body of the first one.

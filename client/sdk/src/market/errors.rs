@@ -6,7 +6,7 @@ use weft_client::host::{
     market::{MarketError, SaleDetails},
 };
 use weft_market::{
-    buyer::EndReason,
+    buyer::{ChunkFault, EndReason},
     drive::{
         BuyerSessionError, FailedBody, LedgerError, OpenError, SellerServiceError,
         TermsRequestError,
@@ -59,27 +59,20 @@ impl From<MarketError> for Error {
     }
 }
 
-/// Gives `converted` the result of `error`, which returns in the error of the market call.
-pub(crate) fn keep_result(error: &Error, converted: LedgerError) -> LedgerError {
-    match error.body().zip(error.result()) {
-        Some((body, ChangeResult::Open)) => converted.about(FailedBody::Open(body)),
-        Some((body, ChangeResult::Refused)) => converted.about(FailedBody::Refused(body)),
-        Some((_, ChangeResult::Applied)) | None => converted,
-    }
-}
-
 fn from_ledger(error: &LedgerError) -> Error {
-    let failed = error.failed_body();
-    if let Some(FailedBody::Open(body)) = failed {
-        let open = Error::failed(error).left_open(body);
-        return match error {
-            LedgerError::Refused { code, .. } => open.with_code(code),
-            LedgerError::Passing { .. } => open,
-        };
-    }
-    let LedgerError::Refused { code, .. } = error else {
-        return Error::new(ErrorKind::Unreachable, error)
-            .next("check that the node is running, and repeat the command to resume");
+    let (code, failed) = match error {
+        LedgerError::Key(error) => return error.clone().into(),
+        LedgerError::Passing { body: Some(FailedBody::Open(body)), .. } => {
+            return Error::failed(error).left_open(*body);
+        }
+        LedgerError::Passing { .. } => {
+            return Error::new(ErrorKind::Unreachable, error)
+                .next("check that the node is running, and repeat the command to resume");
+        }
+        LedgerError::Refused { code, body: Some(FailedBody::Open(body)), .. } => {
+            return Error::failed(error).left_open(*body).with_code(code);
+        }
+        LedgerError::Refused { code, body, .. } => (code, *body),
     };
     match code.as_str() {
         INVALID_CALL => return Error::usage(error).with_code(code),
@@ -152,12 +145,12 @@ pub(super) fn from_end(reason: &EndReason) -> Error {
         EndReason::NotAsSealed { .. } | EndReason::Broken(_) => {
             failure.next("the chunk was not paid; choose another offer")
         }
-        EndReason::Cheated { .. } if reason.is_unmet_demand() => {
+        EndReason::Cheated { reason: ChunkFault::UnmetDemand, .. } => {
             failure.with_code(SignatureFault::CODE).next(format!(
                 "repeat the command, or omit {SENSOR_SIGNATURE} to accept such readings"
             ))
         }
-        EndReason::Cheated { .. } if reason.signature_fault().is_some() => {
+        EndReason::Cheated { reason: ChunkFault::Signature(_), .. } => {
             failure.with_code(SignatureFault::CODE).next(
                 "nothing further was paid; `weft market withdraw CHANNEL`, or --refund for a \
                  subscription, gives up this chunk and returns the rest of the deposit",
@@ -166,6 +159,7 @@ pub(super) fn from_end(reason: &EndReason) -> Error {
         EndReason::Cheated { .. } | EndReason::Silent { .. } => {
             failure.next("recover the rest of the deposit with `weft market withdraw CHANNEL`")
         }
-        EndReason::Refused(_) | EndReason::Stopped | EndReason::Unsigned(_) => failure,
+        EndReason::Unsigned(error) => error.clone().into(),
+        EndReason::Refused(_) | EndReason::Stopped => failure,
     }
 }

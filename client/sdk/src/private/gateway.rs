@@ -61,7 +61,7 @@ impl BodyProver {
             Ok(None) => Ok(false),
             Ok(Some(posted)) if posted == (issuer, expected) => Ok(true),
             Ok(Some(_)) => Err(invalid(format!("body {body} differs from the gateway's answer"))),
-            Err(LedgerError::Refused { code, cause }) if code == codes::NOT_PROVEN => {
+            Err(LedgerError::Refused { code, cause, .. }) if code == codes::NOT_PROVEN => {
                 Err(invalid(cause))
             }
             Err(LedgerError::Refused { code, .. })
@@ -177,7 +177,7 @@ impl From<AccessClientError> for Error {
             AccessClientError::Denied(_) => {
                 (ErrorKind::Refused, "see `weft grant list`, or ask the owner")
             }
-            AccessClientError::Key(_) => (ErrorKind::Failed, "check the key"),
+            AccessClientError::Key(error) => return error.clone().into(),
             _ => (ErrorKind::NotProven, "tell the operator of the gateway"),
         };
         Self::new(kind, error).next(next)

@@ -16,7 +16,7 @@ use weft_core::{
     tx::{Payload, SealedBody},
     units::{Amount, Sequence},
 };
-use weft_market::drive::{LedgerError, LedgerFuture};
+use weft_market::drive::{FailedBody, LedgerError, LedgerFuture};
 
 use super::{
     change::{Change, signed_before},
@@ -25,9 +25,8 @@ use super::{
     unanswered::{self, Stake},
 };
 use crate::{
-    Error, ErrorKind, Notes,
+    ChangeResult, Error, ErrorKind, Notes,
     account::{Account, lock::LOCK_PAUSE},
-    market::errors::keep_result,
 };
 
 /// Tries after which a note explains the wait.
@@ -161,21 +160,26 @@ impl SharedKey {
     fn convert(&self, body: BodyId, error: &Error) -> LedgerError {
         let code = error.code().unwrap_or("client");
         let cause = error.cause().to_owned();
+        let failed = match error.body().zip(error.result()) {
+            Some((body, ChangeResult::Open)) => Some(FailedBody::Open(body)),
+            Some((body, ChangeResult::Refused)) => Some(FailedBody::Refused(body)),
+            Some((_, ChangeResult::Applied)) | None => None,
+        };
         if code == "late" && self.poster.node().outcome_timeout().is_none() {
-            return keep_result(error, LedgerError::Passing { cause, retry_after: None });
+            return LedgerError::Passing { cause, retry_after: None, body: failed };
         }
         self.changes().retain(|(id, _)| *id != body);
-        keep_result(error, LedgerError::Refused { code: code.to_owned(), cause })
+        LedgerError::Refused { code: code.to_owned(), cause, body: failed }
     }
 }
 
 /// Converts a failure on this machine, before which nothing was sent.
 fn local(error: &Error) -> LedgerError {
     if error.kind() == ErrorKind::Unreachable {
-        return LedgerError::Passing { cause: error.cause().to_owned(), retry_after: None };
+        return LedgerError::passing(error.cause());
     }
     let code = if error.kind() == ErrorKind::Usage { INVALID_CALL } else { LOCAL_FAILURE };
-    LedgerError::Refused { code: code.to_owned(), cause: error.to_string() }
+    LedgerError::refused(code, error.to_string())
 }
 
 impl SealGuard for SharedKey {
@@ -222,14 +226,14 @@ impl From<Error> for LedgerError {
     fn from(failure: Error) -> Self {
         let cause = failure.cause().to_owned();
         match failure.kind() {
-            ErrorKind::Unreachable => Self::Passing { cause, retry_after: None },
+            ErrorKind::Unreachable => Self::passing(cause),
             // Only the check of the funds knows where this account can get money.
             ErrorKind::Refused => {
                 let advice = failure.next_step().map(|next| format!("; {next}"));
                 let cause = cause + &advice.unwrap_or_default();
-                Self::Refused { code: "insufficient".to_owned(), cause }
+                Self::refused("insufficient", cause)
             }
-            _ => Self::Refused { code: "client".to_owned(), cause },
+            _ => Self::refused("client", cause),
         }
     }
 }

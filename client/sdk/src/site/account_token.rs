@@ -6,7 +6,7 @@
 //! Invariant: no ledger can apply that payment. It has expired, and names another network.
 
 use data_encoding::BASE64URL_NOPAD;
-use weft_client::Builder;
+use weft_client::{Builder, host::ClientError};
 use weft_core::{
     address::Address,
     codec::{Decode as _, Encode as _},
@@ -43,7 +43,7 @@ impl AccountToken {
         let sequence = Sequence(u64::from(id != account.first_key()));
         let builder = Builder::new(inverse(network), account).signed_by(id);
         let draft = builder.payload(sequence, filler(account)).map_err(Error::failed)?;
-        let sealed = draft.time(now).expires(EXPIRED).seal(key).map_err(Error::failed)?;
+        let sealed = draft.time(now).expires(EXPIRED).seal(key).map_err(ClientError::from)?;
         Ok(format!("{PREFIX}{}", BASE64URL_NOPAD.encode(&sealed.to_bytes())))
     }
 

@@ -76,7 +76,7 @@ impl ReaderOrder {
                 (false, false) => Query::Chunks(query),
             },
         };
-        let signed = request.sign(key, &exporter).map_err(Error::failed)?;
+        let signed = request.sign(key, &exporter)?;
         let bytes = HEXLOWER.encode(&signed.to_bytes());
         Ok((HexBytes { bytes }, signed.signature.as_bytes().to_vec()))
     }

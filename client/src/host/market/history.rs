@@ -209,7 +209,7 @@ pub(super) fn is_syncing(status: &Status) -> bool {
 
 pub(super) fn behind(node: &NodeClient) -> LedgerError {
     let cause = format!("the node at {} lacks the newest commits; retry later", node.url());
-    LedgerError::Passing { cause, retry_after: None }
+    LedgerError::passing(cause)
 }
 
 /// Transactions of an account with the next cursor; `None` without a token for all content.

@@ -44,7 +44,7 @@ pub(super) async fn fetch(node: &NodeClient, body: BodyId) -> Result<Option<Vec<
             Ok(Some(proof.to_bytes()))
         }
         Err(error) if error.is_transient() || error.has_code(codes::NOT_FINAL) => {
-            Err(LedgerError::Passing { cause: error.to_string(), retry_after: None })
+            Err(LedgerError::passing(error.to_string()))
         }
         Err(_) => Ok(None),
     }

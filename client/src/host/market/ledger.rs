@@ -440,16 +440,19 @@ pub(super) fn ledger_error(error: ClientError) -> LedgerError {
     let retry_after = problem.and_then(|problem| problem.retry_after);
     let code = problem.map_or("client", |problem| problem.code.as_str()).to_owned();
     let cause = error.to_string();
-    let converted = match error.is_transient() {
-        true => LedgerError::Passing { cause, retry_after },
-        false => LedgerError::Refused { code, cause },
+    let body = match &error {
+        ClientError::Draft(crate::DraftError::Key(error)) => {
+            return LedgerError::Key(error.clone());
+        }
+        ClientError::Late { body, .. } => Some(FailedBody::Open(*body)),
+        _ => None,
     };
-    match error {
-        ClientError::Late { body, .. } => converted.about(FailedBody::Open(body)),
-        _ => converted,
+    match error.is_transient() {
+        true => LedgerError::Passing { cause, retry_after, body },
+        false => LedgerError::Refused { code, cause, body },
     }
 }
 
 pub(super) fn refused(code: &str, cause: &str) -> LedgerError {
-    LedgerError::Refused { code: code.to_owned(), cause: cause.to_owned() }
+    LedgerError::refused(code, cause)
 }

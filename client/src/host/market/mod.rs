@@ -49,6 +49,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use tokio::task::spawn_blocking;
 use weft_core::digest::BodyId;
+use weft_core::keys::KeyError;
 use weft_core::market::batch::SealLevel;
 use weft_core::tx::Payload;
 use weft_market::buyer::EndReason;
@@ -143,6 +144,18 @@ pub enum MarketError {
     /// The operating system returned no random bytes.
     #[error("the operating system returned no random bytes")]
     NoRandomness,
+}
+
+impl MarketError {
+    /// The cause, if the account's key gave no signature.
+    pub const fn key_error(&self) -> Option<&KeyError> {
+        match self {
+            Self::Ledger(LedgerError::Key(error))
+            | Self::Open(OpenError::Ledger(LedgerError::Key(error)))
+            | Self::Ended(EndReason::Unsigned(error)) => Some(error),
+            _ => None,
+        }
+    }
 }
 
 /// Posts a payload for the ledger's account, and waits until it took effect.

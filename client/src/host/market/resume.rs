@@ -55,7 +55,7 @@ pub(super) async fn decide(
             .then_some(Resumption::Void),
         host::Resumption::Send(sealed) => Some(Resumption::Send(sealed)),
         host::Resumption::Wait(obstacle) => {
-            return Err(LedgerError::Passing { cause: obstacle.to_string(), retry_after: None });
+            return Err(LedgerError::passing(obstacle.to_string()));
         }
     })
 }
@@ -98,7 +98,7 @@ pub(super) async fn post_anew(
     patience: Duration,
 ) -> Result<(), LedgerError> {
     let posted = poster.attach_anew(sealed).await.map_err(ledger_error)?;
-    let again = |cause: String| LedgerError::Passing { cause, retry_after: None };
+    let again = |cause: String| LedgerError::passing(cause);
     match poster.outcome_of(&posted, patience).await {
         Ok(outcome) if outcome.is_applied() => Ok(()),
         Ok(outcome) if outcome.is_settled() => Err(refused(&outcome.code, &outcome.detail)),

@@ -126,18 +126,6 @@ impl SignatureFault {
     /// Code of the error in each client.
     pub const CODE: &str = "sensor_signature";
 
-    /// All reasons.
-    pub const ALL: [Self; 8] = [
-        Self::Malformed,
-        Self::Changed,
-        Self::OtherStream,
-        Self::OtherSensor,
-        Self::Undated,
-        Self::Unsigned,
-        Self::Cut,
-        Self::NotOffered,
-    ];
-
     /// The reason in words.
     pub const fn text(self) -> &'static str {
         match self {

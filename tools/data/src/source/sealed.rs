@@ -8,6 +8,7 @@ use weft_core::{
     address::{Address, NetworkKind},
     device::AccountRef,
     digest::{BodyId, KeyId, NodeId},
+    keys::KeyError,
     message::PeerAddress,
     tx::StreamName,
 };
@@ -72,8 +73,7 @@ impl SealedReader {
             query: ChunkQuery { grant: job.grant.map(BodyId), stream, next: 0, follow: !once },
         };
         // A request beyond all chunks returns the account, and leaves no receipt.
-        let issuer =
-            dialer.connect(u64::MAX).await.map_err(|error| dialer.explain(error))?.gateway();
+        let issuer = dialer.connect(u64::MAX).await?.gateway();
         let generation = match dialer.device {
             FLEET_DEVICE => 0,
             device => node.device(&device.text(kind)).await?.generation,
@@ -128,7 +128,7 @@ impl SealedReader {
                     if error.is_transient() || matches!(error, AccessClientError::Key(_)) =>
                 {
                     self.session = None;
-                    retry.wait(self.dialer.explain(error)).await?;
+                    retry.wait(Failure::from(error)).await?;
                 }
                 Err(error) => return Err(error.into()),
             }
@@ -151,24 +151,19 @@ impl Dialer {
         let request = Request { account: self.account, device: self.device, query };
         AccessClient::connect(&*self.socket, self.endpoint, request, &self.key).await
     }
-
-    /// Replaces the error of a failed signature by the cause that the agent or the token gave.
-    fn explain(&self, error: AccessClientError) -> Failure {
-        let (AccessClientError::Key(_), Some(actual)) = (&error, self.key.last_failure()) else {
-            return error.into();
-        };
-        let exit = match actual.fault {
-            Fault::Setup => Exit::Usage,
-            Fault::Unavailable => Exit::Failed,
-            Fault::Refused => Exit::Refused,
-        };
-        Failure::new(exit, actual.cause).next(actual.next)
-    }
 }
 
 impl From<AccessClientError> for Failure {
     fn from(error: AccessClientError) -> Self {
         let (exit, next) = match &error {
+            AccessClientError::Key(KeyError::Backend(failure)) => {
+                let exit = match failure.fault {
+                    Fault::Setup => Exit::Usage,
+                    Fault::Unavailable => Exit::Failed,
+                    Fault::Refused => Exit::Refused,
+                };
+                return Self::new(exit, &failure.cause).next(&failure.next);
+            }
             AccessClientError::Unreachable(_) => {
                 (Exit::Unreachable, "check that the gateway runs, and id and address in --gateway")
             }

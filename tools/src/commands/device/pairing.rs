@@ -204,7 +204,7 @@ pub(super) async fn claim(
             let key = key_source::open(file)?;
             let device = address_of(Some(file))?;
             let claim = DeviceClaim::new(&genesis, &owner, sequence, device, &*key);
-            (claim.map_err(Failure::failed)?, args.name.clone())
+            (claim?, args.name.clone())
         }
         None => {
             let request = ClaimRequest { genesis, owner, sequence };

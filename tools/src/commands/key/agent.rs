@@ -56,7 +56,7 @@ impl Agent {
             Request::SignBody(body) => self.sign_body(&body)?,
             Request::SignMessage(message) => {
                 self.limits.check_message(&message).map_err(Response::Refused)?;
-                self.key.sign(&message).map_err(|error| self.key_failed(error))?
+                self.key.sign(&message).map_err(key_failed)?
             }
         };
         Ok(Response::Done(signature.as_bytes().to_vec()))
@@ -64,7 +64,7 @@ impl Agent {
 
     fn sign_body(&self, body: &Body) -> Result<Signature, Response> {
         self.limits.check_payload(&body.payload).map_err(Response::Refused)?;
-        let sign = || self.key.sign_body(body).map_err(|error| self.key_failed(error));
+        let sign = || self.key.sign_body(body).map_err(key_failed);
         let amount = amount_of(&body.payload);
         let Some(spending) = self.spending.as_ref().filter(|_| amount > 0) else { return sign() };
         // Locked from the check to the record, so that two payments cannot use the same rest.
@@ -77,12 +77,12 @@ impl Agent {
         self.output.note(&format!("signed: amount {amount} in body {}", body.id()));
         Ok(signature)
     }
+}
 
-    fn key_failed(&self, error: KeyError) -> Response {
-        match self.key.last_failure() {
-            Some(failure) => failed(failure.cause, &failure.next),
-            None => failed(error.to_string(), "restart the agent"),
-        }
+fn key_failed(error: KeyError) -> Response {
+    match error {
+        KeyError::Backend(failure) => failed(failure.cause.as_str(), &failure.next),
+        other => failed(other.to_string(), "restart the agent"),
     }
 }
 

@@ -96,7 +96,7 @@ pub(super) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let key = args.device.key()?;
     let token = DelegationToken::issue(file.trust.genesis, parent, rights, period, &*key);
     let token = token.map_err(|error| match error {
-        TokenError::Key(_) => Failure::failed(error),
+        TokenError::Key(error) => Failure::from(error),
         _ => Failure::usage(error),
     })?;
     let expiry = token.grant().expiry;

@@ -16,7 +16,7 @@ use weft_core::{
     agreement::{Party, Spec},
     codec::Decode as _,
     digest::{BodyId, ModuleId},
-    keys::Sign as _,
+    keys::{Fault, KeyError, Sign as _},
     time::Time,
     tx::{AgreementCall, AgreementProposal, Body, CallInput, NetworkId, Output, Payload},
     units::{Amount, Sequence},
@@ -75,8 +75,9 @@ fn digest_does_not_bypass_the_limits() {
         let key = connect(dir.path());
         let body = transfer(&key, 11);
         assert!(key.sign_body(&body).is_err());
-        assert!(key.sign(body.id().as_bytes()).is_err());
-        assert!(key.last_failure().unwrap().cause.contains("could be the id of any body"));
+        let refusal = key.sign(body.id().as_bytes()).unwrap_err();
+        assert!(refusal.to_string().contains("could be the id of any body"));
+        assert_matches!(refusal, KeyError::Backend(error) if error.fault == Fault::Refused);
         assert_eq!(key.check_signing().is_ok(), limits[0] == "--allow");
     }
     let args = ["key", "serve", "--socket", "s", "--daily-amount", "1", "--allow", "key-rotate"];
@@ -129,8 +130,7 @@ fn concurrent_payments_share_a_sliding_daily_amount() {
     let pay = || key.sign_body(&transfer(&key, 100)).is_ok();
     // No file can replace a folder.
     fs::remove_file(&spent).and_then(|()| fs::create_dir(&spent)).unwrap();
-    assert!(!pay());
-    assert!(key.last_failure().unwrap().cause.contains("cannot write"));
+    assert!(key.sign_body(&transfer(&key, 100)).unwrap_err().to_string().contains("cannot write"));
     fs::remove_dir(&spent).unwrap();
     let paid = thread::scope(|scope| {
         let payers: Vec<_> = (0..16).map(|_| scope.spawn(pay)).collect();
@@ -154,8 +154,9 @@ fn signature_of_another_key_is_not_used() {
     agent.kill();
     run(dir.path(), &["key", "new", "other"]).ok();
     let _agent = serve(dir.path(), "other", &[]);
-    assert!(key.sign(&[1; 32]).is_err() && key.sign_body(&transfer(&key, 1)).is_err());
-    assert!(key.last_failure().unwrap().cause.contains("no valid signature"));
+    for signed in [key.sign(&[1; 32]), key.sign_body(&transfer(&key, 1))] {
+        assert!(signed.unwrap_err().to_string().contains("no valid signature"));
+    }
 }
 
 #[test]

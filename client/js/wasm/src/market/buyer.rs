@@ -17,7 +17,8 @@ use weft_core::{
 use weft_formats::signed::SignatureFault;
 use weft_market::{
     buyer::{
-        Buyer, Counter, EndReason, Event, Exposure, Input, Out, PurchaseOptions, Settings, Ticket,
+        Buyer, ChunkFault, Counter, EndReason, Event, Exposure, Input, Out, PurchaseOptions,
+        Settings, Ticket,
     },
     frame::{Code, Refusal, ToBuyer, ToSeller},
     hello::{http_exporter, request_commitment},
@@ -227,7 +228,9 @@ impl Session {
 
 pub(super) fn end_code(reason: &EndReason) -> &'static str {
     match reason {
-        _ if reason.signature_fault().is_some() => SignatureFault::CODE,
+        EndReason::Cheated {
+            reason: ChunkFault::Signature(_) | ChunkFault::UnmetDemand, ..
+        } => SignatureFault::CODE,
         EndReason::Stopped => "stopped",
         EndReason::SpendCap { .. } | EndReason::DepositUsed | EndReason::ChainUsed => {
             "spending_limit"

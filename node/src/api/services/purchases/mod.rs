@@ -23,7 +23,10 @@ use weft_client::host::{
     Attach, NodeClient, Obstacle, Poster,
     market::{Bought, Budget, Buying, HttpLedger, MarketError, Progress},
 };
-use weft_core::{digest::BodyId, keys::Sign as _};
+use weft_core::{
+    digest::BodyId,
+    keys::{KeyError, Sign as _},
+};
 use weft_keys::{BackendError, Key, Location, key_file::KeyFileError};
 
 use self::token::Token;
@@ -71,7 +74,16 @@ pub(crate) enum PurchaseError {
     Signer(BackendError),
     /// The channel cannot be opened.
     #[error(transparent)]
-    Market(#[from] MarketError),
+    Market(MarketError),
+}
+
+impl From<MarketError> for PurchaseError {
+    fn from(error: MarketError) -> Self {
+        match error.key_error() {
+            Some(KeyError::Backend(cause)) => Self::Signer((**cause).clone()),
+            _ => Self::Market(error),
+        }
+    }
 }
 
 /// The purchases of a node.
@@ -194,14 +206,14 @@ impl Purchases {
         if lock(&self.running).len() >= limit {
             return Err(PurchaseError::Busy { limit });
         }
-        let (buying, key) = self.begin(offer).await?;
+        let buying = self.begin(offer).await?;
         let (sender, receiver) = broadcast::channel(BEHIND_MAX);
         lock(&self.running).insert(offer, sender.clone());
-        tokio::spawn(self.clone().run(offer, buying, key, sender).boxed());
+        tokio::spawn(self.clone().run(offer, buying, sender).boxed());
         Ok(receiver)
     }
 
-    async fn begin(&self, offer: BodyId) -> Result<(Buying, Arc<Key>), PurchaseError> {
+    async fn begin(&self, offer: BodyId) -> Result<Buying, PurchaseError> {
         let key = self.key()?;
         let node = self.node()?;
         let poster = Poster::open(node.clone(), key.clone(), Attach::Here).await;
@@ -209,12 +221,7 @@ impl Purchases {
         let ledger = HttpLedger::open(node, poster).await.map_err(MarketError::from)?;
         let budget = Budget::of(self.config.max);
         let dir = self.dir(offer);
-        let opened = Buying::open(offer, budget, &dir, key.clone(), Arc::new(ledger)).await;
-        let buying = opened.map_err(|error| match key.explain(&error.to_string()) {
-            Some((_, cause)) => PurchaseError::Signer(cause),
-            None => error.into(),
-        });
-        Ok((buying?, key))
+        Ok(Buying::open(offer, budget, &dir, key, Arc::new(ledger)).await?)
     }
 
     fn node(&self) -> Result<NodeClient, MarketError> {
@@ -236,7 +243,6 @@ impl Purchases {
         self: Arc<Self>,
         offer: BodyId,
         mut buying: Buying,
-        key: Arc<Key>,
         sender: broadcast::Sender<PurchaseEvent>,
     ) {
         let mut stop = self.stop.clone();
@@ -268,7 +274,6 @@ impl Purchases {
         };
         // Releases the directory before another purchase can start.
         drop(buying);
-        let end = key.explain(&end).map_or(end.clone(), |(_, cause)| cause.to_string());
         lock(&self.running).remove(&offer);
         tracing::info!(%offer, cause = %end, "purchase ended");
         // An error means that no reader is left.
