@@ -111,12 +111,6 @@ impl Object {
     const CONFIRMATION: u8 = 35;
     const RECOVERY_DELAY: u8 = 36;
 
-    /// Whether `encoded` is the governance state or a proposal.
-    #[cfg(feature = "machine")]
-    pub(crate) const fn is_governance(encoded: &[u8]) -> bool {
-        matches!(encoded, [Self::NETWORK_STATE | Self::OPEN_PROPOSAL, ..])
-    }
-
     /// The part of the supply that the object holds: a balance, a bond, the rest of a deposit.
     pub fn value(&self) -> Amount {
         match self {

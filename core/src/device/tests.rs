@@ -234,15 +234,3 @@ fn members_changes_the_config_only_under_protocol_4() {
         NetworkConfig::from_bytes(&NetworkConfig { protocol: 3, ..closed }.to_bytes()).is_err()
     );
 }
-
-#[cfg(feature = "machine")]
-#[test]
-fn the_handover_to_protocol_4_needs_a_newer_store() {
-    use crate::machine::{Batch, Table};
-    let needs = [3, 4].map(|protocol| {
-        let mut batch = Batch::default();
-        batch.records.set(Table::Handover, b"k", Some(config(protocol).to_bytes().into()));
-        batch.needs_devices()
-    });
-    assert_eq!(needs, [false, true]);
-}

@@ -32,11 +32,6 @@ pub struct Handover {
 }
 
 impl Handover {
-    /// The protocol version of the config in an encoded handover.
-    pub fn protocol_of(bytes: &[u8]) -> Option<u16> {
-        NetworkConfig::decode(&mut Reader::new(bytes)).ok().map(|config| config.protocol)
-    }
-
     /// The handover vote.
     pub fn vote(&self) -> Vote {
         let id = self.config.id(self.last.network);

@@ -17,6 +17,7 @@ pub(crate) mod database;
 mod entries;
 mod extent;
 pub(crate) mod failure;
+mod migrate;
 mod pieces;
 mod prune;
 mod read;
@@ -29,17 +30,16 @@ pub(crate) mod writeback;
 use std::{
     collections::BTreeSet,
     error::Error,
-    fmt, io,
+    fmt,
     path::Path,
     sync::{Arc, Mutex, MutexGuard, OnceLock},
 };
 
-use fjall::{Guard, Keyspace, OwnedWriteBatch, PersistMode, Slice};
+use fjall::{Keyspace, OwnedWriteBatch, PersistMode, Slice};
 use weft_core::{
     codec::{Encode as _, encode_list},
     digest::BodyId,
-    epoch::Handover,
-    machine::{Attached, Batch, LogEntry, Table},
+    machine::{Attached, Batch, LogEntry},
     tx::Body,
     units::Position,
 };
@@ -128,7 +128,7 @@ struct Disk {
 
 impl FjallStore {
     /// Opens the store in `dir`, or creates one in an empty or missing directory. The store owns
-    /// all files in it.
+    /// all files in it. A store of an earlier format gets the current one.
     ///
     /// Replays the journal and checks as much of the log as a journal can contain. The cost grows
     /// with that, not with history.
@@ -154,42 +154,15 @@ impl FjallStore {
             directory,
         };
         let lost = disk.check(journal_bytes)?;
-        // First, because format 12 implies pieces.
-        disk.count_whole_checkpoints();
-        disk.raise_format_for_stored()?;
+        disk.migrate()?;
         Ok(Opened { store: Self { disk: Arc::new(disk), request: None }, lost })
     }
 }
 
 impl Disk {
-    /// An older program stores the handover to a newer protocol in its own format, and stops.
-    fn raise_format_for_stored(&self) -> Result<(), StoreError> {
-        let newest = self.database.prefix(record::of_table(Table::Handover, &[])).next_back();
-        let newest = newest.map(Guard::value).transpose();
-        let newest = newest.map_err(|error| self.stop_reading(&error.into()))?;
-        let Some(protocol) = newest.and_then(|bytes| Handover::protocol_of(&bytes)) else {
-            return Ok(());
-        };
-        let raised = self.directory.raise_format_for_protocol(protocol);
-        raised.map_err(|error| self.stop_writing("the format file was not written", &error))
-    }
-
-    fn raise_format_for(&self, batch: &Batch) -> io::Result<()> {
-        if pieces::are_needed(batch) {
-            self.directory.raise_format_for_pieces()?;
-        }
-        self.directory.raise_format_for(batch)?;
-        if batch.attached.iter().any(|one| record::is_compressible(&one.tx.transaction().body)) {
-            self.directory.raise_format_for_compression()?;
-        }
-        Ok(())
-    }
-
     fn write(&self, batch: &Batch, durable: bool) -> Result<(), StoreError> {
         let mut witness = lock(&self.witness);
         self.stopped()?;
-        let raised = self.raise_format_for(batch);
-        raised.map_err(|error| self.stop_writing("the format file was not written", &error))?;
         let mut extent = *lock(&self.extent);
         let capacity = RECORDS_PER_ATTACHMENT * batch.attached.len() + batch.records.iter().count();
         let mut records = OwnedWriteBatch::with_capacity(self.database.inner().clone(), capacity)
@@ -310,7 +283,7 @@ impl Disk {
         records: &mut OwnedWriteBatch,
     ) -> Slice {
         let value = Slice::from(record::placed(position, sealed));
-        let is_tried = self.directory.has_compression() && record::is_compressible(body);
+        let is_tried = record::is_compressible(body);
         let compressed = if is_tried { record::compressed(position, sealed) } else { None };
         let stored = compressed.map_or_else(|| value.clone(), Slice::from);
         records.insert(&self.records, record::body(id), stored);

@@ -11,7 +11,7 @@
 
 use bytes::Bytes;
 use fjall::{OwnedWriteBatch, Readable as _, Snapshot};
-use weft_core::machine::{Batch, Table};
+use weft_core::machine::Table;
 
 use super::Disk;
 use crate::record;
@@ -23,12 +23,6 @@ pub(super) const PIECE_BYTES: usize = 1_000;
 /// Whether the records of `table` are stored in pieces.
 pub(super) const fn covers(table: Table) -> bool {
     matches!(table, Table::Checkpoint)
-}
-
-/// Whether `batch` has a record of several pieces.
-pub(super) fn are_needed(batch: &Batch) -> bool {
-    let is_long = |value: &Bytes| value.len() > PIECE_BYTES;
-    batch.records.iter().any(|(table, _, value)| covers(table) && value.is_some_and(is_long))
 }
 
 impl Disk {

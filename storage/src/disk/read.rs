@@ -323,7 +323,7 @@ impl Store for FjallStore {
     }
 
     fn stored_bytes(&self, entry: &LogEntry) -> u32 {
-        if entry.bytes < MEASURED_FROM_BYTES || !self.disk.directory.has_compression() {
+        if entry.bytes < MEASURED_FROM_BYTES {
             return entry.bytes;
         }
         let stored = self.disk.records.size_of(record::body(&entry.body));

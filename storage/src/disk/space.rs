@@ -61,13 +61,11 @@ impl Disk {
         Some(Space { used_bytes, free_bytes, total_bytes, compaction_bytes })
     }
 
-    /// Most bytes in the blob files of an earlier format are deleted checkpoints. All of them count
-    /// as dead, until a compaction has found the live ones.
+    /// Most bytes in the blob files of a store without pieces are deleted checkpoints. All of them
+    /// count as dead, until a compaction has found the live ones.
     pub(super) fn count_whole_checkpoints(&self) {
-        if !self.directory.has_pieces() {
-            let bytes = self.records.tree.current_version().blob_files.on_disk_size();
-            self.turnover.pruned_bytes.store(bytes, Ordering::Relaxed);
-        }
+        let bytes = self.records.tree.current_version().blob_files.on_disk_size();
+        self.turnover.pruned_bytes.store(bytes, Ordering::Relaxed);
     }
 
     pub(super) fn dead_space(&self) -> DeadSpace {

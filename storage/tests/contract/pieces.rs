@@ -84,8 +84,8 @@ fn a_merged_table_counts_as_dead_once_all_its_checkpoints_are_deleted() {
 fn blob_files_of_an_earlier_format_count_as_dead_until_one_compaction() {
     for (format, expected_kb) in [(10, 32), (11, 0)] {
         let dir = tempfile::tempdir().unwrap();
-        fs::write(dir.path().join("format"), format!("weft-store {format}\n")).unwrap();
         drop(open(dir.path()).unwrap());
+        fs::write(dir.path().join("format"), format!("weft-store {format}\n")).unwrap();
         set_whole(dir.path(), b"k", &value(32_768, 0));
         let (database, records) = database(dir.path());
         records.rotate_memtable_and_wait().unwrap();
@@ -99,24 +99,14 @@ fn blob_files_of_an_earlier_format_count_as_dead_until_one_compaction() {
 }
 
 #[test]
-fn the_first_pieces_raise_each_earlier_format_and_their_bytes_are_frozen() {
-    for format in 4..=10 {
-        let dir = tempfile::tempdir().unwrap();
-        let (file, line) = (dir.path().join("format"), format!("weft-store {format}\n"));
-        fs::write(&file, &line).unwrap();
-        let store = open(dir.path()).unwrap().store;
-        set(&store, b"short", Some(value(1_000, 0)));
-        set(&store, b"short", None);
-        assert_eq!(fs::read_to_string(&file).unwrap(), line);
-        let long = value(2_001, 0);
-        set(&store, b"k", Some(long.clone()));
-        assert_eq!(fs::read_to_string(&file).unwrap(), "weft-store 11\n");
-        drop(store);
-        assert_eq!(open(dir.path()).unwrap().store.record(Table::Checkpoint, b"k").unwrap(), long);
-        let (_database, records) = database(dir.path());
-        let keys = [&b"r\x02k"[..], b"c\x02k\0\0\0\x01", b"c\x02k\0\0\0\x02"];
-        for (key, piece) in keys.into_iter().zip(long.chunks(1_000)) {
-            assert_eq!(records.get(key).unwrap().unwrap(), piece);
-        }
+fn the_bytes_of_pieces_are_frozen() {
+    let dir = tempfile::tempdir().unwrap();
+    let long = value(2_001, 0);
+    set(&open(dir.path()).unwrap().store, b"k", Some(long.clone()));
+    assert_eq!(open(dir.path()).unwrap().store.record(Table::Checkpoint, b"k").unwrap(), long);
+    let (_database, records) = database(dir.path());
+    let keys = [&b"r\x02k"[..], b"c\x02k\0\0\0\x01", b"c\x02k\0\0\0\x02"];
+    for (key, piece) in keys.into_iter().zip(long.chunks(1_000)) {
+        assert_eq!(records.get(key).unwrap().unwrap(), piece);
     }
 }

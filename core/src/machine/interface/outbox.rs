@@ -6,16 +6,14 @@
 
 use alloc::{string::String, sync::Arc, vec::Vec};
 
-use super::{Epoch, Fault, Records, RecoveryRefusal, RequestId, Source, StateKey, Table, Ticket};
+use super::{Epoch, Fault, Records, RecoveryRefusal, RequestId, Source, Ticket};
 use crate::{
     admit::Verified,
     commit::{Certificate, CommitRecord, Leaf},
     committee::Author,
     digest::{KeyId, NodeId, TxId},
-    epoch::{Handover, PROTOCOL_DEVICES, PROTOCOL_ROUND_TIME},
     keys::PublicKey,
     message::{Message, PeerAddress},
-    object::Object,
     time::{Span, Time},
     units::{CommitIndex, Position, Round},
 };
@@ -70,43 +68,6 @@ pub struct Batch {
 }
 
 impl Batch {
-    /// Whether the batch writes data that a program of protocol 1 would reject or ignore: a
-    /// governance payload or object, a handover, or the vote for a handover.
-    pub fn needs_epochs(&self) -> bool {
-        self.attached.iter().any(|one| one.tx.transaction().body.payload.is_governance())
-            || self.records.iter().any(|write| match write {
-                (Table::Handover, _, Some(_)) => true,
-                (Table::Object, _, Some(object)) => Object::is_governance(object),
-                (Table::State, key, Some(_)) => key == StateKey::Closing.to_bytes(),
-                _ => false,
-            })
-    }
-
-    /// Whether the batch writes a handover to protocol 3 or later. Programs of protocol 2 cannot
-    /// read the data that follows.
-    pub fn needs_round_time(&self) -> bool {
-        self.newest_protocol() >= Some(PROTOCOL_ROUND_TIME)
-    }
-
-    /// Whether the batch writes a handover to protocol 4 or later. That write precedes all data
-    /// that programs of protocol 3 cannot read.
-    pub fn needs_devices(&self) -> bool {
-        self.newest_protocol() >= Some(PROTOCOL_DEVICES)
-    }
-
-    /// Whether the batch writes a block of counted leaves, which 0.3.0 would ignore.
-    #[doc(hidden)]
-    pub fn needs_leaf_blocks(&self) -> bool {
-        let mut writes = self.records.range(Table::State, &[StateKey::COUNT_BLOCK]);
-        writes.next().is_some_and(|(key, _)| key.starts_with(&[StateKey::COUNT_BLOCK]))
-    }
-
-    /// The newest protocol to which the batch writes a handover.
-    pub fn newest_protocol(&self) -> Option<u16> {
-        let handovers = self.records.range(Table::Handover, &[]);
-        handovers.filter_map(|(_, bytes)| Handover::protocol_of(bytes.as_ref()?)).max()
-    }
-
     /// Whether there is nothing to write.
     pub fn is_empty(&self) -> bool {
         self.attached.is_empty()

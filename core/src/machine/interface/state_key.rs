@@ -87,7 +87,7 @@ pub(crate) enum StateKey {
 
 impl StateKey {
     /// The letter of [`Self::CountBlock`].
-    pub(super) const COUNT_BLOCK: u8 = b'M';
+    const COUNT_BLOCK: u8 = b'M';
 
     /// The mark of the public key `id`.
     pub(crate) fn missing_key(id: &KeyId) -> Self {

@@ -161,7 +161,7 @@ fn indexes_a_store_of_the_first_release() {
         stored.sort();
         assert_eq!(by_time, stored, "{name}");
     }
-    assert_eq!(fs::read(store.join("format")).unwrap(), b"weft-store 11\n");
+    assert_eq!(fs::read(store.join("format")).unwrap(), b"weft-store 14\n");
 }
 
 #[test]
