@@ -173,6 +173,9 @@ fn a_directory_is_locked_and_has_one_format() {
     let store = FjallStore::open(dir.path()).unwrap();
     assert_matches!(FjallStore::open(dir.path()), Err(StoreError::Locked { .. }));
     drop(store);
+    fs::write(dir.path().join("format"), "weft-shelf 1\n").unwrap();
+    drop(FjallStore::open(dir.path()).unwrap());
+    assert_eq!(fs::read(dir.path().join("format")).unwrap(), b"weft-shelf 2\n");
     fs::write(dir.path().join("format"), "weft-shelf 9\n").unwrap();
     let refused = FjallStore::open(dir.path()).unwrap_err().to_string();
     assert!(refused.contains("weft-shelf 9") && refused.contains("weft-shelf 2"), "{refused}");

@@ -79,10 +79,6 @@ impl Store for StoreFiles {
         self.with_store(|store| store.list_between(table, from, end, limit))
     }
 
-    fn mark_packed(&self) -> Result<(), StoreError> {
-        self.with_store(Store::mark_packed)
-    }
-
     fn reclaim(&self) -> Result<(), StoreError> {
         self.with_store(Store::reclaim)
     }

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! lock      locked by the process that uses the directory
-//! format    the line `weft-shelf 1`; 2 with the packed chunks of a private store
+//! format    the line `weft-shelf 2`
 //! data/     the database
 //! bill      a copy of the bill, which needs no lock
 //! ```
@@ -14,10 +14,7 @@ use std::{
     fmt,
     ops::Range,
     path::Path,
-    sync::{
-        Mutex, OnceLock, PoisonError,
-        atomic::{AtomicBool, Ordering},
-    },
+    sync::{Mutex, OnceLock, PoisonError},
 };
 
 use bytes::Bytes;
@@ -34,10 +31,10 @@ use crate::{bill::Month, drive::clock};
 
 /// Format of the directory. Every change of a record needs a new number. The name is fixed, because
 /// it is part of existing directories.
-const FORMAT: &str = "weft-shelf 1";
+const FORMAT: &str = "weft-shelf 2";
 
-/// The same, and the packed chunks of a private store, which 0.3.0 would neither read nor erase.
-const FORMAT_PACKED: &str = "weft-shelf 2";
+/// The same records without the packed chunks of a private store. Raised when the store opens.
+const FORMAT_UNPACKED: &str = "weft-shelf 1";
 
 /// Size of the read cache, in bytes. A small cache suffices: chunks are read sequentially, and the
 /// newest are in memory anyway.
@@ -66,8 +63,6 @@ pub struct FjallStore {
     /// file of the bill, if the store keeps one.
     writing: Mutex<Option<BillFile>>,
     failure: OnceLock<String>,
-    /// Whether the directory has [`FORMAT_PACKED`].
-    is_packed: AtomicBool,
     /// The last field, because the lock must outlive the database.
     directory: LockedDirectory,
 }
@@ -105,10 +100,13 @@ impl FjallStore {
         let (directory, format) = lock(dir)?;
         let (database, records) = open_database(&dir.join("data"), memtable_bytes)
             .map_err(|cause| StoreError::Stopped { cause })?;
+        if format == FORMAT_UNPACKED {
+            let raised = directory.write_format(FORMAT);
+            raised.map_err(|source| StoreError::File { path: dir.join("format"), source })?;
+        }
         let writing = Mutex::default();
         let failure = OnceLock::new();
-        let is_packed = AtomicBool::new(format == FORMAT_PACKED);
-        Ok(Self { database, records, writing, failure, is_packed, directory })
+        Ok(Self { database, records, writing, failure, directory })
     }
 
     /// Whether `dir` has a store.
@@ -265,15 +263,6 @@ impl Store for FjallStore {
         self.list_keys(disk_key(table, from)..disk_key(table, end), limit)
     }
 
-    fn mark_packed(&self) -> Result<(), StoreError> {
-        if !self.is_packed.load(Ordering::Relaxed) {
-            let written = self.directory.write_format(FORMAT_PACKED);
-            written.map_err(|error| self.stop("cannot write the format", &error.into()))?;
-            self.is_packed.store(true, Ordering::Relaxed);
-        }
-        Ok(())
-    }
-
     fn reclaim(&self) -> Result<(), StoreError> {
         self.check_failure()?;
         let reclaimed = self.database.reclaim(MEMTABLE_BYTES);
@@ -308,16 +297,14 @@ fn open_database(path: &Path, memtable_bytes: u64) -> Result<(Database, Keyspace
 }
 
 fn is_known(format: &str) -> bool {
-    [FORMAT, FORMAT_PACKED].contains(&format)
+    [FORMAT, FORMAT_UNPACKED].contains(&format)
 }
 
 /// Creates `dir` if necessary, locks it, and checks that it is empty or has a known format.
 fn lock(dir: &Path) -> Result<(LockedDirectory, String), StoreError> {
     match LockedDirectory::open(dir, FORMAT) {
         Ok((directory, actual)) if is_known(&actual) => Ok((directory, actual)),
-        Ok((_, actual)) => {
-            Err(StoreError::Format { dir: dir.into(), expected: FORMAT_PACKED, actual })
-        }
+        Ok((_, actual)) => Err(StoreError::Format { dir: dir.into(), expected: FORMAT, actual }),
         Err(DirectoryError::Locked) => Err(StoreError::Locked { dir: dir.into() }),
         Err(DirectoryError::Foreign(found)) => Err(StoreError::Foreign { dir: dir.into(), found }),
         Err(DirectoryError::File(path, source)) => Err(StoreError::File { path, source }),

@@ -118,12 +118,6 @@ pub trait Store: Send + Sync {
         Ok(records)
     }
 
-    /// Notes durably that the store is about to get packed chunks, so that 0.3.0 refuses it.
-    #[doc(hidden)]
-    fn mark_packed(&self) -> Result<(), StoreError> {
-        Ok(())
-    }
-
     /// Returns the space of deleted records to the file system, if that is much. Can take minutes.
     fn reclaim(&self) -> Result<(), StoreError> {
         Ok(())

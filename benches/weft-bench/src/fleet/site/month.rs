@@ -147,7 +147,6 @@ async fn fill_private(dir: &Path) -> Result<(), StoreError> {
         let message = chunk.messages.first().copied().unwrap_or_default();
         store.finish(&stream, message, BodyId(chunk.batch.plain_root)).await?;
     }
-    disk.mark_packed()?;
     copy(&*memory, &disk)
 }
 

@@ -215,10 +215,6 @@ impl Store for PackedStore {
                 writes.remove(table, key);
             }
         }
-        // Before the records: 0.3.0 would report an erasure as done, and leave packed chunks.
-        if !blocks.is_empty() || !lists.is_empty() {
-            self.disk.mark_packed()?;
-        }
         lists.finish(&mut writes);
         for (prefix, chunks) in blocks {
             self.write_block(&prefix, chunks, &mut writes)?;
