@@ -24,6 +24,8 @@ use super::{
     Entry, Outgoing, StoreError,
     deliveries::{DeliveryRecord, KnownDelivery},
     entry::{BODY_MESSAGES_MAX, CONTENT_BYTES_MAX, InFlightRecord},
+    policies::POLICY,
+    quotas::USAGE,
     store::{BUNDLES, FORMAT, NEXT_ID, OLD_RECEIPTS, counter, key, little, waiting},
 };
 use crate::upload::MessageId;
@@ -34,8 +36,16 @@ const CURRENT: u64 = 2;
 /// Maximum records per batch.
 const BATCH: usize = 4_096;
 
-/// Migrates the queue, unless it has the current format.
+/// Set once each device of a version up to 0.3.0 has its record of a policy.
+pub(super) const HAS_POLICIES: &[u8] = b"mpolicies";
+
+/// Takes each step that the queue still lacks.
 pub(super) fn run(database: &Database, records: &Keyspace) -> Result<(), StoreError> {
+    raise_format(database, records)?;
+    mark_earlier_devices(database, records)
+}
+
+fn raise_format(database: &Database, records: &Keyspace) -> Result<(), StoreError> {
     match counter(records, FORMAT)? {
         CURRENT => return Ok(()),
         0 => {}
@@ -54,6 +64,20 @@ pub(super) fn run(database: &Database, records: &Keyspace) -> Result<(), StoreEr
     batch.insert(records, FORMAT, CURRENT.to_le_bytes());
     database.write(batch)?;
     Ok(database.sync()?)
+}
+
+/// Gives each device that has sent to a version up to 0.3.0 an open record (`policies`).
+fn mark_earlier_devices(database: &Database, records: &Keyspace) -> Result<(), StoreError> {
+    if counter(records, HAS_POLICIES)? > 0 {
+        return Ok(());
+    }
+    let mut batch = database.batch();
+    for item in database.prefix([USAGE]) {
+        batch.insert(records, key(POLICY, item.key()?.get(1..).unwrap_or_default()), "");
+    }
+    batch.insert(records, HAS_POLICIES, 1_u64.to_le_bytes());
+    // The sync of the first message covers this write.
+    Ok(database.write(batch)?)
 }
 
 /// Body in flight in format 1.

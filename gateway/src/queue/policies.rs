@@ -8,38 +8,12 @@
 //! y | device -> the policy; empty until the device has written. No record: all policies are apart
 //! ```
 
-use fjall::Keyspace;
-use weft_durable::Database;
 use weft_influxql::stream_name::is_default_policy;
 
-use super::{
-    Store, StoreError,
-    quotas::USAGE,
-    store::{counter, key},
-};
+use super::{Store, StoreError, store::key};
 use crate::device::DeviceName;
 
 pub(super) const POLICY: u8 = b'y';
-
-/// Set once each device of an earlier version has its record.
-const HAS_POLICIES: &[u8] = b"mpolicies";
-
-/// Gives each device that has sent to an earlier version an open record.
-pub(super) fn mark_earlier_devices(
-    database: &Database,
-    records: &Keyspace,
-) -> Result<(), StoreError> {
-    if counter(records, HAS_POLICIES)? > 0 {
-        return Ok(());
-    }
-    let mut batch = database.batch();
-    for item in database.prefix([USAGE]) {
-        batch.insert(records, key(POLICY, item.key()?.get(1..).unwrap_or_default()), "");
-    }
-    batch.insert(records, HAS_POLICIES, 1_u64.to_le_bytes());
-    // The sync of the first message covers this write.
-    Ok(database.write(batch)?)
-}
 
 impl Store {
     /// Returns the policy that a device keeps in its earlier streams; empty if that is still open.
@@ -120,7 +94,7 @@ mod tests {
             let mut writes = store.write_batch();
             writes.set_usage(device, Usage::default());
             if *device == old {
-                writes.remove(HAS_POLICIES);
+                writes.remove(crate::queue::migrate::HAS_POLICIES);
             }
             writes.commit(None).unwrap();
         }

@@ -52,7 +52,7 @@ use super::{
     entry::InFlightRecord,
     free_space::memtable_bytes,
     group_commit::GroupCommit,
-    migrate, policies,
+    migrate,
     quotas::{QuotaChange, Quotas},
     signers::{MessageEnds, RecentMessages, load_message_ends},
 };
@@ -172,7 +172,6 @@ impl Store {
         let keyspace = ("gateway", KeyspaceCreateOptions::default());
         let (database, records) = Database::open(dir, keyspace, CACHE_BYTES, memtable_bytes(dir))?;
         migrate::run(&database, &records)?;
-        policies::mark_earlier_devices(&database, &records)?;
         let deliveries =
             database.prefix(b"n").map(|item| DeliveryRecord::from_bytes(&item.value()?));
         let deliveries = Mutex::new(DeliveryIndex::of(deliveries.collect::<Result<_, _>>()?));
