@@ -101,10 +101,7 @@ groups:
             a link limits {{ $labels.instance }} by {{ $labels.kind }}: `weft doctor` names the peer
 
       - alert: WeftNothingFinal
-        # The two series differ in `kind`, which `and` would compare as well.
-        expr: >-
-          rate(weft_level_count{kind="committed_index"}[5m]) == 0
-          and ignoring(kind) weft_level_count{kind="unordered_transactions"} > 0
+        expr: rate(weft_commit_index[5m]) == 0 and weft_unordered_transactions > 0
         for: 1m
         annotations:
           summary: "no commit at {{ $labels.instance }}: check /readyz of the validators"

@@ -127,8 +127,8 @@ tests:
     input_series:
       - {series: 'up{job="weft", instance="a"}', values: "1x40"}
       - {series: 'weft_ready{instance="a"}', values: "1x40"}
-      - {series: 'weft_level_count{kind="committed_index", instance="a"}', values: "7+9x40"}
-      - {series: 'weft_level_count{kind="unordered_transactions", instance="a"}', values: "12x40"}
+      - {series: 'weft_commit_index{instance="a"}', values: "7+9x40"}
+      - {series: 'weft_unordered_transactions{instance="a"}', values: "12x40"}
       - {series: 'weft_signing{kind="active", instance="a"}', values: "1x40"}
     promql_expr_test:
       - {expr: 'count(ALERTS) or vector(0)', eval_time: 20m, exp_samples: [{labels: "{}", value: 0}]}
@@ -136,8 +136,8 @@ tests:
   - name: an idle node makes no commits and has nothing to order
     interval: 30s
     input_series:
-      - {series: 'weft_level_count{kind="committed_index", instance="a"}', values: "7x40"}
-      - {series: 'weft_level_count{kind="unordered_transactions", instance="a"}', values: "0x40"}
+      - {series: 'weft_commit_index{instance="a"}', values: "7x40"}
+      - {series: 'weft_unordered_transactions{instance="a"}', values: "0x40"}
     alert_rule_test:
       - {alertname: WeftNothingFinal, eval_time: 15m, exp_alerts: []}
 
@@ -164,8 +164,8 @@ tests:
     input_series:
       - {series: 'up{job="weft", instance="gone"}', values: "0x40"}
       - {series: 'weft_ready{instance="a"}', values: "0x40"}
-      - {series: 'weft_level_count{kind="committed_index", instance="a"}', values: "7x40"}
-      - {series: 'weft_level_count{kind="unordered_transactions", instance="a"}', values: "3x40"}
+      - {series: 'weft_commit_index{instance="a"}', values: "7x40"}
+      - {series: 'weft_unordered_transactions{instance="a"}', values: "3x40"}
       - {series: 'weft_commit_durable_seconds_bucket{le="0.1", instance="a"}', values: "0x40"}
       - {series: 'weft_commit_durable_seconds_bucket{le="0.4", instance="a"}', values: "0+50x40"}
       - {series: 'weft_commit_durable_seconds_bucket{le="+Inf", instance="a"}', values: "0+50x40"}
