@@ -31,12 +31,12 @@ pub struct Plan {
     /// Seed of all random streams.
     pub seed: u64,
     /// Campaign.
-    #[serde(rename = "story", alias = "campaign")]
+    #[serde(alias = "story")]
     pub campaign: CampaignKind,
     /// Initial number of nodes.
     pub nodes: usize,
     /// Configured peers: `[by, to]`.
-    #[serde(rename = "names", alias = "static_peers")]
+    #[serde(alias = "names")]
     pub static_peers: Vec<[usize; 2]>,
     /// Mean time between two bodies, for each client.
     pub clients: Vec<Span>,
@@ -52,7 +52,7 @@ pub struct Plan {
     /// Posters of sensor readings.
     pub sensors: Vec<Sensor>,
     /// Faults, in order of time.
-    #[serde(rename = "trouble", alias = "faults")]
+    #[serde(alias = "trouble")]
     pub faults: Vec<PlannedFault>,
 }
 
@@ -93,18 +93,18 @@ pub struct Options {
     /// Target number of peers.
     pub peers_target: usize,
     /// Minimum and idle duration of a round, and the leader timeout.
-    #[serde(rename = "pace", alias = "round_times")]
+    #[serde(alias = "pace")]
     pub round_times: [Span; 3],
     /// Maximum number of transactions in the live DAG.
     pub live_count_max: usize,
     /// Maximum size of the payload cache for unordered transactions, in bytes.
-    #[serde(rename = "at_hand_bytes_max", alias = "payload_cache_bytes_max")]
+    #[serde(alias = "at_hand_bytes_max")]
     pub payload_cache_bytes_max: u64,
     /// Maximum number of transactions visited for an answer with ancestors.
-    #[serde(rename = "cone_walk_max", alias = "ancestor_walk_max")]
+    #[serde(alias = "cone_walk_max")]
     pub ancestor_walk_max: u64,
     /// Maximum size of such an answer, in bytes.
-    #[serde(rename = "cone_bytes", alias = "ancestor_answer_bytes")]
+    #[serde(alias = "cone_bytes")]
     pub ancestor_answer_bytes: u64,
     /// Maximum number of tips.
     pub tips_max: usize,

@@ -38,7 +38,7 @@ pub enum Behaviour {
     /// Two machines with one key, each for a part of the network.
     Twin,
     /// Signs a different checkpoint for each validator: n - 1 per round.
-    #[serde(rename = "many_faced", alias = "equivocating")]
+    #[serde(alias = "many_faced")]
     Equivocating,
     /// Attacks the last leader of each epoch, this many rounds after its first readiness signal:
     /// delays two checkpoints by the span, signs two versions of the third, and sends no further
