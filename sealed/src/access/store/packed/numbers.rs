@@ -90,10 +90,6 @@ impl<'a> ChangedLists<'a> {
         Self { disk, lists: BTreeMap::new() }
     }
 
-    pub(super) fn is_empty(&self) -> bool {
-        self.lists.is_empty()
-    }
-
     /// Sets or removes a record `q`. Adds the removal of its plain form to `writes`.
     pub(super) fn set(
         &mut self,
