@@ -30,7 +30,7 @@ use crate::{
     hosts::{machine_name, parse_host, unresolved_warning},
     join,
     members::Members,
-    renewal,
+    migrations, renewal,
     settings::SiteSettings,
     sockets::{Transport, available},
     tls, trial,
@@ -111,6 +111,7 @@ pub async fn prepare(
     notes.extend(trial::try_changes(folder, &settings, stored.as_ref())?);
     notes.extend(settings.public_url_note());
     notes.extend(warning_of_host);
+    migrations::run(folder)?;
     let access = Arc::new(AccessStore::open(folder)?);
     let moves = check_moves(folder, stored.as_ref(), &access, &partner_hosts)?;
     if stored.as_ref() != Some(&settings) {
@@ -118,9 +119,9 @@ pub async fn prepare(
     }
     // From now on, no command of this user creates a key or a registry beside the site.
     remember(folder.path());
-    plain::record_exempt_tokens(folder, stored.as_ref().filter(|stored| stored.is_created))?;
 
     if is_new {
+        plain::record_exempt_tokens(folder, None)?;
         let given_name = create(folder, &mut settings, &access).await?;
         note_missing_balance(&access, &mut notes);
         settings.name = options.name.or(given_name).unwrap_or(settings.name);

@@ -40,6 +40,7 @@ pub mod journal;
 mod later_payments;
 mod members;
 pub mod memory;
+mod migrations;
 mod missed_commits;
 mod owner;
 mod pages;

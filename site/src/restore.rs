@@ -31,7 +31,7 @@ use crate::{
     folder::{Folder, cannot_use, read_optional, remove_file},
     journal, later_payments,
     members::{Roster, replaced},
-    renewal,
+    migrations, renewal,
     sales::Sales,
     scheduled_reports::ScheduledReports,
     settings::SiteSettings,
@@ -106,6 +106,7 @@ pub fn restore(
     let mut roster = Arc::default();
     install(backup, std::slice::from_ref(&place), |draft| {
         let draft = Folder::at(draft)?;
+        migrations::run(&draft)?;
         let is_renewing = renewal::resume_restored(&draft)?;
         notes = end_access(&draft, time)?;
         // The backup key, waiting top-ups, reports and stamps of another site do not apply here.

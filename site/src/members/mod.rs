@@ -133,12 +133,6 @@ impl Members {
             chosen_host: settings.host.clone(),
             founders: genesis.committee.nodes().to_vec(),
         };
-        // An older version has stored the addresses of partners as they were sent.
-        access.update(|access| {
-            let cards = access.partners.values_mut().map(|partner| &mut partner.card);
-            cards.for_each(|card| card.owner = card.owner.trim().to_lowercase());
-            Ok(())
-        })?;
         let file = StateFile::open(folder.members())?;
         let members = Self { file, access, identity: Some(identity), view: Mutex::default() };
         members.follow_keys().map(|()| members)

@@ -320,6 +320,12 @@ async fn apply(site: &Site, sealed: SealedBody) -> Result<(), Error> {
     change.settle(poster).await.map(drop)
 }
 
+/// The journal that the commands of the user who runs the site have kept, if there is one.
+pub(crate) async fn local_journal(site: &Site) -> Result<Option<Journal>, Error> {
+    let lock = SigningLock::acquire(site).await?;
+    Ok(Journal::of_login(lock.account.key().public_key().id(), lock.poster))
+}
+
 impl<'a> SigningLock<'a> {
     async fn acquire(site: &'a Site) -> Result<Self, Error> {
         let poster = poster(site).await?;

@@ -6,17 +6,17 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep, timeout};
 use weft_client::host::machine_time;
-use weft_core::{keys::Sign as _, time::Time};
+use weft_core::time::Time;
 use weft_sdk::{
     Error,
     session::{
-        journal::{Journal, OPEN_AGE_MAX, Settled},
+        journal::{OPEN_AGE_MAX, Settled},
         owner::Verdict,
     },
 };
 
 use super::{SigningLock, close, journal};
-use crate::site::Site;
+use crate::{migrations, site::Site};
 
 /// Pauses between two sweeps: after a signature, and without one.
 const PAUSE_MIN: Duration = Duration::from_secs(2);
@@ -36,9 +36,7 @@ pub(crate) async fn run(site: &Site) -> ! {
         sleep(PAUSE_MIN).await;
     }
     await_current(site).await;
-    if let Err(error) = adopt_local_ids(site).await {
-        tracing::warn!(%error, "the ids of 0.3.0 count only for the user who has used them");
-    }
+    migrations::run_with_ledger(site).await;
     site.signer.is_current.send_replace(true);
     loop {
         if let Err(error) = sweep(site).await {
@@ -67,17 +65,6 @@ async fn await_current(site: &Site) {
             return;
         }
         sleep(POLL).await;
-    }
-}
-
-/// Takes over the ids of the user who runs the site, before another login can repeat one.
-async fn adopt_local_ids(site: &Site) -> Result<(), Error> {
-    let lock = SigningLock::acquire(site).await?;
-    let login = Journal::of_login(lock.account.key().public_key().id(), lock.poster);
-    drop(lock);
-    match login {
-        Some(journal) => journal.hand_over(site).await,
-        None => Ok(()),
     }
 }
 
