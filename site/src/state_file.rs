@@ -4,7 +4,7 @@
 //! never overwritten. A file without the key `format` has format 1.
 
 use std::{
-    path::PathBuf,
+    path::{Path, PathBuf},
     sync::{Arc, Mutex, PoisonError},
 };
 
@@ -31,21 +31,7 @@ pub(crate) struct StateFile<T> {
 impl<T: State> StateFile<T> {
     pub(crate) fn open(path: PathBuf) -> Result<Self, Error> {
         let text = read_optional(&path)?.unwrap_or_default();
-        let invalid = |cause: &str| {
-            Error::usage(format!("cannot read {}: {cause}", path.display()))
-                .next("correct the file, or restore a backup")
-        };
-        let mut table: toml::Table = toml::from_str(&text).map_err(|it| invalid(it.message()))?;
-        match table.remove(FORMAT_KEY) {
-            None => {}
-            Some(toml::Value::Integer(format)) if format <= T::FORMAT => {}
-            Some(_) => {
-                return Err(
-                    invalid("a later version wrote it").next("install that version of weft")
-                );
-            }
-        }
-        let content: T = table.try_into().map_err(|it: toml::de::Error| invalid(it.message()))?;
+        let content: T = parse(&text, &path)?;
         Ok(Self { path, content: watch::Sender::new(content.into()), writing: Mutex::default() })
     }
 
@@ -67,16 +53,30 @@ impl<T: State> StateFile<T> {
         let mut content = T::clone(&before);
         let result = change(&mut content)?;
         if content != *before {
-            let mut text = toml::to_string_pretty(&content).map_err(Error::failed)?;
-            // Released programs refuse an unknown key, and can read format 1.
-            if T::FORMAT > 1 {
-                text.insert_str(0, &format!("{FORMAT_KEY} = {}\n", T::FORMAT));
-            }
+            let fields = toml::to_string_pretty(&content).map_err(Error::failed)?;
+            let text = format!("{FORMAT_KEY} = {}\n{fields}", T::FORMAT);
             write_secret(&self.path, &text)?;
             self.content.send_replace(content.into());
         }
         Ok(result)
     }
+}
+
+/// Reads the `text` of a state file. Errors name `path`.
+pub(crate) fn parse<T: State>(text: &str, path: &Path) -> Result<T, Error> {
+    let invalid = |cause: &str| {
+        Error::usage(format!("cannot read {}: {cause}", path.display()))
+            .next("correct the file, or restore a backup")
+    };
+    let mut table: toml::Table = toml::from_str(text).map_err(|it| invalid(it.message()))?;
+    match table.remove(FORMAT_KEY) {
+        None => {}
+        Some(toml::Value::Integer(format)) if format <= T::FORMAT => {}
+        Some(_) => {
+            return Err(invalid("a later version wrote it").next("install that version of weft"));
+        }
+    }
+    table.try_into().map_err(|it: toml::de::Error| invalid(it.message()))
 }
 
 #[cfg(test)]
@@ -98,7 +98,7 @@ mod tests {
         const FORMAT: i64 = FORMAT;
     }
 
-    fn increment<const FORMAT: i64>(path: &std::path::Path) -> Result<u32, Error> {
+    fn increment<const FORMAT: i64>(path: &Path) -> Result<u32, Error> {
         StateFile::<Count<FORMAT>>::open(path.to_owned())?.update(|state| {
             state.count += 1;
             Ok(state.count)
@@ -109,8 +109,9 @@ mod tests {
     fn earlier_formats_open_and_a_later_one_is_refused_unchanged() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("count.toml");
+        fs::write(&path, "count = 0\n").unwrap();
         assert_eq!(increment::<1>(&path).unwrap(), 1);
-        assert_eq!(fs::read_to_string(&path).unwrap(), "count = 1\n");
+        assert_eq!(fs::read_to_string(&path).unwrap(), "format = 1\ncount = 1\n");
         assert_eq!(increment::<2>(&path).unwrap(), 2);
         assert!(increment::<1>(&path).unwrap_err().cause().contains("a later version"));
         assert_eq!(increment::<2>(&path).unwrap(), 3);

@@ -5,14 +5,15 @@ use weft_sdk::{Error, account::address_of};
 use super::directory::Directory;
 use crate::{
     folder::{Folder, write_secret},
-    state_file::StateFile,
+    state_file::{self, StateFile},
 };
 
 /// Puts the file `text` of a replaced folder into `restored`, so that the links, ends, names and
 /// blocks from after the backup hold. Returns false for a damaged or older file, and for that of
 /// another site.
 pub(crate) fn take_over(restored: &Folder, text: &str) -> Result<bool, Error> {
-    let Some(later) = toml::from_str::<Directory>(text).ok().and_then(|it| it.own) else {
+    let later = state_file::parse::<Directory>(text, &restored.members());
+    let Some(later) = later.ok().and_then(|it| it.own) else {
         return Ok(false);
     };
     let genesis = weft_keys::genesis_file::load(&restored.genesis())?;
