@@ -106,8 +106,8 @@ pub fn restore(
     let mut roster = Arc::default();
     install(backup, std::slice::from_ref(&place), |draft| {
         let draft = Folder::at(draft)?;
-        migrations::run(&draft)?;
         let is_renewing = renewal::resume_restored(&draft)?;
+        migrations::run(&draft)?;
         notes = end_access(&draft, time)?;
         // The backup key, waiting top-ups, reports and stamps of another site do not apply here.
         let is_same_site = later_account.is_none() || later_account == account_of(&draft);
