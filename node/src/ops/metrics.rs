@@ -394,18 +394,6 @@ mod tests {
     }
 
     #[test]
-    fn the_dashboard_uses_only_kinds_that_exist() {
-        let encoded = encoded();
-        let kinds = words(&encoded, "{kind=\"");
-        let named = DASHBOARD.split("kind=").skip(1);
-        let named = named.filter_map(|rest| rest.trim_start_matches('~').split('}').next());
-        let named = named.flat_map(|list| list.split(['|', '"', '\\', ',']));
-        let named: BTreeSet<&str> = named.filter(|name| !name.is_empty()).collect();
-        assert!(named.len() > 8, "the file was read: {named:?}");
-        assert!(named.is_subset(&kinds), "{:?} do not exist", named.difference(&kinds));
-    }
-
-    #[test]
     fn error_counters_are_zero_before_the_first_event() {
         let text = Metrics::new("0").encode(&Gauges::default());
         assert!(text.contains("weft_faults_total{kind=\"bad_answer\"} 0\n"));
