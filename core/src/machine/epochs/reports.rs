@@ -69,7 +69,7 @@ impl Reports {
         cx.out.ask(peer, id, Message::GetObjects(GetObjects { snapshot, part: 0 }));
     }
 
-    /// The epoch in a request for a report. `None` for a request for ledger objects.
+    /// The epoch in a request for a report. `None` for any other request.
     pub(crate) fn requested_epoch(request: &GetObjects) -> Option<u32> {
         request.snapshot.0.checked_sub(RESERVED)?.try_into().ok()
     }
