@@ -22,12 +22,6 @@ pub fn parse(
     })
 }
 
-/// Whether the refusal of a node is about an address of the other form.
-pub(crate) fn is_about_other_form(detail: &str) -> bool {
-    let text = |kind: NetworkKind| AddressError::Network { expected: kind.prefix() }.to_string();
-    [NetworkKind::Public, NetworkKind::Test].into_iter().any(|kind| detail.contains(&text(kind)))
-}
-
 /// The kind that the context remembers, if `settings` select the nodes of the context.
 pub fn remembered_kind(settings: &Settings) -> Option<NetworkKind> {
     let context = contexts::active().ok()?;

@@ -106,8 +106,8 @@ impl CommandGateway {
                 return Ok(report);
             }
         }
-        let detail = format!("{}; the command may have arrived, so check the device", lost.cause());
-        let mut report = CommandReport::failure(CommandResult::Open, "no_answer", detail);
+        let mut report = CommandReport::failure(CommandResult::Open, "no_answer", lost.cause())
+            .with_next("the command may have arrived, so check the device");
         report.id = question.id.unwrap_or_default();
         Ok(report)
     }
@@ -156,7 +156,7 @@ impl CommandGateway {
                     .next("check that this is the URL of the gateway, or upgrade the gateway")
             }
             ClientError::Refused(problem) if problem.status < 500 || problem.code == "stale" => {
-                refusal(&problem.code, &problem.detail)
+                refusal(&problem.code, &problem.detail, problem.next.as_deref())
             }
             other => {
                 let is_tls = other.is_tls();
@@ -176,7 +176,9 @@ fn shortened(command: &Command, waited: Duration) -> Result<Command, Error> {
         let left = command.expiry().as_millis().saturating_sub(waited);
         // With the shortest expiry, a command leaves within its first half.
         if left < least / 2 {
-            return Err(refusal("expired", "the gateway answered too late; check the link to it"));
+            return Err(Error::new(ErrorKind::Refused, "the gateway answered too late")
+                .with_code("expired")
+                .next("check the link to it"));
         }
         command.expires_ms = Some(left.max(least));
     }
@@ -188,21 +190,27 @@ pub fn require_success(report: CommandReport) -> Result<CommandReport, Error> {
     let detail = report.detail.as_deref().unwrap_or_default();
     let earlier = if report.repeat { "the first result of this id stays: " } else { "" };
     let detail = &format!("{earlier}{detail}");
+    let error = |code: &str| refusal(code, detail, report.next.as_deref());
     match report.result {
         result if result.is_success() => Ok(report),
-        CommandResult::Refused => Err(refusal(report.code.as_deref().unwrap_or("refused"), detail)),
-        CommandResult::Expired => Err(refusal("expired", detail)),
-        _ => Err(refusal(OPEN, detail).during(format!("command {} is open", report.id))),
+        CommandResult::Refused => Err(error(report.code.as_deref().unwrap_or("refused"))),
+        CommandResult::Expired => Err(error("expired")),
+        _ => Err(error(OPEN).during(format!("command {} is open", report.id))),
     }
 }
 
-/// The text of a gateway has the next step after its last semicolon.
-fn refusal(code: &str, detail: &str) -> Error {
+/// `detail` has the cause, and ends with the step `next`.
+fn refusal(code: &str, detail: &str, next: Option<&str>) -> Error {
     let kind = match code {
         "no_device" | "no_command" => ErrorKind::NotFound,
         _ => ErrorKind::Refused,
     };
-    let error = match detail.rsplit_once("; ") {
+    let parts = match next {
+        Some(next) => detail.strip_suffix(&format!("; {next}")).map(|cause| (cause, next)),
+        // A gateway of 0.4.0 has the next step only after the last semicolon.
+        None => detail.rsplit_once("; "),
+    };
+    let error = match parts {
         Some((cause, next)) => Error::new(kind, cause).next(next),
         None => Error::new(kind, detail),
     };

@@ -7,9 +7,16 @@ use std::fmt::{self, Display};
 use weft_client::{
     DraftError,
     host::DEFAULT_NODES,
-    host::{ClientError, PostError, codes, content::foreign, network::TrustError},
+    host::{
+        ClientError, PostError, Problem, ProblemReason, codes, content::foreign,
+        network::TrustError,
+    },
 };
-use weft_core::{digest::BodyId, keys::KeyError};
+use weft_core::{
+    address::{AddressError, NetworkKind},
+    digest::BodyId,
+    keys::KeyError,
+};
 use weft_keys::{
     BackendError, Fault, OpenError, genesis_file::GenesisFileError, key_file::KeyFileError,
 };
@@ -17,7 +24,6 @@ use weft_registry::RegistryError;
 use weft_text::{error::TextError, labels::OTHER_FORM};
 
 use crate::{
-    addresses::is_about_other_form,
     argument::{NODES, TOKEN},
     site::{ONLY_PURCHASES, finder},
 };
@@ -203,14 +209,20 @@ impl From<ClientError> for Error {
             (ClientError::Unreachable { .. }, _) => failure.next(format!(
                 "run `weft dev` for a local network, or select a node with {NODES:#}"
             )),
-            (ClientError::Refused(problem), _) if problem.detail == ONLY_PURCHASES => failure.next(
-                "a customer uses `weft market`, and names accounts by the addresses that `weft \
+            (ClientError::Refused(problem), _)
+                if reason_of(problem) == Some(ProblemReason::OnlyPurchases) =>
+            {
+                failure.next(
+                    "a customer uses `weft market`, and names accounts by the addresses that `weft \
                  market list` shows; the site's own users select its main port",
-            ),
+                )
+            }
             (ClientError::Refused(problem), _) if problem.code == codes::UNAUTHORIZED => {
                 failure.next(format!("set WEFT_TOKEN or {TOKEN}; `weft token new` creates a token"))
             }
-            (ClientError::Refused(problem), _) if is_about_other_form(&problem.detail) => {
+            (ClientError::Refused(problem), _)
+                if reason_of(problem) == Some(ProblemReason::OtherNetworkKind) =>
+            {
                 failure.next(OTHER_FORM)
             }
             (ClientError::Scheme { .. }, _) => {
@@ -220,6 +232,22 @@ impl From<ClientError> for Error {
             (_, Some(next)) => failure.next(next),
             (_, None) => failure,
         }
+    }
+}
+
+/// A server of 0.4.0 names the reason only in its words.
+fn reason_of(problem: &Problem) -> Option<ProblemReason> {
+    let other_kind = |kind: NetworkKind| {
+        problem.detail.contains(&AddressError::Network { expected: kind.prefix() }.to_string())
+    };
+    if problem.reason.is_some() {
+        problem.reason
+    } else if problem.detail == ONLY_PURCHASES {
+        Some(ProblemReason::OnlyPurchases)
+    } else if other_kind(NetworkKind::Public) || other_kind(NetworkKind::Test) {
+        Some(ProblemReason::OtherNetworkKind)
+    } else {
+        None
     }
 }
 

@@ -384,6 +384,9 @@ pub struct ReadinessCheck {
     pub name: String,
     /// Whether the check passed.
     pub ok: bool,
+    /// Whether the check passed, but needs attention: `detail` then has a cause and a next step. A
+    /// node of 0.4.0 omits it.
+    pub warning: Option<bool>,
     /// State of the node. If the check failed: the cause and the next step.
     #[serde(default)]
     #[cfg_attr(feature = "openapi", schema(value_type = String, required = true))]
@@ -394,7 +397,12 @@ impl ReadinessCheck {
     /// A passed check, with the state of the node.
     #[doc(hidden)]
     pub fn passed(name: &str, detail: impl Into<String>) -> Self {
-        Self { name: name.to_owned(), ok: true, detail: Some(detail.into()) }
+        Self { name: name.to_owned(), ok: true, warning: Some(false), detail: Some(detail.into()) }
+    }
+
+    /// A passed check that needs attention, with the cause and the next step.
+    pub fn warned(name: &str, detail: impl Into<String>) -> Self {
+        Self { warning: Some(true), ..Self::passed(name, detail) }
     }
 
     /// A failed check, with the cause and the next step.

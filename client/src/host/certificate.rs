@@ -4,54 +4,56 @@ use std::{error::Error, io};
 
 use rustls::{CertificateError, Error as TlsError};
 
-/// Cause of a failure and its next step.
-struct Cause {
-    cause: &'static str,
-    next_step: &'static str,
+/// Cause of a failed TLS handshake.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum TlsFault {
+    /// The client does not trust the issuer of the certificate.
+    #[error("its certificate was issued by an untrusted authority")]
+    Untrusted,
+    /// The machine trusts no issuer at all.
+    #[error("this machine has no certificates of authorities")]
+    NoAuthorities,
+    /// The server presents the certificate of an authority as its own.
+    #[error("its certificate is that of an authority (CA:TRUE), not of a server")]
+    Authority,
+    /// The clock of this machine is outside the validity of the certificate.
+    #[error("its certificate is expired or not valid yet")]
+    Expired,
+    /// The certificate lacks the host of the URL.
+    #[error("its certificate is for another host name")]
+    OtherName,
+    /// The server answers in another protocol.
+    #[error("this port does not speak TLS")]
+    NoTls,
+    /// Any other cause.
+    #[error("the TLS handshake failed")]
+    Refused,
 }
 
-const UNTRUSTED: Cause = Cause {
-    cause: "its certificate was issued by an untrusted authority",
-    next_step: "pass the certificate of its authority: --ca FILE, WEFT_CA_FILE, or gateway.ca_file",
-};
+impl TlsFault {
+    pub(super) const fn next_step(self) -> &'static str {
+        match self {
+            Self::Untrusted => {
+                "pass the certificate of its authority: --ca FILE, WEFT_CA_FILE, or gateway.ca_file"
+            }
+            Self::NoAuthorities => {
+                "install the package ca-certificates, or pass the certificate of the node's \
+                 authority: --ca FILE, WEFT_CA_FILE, or gateway.ca_file"
+            }
+            Self::Authority => {
+                "give the server a certificate with CA:FALSE; docs/reference/deployment.md has the \
+                 command"
+            }
+            Self::Expired => "renew the certificate, or correct the clock of this machine",
+            Self::OtherName => "use a host name that the certificate contains",
+            Self::NoTls => "write http:// in front of the address, or use the port for TLS",
+            Self::Refused => "check the certificate and the TLS versions of the server",
+        }
+    }
+}
 
-const NO_AUTHORITIES: Cause = Cause {
-    cause: "this machine has no certificates of authorities",
-    next_step: "install the package ca-certificates, or pass the certificate of the node's \
-                authority: --ca FILE, WEFT_CA_FILE, or gateway.ca_file",
-};
-
-const AUTHORITY: Cause = Cause {
-    cause: "its certificate is that of an authority (CA:TRUE), not of a server",
-    next_step: "give the server a certificate with CA:FALSE; docs/reference/deployment.md has the \
-                command",
-};
-
-const EXPIRED: Cause = Cause {
-    cause: "its certificate is expired or not valid yet",
-    next_step: "renew the certificate, or correct the clock of this machine",
-};
-
-const OTHER_NAME: Cause = Cause {
-    cause: "its certificate is for another host name",
-    next_step: "use a host name that the certificate contains",
-};
-
-const NO_TLS: Cause = Cause {
-    cause: "this port does not speak TLS",
-    next_step: "write http:// in front of the address, or use the port for TLS",
-};
-
-const REFUSED: Cause = Cause {
-    cause: "the TLS handshake failed",
-    next_step: "check the certificate and the TLS versions of the server",
-};
-
-const CAUSES: [Cause; 7] =
-    [UNTRUSTED, NO_AUTHORITIES, AUTHORITY, EXPIRED, OTHER_NAME, NO_TLS, REFUSED];
-
-/// Returns the cause of a failed TLS handshake; `None` if `error` has another cause.
-pub(super) fn reason(error: &(dyn Error + 'static)) -> Option<String> {
+/// Returns the cause of a failed TLS handshake with its text; `None` if `error` has another cause.
+pub(super) fn diagnose(error: &(dyn Error + 'static)) -> Option<(TlsFault, String)> {
     let mut cause = Some(error);
     let found = loop {
         let error = cause?;
@@ -65,33 +67,28 @@ pub(super) fn reason(error: &(dyn Error + 'static)) -> Option<String> {
             None => error.source(),
         };
     };
-    Some(format!("{} ({found})", of(found).cause))
+    let fault = of(found);
+    Some((fault, format!("{fault} ({found})")))
 }
 
-/// Returns the next step for a `reason` of this module.
-pub(super) fn next_step(reason: &str) -> Option<&'static str> {
-    let found = CAUSES.iter().find(|cause| reason.starts_with(cause.cause));
-    found.map(|cause| cause.next_step)
-}
-
-fn of(error: &TlsError) -> Cause {
+fn of(error: &TlsError) -> TlsFault {
     match error {
         TlsError::InvalidCertificate(refused) => match refused {
             // An unknown authority may have the name of a known one.
-            CertificateError::UnknownIssuer | CertificateError::BadSignature => UNTRUSTED,
+            CertificateError::UnknownIssuer | CertificateError::BadSignature => TlsFault::Untrusted,
             CertificateError::Expired
             | CertificateError::ExpiredContext { .. }
             | CertificateError::NotValidYet
-            | CertificateError::NotValidYetContext { .. } => EXPIRED,
+            | CertificateError::NotValidYetContext { .. } => TlsFault::Expired,
             CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. } => {
-                OTHER_NAME
+                TlsFault::OtherName
             }
             // The library has no error kind for this case.
-            other if format!("{other:?}").contains("CaUsedAsEndEntity") => AUTHORITY,
-            _ => REFUSED,
+            other if format!("{other:?}").contains("CaUsedAsEndEntity") => TlsFault::Authority,
+            _ => TlsFault::Refused,
         },
-        TlsError::InvalidMessage(_) => NO_TLS,
-        TlsError::General(text) if text.contains("No CA certificates") => NO_AUTHORITIES,
-        _ => REFUSED,
+        TlsError::InvalidMessage(_) => TlsFault::NoTls,
+        TlsError::General(text) if text.contains("No CA certificates") => TlsFault::NoAuthorities,
+        _ => TlsFault::Refused,
     }
 }

@@ -154,6 +154,9 @@ pub struct CommandReport {
     pub code: Option<String>,
     /// Unless the command has arrived: cause and next step, for people.
     pub detail: Option<String>,
+    /// The next step alone, with which `detail` ends.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub next: Option<String>,
 }
 
 /// A command that an account may send.
@@ -333,6 +336,13 @@ impl CommandReport {
     /// Creates the report of a command that has not arrived, or may not have.
     pub fn failure(result: CommandResult, code: &str, detail: impl ToString) -> Self {
         Self { code: Some(code.to_owned()), detail: Some(detail.to_string()), ..Self::of(result) }
+    }
+
+    /// Adds the next step to the cause of a failure.
+    #[must_use]
+    pub fn with_next(self, next: &str) -> Self {
+        let detail = self.detail.as_ref().map(|cause| format!("{cause}; {next}"));
+        Self { detail, next: Some(next.to_owned()), ..self }
     }
 }
 

@@ -3,10 +3,10 @@
 use std::{error::Error, fmt, time::Duration};
 
 use reqwest::StatusCode;
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use weft_core::digest::BodyId;
 
-use super::certificate;
+use super::certificate::{self, TlsFault};
 use crate::DraftError;
 
 /// Error of a request to a node.
@@ -27,6 +27,8 @@ pub enum ClientError {
         url: String,
         /// Cause, as the system reports it.
         reason: String,
+        /// The class of the cause, if the TLS handshake has failed.
+        tls: Option<TlsFault>,
     },
     /// The node refused the request.
     #[error(transparent)]
@@ -64,14 +66,20 @@ pub enum ClientError {
 }
 
 impl ClientError {
+    /// Error of a connection whose failure is none of TLS.
+    pub(super) fn unreachable(url: &str, reason: impl Into<String>) -> Self {
+        Self::Unreachable { url: url.to_owned(), reason: reason.into(), tls: None }
+    }
+
     /// Error of a connection that could not be opened, broke or timed out.
     pub(super) fn transport(url: &str, error: &reqwest::Error) -> Self {
-        Self::Unreachable { url: url.to_owned(), reason: Self::transport_reason(error) }
+        let tls = certificate::diagnose(error).map(|(fault, _)| fault);
+        Self::Unreachable { url: url.to_owned(), reason: Self::transport_reason(error), tls }
     }
 
     pub(super) fn transport_reason(error: &reqwest::Error) -> String {
-        match certificate::reason(error) {
-            Some(reason) => reason,
+        match certificate::diagnose(error) {
+            Some((_, reason)) => reason,
             None if error.is_timeout() => "timeout: no response".to_owned(),
             None => deepest(error),
         }
@@ -96,7 +104,7 @@ impl ClientError {
     /// Whether a TLS handshake has failed. [`Self::next_step`] then fits each kind of server.
     #[doc(hidden)]
     pub fn is_tls(&self) -> bool {
-        matches!(self, Self::Unreachable { reason, .. } if certificate::next_step(reason).is_some())
+        matches!(self, Self::Unreachable { tls: Some(_), .. })
     }
 
     /// Refusal of the node, if this error is one.
@@ -116,10 +124,10 @@ impl ClientError {
     pub fn next_step(&self) -> Option<&'static str> {
         match self {
             Self::Url { .. } => Some("write the URL as http://HOST:PORT or https://HOST:PORT"),
-            Self::Unreachable { reason, .. } => Some(
-                certificate::next_step(reason)
-                    .unwrap_or("check that the node runs and that the URL is that of its API"),
-            ),
+            Self::Unreachable { tls: Some(fault), .. } => Some(fault.next_step()),
+            Self::Unreachable { .. } => {
+                Some("check that the node runs and that the URL is that of its API")
+            }
             Self::NotANode { .. } => Some("check the port, which may belong to another program"),
             Self::Scheme { .. } => Some("create a key of a supported scheme"),
             Self::Late { .. } => {
@@ -149,8 +157,25 @@ pub struct Problem {
     pub code: String,
     /// Cause and next step, for people.
     pub detail: String,
+    /// The next step alone, if the server states it apart.
+    pub next: Option<Box<str>>,
+    /// The case, if several share the code and need different next steps.
+    pub reason: Option<ProblemReason>,
     /// Time to wait before a retry, if a retry can help.
     pub retry_after: Option<Duration>,
+}
+
+/// A case of a problem that its code does not tell apart.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum ProblemReason {
+    /// With `parameter`: an address has the prefix of the other kind of network.
+    OtherNetworkKind,
+    /// With `unauthorized`: this port of a site serves only purchases, whatever the token.
+    OnlyPurchases,
+    /// A case that a later release has added.
+    #[serde(other)]
+    Unknown,
 }
 
 impl fmt::Display for Problem {
@@ -170,19 +195,27 @@ struct ProblemAnswer {
     title: String,
     #[serde(default)]
     detail: String,
+    next: Option<Box<str>>,
+    reason: Option<ProblemReason>,
     #[serde(default)]
     retry_after_ms: Option<u64>,
 }
 
 impl From<ProblemAnswer> for Problem {
     fn from(answer: ProblemAnswer) -> Self {
-        let ProblemAnswer { status, code, title, detail, retry_after_ms } = answer;
+        let ProblemAnswer { status, code, title, detail, next, reason, retry_after_ms } = answer;
         let detail = if detail.is_empty() { title } else { detail };
-        Self { status, code, detail, retry_after: retry_after_ms.map(Duration::from_millis) }
+        let retry_after = retry_after_ms.map(Duration::from_millis);
+        Self { status, code, detail, next, reason, retry_after }
     }
 }
 
 impl Problem {
+    /// A refusal that the client words itself.
+    pub(super) const fn new(status: u16, code: String, detail: String) -> Self {
+        Self { status, code, detail, next: None, reason: None, retry_after: None }
+    }
+
     /// Whether the same request may succeed later.
     pub const fn is_transient(&self) -> bool {
         // The failure of a proxy is no refusal: the node may have accepted the request.
@@ -208,12 +241,10 @@ impl Problem {
                 retry_after: problem.retry_after.or(header),
                 ..problem
             },
-            Err(_) => Self {
-                status: status.as_u16(),
-                code: format!("http_{}", status.as_u16()),
-                detail: reason.to_owned(),
-                retry_after: header,
-            },
+            Err(_) => {
+                let code = format!("http_{}", status.as_u16());
+                Self { retry_after: header, ..Self::new(status.as_u16(), code, reason.to_owned()) }
+            }
         }
     }
 }
@@ -230,6 +261,16 @@ mod tests {
         assert_eq!(problem.retry_after, Some(Duration::from_millis(250)), "the finer one wins");
         assert_eq!(problem.to_string(), "work quota used up; retry later (quota, HTTP 429)");
         assert!(ClientError::from(problem).is_transient());
+    }
+
+    #[test]
+    fn an_unknown_reason_leaves_the_problem_readable() {
+        let reason = |name: &str| {
+            let body = format!(r#"{{"code": "unauthorized", "reason": "{name}"}}"#);
+            Problem::read(StatusCode::UNAUTHORIZED, None, body.as_bytes()).reason
+        };
+        assert_eq!(reason("only_purchases"), Some(ProblemReason::OnlyPurchases));
+        assert_eq!(reason("later"), Some(ProblemReason::Unknown));
     }
 
     #[test]

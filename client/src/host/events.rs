@@ -423,5 +423,5 @@ async fn read(
 }
 
 fn unreachable(node: &NodeClient, reason: &str) -> ClientError {
-    ClientError::Unreachable { url: node.url().to_owned(), reason: reason.to_owned() }
+    ClientError::unreachable(node.url(), reason)
 }

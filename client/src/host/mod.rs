@@ -84,6 +84,7 @@ pub use answers::{
     Submitted, SubmittedBodies, Tips, TxDetails,
 };
 pub use body_view::{BodyView, ReadingView, TransferOutput};
+pub use certificate::TlsFault;
 pub use clock::{
     CLOCK_DIFFERENCE_MAX, ClockComparison, clock_problem, machine_time, machine_uptime,
 };
@@ -91,7 +92,7 @@ pub use counts::StreamCount;
 pub use currency::{Currency, ShopFacts};
 #[doc(hidden)]
 pub use delivery::Finding;
-pub use error::{ClientError, Problem};
+pub use error::{ClientError, Problem, ProblemReason};
 #[doc(hidden)]
 pub use events::LedgerCursor;
 pub use events::{EventFilter, EventKinds, FeedEvent, FinalFeed, FinalReadings, NodeEvent};

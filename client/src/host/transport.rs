@@ -285,7 +285,7 @@ fn redirected(mut request: Request, target: Url) -> Result<Request, String> {
 }
 
 fn unreachable(base: &str, reason: String) -> ClientError {
-    ClientError::Unreachable { url: base.to_owned(), reason }
+    ClientError::unreachable(base, reason)
 }
 
 #[cfg(test)]

@@ -117,7 +117,7 @@ impl Commands {
                 let result = self.start(admitted).await;
                 Ticket::waiting(result.map(|it| with_id(it.unwrap_or_else(|_| interrupted()), id)))
             }
-            Err(report) => self.end(&device, id, report),
+            Err(report) => self.end(&device, id, *report),
         }
     }
 
@@ -137,21 +137,22 @@ impl Commands {
         &self,
         arrival: Arrival,
         _turn: OwnedMutexGuard<()>,
-    ) -> Result<Admitted, CommandReport> {
+    ) -> Result<Admitted, Box<CommandReport>> {
         if let Some(log) = self.log_of(&arrival.target).filter(|_| arrival.command.id.is_some()) {
             let found = self.store().await?.find_command(log, arrival.key).await;
             let stored = found.map_err(|error| self.storage_refusal(&error))?;
             if let Some(report) = stored.and_then(|stored| arrival.repeat(&stored)) {
-                return Err(report);
+                return Err(Box::new(report));
             }
         }
         let Arrival { sender, command, stamp: Stamp { issued, id }, order, key, .. } = arrival;
         let order = order?;
         let expiry = Duration::from_millis(command.expiry().as_millis());
         if expiry.is_zero() || (command.id.is_some() && id.starts_with(GENERATED_ID)) {
-            let detail = "the gateway does not know this id: the command never reached it, or the \
-                          gateway was restored from a copy; check the device, and use a new id";
-            return Err(CommandReport::failure(CommandResult::Open, "unknown_id", detail));
+            let cause = "the gateway does not know this id: the command never reached it, or the \
+                         gateway was restored from a copy";
+            let report = CommandReport::failure(CommandResult::Open, "unknown_id", cause);
+            return Err(Box::new(report.with_next("check the device, and use a new id")));
         }
         let _place = self.limits.admit(order.permit.limit).ok_or(CommandRefusal::Limit)?;
         Ok(Admitted { sender, command, order, id, key, deadline: issued + expiry, _turn, _place })

@@ -173,7 +173,6 @@ pub(super) fn decode(stored: &StoredCommand) -> Option<(CommandEntry, CommandRep
 }
 
 pub(super) fn interrupted() -> CommandReport {
-    let detail = "the gateway stopped while the command was open, and does not send it again; \
-                  check the device";
-    CommandReport::failure(CommandResult::Open, "interrupted", detail)
+    let cause = "the gateway stopped while the command was open, and does not send it again";
+    CommandReport::failure(CommandResult::Open, "interrupted", cause).with_next("check the device")
 }

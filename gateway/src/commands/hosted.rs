@@ -64,7 +64,7 @@ impl CommandHandle {
         if !commands.chunks.exists() {
             return Ok(accesses);
         }
-        let store = commands.store().await.map_err(|refusal| refusal.to_string())?;
+        let store = commands.store().await.map_err(|refusal| refusal.detail())?;
         let log = ReceiptLog { device, owner };
         let end = store.command_page(log, u64::MAX).await.map_err(|error| error.to_string())?.end;
         let mut from = end.saturating_sub(count);

@@ -153,19 +153,20 @@ impl Outbox {
             queue.open.retain(|other| !Arc::ptr_eq(other, outgoing));
             queue.listener_of(topic).is_some()
         });
-        let open = |code, cause| {
-            let detail = format!("{cause}; the command may have arrived, so check the device");
-            CommandReport::failure(CommandResult::Open, code, detail)
+        let open = |code, cause: &str| {
+            CommandReport::failure(CommandResult::Open, code, cause)
+                .with_next("the command may have arrived, so check the device")
         };
         match outgoing.progress.borrow().clone() {
             Progress::Waiting | Progress::Expired if has_listener => {
-                let detail = "the command expired before it could leave; select a longer expiry";
-                CommandReport::failure(CommandResult::Expired, "expired", detail)
+                let cause = "the command expired before it could leave";
+                CommandReport::failure(CommandResult::Expired, "expired", cause)
+                    .with_next("select a longer expiry")
             }
             Progress::Waiting | Progress::Expired => {
-                let detail = "the device did not take the command in time; check that it is \
-                              connected, and subscribes to the topic of the command";
-                CommandReport::failure(CommandResult::Expired, "expired", detail)
+                let cause = "the device did not take the command in time";
+                let next = "check that it is connected, and subscribes to the topic of the command";
+                CommandReport::failure(CommandResult::Expired, "expired", cause).with_next(next)
             }
             Progress::Refused(refusal) => refusal.into(),
             Progress::Taken | Progress::Lost => {

@@ -201,8 +201,7 @@ impl Api {
 
     /// Parses an address of this network.
     pub(super) fn address(&self, text: &str) -> ApiResult<Address> {
-        Address::parse(text, self.genesis.kind)
-            .map_err(|error| Problem::parameter(error.to_string()))
+        Address::parse(text, self.genesis.kind).map_err(Problem::address)
     }
 
     /// Reads the store on a blocking thread. A failed read ends this request alone.

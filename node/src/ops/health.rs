@@ -127,15 +127,15 @@ impl HealthSnapshot<'_> {
             let next = "wait, and check their state with `weft committee`";
             Check::failed("protocol", format!("the validators start protocol {protocol}; {next}"))
         }));
-        let ok = !self.split.awaits_operator();
-        checks.extend(split::describe(&self.split).map(|detail| Check {
-            name: "recovery".to_owned(),
-            ok,
-            detail: Some(detail),
-        }));
+        if let Some(detail) = split::describe(&self.split) {
+            checks.push(match self.split.awaits_operator() {
+                true => Check::failed("recovery", detail),
+                false => Check::warned("recovery", detail),
+            });
+        }
         // These pass, because a load balancer would move the connections to the other nodes.
-        checks.extend(self.buyer.clone().map(|cause| Check::passed("buyer", cause)));
-        checks.extend(weft_tls::file_shortage().map(|cause| Check::passed("files", cause)));
+        checks.extend(self.buyer.clone().map(|cause| Check::warned("buyer", cause)));
+        checks.extend(weft_tls::file_shortage().map(|cause| Check::warned("files", cause)));
         Readiness { ready: checks.iter().all(|check| check.ok), checks }
     }
 
@@ -317,7 +317,7 @@ impl HealthSnapshot<'_> {
                  because the peer lacked the commits between them; compare your balance and an \
                  earlier proof at a node that keeps all history"
             );
-            Check::passed("history", detail)
+            Check::warned("history", detail)
         })
     }
 
@@ -347,7 +347,7 @@ impl HealthSnapshot<'_> {
              counts as faulty; run its key on one machine only, and never with an old copy of its \
              disk; /v1/evidence has the proof"
         );
-        Check::passed("evidence", detail)
+        Check::warned("evidence", detail)
     }
 
     /// A ledger time that is ahead passes with its next step: after a clock was set back, only
@@ -363,7 +363,7 @@ impl HealthSnapshot<'_> {
                 "the ledger time is {seconds} s ahead of the system clock; synchronize the clock \
                  by NTP; if it is right, the ledger time stands still until the clock reaches it"
             );
-            return Check::passed("clock", detail);
+            return Check::warned("clock", detail);
         }
         // The checks `sync` and `finality` report old commits.
         let is_current = self.status.sync.is_none()

@@ -9,8 +9,8 @@ use axum::{
     },
     response::{IntoResponse as _, Response},
 };
-use serde_json::json;
-use weft_client::host::{codes, machine_time};
+use serde_json::{Map, Value, json};
+use weft_client::host::{ProblemReason, codes, machine_time};
 use weft_gateway::hosted::{AnonymousRequest, PlainPorts as _, is_device_query, presented_token};
 use weft_node::Visitor;
 use weft_registry::{OperatorToken, TokenHash, parse_address};
@@ -151,7 +151,12 @@ pub(super) fn refuse_buyer(request: &Request) -> Option<Response> {
     let method = if request.method() == Method::OPTIONS { &Method::GET } else { request.method() };
     match table::find(method, request.uri().path()) {
         Ok(row) if row.has(Principal::Buyer) && !has_token_in_url(request) => None,
-        Ok(_) => Some(problem(StatusCode::UNAUTHORIZED, codes::UNAUTHORIZED, ONLY_PURCHASES)),
+        Ok(_) => {
+            let status = StatusCode::UNAUTHORIZED;
+            let mut body = problem_json(status, codes::UNAUTHORIZED, ONLY_PURCHASES);
+            body.insert("reason".to_owned(), json!(ProblemReason::OnlyPurchases));
+            Some(problem_response(status, body))
+        }
         Err(unlisted) => Some(not_served(Part::Node, &unlisted)),
     }
 }
@@ -303,10 +308,21 @@ fn not_served(part: Part, unlisted: &Unlisted) -> Response {
 
 /// A refusal in the form of node and gateway, whose clients show only the detail.
 pub(super) fn problem(status: StatusCode, code: &str, detail: &str) -> Response {
-    let body = json!({
-        "type": format!("/problems/{code}"), "title": code.replace('_', " "),
-        "status": status.as_u16(), "code": code, "detail": detail,
-    });
+    problem_response(status, problem_json(status, code, detail))
+}
+
+fn problem_json(status: StatusCode, code: &str, detail: &str) -> Map<String, Value> {
+    let members = [
+        ("type", json!(format!("/problems/{code}"))),
+        ("title", json!(code.replace('_', " "))),
+        ("status", json!(status.as_u16())),
+        ("code", json!(code)),
+        ("detail", json!(detail)),
+    ];
+    members.into_iter().map(|(name, value)| (name.to_owned(), value)).collect()
+}
+
+fn problem_response(status: StatusCode, body: Map<String, Value>) -> Response {
     let mut response = (status, Json(body)).into_response();
     let headers = response.headers_mut();
     headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/problem+json"));

@@ -227,7 +227,7 @@ impl NodeClient {
         let expected = *self.nodes.genesis.get_or_init(|| genesis);
         if genesis != expected {
             let reason = format!("node of another network: genesis {genesis}, expected {expected}");
-            return Err(ClientError::Unreachable { url: self.url().to_owned(), reason });
+            return Err(ClientError::unreachable(self.url(), reason));
         }
         is_verified.get_or_init(|| ());
         Ok(())
@@ -256,7 +256,7 @@ impl NodeClient {
                 sleep(PROBE_EVERY).await;
             }
             let reason = "timeout: the node hangs".to_owned();
-            ClientError::Unreachable { url: self.url().to_owned(), reason }
+            ClientError::unreachable(self.url(), reason)
         })
     }
 

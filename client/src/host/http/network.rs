@@ -221,7 +221,7 @@ impl NodeClient {
             self.endpoint().base.origin().ascii_serialization()
         );
         let code = codes::REPLACED_CHAIN.to_owned();
-        Err(Problem { status: 503, code, detail, retry_after: None }.into())
+        Err(Problem::new(503, code, detail).into())
     }
 
     /// Passes on the warning in a response, unless the last response had it too.

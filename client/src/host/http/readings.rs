@@ -315,7 +315,7 @@ impl NodeClient {
     ) -> Result<T, ClientError> {
         tokio::time::timeout(DOWNLOAD_PAUSE_MAX, step).await.unwrap_or_else(|_| {
             let reason = format!("no data for {} s", DOWNLOAD_PAUSE_MAX.as_secs());
-            Err(ClientError::Unreachable { url: self.url().to_owned(), reason })
+            Err(ClientError::unreachable(self.url(), reason))
         })
     }
 
@@ -340,7 +340,7 @@ impl NodeClient {
         if let Some(owner) = &scope.owner {
             let detail = format!("{owner} has published no device {name:?}; check the name");
             let code = codes::PARAMETER.to_owned();
-            return Err(Problem { status: 400, code, detail, retry_after: None }.into());
+            return Err(Problem::new(400, code, detail).into());
         }
         let has_posted = |caller: &&String| page.issuers.iter().any(|one| one.issuer == **caller);
         Ok(scope.callers.iter().find(has_posted).cloned())
@@ -380,7 +380,7 @@ impl NodeClient {
             "the node at {} has no time index; upgrade the node to the version of this program",
             self.url()
         );
-        Problem { status: 400, code: "no_index".to_owned(), detail, retry_after: None }.into()
+        Problem::new(400, "no_index".to_owned(), detail).into()
     }
 }
 

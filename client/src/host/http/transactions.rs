@@ -176,6 +176,6 @@ impl NodeClient {
             "the node at {} has no history feed; upgrade the node to the version of this program",
             self.url()
         );
-        Problem { status: 400, code: "no_feed".to_owned(), detail, retry_after: None }.into()
+        Problem::new(400, "no_feed".to_owned(), detail).into()
     }
 }

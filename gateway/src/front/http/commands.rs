@@ -184,7 +184,12 @@ fn status(code: &str) -> StatusCode {
 }
 
 fn refused(refusal: CommandRefusal) -> Response {
-    problem_text(status(refusal.code()), refusal.code(), &refusal.to_string(), None)
+    let code = refusal.code();
+    let mut problem = problem_json(status(code), code, &refusal.detail());
+    if let (Some(members), Some(next)) = (problem.as_object_mut(), refusal.next_step()) {
+        members.insert("next".to_owned(), next.into());
+    }
+    problem_response(status(code), &problem, None)
 }
 
 fn too_long(bytes: usize) -> Response {

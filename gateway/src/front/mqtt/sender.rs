@@ -62,7 +62,7 @@ pub(super) async fn run<Io: AsyncRead + AsyncWrite + Unpin>(
     let commands = &mqtt.control.commands;
     let opened = commands.open_token(&connect.password, is_confidential);
     if opened == Err(CommandRefusal::Insecure) {
-        tracing::warn!("refused an MQTT client: {}", CommandRefusal::Insecure);
+        tracing::warn!("refused an MQTT client: {}", CommandRefusal::Insecure.detail());
     }
     let Some(sender) = opened.ok().filter(|sender| commands.is_in_force(sender)) else {
         mqtt.ingest.refused(&Refusal::Login);
@@ -202,9 +202,10 @@ fn parse(path: &str, message: &Publish) -> Result<Command, Box<CommandReport>> {
     message.declared.as_ref().map_err(|error| invalid(&error.to_string()))?;
     let mut command = command_text::parse(device, name, &message.payload).map_err(refuse)?;
     if message.is_resent && command.id.is_none() {
-        let detail = "the client has resent this message, so the command may have arrived, and \
-                      may be late; check the device";
-        return Err(CommandReport::failure(CommandResult::Open, "resent", detail).into());
+        let cause = "the client has resent this message, so the command may have arrived, and \
+                     may be late";
+        let report = CommandReport::failure(CommandResult::Open, "resent", cause);
+        return Err(report.with_next("check the device").into());
     }
     // The client can have kept the message for hours, so a resent one only asks for its result.
     command.expires_ms = if message.is_resent { Some(0) } else { command.expires_ms };

@@ -8,8 +8,8 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use serde::Serialize;
-use weft_client::host::codes;
-use weft_core::{admit::Refusal, digest::TxId, machine::SubmitRefusal};
+use weft_client::host::{ProblemReason, codes};
+use weft_core::{address::AddressError, admit::Refusal, digest::TxId, machine::SubmitRefusal};
 
 use crate::pipeline::submit::SubmitError;
 
@@ -28,6 +28,11 @@ pub(crate) struct Problem {
     detail: String,
     /// Stable code, for programs.
     code: &'static str,
+    /// With the code `parameter`: `other_network_kind` for an address with the prefix of the other
+    /// kind of network.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, schema(value_type = Option<String>))]
+    reason: Option<ProblemReason>,
     /// Time until a retry can succeed, in milliseconds. Missing if a retry cannot help.
     #[serde(skip_serializing_if = "Option::is_none")]
     retry_after_ms: Option<u64>,
@@ -53,6 +58,7 @@ impl Problem {
             status: status.as_u16(),
             detail: detail.into(),
             code,
+            reason: None,
             retry_after_ms: None,
             pruned_before: None,
         }
@@ -76,6 +82,13 @@ impl Problem {
     /// An invalid parameter in the path or query.
     pub(crate) fn parameter(detail: impl Into<String>) -> Self {
         Self::new(StatusCode::BAD_REQUEST, codes::PARAMETER, detail)
+    }
+
+    /// An invalid address in the path or query.
+    pub(crate) fn address(error: AddressError) -> Self {
+        let is_other_kind = matches!(error, AddressError::Network { .. });
+        let reason = is_other_kind.then_some(ProblemReason::OtherNetworkKind);
+        Self { reason, ..Self::parameter(error.to_string()) }
     }
 
     /// A missing resource.

@@ -125,9 +125,7 @@ impl NameRequest {
         [issuer, owner, caller]: [&Option<String>; 3],
         kind: NetworkKind,
     ) -> ApiResult<Self> {
-        let address = |text: &str| {
-            Address::parse(text, kind).map_err(|error| Problem::parameter(error.to_string()))
-        };
+        let address = |text: &str| Address::parse(text, kind).map_err(Problem::address);
         let callers = caller.iter().flat_map(|text| text.split(',')).map(address);
         let mut request = Self { callers: callers.collect::<ApiResult<_>>()?, ..Self::default() };
         if request.callers.len() > CALLERS_MAX {

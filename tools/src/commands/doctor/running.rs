@@ -75,10 +75,12 @@ async fn readiness(node: &NodeClient, sites: &NodeNames) -> Vec<Finding> {
             "buyer" => "buyer",
             _ => "other",
         };
+        // A node of 0.4.0 shows a warning only by the semicolon before its next step.
+        let is_warning = check.warning.unwrap_or_else(|| detail.contains("; "));
         match (check.ok, name) {
             // Evidence is permanent and does not stop the node: not a problem, but it has a next
             // step. The check `committee` fails for a ledger time that is ahead.
-            (true, "evidence" | "history" | "time") if detail.contains("; ") => {
+            (true, "evidence" | "history" | "time") if is_warning => {
                 Finding { ok: true, ..from_node(name, &detail) }
             }
             // The first upgrade takes seconds. Other checks fail if validators are missing.

@@ -178,7 +178,7 @@ pub(super) async fn finish(client: &EpcisClient, mut job: CaptureJob) -> Result<
 pub(super) fn failure(error: ClientError) -> Failure {
     let (exit, url, reason) = match error {
         ClientError::Url { url, reason } => (Exit::Usage, url, reason),
-        ClientError::Unreachable { url, reason } | ClientError::NotANode { url, reason } => {
+        ClientError::Unreachable { url, reason, .. } | ClientError::NotANode { url, reason } => {
             (Exit::Unreachable, url, reason)
         }
         ClientError::Refused(problem) => {
