@@ -25,7 +25,7 @@ fn each_earlier_format_is_raised_when_it_opens_and_keeps_its_records() {
         fs::write(dir.path().join("format"), format!("weft-store {earlier}\n")).unwrap();
         let opened = open(dir.path()).unwrap();
         assert_eq!((format(dir.path()).as_str(), opened.lost), ("weft-store 14\n", None));
-        model.check_of(&opened.store, &world);
+        model.check_of(&opened.store, world);
     }
 }
 
