@@ -1,7 +1,7 @@
 //! The HTTP transport against a scripted node: retries, resuming, refusals.
 //!
 //! The script is a function from requests to responses. Tests with real nodes are part of the
-//! `weft` program.
+//! `weft` program. `purchases` runs paid sessions over QUIC.
 
 #![expect(
     clippy::unwrap_used,
@@ -11,6 +11,8 @@
 mod events;
 mod failover;
 mod posts;
+#[cfg(feature = "market")]
+mod purchases;
 mod redirects;
 mod scripted;
 #[cfg(feature = "market")]

@@ -12,6 +12,7 @@
 //! - `subscriptions`: one budget for many streams, in virtual time.
 //! - `purchases`: the purchase machine, over random histories of a business.
 //! - `access`: readers of private streams and their receipts, with a crash at each write.
+//! - `stores`: the contract of all stores, and the format of their directory.
 
 #![allow(
     clippy::cast_possible_truncation,
@@ -31,5 +32,6 @@ mod purchases;
 mod random_steps;
 mod restored_copies;
 mod sellers;
+mod stores;
 mod subscriptions;
 mod world;

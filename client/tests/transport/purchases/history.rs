@@ -17,7 +17,7 @@ use weft_market::{
     store::{BuyerRecords, Table, WriteBatch},
 };
 
-use crate::{
+use super::{
     FROM_START,
     ledger::DUST,
     receive, run,
@@ -63,7 +63,7 @@ async fn an_earlier_start_moves_an_open_channel() {
     assert_eq!(run(&sale, FROM_START, 3).await, "0 1 3");
     sale.publish(1, 1).await;
     assert_eq!(run(&sale, FROM_START, 4).await, "4");
-    sale.advance(3 * crate::DAY).await;
+    sale.advance(3 * super::DAY).await;
     let state = sale.ledger.state();
     assert_eq!((state.opened, state.outflow), (1, 5));
 }
@@ -74,7 +74,7 @@ async fn the_stated_price_suffices_below_the_minimum_deposit_and_above_one_chain
         let mut sale = Sale::open(Unit::Minute, 100).await;
         sale.publish(5, minutes).await;
         assert_eq!(buy_all(&sale).await, "0 1 2 3 4 Stopped");
-        sale.advance(3 * crate::DAY).await;
+        sale.advance(3 * super::DAY).await;
         let state = sale.ledger.state();
         assert_eq!((state.outflow, state.outflow_max), (5 * minutes, locked));
     }

@@ -28,7 +28,7 @@ use weft_market::{
 };
 use weft_testing::{DEADLINE, Wait};
 
-use crate::ledger::MemoryLedger;
+use super::ledger::MemoryLedger;
 
 pub(crate) const POLL: Duration = Duration::from_millis(10);
 pub(crate) const WAIT: Wait = Wait::new(DEADLINE, POLL);

@@ -10,7 +10,7 @@ use weft_market::{
     store::BuyerRecords,
 };
 
-use crate::{
+use super::{
     FROM_START, run,
     sale::{Sale, WAIT},
 };

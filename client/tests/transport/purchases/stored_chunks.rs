@@ -18,7 +18,7 @@ use weft_market::{
     store::{MemoryStore, SellerRecords, Store},
 };
 
-use crate::{
+use super::{
     ledger::MemoryLedger,
     sale::{POLL, Sale},
 };

@@ -1,7 +1,5 @@
 //! Contract tests for all stores, and tests of the directory format.
 
-#![expect(clippy::unwrap_used, reason = "a test that fails there is a test that fails")]
-
 use std::{assert_matches, fs, sync::Arc};
 
 use bytes::Bytes;

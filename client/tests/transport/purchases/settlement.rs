@@ -9,7 +9,7 @@ use weft_market::{
     store::{ListingState, Table, WriteBatch},
 };
 
-use crate::{
+use super::{
     DAY, FROM_START, receive, run,
     sale::{Sale, WAIT},
 };
@@ -83,7 +83,7 @@ async fn a_running_seller_reports_a_lapse() {
 async fn the_sample_of_claims_and_listing_state_is_read() {
     let sale = stopped_sale(1).await;
     let channel = sale.seller.opened().unwrap()[0].channel;
-    let sample = include_bytes!("../../../testing/compat/files/seller-listing.records");
+    let sample = include_bytes!("../../../../testing/compat/files/seller-listing.records");
     let mut reader = Reader::new(sample);
     let mut batch = WriteBatch::default();
     while reader.u8().is_ok() {

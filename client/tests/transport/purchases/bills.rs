@@ -19,7 +19,7 @@ use weft_market::{
     store::{BuyerRecords, FjallStore, Store, StoreError, StoredBill, Table, WriteBatch},
 };
 
-use crate::{DAY, FROM_START, run, sale::Sale};
+use super::{DAY, FROM_START, run, sale::Sale};
 
 /// A sale whose two sides have stores on disk.
 struct BilledSale {

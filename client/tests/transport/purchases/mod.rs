@@ -1,8 +1,5 @@
 //! Purchases that outlive their channels: real sessions over QUIC, and a ledger in memory.
 
-#![cfg(feature = "market")]
-#![expect(clippy::unwrap_used, reason = "a test may panic")]
-
 mod bills;
 mod hellos;
 mod history;
