@@ -124,6 +124,27 @@ describe("client", { concurrency: true, timeout: 180_000 }, () => {
     await assert.rejects(new Client(site, { key }).post("named/a", 7), refusal);
   });
 
+  test("refuses a node before 0.4.0, and no node that hides its version", async () => {
+    const tips = await (await fetch(`${node.api}/v1/tips`)).json();
+    /** @type {string[]} */
+    const asked = [];
+    /** @param {string} [version] */
+    const released = (version) => listen(createServer(({ url = "" }, answer) => {
+      asked.push(url);
+      if (url === "/v1/tips") answer.end(JSON.stringify({ ...tips, version: undefined }));
+      else answer.writeHead(version ? 200 : 404).end(JSON.stringify({ version }));
+    }));
+    const key = await Key.generate();
+    const old = await released("0.3.0");
+    const refusal = { code: "outdated", message: /runs 0\.3\.0, .* 0\.4\.0 or later; upgrade/ };
+    await assert.rejects(new Client(old, { key }).post("outdated/n", 1), refusal);
+    assert.deepEqual(asked, ["/v1/tips", "/v1/status"]);
+    const address = await new Client(`${old},${node.api}`, { key }).address();
+    for (const version of ["0.4.0", "0.10.0", undefined]) {
+      assert.equal(await new Client(await released(version), { key }).address(), address);
+    }
+  });
+
   test("supplies its key to a node that lacks it", async () => {
     const key = await Key.generate();
     await new Client(node.api, { key }).post("supplied/n", 1);

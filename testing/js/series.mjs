@@ -1,9 +1,8 @@
 // Cases of client.mjs for tags, fields and statistics: a kitchen and a freezer share one stream.
 
 import assert from "node:assert/strict";
-import { createServer, request } from "node:http";
 
-import { client, listen, take } from "./installed.mjs";
+import { client, take } from "./installed.mjs";
 
 /** @import * as Weft from "../../client/js/src/node/index.js" */
 
@@ -26,7 +25,6 @@ export async function checkSeries(api) {
   await own.flush();
   await checkSelectors(own);
   await checkStatistics(own);
-  await checkOlderNode(api);
 }
 
 /** @param {Weft.Client} own */
@@ -70,21 +68,4 @@ async function checkStatistics(own) {
   assert.deepEqual(await own.series("rooms/air", { fields: "none" }), []);
   await assert.rejects(own.series("rooms/none"), NotFoundError);
   await assert.rejects(own.series("rooms/air", { zone: "Berlin" }), /unknown time zone/);
-}
-
-/**
- * An older node must not pass all series as the selected one. The proxy renames the parameter and
- * the route that such a node lacks, so the node itself answers as it does to unknown ones.
- * @param {string} api
- */
-async function checkOlderNode(api) {
-  const older = new Client(await listen(createServer(({ url = "", headers }, answer) => {
-    const path = url.replace("/v1/series", "/v1/unknown").replace("tags=", "sgat=");
-    request(api + path, { headers }, async (response) => {
-      const body = Buffer.concat(await response.toArray()).toString().replace("sgat", "tags");
-      answer.writeHead(response.statusCode ?? 502).end(body);
-    }).end();
-  })));
-  await assert.rejects(older.read("rooms/air", { tags: { room: "freezer" } }), /upgrade the node/);
-  await assert.rejects(older.series("rooms/air"), /upgrade the node/);
 }

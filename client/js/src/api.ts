@@ -2,7 +2,7 @@
 
 export interface Problem { status: number; code: string; detail: string; retry_after_ms?: number }
 export interface Outcome { code: string; detail: string }
-export interface Status { finality: { committed: number; time: number } }
+export interface Status { version?: string; finality: { committed: number; time: number } }
 export interface Commit { time: number; reference: string }
 export interface SubmittedBodies { submitted: { id: string }[]; refused?: Problem }
 export interface NamedValue { name: string; value?: number; text?: string; unit?: string }
@@ -66,6 +66,8 @@ export interface Tips {
   tips: string[];
   anchor: string;
   work_bits: number;
+  /** Missing up to 0.4.0, which states it only in the status. */
+  version?: string;
   /** Present at a site. */
   site?: boolean;
 }
@@ -77,11 +79,8 @@ export interface ReadingPage {
   issuer?: string | null;
   issuers?: { issuer: string }[];
   issuer_count?: number;
-  /** Missing at a node that does not resolve names. */
-  resolution?: Resolution;
+  resolution: Resolution;
   pruned_before?: number | null;
-  /** Parameters that the node does not know. */
-  ignored?: string[];
 }
 
 export interface SeriesPage {
@@ -106,8 +105,7 @@ export interface StreamPage {
   streams: {
     name: string;
     issuer: string;
-    issuer_count: number;
-    resolution?: Resolution;
+    resolution: Resolution;
     readings: number;
     last?: FinalReading | null;
   }[];

@@ -5,7 +5,7 @@
 import type { ReadingPage, ReadingsEvent, Signer, Status } from "./api.js";
 import { sleep } from "./backoff.js";
 import {
-  RefusedError, UnreachableError, UsageError, type WeftError, describe, hasCode, isTransient,
+  RefusedError, UnreachableError, UsageError, type WeftError, hasCode, isTransient,
 } from "./errors.js";
 import { parseEvents } from "./events.js";
 import { type Chunks, type Request, parse } from "./http.js";
@@ -118,9 +118,9 @@ function selector(nodes: Nodes, selection: Selection, isPattern: boolean, option
     const page = await nodes.json<ReadingPage>(request);
     checkIssuers(stream, page, isPattern || earlier.length > 0, { onOtherIssuers });
     // No stranger interrupts a follower by making the name ambiguous.
-    if (page.resolution?.by === "ambiguous") return earlier;
-    const signers = page.resolution?.signers ?? [];
-    return signers.length > 0 ? signers : [{ issuer: page.issuer ?? issuer }];
+    if (page.resolution.by === "ambiguous") return earlier;
+    const { signers } = page.resolution;
+    return signers.length > 0 ? signers : [{ issuer }];
   }
   return async ({ stream, issuer, committed }: ReadingsEvent): Promise<boolean> => {
     const known = streams.get(stream);
@@ -149,10 +149,6 @@ async function subscribe(node: Endpoint, request: Request): Promise<[Endpoint, C
       // Transient: this node may still fetch the commit, and another node may have the commit.
       const cause = `${node.url} has not reached the cursor; check that its network is the same`;
       throw new RefusedError("cursor", cause, 503);
-    }
-    if (hasCode(error, "parameter") && describe(error).startsWith("kinds")) {
-      const cause = `${node.url} has no feed of final readings; upgrade the node`;
-      throw new RefusedError("parameter", cause, 400);
     }
     throw error;
   }

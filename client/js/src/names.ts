@@ -42,7 +42,7 @@ export function checkIssuers(
   stream: string, page: ReadingPage, isMatch: boolean,
   { onOtherIssuers = warnOfOmission }: NameOptions,
 ): void {
-  if (!page.resolution?.other_issuers) return;
+  if (!page.resolution.other_issuers) return;
   const issuers = (page.issuers ?? []).map(({ issuer }) => issuer);
   const isAmbiguous = page.resolution.by === "ambiguous";
   if (isAmbiguous && !isMatch) {

@@ -1,17 +1,21 @@
 // Failover: sends each request to the node that answered last, or else to the next one.
 //
-// Invariant: all answers come from nodes with the genesis of the first answer.
+// Invariant: all answers come from nodes with the genesis of the first answer, and of a
+// supported release.
 
-import type { Tips } from "./api.js";
+import type { Status, Tips } from "./api.js";
 import { Backoff } from "./backoff.js";
 import { toText } from "./bytes.js";
-import { RefusedError, UsageError, hasCode, isTransient } from "./errors.js";
+import { RefusedError, UsageError, WeftError, hasCode, isTransient } from "./errors.js";
 import { type Chunks, type Request, collect, notANode, open, parse } from "./http.js";
 
 /** Time for which the first contact is retried: the node may be starting. */
 const START_PATIENCE_MS = 5_000;
 
-export type Network = Pick<Tips, "genesis" | "network" | "prefix" | "site">;
+/** The oldest release that this package works with. */
+const OLDEST_RELEASE = "0.4.0";
+
+export type Network = Pick<Tips, "genesis" | "network" | "prefix" | "site" | "version">;
 
 /** One node, with the reader token. */
 export class Endpoint {
@@ -82,7 +86,7 @@ export class Nodes {
           await this.identify(node, signal);
           return await attempt(node);
         } catch (error) {
-          if (!isTransient(error) && !hasCode(error, "other_network")) throw error;
+          if (!isTransient(error) && !hasCode(error, "other_network", "outdated")) throw error;
           errors.push(error);
           this.demote(node);
         }
@@ -102,12 +106,28 @@ export class Nodes {
   private async identify(node: Endpoint, signal?: AbortSignal): Promise<Network> {
     const network = node.network ?? await node.json<Tips | null>({ path: "/v1/tips", signal });
     if (!network?.genesis) throw notANode(`${node.url} names no network`);
+    if (!node.network) await refuseOutdated(node, network, signal);
     this.genesis ??= network.genesis;
     if (network.genesis !== this.genesis) {
       const cause = `${node.url} has the genesis ${network.genesis}, not ${this.genesis}`;
       throw new RefusedError("other_network", `${cause}; use one client per network`);
     }
     return (node.network = network);
+  }
+}
+
+/** A server that states no version, such as a proxy with few routes, is not refused. */
+async function refuseOutdated(node: Endpoint, { version }: Network, signal?: AbortSignal) {
+  try {
+    version ??= (await node.json<Status | null>({ path: "/v1/status", signal }))?.version;
+  } catch (error) {
+    if (isTransient(error) || !(error instanceof WeftError)) throw error;
+  }
+  const numbers = /^\d+\.\d+\.\d+/.exec(version ?? "")?.[0];
+  if (numbers && numbers.localeCompare(OLDEST_RELEASE, "en", { numeric: true }) < 0) {
+    const cause = `the node at ${node.url} runs ${version}, and this program needs`
+      + ` ${OLDEST_RELEASE} or later`;
+    throw new WeftError("outdated", `${cause}; upgrade that node or site, or select another one`);
   }
 }
 

@@ -6,7 +6,7 @@ import type { Request } from "./http.js";
 import { type NameOptions, type Selection, checkIssuers } from "./names.js";
 import type { Endpoint, Nodes } from "./nodes.js";
 import { type Reading, isSealed, sealedError, toReading } from "./reading.js";
-import { type SelectorOptions, selectorQuery, withoutSeries } from "./selector.js";
+import { type SelectorOptions, selectorQuery } from "./selector.js";
 import { call } from "./wasm.js";
 
 export interface RangeLimits {
@@ -96,12 +96,8 @@ async function* scanStream(
     const page = await nodes.retry(async (node) => {
       const request = { path: "/v1/readings", query, signal };
       const page = await node.json<ReadingPage>(request);
-      if (["tags", "fields", "per"].some((name) => page.ignored?.includes(name))) {
-        throw withoutSeries(node.url);
-      }
       if (page.pruned_before && !partial && node !== checked && hasSensor(page)) {
-        // The export of an older node refuses `caller`.
-        await requireAll(node, { ...range, caller: page.resolution && caller }, signal);
+        await requireAll(node, { ...range, caller }, signal);
       }
       checked = node;
       return page;
@@ -116,7 +112,7 @@ async function* scanStream(
     if (!page.more || remaining <= 0) return;
     after = page.next;
     // Another node can have other issuers, but has the same published names.
-    if (!page.resolution?.owner) range.issuer ??= page.issuer ?? undefined;
+    if (!page.resolution.owner) range.issuer ??= page.issuer ?? undefined;
   }
 }
 
@@ -128,9 +124,9 @@ export async function listStreams(
   for (let after: string | undefined; ;) {
     const query = { pattern: covering, issuer, caller, after };
     const page: StreamPage = await nodes.json({ path: "/v1/streams", query, signal });
-    for (const { name, issuer, issuer_count, resolution, readings, last } of page.streams) {
+    for (const { name, issuer, resolution, readings, last } of page.streams) {
       if (!(await call("filter", { pattern, name })).matches) continue;
-      const otherIssuers = resolution?.other_issuers ?? issuer_count - 1;
+      const otherIssuers = resolution.other_issuers;
       const newest = last && !isSealed(last) ? toReading(last, last) : undefined;
       streams.push({ name, issuer, otherIssuers, readings, last: newest });
     }
@@ -141,7 +137,7 @@ export async function listStreams(
 
 /** False if the stream has only readings that are not selected, for which an export fails. */
 function hasSensor({ resolution, issuer_count }: ReadingPage): boolean {
-  return !resolution?.other_issuers || resolution.other_issuers !== issuer_count;
+  return !resolution.other_issuers || resolution.other_issuers !== issuer_count;
 }
 
 /** Lets the node decide whether a range is complete: its export refuses a pruned range. */

@@ -1,6 +1,6 @@
 // Selector: chooses the series of a stream by tags and fields (docs/reference/series.md).
 
-import { RefusedError, UsageError } from "./errors.js";
+import { UsageError } from "./errors.js";
 
 export interface SelectorOptions {
   /** Tags that a series must have, such as `{ room: "freezer" }`. `""` selects a missing tag. */
@@ -34,9 +34,4 @@ export function selectorQuery(options: SelectorOptions): { tags?: string; fields
     tags: tags.map(({ name, value }) => `${escape(name)}=${escape(value)}`).join(",") || undefined,
     fields: fields.map((name) => `"${name.replaceAll('"', '""')}"`).join(",") || undefined,
   };
-}
-
-/** The error for a node that would answer with the readings of all series. */
-export function withoutSeries(url: string): RefusedError {
-  return new RefusedError("parameter", `${url} does not know series; upgrade the node`, 400);
 }

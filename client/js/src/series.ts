@@ -5,7 +5,7 @@ import { NotFoundError, UsageError } from "./errors.js";
 import { type NameOptions, type Selection, warnOfOmission } from "./names.js";
 import type { Endpoint, Nodes } from "./nodes.js";
 import { type RangeLimits, checkNames, requireAll, toParameter } from "./query.js";
-import { type SelectorOptions, selectorQuery, withoutSeries } from "./selector.js";
+import { type SelectorOptions, selectorQuery } from "./selector.js";
 
 export interface SeriesOptions extends NameOptions, RangeLimits, SelectorOptions {
   /** Length of an interval, in ms or as `"15m"`, `"1d"` or `"1mo"`. Default: the whole range. */
@@ -85,9 +85,9 @@ async function* pages(
     const request = { path: "/v1/series", query: { ...query, after }, waits: true, signal };
     const page = await node.json<SeriesPage>(request).catch(async (error) => {
       if (!(error instanceof NotFoundError)) throw error;
-      // Either the name is unknown, or the route.
+      // Reports an unknown name as a read does.
       await checkNames(nodes, selection, { signal });
-      throw withoutSeries(node.url);
+      throw error;
     });
     if (page.pruned_before && !partial && node !== checked) await requireAll(node, range, signal);
     checked = node;

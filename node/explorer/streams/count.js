@@ -35,7 +35,7 @@ export async function countPanel(issuer, stream, selected) {
   const load = async () => /** @type {Count[]} */ (
     (await json(`/v1/counts?${parametersOf({ issuer, stream })}`)).counts
   ).toSorted((a, b) => a.start - b.start);
-  // An older node lacks the route. The page itself reports other failures of the node.
+  // The page itself reports a failure of the node.
   const newest = (await load().catch(() => [])).at(-1);
   if (!newest) return null;
   const result = el("div", { class: "view" });

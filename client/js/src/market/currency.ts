@@ -40,7 +40,7 @@ export async function fetchCurrency(nodes: Nodes, signal?: AbortSignal): Promise
     const texts = { name: name ?? undefined, howToGet: howToGet ?? undefined };
     return { ...shop, ...texts, ...(topUp && { topUp }) };
   } catch (error) {
-    // An older node lacks the route.
+    // The currency only adds to texts for people, so a refusal ends no call.
     if (error instanceof RefusedError) return {};
     throw error;
   }

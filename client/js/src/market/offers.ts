@@ -1,6 +1,6 @@
 // Offers: their search at a node, and their form for programs.
 
-import { NotFoundError, RefusedError, UsageError } from "../errors.js";
+import { UsageError } from "../errors.js";
 import type { CallOptions, Request } from "../http.js";
 import type { Nodes } from "../nodes.js";
 import type { ListedOffer, OfferTerms } from "./types.js";
@@ -67,13 +67,6 @@ export function listOffers(
 ): Promise<ListedOffer[]> {
   const query = { ...search, limit: PAGE_ITEMS };
   return nodes.retry(async (node) => {
-    // An older node lacks this route, and would ignore the search.
-    if (search.q || search.unit || search.near || search.pattern) {
-      await node.json({ path: "/v1/market/faucet", signal }).catch((error) => {
-        if (!(error instanceof NotFoundError)) throw error;
-        throw new RefusedError("unsupported", `${node.url} cannot search offers; upgrade it`);
-      });
-    }
     const found = [];
     for (let after = "0"; ;) {
       const request = { path: "/v1/market/offers", query: { ...query, after }, signal };

@@ -85,10 +85,10 @@ export class Proofs {
   private async verify(chunk: number, proof?: string) {
     if (!proof) return null;
     const request = { path: "/v1/status", signal: this.signal };
-    const { finality } = await this.nodes.json<{ finality?: { lowest?: number } }>(request);
+    const { finality } = await this.nodes.json<{ finality: { lowest: number } }>(request);
     return call("chunkKeptProof", {
       ...await this.trusted(), offer: this.seller.offer, chunk, proof,
-      lowest: finality?.lowest ?? 1, handovers: await this.handovers(),
+      lowest: finality.lowest, handovers: await this.handovers(),
     }, ProofError);
   }
 
