@@ -153,7 +153,7 @@ impl CommandGateway {
         match error {
             ClientError::Refused(problem) if problem.code == codes::NOT_FOUND => {
                 Error::new(ErrorKind::Refused, format!("{url} has no routes for commands"))
-                    .next("check that this is the URL of the gateway, or upgrade the gateway")
+                    .next("check that this is the URL of the gateway")
             }
             ClientError::Refused(problem) if problem.status < 500 || problem.code == "stale" => {
                 refusal(&problem.code, &problem.detail, problem.next.as_deref())

@@ -183,7 +183,9 @@ impl From<ClientError> for Error {
                 ErrorKind::Unreachable
             }
             ClientError::Refused(problem) if problem.status == 404 => ErrorKind::NotFound,
-            ClientError::Refused(_) | ClientError::Late { .. } => ErrorKind::Refused,
+            ClientError::Refused(_) | ClientError::Outdated { .. } | ClientError::Late { .. } => {
+                ErrorKind::Refused
+            }
         };
         let code = error.problem().map(|problem| problem.code.as_str().into());
         let failure = Self { code, ..Self::new(kind, &error) };

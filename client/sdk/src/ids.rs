@@ -4,7 +4,7 @@
 
 use std::str::FromStr;
 
-use weft_client::host::{NodeClient, codes};
+use weft_client::host::NodeClient;
 use weft_text::ids::{ShortId, find_by_prefix};
 
 use crate::{Error, ErrorKind};
@@ -38,13 +38,7 @@ impl IdKind {
             return Ok(id);
         }
         let (kind, list) = self.name_and_list();
-        let ids = match node.ids(kind, &digits).await {
-            Err(error) if error.has_code(codes::NOT_FOUND) => {
-                let cause = format!("the node at {} cannot complete the id {id}", node.url());
-                return Err(Error::usage(cause).next("write all 64 digits, or upgrade the node"));
-            }
-            ids => ids?,
-        };
+        let ids = node.ids(kind, &digits).await?;
         find_by_prefix(&digits, ids)?.and_then(|id| id.parse().ok()).ok_or_else(|| {
             Error::new(ErrorKind::NotFound, format!("found no {kind} whose id begins with {id}"))
                 .next(format!("check the id with `{list}`, or write all 64 digits"))

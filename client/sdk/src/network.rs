@@ -13,23 +13,12 @@ const POLL: Duration = Duration::from_millis(50);
 
 /// Requests the current epoch.
 pub async fn fetch(node: &NodeClient) -> Result<NetworkInfo, Error> {
-    node.network().await.map_err(|error| match error {
-        ClientError::Refused(problem) if problem.status == 404 => {
-            let cause = format!("the node at {} supports protocol 1 at most", node.url());
-            Error::new(ErrorKind::Refused, cause).next("upgrade the node, or select another one")
-        }
-        error => error.into(),
-    })
+    Ok(node.network().await?)
 }
 
-/// The parameters in force, also from a node of protocol 1.
+/// Requests the parameters of the current epoch.
 pub async fn params_in_force(node: &NodeClient) -> Result<Params, ClientError> {
-    match node.network().await {
-        Err(ClientError::Refused(problem)) if problem.status == 404 => {
-            Ok(node.genesis().await?.params)
-        }
-        info => Ok(info?.config.decoded().params.clone()),
-    }
+    Ok(node.network().await?.config.decoded().params.clone())
 }
 
 /// Returns the first answer for which `is_done` holds, or the last one within `patience`. The node

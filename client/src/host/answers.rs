@@ -105,8 +105,6 @@ pub struct TipsAnswer {
     /// Proof of work for a small transaction, in zero bits.
     work_bits: u8,
     /// Network number in bodies: 4 bytes in hexadecimal.
-    #[serde(default)]
-    #[cfg_attr(feature = "openapi", schema(required = true))]
     network: String,
     /// Id of the genesis.
     #[serde(with = "text")]
@@ -118,6 +116,9 @@ pub struct TipsAnswer {
     #[serde(with = "text::list")]
     #[cfg_attr(feature = "openapi", schema(value_type = Vec<String>))]
     schemes: Vec<Scheme>,
+    /// Software version of the node. Missing up to 0.4.0.
+    #[serde(default)]
+    version: String,
     /// Present at a site, where a client publishes to a new stream only if its user says so.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub site: bool,
@@ -134,6 +135,7 @@ impl TipsAnswer {
             genesis: genesis.id(),
             prefix: genesis.kind.prefix().to_owned(),
             schemes: params.schemes.clone(),
+            version: env!("CARGO_PKG_VERSION").to_owned(),
             site: false,
         }
     }

@@ -6,7 +6,10 @@ use reqwest::StatusCode;
 use serde::{Deserialize, Serialize};
 use weft_core::digest::BodyId;
 
-use super::certificate::{self, TlsFault};
+use super::{
+    certificate::{self, TlsFault},
+    http::OLDEST_RELEASE,
+};
 use crate::DraftError;
 
 /// Error of a request to a node.
@@ -40,6 +43,18 @@ pub enum ClientError {
         url: String,
         /// Reason.
         reason: String,
+    },
+    /// The node is of a release that this program no longer works with.
+    #[error(
+        "the node at {url} runs {version}, and this program needs {}.{}.0 or later",
+        OLDEST_RELEASE.0,
+        OLDEST_RELEASE.1
+    )]
+    Outdated {
+        /// Node URL.
+        url: String,
+        /// Version that the node states.
+        version: String,
     },
     /// The draft is invalid.
     #[error(transparent)]
@@ -90,9 +105,11 @@ impl ClientError {
         match self {
             Self::Unreachable { .. } | Self::Late { .. } => true,
             Self::Refused(problem) => problem.is_transient(),
-            Self::Url { .. } | Self::NotANode { .. } | Self::Draft(_) | Self::Scheme { .. } => {
-                false
-            }
+            Self::Url { .. }
+            | Self::NotANode { .. }
+            | Self::Outdated { .. }
+            | Self::Draft(_)
+            | Self::Scheme { .. } => false,
         }
     }
 
@@ -129,6 +146,7 @@ impl ClientError {
                 Some("check that the node runs and that the URL is that of its API")
             }
             Self::NotANode { .. } => Some("check the port, which may belong to another program"),
+            Self::Outdated { .. } => Some("upgrade that node or site, or select another one"),
             Self::Scheme { .. } => Some("create a key of a supported scheme"),
             Self::Late { .. } => {
                 Some("ask again with the body id; /readyz of the node reports stalled finality")

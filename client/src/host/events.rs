@@ -98,7 +98,6 @@ impl EventFilter {
     fn query(&self) -> Vec<(&'static str, String)> {
         let stream = self.stream.iter().map(|stream| ("stream", stream.clone()));
         let issuer = self.issuer.iter().map(|issuer| ("issuer", issuer.clone()));
-        // Nodes of older versions do not know the parameter and send readings.
         let kinds = (!self.kinds.is_default()).then(|| ("kinds", self.kinds.names()));
         stream.chain(issuer).chain(kinds).collect()
     }

@@ -18,6 +18,7 @@ mod network;
 mod readings;
 mod status;
 mod transactions;
+mod version;
 
 use std::{fmt::Display, path::Path, sync::Arc, time::Duration};
 
@@ -42,6 +43,7 @@ pub use failover::DEFAULT_NODES;
 pub use gateway::{GatewayClient, GatewayLogin, LoginError, SiteAnswer, SiteRequest};
 pub use readings::{CsvDownload, SeriesFilter, SeriesRequest};
 pub use status::{Access, Readers};
+pub(super) use version::OLDEST_RELEASE;
 
 /// Timeout of a request.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);

@@ -1,6 +1,6 @@
 //! Search among offers: the rules by which words, a unit and an area select an offer.
 //!
-//! A node finds candidates in its index, and a client checks the answer of any node by these rules.
+//! A node finds candidates in its index, and checks each one by these rules.
 
 use super::{
     StreamFilter,

@@ -153,8 +153,10 @@ impl SignerCache {
         let empty = CachedSigners { signers: Vec::new(), refused: Vec::new(), answered };
         let cached = self.0.entry(stream.to_owned()).or_insert(empty);
         cached.answered = answered;
-        if let Some(signers) = page.map(signers).filter(|signers| !signers.is_empty()) {
-            cached.signers = signers;
+        if let Some(resolution) = page.and_then(|page| page.resolution.as_ref())
+            && !resolution.signers.is_empty()
+        {
+            cached.signers.clone_from(&resolution.signers);
         }
         cached
     }
@@ -164,16 +166,6 @@ impl CachedSigners {
     fn admits(&self, issuer: &str, committed: u64) -> bool {
         let is_in_time = |signer: &StreamSigner| signer.until.is_none_or(|end| committed <= end);
         self.signers.iter().any(|signer| signer.issuer == issuer && is_in_time(signer))
-    }
-}
-
-/// An older node states only the selected issuer.
-fn signers(page: &TimePage) -> Vec<StreamSigner> {
-    match &page.resolution {
-        Some(resolution) => resolution.signers.clone(),
-        None => {
-            page.issuer.iter().map(|it| StreamSigner { issuer: it.clone(), until: None }).collect()
-        }
     }
 }
 

@@ -17,3 +17,4 @@ mod redirects;
 mod scripted;
 #[cfg(feature = "market")]
 mod seller;
+mod versions;

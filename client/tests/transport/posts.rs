@@ -30,7 +30,8 @@ pub(crate) fn tips(tips: &[u8]) -> Reply {
     Reply::Json(
         200,
         json!({ "tips": tips, "anchor": "00".repeat(32), "work_bits": 4, "network": "abcdef01",
-            "genesis": genesis, "prefix": "tweft", "schemes": ["ml-dsa-44"] }),
+            "genesis": genesis, "prefix": "tweft", "schemes": ["ml-dsa-44"],
+            "version": env!("CARGO_PKG_VERSION") }),
     )
 }
 

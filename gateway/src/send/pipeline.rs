@@ -100,8 +100,6 @@ pub(super) struct DeliveryPipeline {
     sorter: Mutex<BacklogSorter>,
     /// Whether a bundle took the last submission slot.
     was_bundle: AtomicBool,
-    /// Cleared when the node turns out to be of a version without batch submission.
-    has_batch_route: AtomicBool,
     /// One permit per body that is not final.
     outgoing: Arc<Semaphore>,
     submitting: Arc<Semaphore>,
@@ -188,7 +186,6 @@ impl DeliveryPipeline {
             starts_known_until: Mutex::new(Time::ZERO),
             sorter: Mutex::new(BacklogSorter::new(sender.clock.date(sender.clock.now()))),
             was_bundle: AtomicBool::new(false),
-            has_batch_route: AtomicBool::new(true),
             outgoing: Arc::new(Semaphore::new(OUTGOING_MAX)),
             submitting: Arc::new(Semaphore::new(SUBMITTING_MAX)),
             following: Semaphore::new(

@@ -12,6 +12,7 @@ async fn status_tips_and_metrics_agree_with_the_submissions() {
     assert_eq!(tips.text("anchor").len(), 64);
     assert_eq!(tips.json["work_bits"], 2);
     assert_eq!(tips.text("prefix"), "tweft");
+    assert_eq!(tips.text("version"), weft_node::VERSION);
     assert_eq!(tips.text("genesis"), world.genesis.id().to_string());
     assert_eq!(tips.text("network"), &world.genesis.id().to_string()[..8]);
     assert_eq!(tips.json["schemes"], serde_json::json!(["ml-dsa-44", "ml-dsa-65"]));

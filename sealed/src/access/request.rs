@@ -34,19 +34,15 @@ pub enum Query {
     Chunks(ChunkQuery),
     /// All receipts from the time in which the account owned the device.
     Receipts,
-    /// As [`Self::Chunks`], and also erased spans and cut chunks in place of gaps. A gateway of an
-    /// earlier version answers with [`Denial::Malformed`](super::Denial::Malformed).
+    /// As [`Self::Chunks`], and also erased spans and cut chunks in place of gaps.
     Readings(ChunkQuery),
-    /// A token for queries over HTTP. A gateway of an earlier version answers with
-    /// [`Denial::Malformed`](super::Denial::Malformed).
+    /// A token for queries over HTTP.
     Token(TokenQuery),
-    /// As [`Self::Readings`], and a cut chunk has the signatures of its whole messages. A gateway
-    /// of an earlier version answers with [`Denial::Malformed`](super::Denial::Malformed).
+    /// As [`Self::Readings`], and a cut chunk has the signatures of its whole messages.
     #[doc(hidden)]
     Signed(ChunkQuery),
     /// As [`Self::Signed`], for a reader that keeps a copy: the session ends no proof interval,
-    /// and one receipt covers a period. A gateway of an earlier version answers with
-    /// [`Denial::Malformed`](super::Denial::Malformed).
+    /// and one receipt covers a period.
     #[doc(hidden)]
     Copy(ChunkQuery),
 }

@@ -183,11 +183,9 @@ pub fn copy(folder: &Folder, file: &Path, waivers: Waivers) -> Result<WrittenBac
 
 /// Fails unless the running site encrypts its backups.
 pub async fn require_key(site: &SiteClient) -> Result<(), Error> {
-    match site.get::<BackupStatus>(&["backups"]).await {
-        Ok(BackupStatus { key: Some(_), .. }) => Ok(()),
-        // A site of 0.3.0 lacks the route.
-        Err(error) if error.kind() != ErrorKind::NotFound => Err(error),
-        _ => Err(no_key()),
+    match site.get::<BackupStatus>(&["backups"]).await?.key {
+        Some(_) => Ok(()),
+        None => Err(no_key()),
     }
 }
 

@@ -201,9 +201,6 @@ impl Keeper<'_> {
             let count = counts.entry(&offer.owner).or_default();
             self.start_fetches(offer, &device, count);
         }
-        for (owner, gateway) in &self.gateways {
-            gateway.set_stream_count(counts.get(owner.as_str()).copied().unwrap_or(0));
-        }
         Ok(())
     }
 

@@ -58,6 +58,7 @@ impl From<ClientError> for Failure {
             }
             ClientError::Refused(problem) if problem.status == 404 => (Exit::NotFound, None),
             ClientError::Refused(_) => (Exit::Refused, None),
+            ClientError::Outdated { .. } => (Exit::Refused, error.next_step()),
             _ => (Exit::Unreachable, error.next_step()),
         };
         next.into_iter().fold(Self::new(exit, error), Self::next)

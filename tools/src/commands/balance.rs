@@ -23,13 +23,11 @@ pub(crate) struct Args {
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let client = args.account.client(&args.target, output)?;
     let balance = client.internal().balance(args.account.named()).await?;
-    let mut locks = String::new();
-    if let Some(locked) = &balance.locked {
-        let is_customer = !locked.complete
-            && args.account.named().is_none()
-            && client.node().currency().await.account.is_some_and(|shop| shop != locked.address);
-        locks = locks_text(locked, if is_customer { Scope::Market } else { Scope::All });
-    }
+    let locked = &balance.locked;
+    let is_customer = !locked.complete
+        && args.account.named().is_none()
+        && client.node().currency().await.account.is_some_and(|shop| shop != locked.address);
+    let locks = locks_text(locked, if is_customer { Scope::Market } else { Scope::All });
     output.show(&balance, || text(&balance.account) + &locks)
 }
 

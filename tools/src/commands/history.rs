@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use serde::Serialize;
 use weft_client::host::{
-    BodyView, ClientError, Cursor, HistoryEntry, IncomingTransfer, NodeClient, Page, codes,
+    BodyView, ClientError, Cursor, HistoryEntry, IncomingTransfer, NodeClient, Page,
 };
 use weft_core::statement::Cause;
 use weft_core::units::Sequence;
@@ -95,10 +95,7 @@ async fn show_newest(
     let selects = |entry: &StatementEntry| {
         entry.cause != Cause::Transfer.name() && (!args.received || entry.change > 0)
     };
-    let entries = match client.internal().newest_entries(address, limit, selects).await {
-        Err(error) if error.code() == Some(codes::NOT_FOUND) => VecDeque::new(),
-        entries => entries?,
-    };
+    let entries = client.internal().newest_entries(address, limit, selects).await?;
     let indent = if args.received { "" } else { "       " };
     let mut entries = entries.iter().rev().peekable();
     let text = |entry: &StatementEntry| {

@@ -7,7 +7,7 @@ use weft_client::host::{
     time_text::{self, TimeZone},
 };
 use weft_core::time::Time;
-use weft_sdk::Settings;
+use weft_sdk::{Settings, site::api::SiteStatus};
 use weft_site::{
     SiteClient,
     journal::{Entry, FileDigest, JournalPage, NewNote, text::details},
@@ -126,9 +126,8 @@ async fn print_csv(site: &SiteClient, query: &Query, output: Output) -> Result<(
 }
 
 async fn site_zone(site: &SiteClient) -> Result<TimeZone, Failure> {
-    let status: serde_json::Value = site.get(&["status"]).await?;
-    let name = status.get("time_zone").and_then(|name| name.as_str()).unwrap_or("UTC");
-    Ok(parse_zone(name).unwrap_or(TimeZone::UTC))
+    let status: SiteStatus = site.get(&["status"]).await?;
+    Ok(parse_zone(&status.time_zone).unwrap_or(TimeZone::UTC))
 }
 
 fn describe(entry: &Entry, zone: &TimeZone) -> String {

@@ -77,7 +77,7 @@ fn text(status: &Status, peers: &[Peer], failed: Option<&[ReadinessCheck]>) -> S
     text.push_str(&finality(status));
     for (name, value) in &status.more {
         // Nodes also report `throughput` under its earlier name.
-        if name == "pace" && status.more.contains_key("throughput") {
+        if name == "pace" {
             continue;
         }
         // The failed check has the same facts.

@@ -135,14 +135,16 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
 pub(crate) async fn run_zone(args: ZoneArgs, output: Output) -> Result<(), Failure> {
     let site = open_client(Settings::default(), output)?.internal().require_site()?;
     let zone = match args.zone {
-        None => SiteZone { time_zone: site.get::<SiteStatus>(&["status"]).await?.time_zone },
+        None => {
+            let status: SiteStatus = site.get(&["status"]).await?;
+            SiteZone { time_zone: Some(status.time_zone) }
+        }
         Some(zone) => {
             let time_zone = (zone != "machine").then_some(zone);
             site.post(&["time-zone"], &SiteZone { time_zone }).await?
         }
     };
-    // A site of an older version writes each time in UTC.
-    output.show(&zone, || zone.time_zone.clone().unwrap_or("UTC".to_owned()))
+    output.show(&zone, || zone.time_zone.clone().unwrap_or_default())
 }
 
 async fn list(site: &SiteClient, stream: &str, output: Output) -> Result<(), Failure> {

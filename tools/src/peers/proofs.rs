@@ -157,7 +157,7 @@ async fn prove_self(node: &NodeClient, address: &str) -> Result<StateProof, Fail
     await_proof(async || node.account_proof(address).await).await.map_err(|error| {
         let is_missing = error.code() == Some(codes::NOT_FOUND);
         let next = "claim a device with `weft device claim`; the account of a person needs any \
-                    payment to it, and a node with Weft 0.2 or later";
+                    payment to it";
         if is_missing { error.next(next).into() } else { error.into() }
     })
 }

@@ -21,7 +21,7 @@ pub(crate) struct RetentionStatus {
 }
 
 impl RetentionStatus {
-    /// `None` for a node of an older version.
+    /// `None` if the status lacks the field, or has it in an unknown form.
     pub(crate) fn of(status: &Status) -> Option<Self> {
         Self::deserialize(status.more.get("retention")?).ok()
     }

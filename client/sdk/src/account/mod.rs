@@ -90,7 +90,7 @@ pub struct Account {
     /// `KEYFILE.next`, locked until `unlock` or the drop. `None` if the folder is not writable.
     counts: Option<File>,
     place: Place,
-    /// The site that signs the changes. A site of 0.3.0 only signs messages.
+    /// The site that signs the changes.
     site: Option<Arc<dyn OwnerSigner>>,
     notes: Notes,
 }
@@ -448,7 +448,7 @@ impl Account {
 
     /// The stored next sequence number in the network `genesis`.
     pub fn stored_next(&mut self, genesis: GenesisId) -> Option<u64> {
-        // Older nodes reported a sequence beyond the limit after a foreign body.
+        // The file can have a sequence beyond the limit, which a node of 0.1.0 has reported.
         self.read_counts().remove(&genesis.to_string()).filter(|next| *next < Sequence::LIMIT)
     }
 

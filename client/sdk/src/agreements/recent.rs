@@ -28,7 +28,7 @@ pub(super) async fn newest_readings(
     if readings.len() >= count {
         let since = Some(ledger.time.before(TESTED_TIME));
         let each = TimeQuery { since, last: Some(1), ..TimeQuery::default() };
-        // An earlier node has no series.
+        // The newest readings test a source well enough if this further query fails.
         let others = source.sent_readings(&stream, each, LastOf::EachSeries, count, ledger).await;
         let first = readings.first().map(|first| first.time);
         let older = others.into_iter().flatten().filter(|other| Some(other.time) < first);

@@ -5,7 +5,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use weft_client::host::{StreamCount, codes};
+use weft_client::host::StreamCount;
 use weft_core::{
     codec::Encode as _,
     count::RangeProof,
@@ -114,15 +114,7 @@ impl RangeParts<'_> {
         let node = &query.selector.node;
         let stream = query.stream.as_str();
         let fetch = || node.range_part(issuer, stream, (since, until), trust.config.number);
-        let mut part = await_certified(self.patience, fetch).await.map_err(|error| {
-            let is_unknown = error.has_code(codes::NOT_FOUND);
-            let error = refused_proof(error);
-            if is_unknown {
-                error.next("only a node of protocol 8 has range proofs")
-            } else {
-                error
-            }
-        })?;
+        let mut part = await_certified(self.patience, fetch).await.map_err(refused_proof)?;
         let range = verify(&part, trust)?;
         let has_more = until.map_or(range.later > 0, |until| range.until < until);
         if !range.issuer.text(trust.kind).eq_ignore_ascii_case(issuer)

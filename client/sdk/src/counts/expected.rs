@@ -36,9 +36,6 @@ const ROWS_MAX: usize = 10_000_000;
 /// A confirmation time under which each device time counts.
 pub(super) const LATEST: Time = Time::from_millis(u64::MAX);
 
-/// The rules of released nodes with counted streams. Their rows have the keys of the latest rules.
-const EARLIER_RULES: [Rules; 1] = [Rules::V2];
-
 /// A row, ordered as in a page.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct RowKey {
@@ -66,8 +63,6 @@ pub(super) struct ExpectedRows {
     /// Rows that are dated far ahead of their commit, with their key at the time of the commit. The
     /// proof lacks the confirmation time, so a node may show either form.
     ahead: BTreeMap<RowKey, RowKey>,
-    /// Rows to which an earlier node gives other values, with their key under the latest rules.
-    earlier: BTreeMap<RowKey, RowKey>,
 }
 
 impl RowKey {
@@ -130,7 +125,6 @@ impl ExpectedRows {
             taken: None,
             first: Vec::new(),
             ahead: BTreeMap::new(),
-            earlier: BTreeMap::new(),
         };
         while let Some((mut part, commit)) = parts.next().await? {
             let (since, until) = part.claimed_span();
@@ -151,7 +145,6 @@ impl ExpectedRows {
     /// Removes a row that the query has returned. False if the proof has no such row left, after
     /// the previous row of the same moment.
     pub(super) fn take(&mut self, key: &RowKey) -> bool {
-        let key = &self.earlier.get(key).copied().unwrap_or(*key);
         // The client itself orders the rows of private chunks.
         let previous =
             self.taken.filter(|(it, _)| it.committed.is_some() && it.moment() == key.moment());
@@ -200,19 +193,7 @@ impl ExpectedRows {
 
     fn add(&mut self, entry: &CountedReading, stream: &StreamName, query: &TimeQuery) {
         let committed = entry.chunk.is_none().then_some(entry.committed.as_millis());
-        let (rows, stated) = forms(Rules::LATEST, entry, stream);
-        // The client itself decodes the rows of private chunks.
-        for rules in EARLIER_RULES.into_iter().filter(|_| committed.is_some()) {
-            let (old_rows, old_stated) = forms(rules, entry, stream);
-            for (old, new) in
-                old_rows.into_iter().zip(&rows).chain(old_stated.into_iter().zip(&stated))
-            {
-                if old != *new && selects(query, new.time) {
-                    let key = |row| RowKey::of_proven(row, committed);
-                    self.earlier.insert(key(old), key(new.clone()));
-                }
-            }
-        }
+        let (rows, stated) = forms(entry, stream);
         let mut stated = stated.into_iter();
         for row in rows {
             let ahead = stated.next().filter(|stated| *stated != row);
@@ -226,13 +207,10 @@ impl ExpectedRows {
 }
 
 /// The rows of `entry`. If they depend on the confirmation time, also the rows as they are stated.
-fn forms(
-    rules: Rules,
-    entry: &CountedReading,
-    stream: &StreamName,
-) -> (Vec<Decoded>, Vec<Decoded>) {
-    let under = |confirmed| decode(rules, entry, stream, Some(confirmed)).unwrap_or_default();
-    match decode(rules, entry, stream, None) {
+fn forms(entry: &CountedReading, stream: &StreamName) -> (Vec<Decoded>, Vec<Decoded>) {
+    let under =
+        |confirmed| decode(Rules::LATEST, entry, stream, Some(confirmed)).unwrap_or_default();
+    match decode(Rules::LATEST, entry, stream, None) {
         Some(rows) => (rows, Vec::new()),
         None => (under(entry.committed), under(LATEST)),
     }
@@ -251,13 +229,8 @@ async fn find_count(query: &Query, notes: Notes) -> Result<Option<(StreamCount, 
         Ok::<_, Error>(count.map(|count| (count, earliest.unwrap_or_default())))
     };
     match found.await {
-        // An older node has no counts, and a reader with a Grant needs no token for its chunks.
-        Err(error)
-            if matches!(
-                error.code(),
-                Some(codes::NOT_FOUND | codes::FORBIDDEN | codes::UNAUTHORIZED)
-            ) =>
-        {
+        // A reader with a Grant needs no token for its chunks.
+        Err(error) if matches!(error.code(), Some(codes::FORBIDDEN | codes::UNAUTHORIZED)) => {
             Ok(None)
         }
         found => found,

@@ -374,11 +374,7 @@ impl Resolver {
     }
 
     async fn published(&self, owner: &Address, name: &str) -> Result<Vec<Sensor>, Error> {
-        let names = match self.node.names_by(&owner.text(self.kind)).await {
-            // A node from before protocol 4 has no Grants.
-            Err(error) if error.has_code(codes::NOT_FOUND) => Vec::new(),
-            names => names?,
-        };
+        let names = self.node.names_by(&owner.text(self.kind)).await?;
         Ok(names.into_iter().filter(|one| one.name == name).filter_map(Sensor::published).collect())
     }
 

@@ -227,8 +227,8 @@ pub(super) fn check_change(
     let unknown = pairs.among(new.nodes(), Connection::Unknown);
     if !unknown.is_empty() {
         warnings.push(format!(
-            "the connection {} is unknown, because a node is off, is no site, or has an older \
-             version; make sure that one node of each pair reaches the UDP port of the other",
+            "the connection {} is unknown, because a node is off or is no site; make sure that \
+             one node of each pair reaches the UDP port of the other",
             between(&unknown, sites)
         ));
     }

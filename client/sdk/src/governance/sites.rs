@@ -33,7 +33,7 @@ impl Sites {
         SiteClient::of(&Settings::default().with_nodes(node.url()))
     }
 
-    /// Asks the site of `node`. A site of 0.3.0 lacks the route, and its nodes keep their ids.
+    /// Asks the site of `node`. Without an answer, the nodes keep their ids.
     pub async fn load(node: &NodeClient) -> Self {
         let Some(site) = Self::client(node) else { return Self::default() };
         Self(site.get(&["nodes"]).await.unwrap_or_default())

@@ -197,7 +197,7 @@ impl<'a> PatternSource<'a> {
         }
         let added = match site.device_rights(device).await {
             Ok(rights) => Time::from_millis(rights.added),
-            // The device is one of another gateway, or the site is older than this route.
+            // The device is one of another gateway.
             Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
             Err(error) => return Err(error),
         };

@@ -105,19 +105,13 @@ impl RemoteGateway {
         AccessClient::connect_with(&*self.socket, self.endpoint, request, sign).await
     }
 
-    /// Opens a session with the newest kind of request that the gateway knows.
+    /// Opens a session for the readings of `device`, with their signatures.
     pub async fn read(
         &self,
         device: Address,
         query: &ChunkQuery,
     ) -> Result<AccessClient, AccessClientError> {
-        for kind in [Query::Signed, Query::Readings] {
-            match self.connect(device, kind(query.clone())).await {
-                Err(AccessClientError::Denied(Denial::Malformed)) => {}
-                result => return result,
-            }
-        }
-        self.connect(device, Query::Chunks(query.clone())).await
+        self.connect(device, Query::Signed(query.clone())).await
     }
 }
 
@@ -170,6 +164,10 @@ impl From<AccessClientError> for Error {
             }
             AccessClientError::Denied(Denial::BadSignature) => {
                 (ErrorKind::Refused, "select the current key of the account")
+            }
+            // A gateway states no version, and an outdated one cannot decode the request.
+            AccessClientError::Denied(Denial::Malformed) => {
+                (ErrorKind::Refused, "ask the operator to upgrade the gateway or its site")
             }
             AccessClientError::Denied(denial) if denial.is_transient() => {
                 (ErrorKind::Refused, "retry later, or tell the operator of the gateway")

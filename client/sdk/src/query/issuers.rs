@@ -135,7 +135,7 @@ impl FollowFilter {
     }
 
     /// Outlasts an outage, because a guessed issuer would hide the readings of the true one. `None`
-    /// at a node without a time index, which still serves events.
+    /// at a node whose time index is damaged, which still serves events.
     async fn look_up(&self, stream: &str, notes: Notes) -> Option<TimePage> {
         loop {
             match self.selector.look_up(stream).await {

@@ -1,6 +1,6 @@
 //! Queries by time: the selected issuer, paging and notes.
 //!
-//! If a node does not select series, the client selects them from its readings.
+//! While a node builds its index of series, the client selects them from the readings.
 //!
 //! One request to the node can give a shared answer for all streams of a pattern.
 //!
@@ -361,10 +361,7 @@ impl Query {
             Err(error) if error.has_code(codes::INDEXING) && !filter.is_all() => {
                 Ok((selector.page(stream.as_str(), selection).await?, false))
             }
-            answer => answer.map(|page| {
-                let is_filtered = filter.is_all() || page.ignored.is_empty();
-                (page, is_filtered)
-            }),
+            answer => Ok((answer?, true)),
         }
     }
 
@@ -419,7 +416,7 @@ impl Query {
         self.selector.csv(self.stream.as_str(), &self.selection, &self.filter, columns, style).await
     }
 
-    /// `None` after any failure, such as at a node without an index of series. The query of each
+    /// `None` after any failure, such as while a node builds its index of series. The query of each
     /// stream then reports the cause, or does without the index.
     pub async fn newest_times(&self) -> Option<NewestTimes> {
         let selection = TimeQuery { last: Some(1), ..self.selection.clone() };
@@ -467,7 +464,7 @@ impl Query {
             notes.note(&format!("note: omitted, because {error}"));
             return Ok(());
         }
-        let others = page.resolution.as_ref().map_or(count - 1, |it| it.other_issuers);
+        let others = page.resolution.as_ref().map_or(0, |it| it.other_issuers);
         if let Some(issuer) = page.issuer.as_deref().filter(|_| others > 0)
             && self.selector.needs_resolution()
         {

@@ -116,8 +116,7 @@ impl SiteRows {
         let request =
             RowsRequest { selection: query.site_selection(&prefix), proved_only, positions };
         let mut answer = match RowsAnswer::open(site, &request).await {
-            Ok(Some(answer)) => answer,
-            Ok(None) => return Ok(None),
+            Ok(answer) => answer,
             // The protocol for readers takes a larger `last` than the memory of the site does.
             Err(error)
                 if error.kind() == ErrorKind::Usage

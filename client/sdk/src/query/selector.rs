@@ -171,7 +171,7 @@ impl Selector {
         self.filtered_page(stream, query, &SeriesFilter::default()).await
     }
 
-    /// As [`Self::page`], with a filter that an older node ignores.
+    /// As [`Self::page`], for the series of `filter`.
     pub(super) async fn filtered_page(
         &self,
         stream: &str,
@@ -251,7 +251,7 @@ impl Selector {
     /// issuer has posted to it, because each account can create such a stream.
     pub async fn pattern(&self, is_forced: bool, notes: Notes) -> Option<StreamFilter> {
         let filter = wildcard_filter(&self.name)?;
-        // A node without a time index still serves events.
+        // A node whose time index is damaged still serves events.
         if is_forced || !self.is_own_stream().await.unwrap_or(false) {
             return Some(filter);
         }

@@ -52,8 +52,8 @@ pub struct SiteStatus {
     pub gateway: String,
     /// Names and IP addresses at which other machines reach the site.
     pub hosts: Vec<String>,
-    /// `None` at a site of 0.3.0; see [`Self::host_for_sensors`].
-    pub sensor_host: Option<String>,
+    /// The host at which the local network reaches the plain ports.
+    pub sensor_host: String,
     /// The start of each link, if a proxy or a tunnel leads to the site.
     pub public_url: Option<String>,
     pub ports: SitePorts,
@@ -74,8 +74,8 @@ pub struct SiteStatus {
     pub warnings: Vec<String>,
     /// The time of the site.
     pub now: u64,
-    /// The zone of messages and reports; `None` at a site of 0.3.0.
-    pub time_zone: Option<String>,
+    /// The zone of messages and reports.
+    pub time_zone: String,
     /// The URL of the buyers' port, once the first sale has chosen that port.
     pub shop: Option<String>,
     /// Time of the newest backup.
@@ -85,13 +85,6 @@ pub struct SiteStatus {
     pub disk_total: Option<u64>,
     /// Only at `weft dev`: the URL of its first node.
     pub demo_node: Option<String>,
-}
-
-impl SiteStatus {
-    /// The host at which the local network reaches the plain ports.
-    pub fn host_for_sensors(&self) -> &str {
-        self.sensor_host.as_ref().or_else(|| self.hosts.first()).map_or("127.0.0.1", String::as_str)
-    }
 }
 
 /// The way of a site from an abandoned history to that of its network.
@@ -332,7 +325,6 @@ pub struct NewLogin {
     /// Name of the login.
     pub name: String,
     pub token: String,
-    #[serde(default)]
     pub role: LoginRole,
 }
 
@@ -341,7 +333,6 @@ pub struct NewLogin {
 pub struct ListedLogin {
     pub name: String,
     pub created: u64,
-    #[serde(default)]
     pub role: LoginRole,
 }
 

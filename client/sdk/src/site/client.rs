@@ -128,11 +128,7 @@ impl SiteClient {
 
     /// The role of the login.
     pub async fn role(&self) -> Result<LoginRole, Error> {
-        match self.get::<Session>(&["session"]).await {
-            // A site of an older version has only owners.
-            Err(error) if error.kind() == ErrorKind::NotFound => Ok(LoginRole::Owner),
-            session => Ok(session?.role),
-        }
+        Ok(self.get::<Session>(&["session"]).await?.role)
     }
 
     /// Enables or disables a device as the console does. An operator cannot sign that change.
@@ -143,20 +139,7 @@ impl SiteClient {
 
     /// All other sites of the network, and the open tickets.
     pub async fn members(&self) -> Result<Vec<ListedPartner>, Error> {
-        match self.get(&["members"]).await {
-            // A site of an older version knows only its own links.
-            Err(error) if error.kind() == ErrorKind::NotFound => {
-                let partners: Vec<ListedPartner> = self.get(&["partners"]).await?;
-                let linked = |it: ListedPartner| ListedPartner {
-                    linked: it.card.is_some(),
-                    by_ticket: it.card.is_some(),
-                    named: true,
-                    ..it
-                };
-                Ok(partners.into_iter().map(linked).collect())
-            }
-            listed => listed,
-        }
+        self.get(&["members"]).await
     }
 
     /// `member` is a name or an account.
@@ -226,7 +209,21 @@ impl SiteClient {
     ) -> Result<T, Error> {
         let request = SiteRequest { method, path, query, body, timeout: Some(REQUEST_TIME) };
         let bytes = self.fetch(request).await?;
-        serde_json::from_slice(&bytes).map_err(|error| self.not_a_site(error))
+        let cause = match serde_json::from_slice(&bytes) {
+            Ok(answer) => return Ok(answer),
+            Err(cause) => cause,
+        };
+        Err(self.unless_outdated(self.not_a_site(cause)).await)
+    }
+
+    /// Returns `error`, unless the version of the site explains it. Boxed like [`Self::fetch`].
+    fn unless_outdated(&self, error: Error) -> BoxFuture<'_, Error> {
+        Box::pin(async move {
+            match self.node().refuse_outdated().await {
+                Ok(()) => error,
+                Err(outdated) => outdated.into(),
+            }
+        })
     }
 
     /// Returns the body of the answer. Not generic and boxed, so that it is compiled only once.
@@ -244,10 +241,12 @@ impl SiteClient {
             return Ok(answer);
         }
         let bytes = answer.bytes().await.map_err(|error| self.failure(error))?;
-        Err(match serde_json::from_slice::<SiteProblem>(&bytes) {
+        let error = match serde_json::from_slice::<SiteProblem>(&bytes) {
             Ok(problem) => problem.into(),
             Err(_) => self.not_a_site(format!("status {status}")),
-        })
+        };
+        // An outdated site lacks routes.
+        Err(if status == 404 { self.unless_outdated(error).await } else { error })
     }
 
     /// The sales of the site in one month, or in all. `None` before its first sale.

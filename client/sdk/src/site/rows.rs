@@ -10,7 +10,7 @@ use weft_client::host::{BodyPosition, FinalReading, SiteAnswer, content::Decoded
 
 use super::{
     SiteClient,
-    api::{ReadingsPage, ReadingsRequest, SiteProblem},
+    api::{ReadingsRequest, SiteProblem},
 };
 use crate::{Error, ErrorKind};
 
@@ -152,57 +152,11 @@ pub fn order_by_ledger(rows: &mut Vec<SiteRow>) {
 }
 
 impl RowsAnswer {
-    /// `None` if the site is of an older version, and only the protocol for readers can answer.
-    pub(crate) async fn open(
-        site: &SiteClient,
-        request: &RowsRequest,
-    ) -> Result<Option<Self>, Error> {
-        let answer = match site.post_for_stream(&["readings", "rows"], request).await {
-            Err(error) if error.kind() == ErrorKind::NotFound && request.proved_only => {
-                return Ok(None);
-            }
-            Err(error) if error.kind() == ErrorKind::NotFound => {
-                let page = site.post(&["readings", "search"], &request.selection).await?;
-                return Ok(Some(Self::of_search(page)));
-            }
-            answer => answer?,
-        };
+    pub(crate) async fn open(site: &SiteClient, request: &RowsRequest) -> Result<Self, Error> {
+        let answer = site.post_for_stream(&["readings", "rows"], request).await?;
         let mut lines = Lines { answer, buffer: Vec::new(), searched: 0 };
         let RowsLine::Head(head) = lines.next().await? else { return Err(incomplete()) };
-        Ok(Some(Self {
-            head,
-            pruned_before: None,
-            page: Vec::new().into_iter(),
-            lines: Some(lines),
-        }))
-    }
-
-    /// The search of an older site has no public readings, so it answers only for the streams
-    /// without them.
-    fn of_search(page: ReadingsPage) -> Self {
-        let mut streams = BTreeMap::new();
-        for stream in page.streams.into_iter().filter(|stream| !stream.has_public) {
-            let name = stream.name.clone();
-            streams
-                .insert(stream.name, StreamState { name, erased: stream.erased, ..<_>::default() });
-        }
-        let mut rows = Vec::new();
-        for reading in page.readings.into_iter().filter(|it| streams.contains_key(&it.stream)) {
-            rows.push(SiteRow {
-                signature: None,
-                decoded: reading.decoded,
-                stream: reading.stream,
-                issuer: String::new(),
-                private: true,
-                proved: reading.proved,
-                cut: false,
-                position: None,
-            });
-        }
-        rows.sort_by_key(|row| row.decoded.time);
-        let streams = streams.into_values().collect();
-        let head = RowsHead { streams, stalled_since: page.stalled_since, ..RowsHead::default() };
-        Self { head, pruned_before: None, page: rows.into_iter(), lines: None }
+        Ok(Self { head, pruned_before: None, page: Vec::new().into_iter(), lines: Some(lines) })
     }
 
     /// Returns the next row by time; `None` after the last one.

@@ -11,7 +11,7 @@ use weft_report::{
 use weft_text::format::date;
 
 use super::SiteClient;
-use crate::{Error, ErrorKind, counts::StampSource};
+use crate::{Error, counts::StampSource};
 
 /// Answer of `GET /stamps`, and of each change.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -102,13 +102,7 @@ impl StampSource for SiteClient {
             ("committed", search.committed.to_string()),
         ];
         Box::pin(async move {
-            let answer = match self.download(&["stamps", "list"], &query).await {
-                // A site of 0.3.0 has no stamps.
-                Err(error) if error.kind() == ErrorKind::NotFound => {
-                    return Ok(StampList::default());
-                }
-                answer => answer?,
-            };
+            let answer = self.download(&["stamps", "list"], &query).await?;
             let bytes = answer.bytes().await.map_err(|error| self.failure(error))?;
             StampList::from_bytes(&bytes).map_err(Error::failed)
         })

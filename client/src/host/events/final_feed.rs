@@ -40,8 +40,6 @@ pub struct FinalReadings {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub number: Option<u32>,
     /// Ledger time of the commit, in ms since the Unix epoch.
-    #[serde(default)]
-    #[cfg_attr(feature = "openapi", schema(required = true))]
     pub committed: u64,
     /// Stream name.
     pub stream: String,
@@ -56,8 +54,6 @@ pub struct FinalReadings {
     #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub body: BodyId,
     /// Sequence of the body.
-    #[serde(default)]
-    #[cfg_attr(feature = "openapi", schema(required = true))]
     sequence: u64,
     /// The readings, with the times that a query by time returns.
     pub decoded: Vec<Decoded>,
@@ -236,18 +232,12 @@ impl FinalFeed {
 }
 
 fn explain(error: ClientError) -> ClientError {
-    let ClientError::Refused(problem) = error else { return error };
-    let problem = match problem.code.as_str() {
+    match error {
         // Transient: the node may still fetch the commit, and another node may have it.
-        codes::CURSOR => {
+        ClientError::Refused(problem) if problem.code == codes::CURSOR => {
             let detail = "the node has not reached this position; retry, or check the network";
-            Problem { status: 503, detail: detail.to_owned(), ..problem }
+            Problem { status: 503, detail: detail.to_owned(), ..problem }.into()
         }
-        codes::PARAMETER if problem.detail.starts_with("kinds") => {
-            let detail = "the node has no feed of final readings; upgrade the node";
-            Problem { detail: detail.to_owned(), ..problem }
-        }
-        _ => problem,
-    };
-    problem.into()
+        error => error,
+    }
 }

@@ -125,8 +125,7 @@ impl NodeClient {
         Ok(answer.key.and_then(|key| key.parse().ok()))
     }
 
-    /// Returns the obstacle for bodies that `key` signs for the account at `address`. A node of an
-    /// older version does not report a missing membership.
+    /// Returns the obstacle for bodies that `key` signs for the account at `address`.
     pub async fn obstacle(
         &self,
         address: &str,
@@ -166,7 +165,7 @@ impl NodeClient {
     }
 
     /// Supplies the key of the account `address` to a node that lacks it. Fails with the code
-    /// `unknown_key` if the ledger does not refer to the key, and with status 404 at older nodes.
+    /// `unknown_key` if the ledger does not refer to the key.
     pub async fn supply_key(&self, address: &str, key: &PublicKey) -> Result<(), ClientError> {
         let path = ["v1", "accounts", address, "key"];
         self.submit::<serde::de::IgnoredAny>(&path, key.to_bytes()).await.map(drop)
@@ -226,12 +225,12 @@ impl NodeClient {
         Ok(Page { items: answer.transfers, next: answer.next })
     }
 
-    /// Returns the locks of the account at `address`. An older node answers with status 404.
+    /// Returns the locks of the account at `address`.
     pub async fn locks(&self, address: &str) -> Result<AccountLocks, ClientError> {
         self.json(&["v1", "accounts", address, "locks"], &[]).await
     }
 
-    /// Returns one page of the statement of an account. An older node answers with status 404.
+    /// Returns one page of the statement of an account.
     pub async fn statement(
         &self,
         address: &str,

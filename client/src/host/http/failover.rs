@@ -44,6 +44,8 @@ pub(super) struct Endpoint {
     pub(super) http: Transport,
     /// Set once the node has reported the genesis of the list.
     is_verified: OnceLock<()>,
+    /// Set once the version of the node has passed its check.
+    pub(super) is_supported: OnceLock<()>,
     last_probe: LastProbe,
     /// Whether the last response had a warning.
     pub(super) has_warned: AtomicBool,
@@ -74,6 +76,7 @@ impl NodeList {
                 base,
                 http,
                 is_verified: OnceLock::new(),
+                is_supported: OnceLock::new(),
                 last_probe: None.into(),
                 has_warned: false.into(),
                 recovery_epoch: 0.into(),
@@ -180,7 +183,12 @@ impl NodeClient {
             let attempt = Box::pin(attempt(node.clone()));
             let answer = if tries > 1 { node.unless_hanging(attempt).await } else { attempt.await };
             match answer {
-                Err(error) if is_unavailable(&error) => errors.push(error),
+                Err(error) if is_unavailable(&error) => {
+                    // This node may have processed the request, which `Outdated` would hide.
+                    let follows_outdated =
+                        matches!(errors.first(), Some(ClientError::Outdated { .. }));
+                    errors.insert(if follows_outdated { 0 } else { errors.len() }, error);
+                }
                 answer => {
                     if index != first {
                         self.nodes.current.store(index, Ordering::Relaxed);
@@ -216,13 +224,14 @@ impl NodeClient {
         Self { pinned: Some(index), ..self.clone() }
     }
 
-    /// Compares the genesis of a pinned node with that of the list, before its first use.
+    /// Checks the version and the genesis of a pinned node of a list, before its first use.
     async fn verify_network(&self) -> Result<(), ClientError> {
         let is_verified = &self.endpoint().is_verified;
         if self.nodes.endpoints.len() == 1 || is_verified.get().is_some() {
             return Ok(());
         }
         let status = self.exchange(self.get(&["v1", "status"], &[])).await?;
+        self.check_version(&status)?;
         let Status { genesis, .. } = self.parsed(&status)?;
         let expected = *self.nodes.genesis.get_or_init(|| genesis);
         if genesis != expected {
@@ -271,8 +280,8 @@ impl NodeClient {
         };
         let responds = match timeout(RESPONSE_MAX, probe).await {
             Ok(Ok(health)) => Duration::from_millis(health.busy_ms) < RESPONSE_MAX,
+            Ok(Err(ClientError::Outdated { .. })) | Err(_) => false,
             Ok(Err(error)) => !is_unavailable(&error),
-            Err(_) => false,
         };
         *last = Some((Instant::now(), responds));
         responds

@@ -5,7 +5,7 @@ use weft_core::digest::BodyId;
 use super::{NodeClient, id_paging, present};
 use crate::host::{
     ChannelPage, ClientError, Currency, DetailedOffer, LedgerChannel, ListedOffer, MarketPage,
-    offer_search::{OfferSearch, OfferTraits},
+    offer_search::OfferSearch,
 };
 
 impl NodeClient {
@@ -54,14 +54,7 @@ impl NodeClient {
         ];
         let mut query = id_paging(after, limit);
         query.extend(present(given));
-        let mut page = self.offer_page(&query).await?;
-        // An earlier node ignores the search.
-        page.items.retain(|shown| {
-            let (text, profile) = shown.described();
-            let terms = &shown.listed.offer;
-            search.matches(&OfferTraits::new(&terms.stream, &terms.title, text, &profile))
-        });
-        Ok(page)
+        self.offer_page(&query).await
     }
 
     async fn offer_page(
@@ -107,7 +100,7 @@ impl NodeClient {
     }
 
     /// Returns the name of the base unit and the way to get some. Both only add to texts for
-    /// people, so they are missing if the request fails, as at a node of an earlier version.
+    /// people, so they are missing if the request fails.
     pub async fn currency(&self) -> Currency {
         let stated: Result<Currency, _> = self.json(&["v1", "market", "currency"], &[]).await;
         stated.unwrap_or_default().checked()

@@ -88,7 +88,7 @@ impl NodeClient {
         Genesis::from_bytes(&bytes).map_err(|error| self.invalid(format!("genesis: {error}")))
     }
 
-    /// Returns the current epoch. A node of protocol 1 answers with status 404.
+    /// Returns the current epoch.
     pub async fn network(&self) -> Result<NetworkInfo, ClientError> {
         self.json(&["v1", "network"], &[]).await
     }

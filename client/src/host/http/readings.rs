@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use reqwest::{Method, Response};
-use serde::{Deserialize, de::IgnoredAny};
+use serde::Deserialize;
 use weft_core::{
     codec::Decode as _,
     count::RangeProof,
@@ -16,8 +16,8 @@ use weft_series::{Selector, SeriesPage};
 
 use super::{NodeClient, SUBMIT_TIMEOUT, id_paging, paging, present, time_parameter};
 use crate::host::{
-    ClientError, CountPage, Cursor, FinalReading, MarketPage, NameScope, Page, Problem, Reading,
-    StreamCount, StreamPage, StreamPattern, TimePage, TimeQuery, codes,
+    ClientError, CountPage, Cursor, FinalReading, MarketPage, NameScope, Page, Reading,
+    StreamCount, StreamPage, StreamPattern, TimePage, TimeQuery,
 };
 
 /// Longest page of series, in bytes: the most intervals of a page, with a margin.
@@ -102,20 +102,14 @@ impl NodeClient {
         }
         let mut query = paging(after, limit);
         query.extend(issuer.map(|issuer| ("issuer", issuer.to_owned())));
-        let named = [&[("stream", stream.to_owned())], &*query].concat();
+        query.insert(0, ("stream", stream.to_owned()));
         let node = self.pin_for_paging(after).await?;
-        let answer: Answer = match node.json(&["v1", "readings"], &named).await {
-            // Nodes of older versions take the stream name only in the path.
-            Err(ClientError::Refused(problem)) if problem.status == 404 => {
-                node.json(&["v1", "streams", stream, "readings"], &query).await?
-            }
-            answer => answer?,
-        };
+        let answer: Answer = node.json(&["v1", "readings"], &query).await?;
         Ok(Page { items: answer.readings, next: answer.next })
     }
 
-    /// Returns a page of the series of a stream or a pattern. An older node answers 404, and a node
-    /// that builds its index fails with the code `indexing`.
+    /// Returns a page of the series of a stream or a pattern. A node that builds its index fails
+    /// with the code `indexing`.
     pub async fn series(
         &self,
         scope: &NameScope,
@@ -144,7 +138,7 @@ impl NodeClient {
     }
 
     /// Starts to download the readings of a stream or a pattern as one wide table, with all columns
-    /// if `columns` is empty. An older node refuses a filter with the code `parameter`.
+    /// if `columns` is empty.
     pub async fn readings_csv(
         &self,
         scope: &NameScope,
@@ -183,7 +177,7 @@ impl NodeClient {
         self.streams_in(&NameScope::default(), pattern, after).await
     }
 
-    /// As [`Self::streams`], with the names resolved in `scope`. An older node ignores the scope.
+    /// As [`Self::streams`], with the names resolved in `scope`.
     pub async fn streams_in(
         &self,
         scope: &NameScope,
@@ -196,7 +190,7 @@ impl NodeClient {
             ("pattern", pattern.map(ToString::to_string)),
             ("after", after.map(str::to_owned)),
         ]);
-        self.json(&["v1", "streams"], &query).await.map_err(|error| self.explain_404(error))
+        self.json(&["v1", "streams"], &query).await
     }
 
     /// Returns a page of the final readings of `stream`, sorted by time.
@@ -205,11 +199,10 @@ impl NodeClient {
         stream: &str,
         query: &TimeQuery,
     ) -> Result<TimePage, ClientError> {
-        self.time_page(&NameScope::default(), stream, query, &SeriesFilter::default()).await
+        self.readings_in(&NameScope::default(), stream, query).await
     }
 
-    /// As [`Self::readings_by_time`], with the name resolved in `scope`. At a node that does not
-    /// resolve names, the page has the readings of the present signer alone.
+    /// As [`Self::readings_by_time`], with the name resolved in `scope`.
     pub async fn readings_in(
         &self,
         scope: &NameScope,
@@ -219,8 +212,7 @@ impl NodeClient {
         self.readings_of_series(scope, stream, query, &SeriesFilter::default()).await
     }
 
-    /// As [`Self::readings_in`], for the series of `filter`. An older node does not apply the
-    /// filter, and states that in [`TimePage::ignored`].
+    /// As [`Self::readings_in`], for the series of `filter`.
     pub async fn readings_of_series(
         &self,
         scope: &NameScope,
@@ -228,17 +220,16 @@ impl NodeClient {
         query: &TimeQuery,
         filter: &SeriesFilter,
     ) -> Result<TimePage, ClientError> {
-        let page = self.time_page(scope, stream, query, filter).await?;
-        let is_certain = query.issuer.is_some() || (scope.owner.is_none() && page.issuer_count < 2);
-        if page.resolution.is_some() || is_certain {
-            return Ok(page);
+        let mut parameters = range_parameters(scope, stream, query);
+        let limit = query.limit.map(|limit| limit.to_string());
+        parameters.extend(present([("after", query.after.clone()), ("limit", limit)]));
+        parameters.extend(filter.parameters());
+        let page: TimePage = self.json(&["v1", "readings"], &parameters).await?;
+        // A reader may never ask for the tips, and such a page can have other readings.
+        if page.resolution.is_none() || !page.ignored.is_empty() {
+            Box::pin(self.refuse_outdated()).await?;
         }
-        let issuer = self.signer_in(scope, stream, &page).await?;
-        if issuer.is_none() || issuer == page.issuer {
-            return Ok(page);
-        }
-        let query = TimeQuery { issuer, ..query.clone() };
-        self.time_page(&NameScope::default(), stream, &query, filter).await
+        Ok(page)
     }
 
     /// Gives a reading of a chunk the ledger position of `body`, which has the batch of the chunk.
@@ -271,7 +262,7 @@ impl NodeClient {
     }
 
     /// Returns at most `limit` (1 to 1,000) running and ended counts of the account at `issuer`,
-    /// after the cursor `after`. A node from before protocol 8 answers with status 404.
+    /// after the cursor `after`.
     pub async fn counts(
         &self,
         issuer: &str,
@@ -317,70 +308,6 @@ impl NodeClient {
             let reason = format!("no data for {} s", DOWNLOAD_PAUSE_MAX.as_secs());
             Err(ClientError::unreachable(self.url(), reason))
         })
-    }
-
-    /// Applies `scope` in place of an older node, which selects the account that posted first.
-    async fn signer_in(
-        &self,
-        scope: &NameScope,
-        stream: &str,
-        page: &TimePage,
-    ) -> Result<Option<String>, ClientError> {
-        let name = stream.split_once('/').map_or("", |(first, _)| first);
-        for owner in scope.owner.iter().chain(&scope.callers) {
-            let names = match self.names_by(owner).await {
-                // A node from before protocol 4 has no Grants.
-                Err(error) if error.has_code(codes::NOT_FOUND) => Vec::new(),
-                names => names?,
-            };
-            if let Some(found) = names.iter().find(|one| one.name == name) {
-                return Ok(Some(found.signer.text(self.kind().await?)));
-            }
-        }
-        if let Some(owner) = &scope.owner {
-            let detail = format!("{owner} has published no device {name:?}; check the name");
-            let code = codes::PARAMETER.to_owned();
-            return Err(Problem::new(400, code, detail).into());
-        }
-        let has_posted = |caller: &&String| page.issuers.iter().any(|one| one.issuer == **caller);
-        Ok(scope.callers.iter().find(has_posted).cloned())
-    }
-
-    async fn time_page(
-        &self,
-        scope: &NameScope,
-        stream: &str,
-        query: &TimeQuery,
-        filter: &SeriesFilter,
-    ) -> Result<TimePage, ClientError> {
-        /// A node without a time index ignores the parameters and answers without `more`.
-        #[derive(Deserialize)]
-        struct Probe {
-            more: Option<IgnoredAny>,
-        }
-        let mut parameters = range_parameters(scope, stream, query);
-        let limit = query.limit.map(|limit| limit.to_string());
-        parameters.extend(present([("after", query.after.clone()), ("limit", limit)]));
-        parameters.extend(filter.parameters());
-        let body = self.fetch(|node| node.get(&["v1", "readings"], &parameters)).await;
-        let body = body.map_err(|error| self.explain_404(error))?;
-        self.parsed(&body).map_err(|error| match self.parsed(&body) {
-            Ok(Probe { more: None }) => self.without_index(),
-            _ => error,
-        })
-    }
-
-    fn explain_404(&self, error: ClientError) -> ClientError {
-        let is_unknown_path = error.has_code(codes::NOT_FOUND);
-        if is_unknown_path { self.without_index() } else { error }
-    }
-
-    fn without_index(&self) -> ClientError {
-        let detail = format!(
-            "the node at {} has no time index; upgrade the node to the version of this program",
-            self.url()
-        );
-        Problem::new(400, "no_index".to_owned(), detail).into()
     }
 }
 

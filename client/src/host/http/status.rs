@@ -29,7 +29,6 @@ pub struct Access {
     /// Streams that the client may read.
     pub read: Vec<StreamPattern>,
     /// Whether the client may also read transactions, commits, histories and proofs.
-    #[serde(default)]
     pub all: bool,
     /// Expiry of the token, in ms since the Unix epoch.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -37,9 +36,14 @@ pub struct Access {
 }
 
 impl NodeClient {
-    /// Returns the node status.
+    /// Returns the node status. Fails for a node that is too old.
     pub async fn status(&self) -> Result<Status, ClientError> {
-        self.json(&["v1", "status"], &[]).await
+        let answer = self.fail_over(|node| async move {
+            let status = node.exchange(node.get(&["v1", "status"], &[])).await?;
+            node.check_version(&status)?;
+            Ok(status)
+        });
+        self.parsed(&answer.await?)
     }
 
     /// Returns the connected peers.
@@ -82,7 +86,7 @@ impl NodeClient {
     }
 
     /// Returns the read access of this client. Fails with status 401 if the node requires a token
-    /// and the token is missing, unknown or expired. Nodes without this route answer with 404.
+    /// and the token is missing, unknown or expired.
     pub async fn access(&self) -> Result<Access, ClientError> {
         self.json(&["v1", "access"], &[]).await
     }

@@ -17,14 +17,20 @@ use weft_formats::history::{HistoryPage, HistoryPosition};
 
 use super::{NodeClient, OCTETS, SUBMIT_TIMEOUT, paging};
 use crate::host::{
-    ClientError, Commit, Cursor, LogLine, LogPage, Page, Problem, Submitted, SubmittedBodies, Tips,
-    TipsAnswer, TxDetails, codes,
+    ClientError, Commit, Cursor, LogLine, LogPage, Page, Submitted, SubmittedBodies, Tips,
+    TipsAnswer, TxDetails,
 };
 
 impl NodeClient {
-    /// Returns tips, and the requirements of the network for new transactions.
+    /// Returns tips, and the requirements of the network for new transactions. Fails for a node
+    /// that is too old.
     pub async fn tips(&self) -> Result<Tips, ClientError> {
-        let tips = self.json(&["v1", "tips"], &[]).await?;
+        let answer = self.fail_over(|node| async move {
+            let tips = node.exchange(node.get(&["v1", "tips"], &[])).await?;
+            node.check_version_of_tips(&tips).await?;
+            Ok(tips)
+        });
+        let tips = self.parsed(&answer.await?)?;
         self.keep_constants(&tips);
         Ok(tips)
     }
@@ -48,8 +54,7 @@ impl NodeClient {
     }
 
     /// Submits bodies in order, as [`Self::submit_body`] does with one. The response contains those
-    /// before the first refusal, and the reason of that refusal. Nodes without this route answer
-    /// with status 404 or 405.
+    /// before the first refusal, and the reason of that refusal.
     pub async fn submit_bodies(
         &self,
         bodies: &[SealedBody],
@@ -92,10 +97,12 @@ impl NodeClient {
 
     /// Returns whether the ledger authorises the key of a body for the issuer that the body names.
     pub async fn is_authentic(&self, body: BodyId) -> Result<bool, ClientError> {
-        let shown: serde_json::Value = self.json(&["v1", "bodies", &body.to_string()], &[]).await?;
-        // Older nodes state the outcome only.
-        let is_refused = shown.pointer("/outcome/code").is_some_and(|code| code == "bad_key");
-        Ok(shown.get("authentic").map_or(!is_refused, |authentic| authentic == true))
+        #[derive(Deserialize)]
+        struct Answer {
+            authentic: bool,
+        }
+        let answer: Answer = self.json(&["v1", "bodies", &body.to_string()], &[]).await?;
+        Ok(answer.authentic)
     }
 
     /// Returns the encoded proof of a transaction or a body. Fails with status 404 until the commit
@@ -164,18 +171,7 @@ impl NodeClient {
         let answer = self.fetch(|node| {
             node.get(&["v1", "history"], &query).header(ACCEPT, OCTETS).timeout(SUBMIT_TIMEOUT)
         });
-        let bytes = answer.await.map_err(|error| match error.problem() {
-            Some(problem) if problem.code == codes::NOT_FOUND => self.without_feed(),
-            _ => error,
-        })?;
+        let bytes = answer.await?;
         HistoryPage::from_shared(&bytes).map_err(|error| self.invalid(format!("history: {error}")))
-    }
-
-    fn without_feed(&self) -> ClientError {
-        let detail = format!(
-            "the node at {} has no history feed; upgrade the node to the version of this program",
-            self.url()
-        );
-        Problem::new(400, "no_feed".to_owned(), detail).into()
     }
 }

@@ -225,8 +225,7 @@ impl Poster {
     }
 
     /// Sends the first of `bodies` in one request, as many as fit, without a retry. The response
-    /// lists the acknowledged bodies; sending the others again is safe. Nodes without batch
-    /// submission answer with status 404 or 405.
+    /// lists the acknowledged bodies; sending the others again is safe.
     pub async fn send_batch(
         &self,
         bodies: Vec<SealedBody>,

@@ -4,7 +4,7 @@
 
 use std::{
     collections::{BTreeSet, VecDeque},
-    sync::{Arc, atomic::Ordering},
+    sync::Arc,
     time::{Duration, Instant},
 };
 
@@ -147,7 +147,7 @@ impl DeliveryPipeline {
         let mut followed = JoinSet::new();
         let mut not_before = Time::ZERO;
         let sealed_at = Some(Instant::now());
-        let mut is_batching = self.has_batch_route.load(Ordering::Relaxed);
+        let mut is_batching = true;
         loop {
             if is_batching && bodies.len() > 1 {
                 let (acknowledged, is_accepted) = self.submit_batch(&bodies).await;
@@ -198,9 +198,6 @@ impl DeliveryPipeline {
         let answer = match self.poster.send_batch(sealed).await {
             Ok(answer) => answer,
             Err(error) => {
-                if error.problem().is_some_and(|problem| matches!(problem.status, 404 | 405)) {
-                    self.has_batch_route.store(false, Ordering::Relaxed);
-                }
                 tracing::debug!(%error, "batch submission failed; submitting bodies individually");
                 return (Vec::new(), false);
             }

@@ -165,7 +165,7 @@ async fn download(
     output: Output,
 ) -> Result<WrittenBackup, Failure> {
     let written = backup::download(site, file, waivers).await?;
-    // A site of 0.3.0 lacks this route.
+    // The file is complete, so missing notes are no failure.
     if let Ok(status) = site.get::<BackupStatus>(&["backups"]).await {
         status.notes.iter().for_each(|note| output.note(note));
     }

@@ -189,7 +189,7 @@ async fn site_key(
     if let Some(key) = Sites::load(&target.client()?).await.key_of(name)? {
         return Ok(Some(key));
     }
-    // Finds the partners of an older site, and explains an open ticket.
+    // Explains an open ticket, and a site that has not answered.
     Ok(target.library(None, output)?.internal().partner_node(name).await?)
 }
 

@@ -279,7 +279,7 @@ async fn print_token(
 
 /// The settings to enter in a sensor of a site.
 fn sensor_settings(name: &str, token: &str, readers: &str, site: &SiteStatus) -> String {
-    let host = site.host_for_sensors();
+    let host = &site.sensor_host;
     let server = url_host(host);
     let mqtt = site.ports.mqtt;
     let http = site.ports.http;
@@ -306,7 +306,7 @@ fn firmware_settings(
 ) -> String {
     let Some(NetworkId(network)) = network else { return String::new() };
     let network = network.map(|byte| format!("{byte:#04x}")).join(", ");
-    let host = site.host_for_sensors();
+    let host = &site.sensor_host;
     let port = site.ports.http;
     let mut lines = format!(
         "\n\nFor a firmware that signs with the tiny client:\n\

@@ -151,9 +151,9 @@ async fn fetch_last_messages(
         let next = "log in with `weft login CODE`, and pass the URL of that login";
         return Err(Failure::new(Exit::Refused, cause).next(next));
     }
-    // A gateway without devices omits the metric; its count of readers is of the same version.
+    // A gateway without devices omits the metric, but each one counts its readers.
     if !metrics.contains("weft_gateway_readers") {
-        return Err(failure(Exit::Unreachable, "the server is not a gateway, or an older version"));
+        return Err(failure(Exit::Unreachable, "the server is not a gateway"));
     }
     Ok(metrics.lines().filter_map(parse_series).collect())
 }

@@ -22,7 +22,7 @@ struct Limit {
     bytes_per_second: f64,
 }
 
-/// Checks the links of a running node. A node that hides its peers or is too old gets no finding.
+/// Checks the links of a running node. A node that hides its peers gets no finding.
 pub(super) async fn look(node: &NodeClient) -> Vec<Finding> {
     findings(&node.peers().await.unwrap_or_default())
 }
@@ -99,6 +99,6 @@ mod tests {
         }
         assert_eq!(found.lines().count(), 4, "{found}");
         assert!(report(&[free]).starts_with("ok     links      no link"));
-        assert_eq!(report(&[Value::Null]), "", "an older node");
+        assert_eq!(report(&[Value::Null]), "", "a peer without figures");
     }
 }

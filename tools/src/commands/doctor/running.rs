@@ -2,7 +2,7 @@
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use weft_client::host::{Finality, NodeClient};
+use weft_client::host::{ClientError, Finality, NodeClient};
 use weft_text::{format::span, ids::short};
 
 use super::{Finding, expiry, links};
@@ -14,6 +14,9 @@ const CLOCK_APART_MS: u64 = 2_000;
 pub(super) async fn look(node: &NodeClient) -> Vec<Finding> {
     let status = match node.status().await {
         Ok(status) => status,
+        Err(error @ ClientError::Outdated { .. }) => {
+            return vec![Finding::failure("version", &Failure::from(error))];
+        }
         Err(error) => return vec![Finding::failure("node", &Failure::from(error))],
     };
     let id = short(&status.node);
@@ -93,7 +96,7 @@ async fn readiness(node: &NodeClient, sites: &NodeNames) -> Vec<Finding> {
     findings.collect()
 }
 
-/// Reports the epoch and a change in progress. `None` for a node of protocol 1.
+/// Reports the epoch and a change in progress. `None` if the node does not answer.
 async fn epoch(node: &NodeClient, sites: &NodeNames) -> Option<Finding> {
     let info = node.network().await.ok()?;
     let config = info.config.decoded();
@@ -231,6 +234,5 @@ mod tests {
             panic!("{found:?}");
         };
         assert_eq!((detail.as_str(), next.as_str()), ("a bit flipped", "buy a disk"));
-        assert!(damage(&serde_json::Map::new()).is_empty(), "an older node");
     }
 }

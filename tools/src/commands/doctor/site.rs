@@ -35,7 +35,7 @@ pub(super) async fn look(target: &Target) -> Result<Option<Vec<Finding>>, Failur
     Ok(Some(findings))
 }
 
-/// Empty at a demo, at a site of 0.3.0, and for a login that is no owner.
+/// Empty at a demo, and for a login that is no owner.
 async fn reach(site: &SiteClient) -> Vec<Finding> {
     let Ok(report) = site.post::<ReachReport>(&["reach-checks"], &()).await else {
         return Vec::new();

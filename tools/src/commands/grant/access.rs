@@ -29,8 +29,8 @@ use weft_core::{
     tx::StreamName,
 };
 use weft_market::access::{
-    AccessClientError, ChunkQuery, Denial, FLEET_DEVICE, FLEET_STREAM, Query, ReadScope, Receipt,
-    ReceiptEvent, ReceiptLog, TokenQuery,
+    ChunkQuery, FLEET_DEVICE, FLEET_STREAM, Query, ReadScope, Receipt, ReceiptEvent, ReceiptLog,
+    TokenQuery,
 };
 use weft_sdk::{
     account::open_unlocked,
@@ -53,7 +53,7 @@ use crate::{
         SignerArgs,
         audit::{Audit, PostedRoot, check_gateway, proof_text, unproved_note},
     },
-    failure::{Exit, Failure},
+    failure::Failure,
     output::Output,
 };
 
@@ -303,13 +303,8 @@ async fn ask_gateway(
     output: Output,
 ) -> Result<(), Failure> {
     let gateway = args.open(registry, ledger, device).await?;
-    let token = match gateway.connect(device, Query::Token(query.clone())).await {
-        Err(AccessClientError::Denied(Denial::Malformed)) => {
-            return Err(Failure::new(Exit::Refused, "this gateway issues no query tokens")
-                .next("ask its operator to update the gateway"));
-        }
-        client => client?.token().await?.to_text(),
-    };
+    let connected = gateway.connect(device, Query::Token(query.clone())).await;
+    let token = connected?.token().await?.to_text();
     let scope = query.streams.as_str();
     output.show(&json!({ "token": token, "scope": scope }), || {
         let others = if query.all_devices { " and other devices" } else { "" };

@@ -6,7 +6,7 @@ use std::{
 };
 
 use serde_json::json;
-use weft_client::host::{LedgerChannel, codes, statement::StatementQuery};
+use weft_client::host::{LedgerChannel, statement::StatementQuery};
 use weft_core::statement::{Cause, EntryKind};
 use weft_sdk::{Client, StatementEntry};
 use weft_text::format::date;
@@ -44,7 +44,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let locked = sum(&|channel| channel.rest);
     let ticks = sum(&|channel| channel.claimed.into());
     let open = sold.iter().map(|channel| channel.id.to_string()).collect();
-    let ended = ended(&client, &address, &open, output).await?;
+    let ended = ended(&client, &address, &open).await?;
     let mut paid = client.internal().paid_units(args.dir.as_deref().unwrap_or(Path::new("")));
     let at_site = client.internal().paid_units_at_site().await?;
     let place = if at_site.is_empty() { "on this machine" } else { "by your site" };
@@ -75,12 +75,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     })
 }
 
-async fn ended(
-    client: &Client,
-    address: &str,
-    open: &BTreeSet<String>,
-    output: Output,
-) -> Result<Ended, Failure> {
+async fn ended(client: &Client, address: &str, open: &BTreeSet<String>) -> Result<Ended, Failure> {
     let mut ended = Ended::default();
     let mut query = StatementQuery::default();
     query.cause = Some(Cause::Channel.name().to_owned());
@@ -91,11 +86,7 @@ async fn ended(
         }
         Ok::<_, Failure>(())
     };
-    match client.internal().scan_statement(address, query, add).await {
-        Err(error) if error.code() == Some(codes::NOT_FOUND) => {
-            output.note("note: closed channels are missing, because this node has no statements");
-        }
-        statement => ended.pruned_before = statement?.pruned_before,
-    }
+    let statement = client.internal().scan_statement(address, query, add).await?;
+    ended.pruned_before = statement.pruned_before;
     Ok(ended)
 }

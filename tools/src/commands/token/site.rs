@@ -45,7 +45,7 @@ async fn create(new: &NewToken, client: &Client, output: Output) -> Result<(), F
     let value = json!({ "name": name, "token": token, "read": scope.read, "all": scope.all,
         "until": until, "files": [], "hosts": status.hosts, "ports": status.ports });
     output.show(&value, || {
-        let host = status.host_for_sensors();
+        let host = &status.sensor_host;
         let public = status.public_url.iter().map(|url| format!("\npublic  {url}, for HTTP"));
         let ports = status.ports;
         format!(

@@ -49,40 +49,29 @@ pub(super) async fn run(own: &CompanyArgs, args: &Args, output: Output) -> Resul
     let company = client.company().await.map_err(company::failure)?;
     let (mut records, readers) = args.read_all(own, &company, output).await?;
     let preview = Preview::ask(&client, &mut records).await?;
-    if let Some(preview) = &preview {
-        check(preview, &records, args.withdraw, output)?;
-        if !args.withdraw && !company.partners.is_empty() {
-            note_unshared(preview, &readers, output);
+    check(&preview, &records, args.withdraw, output)?;
+    if !args.withdraw && !company.partners.is_empty() {
+        note_unshared(&preview, &readers, output);
+    }
+    if args.preview {
+        return preview.show(&company.name, &records, args.withdraw, output);
+    }
+    if args.withdraw {
+        withdraw(&client, &company.name, &records, &preview, output).await?;
+        if !company.partners.is_empty() {
+            output.note("partners lose these events too; share the next capture again");
+        }
+        return Ok(());
+    }
+    let mut copies = BTreeMap::<_, Vec<_>>::new();
+    for (record, partners) in records.iter().zip(&readers) {
+        for name in partners {
+            copies.entry(name.as_str()).or_default().push(record.clone());
         }
     }
-    match preview {
-        Some(preview) if args.preview => {
-            preview.show(&company.name, &records, args.withdraw, output)
-        }
-        Some(preview) if args.withdraw => {
-            withdraw(&client, &company.name, &records, &preview, output).await?;
-            if !company.partners.is_empty() {
-                output.note("partners lose these events too; share the next capture again");
-            }
-            Ok(())
-        }
-        None if args.preview || args.withdraw => Err(Failure::new(
-            Exit::Refused,
-            "this gateway can neither preview nor withdraw a capture",
-        )
-        .next("upgrade the gateway")),
-        preview => {
-            let mut copies = BTreeMap::<_, Vec<_>>::new();
-            for (record, partners) in records.iter().zip(&readers) {
-                partners
-                    .iter()
-                    .for_each(|name| copies.entry(name.as_str()).or_default().push(record.clone()));
-            }
-            let stored = store(&client, &records, &copies).await?;
-            let shared = copies.iter().map(|(partner, records)| (*partner, records.len()));
-            report(&company.name, &records, preview.as_ref(), stored, &shared.collect(), output)
-        }
-    }
+    let stored = store(&client, &records, &copies).await?;
+    let shared = copies.iter().map(|(partner, records)| (*partner, records.len()));
+    report(&company.name, &records, &preview, stored, &shared.collect(), output)
 }
 
 impl Args {
@@ -270,17 +259,12 @@ async fn send(
 fn report(
     company: &str,
     records: &[Record],
-    preview: Option<&Preview>,
+    preview: &Preview,
     stored: usize,
     shared: &BTreeMap<&str, usize>,
     output: Output,
 ) -> Result<(), Failure> {
-    let ids = match preview {
-        Some(preview) => {
-            Vec::from_iter(preview.states.iter().flatten().map(|event| event.id.as_str()))
-        }
-        None => Vec::from_iter(records.iter().filter_map(Record::event).map(Event::id)),
-    };
+    let ids = Vec::from_iter(preview.states.iter().flatten().map(|event| event.id.as_str()));
     let descriptions = records.len() - ids.len();
     let repeated = records.len().saturating_sub(stored);
     let value = json!({

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use serde_json::json;
-use weft_client::host::{ClientError, EpcisClient, EventPreview, EventState};
+use weft_client::host::{EpcisClient, EventPreview, EventState};
 use weft_trace::{Record, derived_id, format_time};
 
 use super::company::{self, requests};
@@ -34,18 +34,15 @@ pub(super) struct Preview {
 }
 
 impl Preview {
-    /// Gives each event of a withdrawn capture its next id. `None` for an earlier gateway.
-    pub(super) async fn ask(
-        client: &EpcisClient,
-        records: &mut [Record],
-    ) -> Result<Option<Self>, Failure> {
+    /// Gives each event of a withdrawn capture its next id.
+    pub(super) async fn ask(client: &EpcisClient, records: &mut [Record]) -> Result<Self, Failure> {
         let mut states = vec![None; records.len()];
         let mut ids = BTreeSet::new();
         let mut open = Vec::from_iter(records.iter_mut().zip(&mut states));
         open.retain(|(record, _)| record.event().is_some());
         for _ in 0..=WITHDRAWALS_MAX {
             let events = Vec::from_iter(open.iter().map(|(record, _)| Record::clone(record)));
-            let Some(answers) = states_of(client, &events).await? else { return Ok(None) };
+            let answers = states_of(client, &events).await?;
             let mut renewed = Vec::new();
             for ((record, state), answer) in open.into_iter().zip(answers) {
                 if answer.reason.as_deref() == Some(CAPTURE_WITHDRAWN) {
@@ -58,7 +55,7 @@ impl Preview {
                 }
             }
             if renewed.is_empty() {
-                return Ok(Some(Self { states, renewed: ids }));
+                return Ok(Self { states, renewed: ids });
             }
             open = renewed;
         }
@@ -122,21 +119,16 @@ impl Preview {
     }
 }
 
-async fn states_of(
-    client: &EpcisClient,
-    events: &[Record],
-) -> Result<Option<Vec<EventPreview>>, Failure> {
+async fn states_of(client: &EpcisClient, events: &[Record]) -> Result<Vec<EventPreview>, Failure> {
     let mut states = Vec::new();
     for request in requests(events) {
         let document = weft_trace::document(request, now_ms().cast_signed());
-        match company::patiently(async || client.preview(&document).await).await {
-            Err(ClientError::Refused(problem)) if problem.status == 404 => return Ok(None),
-            answer => states.extend(answer.map_err(company::failure)?),
-        }
+        let answer = company::patiently(async || client.preview(&document).await).await;
+        states.extend(answer.map_err(company::failure)?);
     }
     if states.len() != events.len() {
         let cause = format!("the gateway previewed {} of {} events", states.len(), events.len());
         return Err(Failure::failed(cause).next("check the address of the company"));
     }
-    Ok(Some(states))
+    Ok(states)
 }

@@ -36,7 +36,7 @@ impl Banner<'_> {
 
     fn text(&self) -> String {
         let SiteStatus { name, ports, warnings, .. } = self.status;
-        let host = url_host(self.status.host_for_sensors());
+        let host = url_host(&self.status.sensor_host);
         let sudo = self.sudo;
         let verb = if self.is_new { "created" } else { "runs" };
         let console = match self.links {

@@ -32,7 +32,7 @@ fn lines(node: &SingleNode, line: &str) -> Vec<String> {
 #[ignore = "long"]
 fn series_are_selected_and_summarised() {
     let node = start();
-    // Proofs make the client select and calculate, as an older node does.
+    // Proofs make the client select and calculate.
     for source in ["", " --committee net/genesis.toml"] {
         check_selectors(&node, source);
         check_statistics(&node, source);

@@ -67,13 +67,7 @@ impl DeviceImport {
         for devices in self.items.chunks(DEVICES_MAX) {
             let devices = devices.to_vec();
             let request = DeviceList { devices, further: all.unclaimed, ..self.settings.clone() };
-            let answer = self.site.post::<ListCheck>(&["device-lists", "checks"], &request).await;
-            let part = answer.map_err(|error| match error.kind() {
-                ErrorKind::NotFound => {
-                    error.next("upgrade the site, or add each device with `weft device new`")
-                }
-                _ => error,
-            })?;
+            let part: ListCheck = self.site.post(&["device-lists", "checks"], &request).await?;
             all.new += part.new;
             all.unclaimed += part.unclaimed;
             all.problems.extend(part.problems);

@@ -152,7 +152,7 @@ impl Internal<'_> {
             self.begin_report(stream, None, selection, committee, options, stamps).await?;
         let mut context = ReportContext::default();
         if let Some(site) = site {
-            // A site of 0.3.0 lacks the route.
+            // The proof holds without them, also for a login that may not read them.
             match site.post(&["reports", "context"], &pending.subject).await {
                 Ok(answer) => context = answer,
                 Err(error) => self.client.notes.note(&format!(
@@ -219,11 +219,7 @@ impl Internal<'_> {
         span: &ErasedSpan,
     ) -> Result<Option<Vec<LostProof>>, Error> {
         let Some(site) = self.site() else { return Ok(None) };
-        match site.post(&["devices", device.as_str(), "erasure-previews"], span).await {
-            // A site of 0.3.0 lacks the route.
-            Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
-            answer => answer.map(Some),
-        }
+        site.post(&["devices", device.as_str(), "erasure-previews"], span).await.map(Some)
     }
 
     /// Sends the readings that wait at a site. Returns the query and the trusted committee.

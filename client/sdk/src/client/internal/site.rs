@@ -66,12 +66,7 @@ impl Internal<'_> {
 
     /// Unlike [`Self::site_status`], this costs the site no look at the ledger.
     pub async fn site_ports(&self) -> Result<NamedPorts, Error> {
-        let site = self.require_site()?;
-        match site.get(&["ports"]).await {
-            // A site of 0.3.0 lacks the route.
-            Err(error) if error.kind() != ErrorKind::Unreachable => site.get(&["status"]).await,
-            ports => ports,
-        }
+        self.require_site()?.get(&["ports"]).await
     }
 
     /// Without a `name`, the site chooses one.
@@ -394,7 +389,7 @@ impl Internal<'_> {
     }
 
     /// The rights of a device whose token is in force already, so that a failure is only a warning.
-    /// `None` if they are unknown, also without a site and at a site that lacks the route.
+    /// `None` if they are unknown, also without a site and for a device that the site lacks.
     pub async fn known_rights(&self, name: &str) -> Option<DeviceRights> {
         self.site()?;
         let found = self.device_rights(name).await;

@@ -4,7 +4,7 @@ use std::{collections::VecDeque, path::Path, time::Duration};
 
 use serde::Serialize;
 use weft_client::host::{
-    self, Attach, codes,
+    self, Attach,
     locks::AccountLocks,
     machine_time,
     statement::{Statement, StatementEntry, StatementQuery},
@@ -55,8 +55,7 @@ pub struct Rotation {
 pub struct Balance {
     #[serde(flatten)]
     pub account: host::Account,
-    /// `None` at an older node, which lacks the route.
-    pub locked: Option<AccountLocks>,
+    pub locked: AccountLocks,
 }
 
 impl Internal<'_> {
@@ -67,10 +66,7 @@ impl Internal<'_> {
         if named.is_none() {
             self.report_open().await?;
         }
-        let locked = match node.locks(&account.address).await {
-            Err(error) if error.has_code(codes::NOT_FOUND) => None,
-            locks => Some(locks?),
-        };
+        let locked = node.locks(&account.address).await?;
         Ok(Balance { account, locked })
     }
 
@@ -153,11 +149,7 @@ impl Internal<'_> {
         let customer = self.node_of_customer().await?;
         let node = customer.as_ref().map_or(&self.client.node, |(node, _)| node);
         loop {
-            let mut page = node.statement(address, &query).await.map_err(|error| {
-                let is_old = error.has_code(codes::NOT_FOUND);
-                let error = Error::from(error);
-                if is_old { error.next("this node has no statements; upgrade it") } else { error }
-            })?;
+            let mut page = node.statement(address, &query).await.map_err(Error::from)?;
             page.entries.drain(..).try_for_each(&mut visit)?;
             let closing = page.closing;
             query.after = page.next.take();

@@ -1,6 +1,6 @@
 //! Retirement: ends a device, unless money or other devices depend on it.
 
-use weft_client::host::{codes, locks::LockKind};
+use weft_client::host::locks::LockKind;
 use weft_core::{
     address::Address,
     agreement::{Agreement, Source, Status},
@@ -111,11 +111,7 @@ async fn check_devices(address: &str, ledger: &Ledger) -> Result<(), Error> {
 
 /// Refuses a device with a deposit, or with a bond that would not reach its owner.
 async fn check_locks(address: &str, ledger: &Ledger) -> Result<(), Error> {
-    let locks = match ledger.node.locks(address).await {
-        // An older node lacks the route.
-        Err(error) if error.has_code(codes::NOT_FOUND) => return Ok(()),
-        locks => locks?.locks,
-    };
+    let locks = ledger.node.locks(address).await?.locks;
     let is_lost = |kind| kind == LockKind::AgreementDeposit || !forwards_value(ledger);
     let Some(lock) = locks.iter().find(|lock| is_lost(lock.kind)) else { return Ok(()) };
     let cause = format!(

@@ -246,7 +246,7 @@ pub(crate) fn failure(url: &str, error: ClientError) -> Error {
         }
         ClientError::Refused(problem) if problem.code == codes::NOT_FOUND => {
             Error::new(ErrorKind::Refused, format!("{url} has no routes that manage devices"))
-                .next("check the URL, or upgrade the gateway")
+                .next(select)
         }
         ClientError::Refused(problem) => {
             let cause = format!("the gateway at {url} refused: {}", problem.detail);

@@ -144,11 +144,7 @@ pub(super) async fn is_of_owner(
             // The owner has sold the device, or withdrawn its name.
             Err(error) if error.has_code(codes::PARAMETER) => Ok(false),
             Err(error) => Err(error),
-            // An older node ignores the owner, and states no resolution.
-            Ok(page) => {
-                Ok(page.resolution.is_some()
-                    && cache.update(&name, issuer, committed_ms, Some(&page)))
-            }
+            Ok(page) => Ok(cache.update(&name, issuer, committed_ms, Some(&page))),
         };
     }
 }

@@ -137,8 +137,6 @@ async fn public_messages(
     let mut readings = match (&form.owner, form.has_tags) {
         _ if feed.is_reserved(&stream.name, form) => Vec::new(),
         (None, _) if feed.flagged.policy.follows_flags(&stream.name) => Vec::new(),
-        // An older node ignores the owner, and states no resolution.
-        (Some(_), _) if stream.resolution.is_none() => Vec::new(),
         (Some(_), false) => Vec::from_iter(stream.last),
         (None, false) => Vec::from_iter(feed.own.last_reading(&feed.node, stream).await?),
         (Some(owner), true) => {

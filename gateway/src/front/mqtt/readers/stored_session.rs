@@ -97,9 +97,7 @@ impl<'a> StoredSession<'a> {
             );
             return if earlier.is_some() { Err(UNAVAILABLE) } else { Ok(None) };
         };
-        let Some(start) = Start::find(&feed.node, earlier, &connect.client).await? else {
-            return Ok(None);
-        };
+        let start = Start::find(&feed.node, earlier, &connect.client).await?;
         let Start { mut follower, steps, progress, subscriptions } = start;
         let mut window = SendWindow::new(progress, connect.receive_max);
         if let Some(private) = &feed.private {
@@ -184,17 +182,17 @@ struct Start {
 }
 
 impl Start {
-    /// Continues an `earlier` session, or else begins now. `None` if the node is too old for that.
+    /// Continues an `earlier` session, or else begins now.
     async fn find(
         node: &NodeClient,
         earlier: Option<ReaderRecord>,
         client: &str,
-    ) -> Result<Option<Self>, Refusal> {
+    ) -> Result<Self, Refusal> {
         if let Some(ReaderRecord { progress, subscriptions, .. }) = earlier {
             match Follower::open(node, progress.cursor).await {
                 Ok((follower, steps)) => {
                     let subscriptions = Some(subscriptions);
-                    return Ok(Some(Self { follower, steps, progress, subscriptions }));
+                    return Ok(Self { follower, steps, progress, subscriptions });
                 }
                 Err(error) if error.has_code(codes::PRUNED) => {
                     tracing::warn!(client, %error, "a reader has missed pruned readings");
@@ -211,16 +209,9 @@ impl Start {
             packet_id: NonZeroU16::MIN,
             sent: 0,
         };
-        match Follower::open(node, cursor).await {
-            Ok((follower, steps)) => {
-                Ok(Some(Self { follower, steps, progress, subscriptions: None }))
-            }
-            Err(error) if error.has_code(codes::PARAMETER) => {
-                tracing::warn!(client, %error, "a reader gets no session");
-                Ok(None)
-            }
-            Err(error) => Err(refusal(&error)),
-        }
+        let opened = Follower::open(node, cursor).await;
+        let (follower, steps) = opened.map_err(|error| refusal(&error))?;
+        Ok(Self { follower, steps, progress, subscriptions: None })
     }
 }
 
