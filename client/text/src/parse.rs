@@ -2,7 +2,7 @@
 
 use data_encoding::HEXLOWER_PERMISSIVE;
 use weft_client::host::{
-    StreamFilter, machine_time,
+    StreamFilter, StreamPattern, machine_time,
     time_text::{self, TimeZone},
 };
 use weft_core::{
@@ -64,8 +64,13 @@ pub fn parse_pattern(text: &str) -> Result<Scope, String> {
     parse_scope(&without_hash(text))
 }
 
+/// Parses a pattern of a reader token. A last level `#` means `*`, as in a Grant.
+pub fn parse_token_pattern(text: &str) -> Result<StreamPattern, String> {
+    without_hash(text).parse::<StreamPattern>().map_err(|error| error.to_string())
+}
+
 /// Replaces a last level `#` by `*`.
-pub fn without_hash(pattern: &str) -> String {
+fn without_hash(pattern: &str) -> String {
     match pattern.strip_suffix('#').filter(|rest| rest.is_empty() || rest.ends_with('/')) {
         Some(prefix) => format!("{prefix}*"),
         None => pattern.to_owned(),

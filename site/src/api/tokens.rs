@@ -16,6 +16,7 @@ use weft_sdk::{
         credentials::CredentialKind,
     },
 };
+use weft_text::parse::parse_token_pattern;
 
 use super::{Answer, JsonBody};
 use crate::{
@@ -38,6 +39,8 @@ pub(super) async fn create(
     if all != read.is_empty() {
         return Err(Error::usage("a token needs either `read` or `all`").into());
     }
+    let read = read.iter().map(|pattern| parse_token_pattern(&pattern.to_string()));
+    let read = read.collect::<Result<_, _>>().map_err(Error::usage)?;
     let scope = Scope { read, all, until };
     if scope.is_expired(machine_time()) {
         return Err(Error::usage("`until` is not in the future").into());

@@ -10,7 +10,6 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
-use std::str::FromStr as _;
 
 use clap::Subcommand;
 use jiff::tz::TimeZone;
@@ -19,6 +18,7 @@ use weft_client::host::{StreamPattern, machine_time, time_text};
 use weft_core::time::Time;
 use weft_node::Config;
 use weft_node::tokens::{ReaderToken, Scope, TokenFileError, TokenName, TokenStore};
+use weft_text::parse::parse_token_pattern;
 
 use crate::args::environment;
 use crate::failure::{Exit, Failure};
@@ -61,7 +61,7 @@ struct NewToken {
     name: TokenName,
     /// Streams that the token opens, such as 'hall/*'; * matches any characters
     #[arg(long, value_name = "PATTERN", num_args = 1.., required_unless_present = "all")]
-    #[arg(value_parser = parse_streams)]
+    #[arg(value_parser = parse_token_pattern)]
     read: Vec<StreamPattern>,
     /// Open all content, for operators: also transactions, histories, proofs and the explorer
     #[arg(long, conflicts_with = "read")]
@@ -196,12 +196,6 @@ fn note_open_nodes(dirs: &[PathBuf], output: Output) {
             open.join(", ")
         ));
     }
-}
-
-/// A last level `#` means `*`, as in a Grant.
-fn parse_streams(text: &str) -> Result<StreamPattern, String> {
-    let pattern = StreamPattern::from_str(&weft_text::parse::without_hash(text));
-    pattern.map_err(|error| error.to_string())
 }
 
 fn read_text(scope: &Scope) -> String {

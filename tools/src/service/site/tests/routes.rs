@@ -67,6 +67,20 @@ fn an_omitted_member_gives_the_least() {
 }
 
 #[test]
+fn a_token_takes_a_pattern_of_mqtt() {
+    let site = TestSite::start(&[]);
+    let owner = site.owner.as_str();
+    site.call(
+        owner,
+        "POST /site/v1/tokens",
+        r#"{"name":"hall","read":["hall/#","a/b#"],"all":false}"#,
+    );
+    let listed = site.call(owner, "GET /site/v1/tokens", "");
+    let token = listed.as_array().unwrap().iter().find(|token| token["name"] == "hall").unwrap();
+    assert_eq!(token["read"], json!(["hall/*", "a/b#"]));
+}
+
+#[test]
 fn a_change_of_a_rule_keeps_what_it_omits() {
     let site = TestSite::start(&[]);
     let owner = site.owner.as_str();
