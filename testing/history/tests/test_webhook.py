@@ -164,16 +164,19 @@ class Series(WebhookTest):
         self.assertIn("NAME=VALUE", self.weft(f"forward {self.url} --tag room", code=2))
 
     def test_a_name_selects_the_sensor_that_a_read_selects(self) -> None:
-        """A name that means no sensor loses nothing."""
+        """An ambiguous name stops the cursor before its readings, and a pattern omits it."""
         self.listen()
         self.weft("post freezer --data 55 --key net/demo1.key")
         self.weft("post freezer --data=-18")
         for number in (1, 2):
             self.weft(f"post open --data {number} --key net/demo{number}.key")
+        ambiguous = f"forward {self.url} --once --streams open --cursor open"
+        self.assertIn("--all-issuers", self.weft(ambiguous, code=2, **SIGNED))
         for stream, flags, values in [
             ("freezer", "--cursor own", [-18]),
             ("freezer", "--cursor all --all-issuers", [55, -18]),
-            ("open", "--cursor open", [1, 2]),
+            ("open", "--cursor open --all-issuers", [1, 2]),
+            ("ope* --streams freezer", "--cursor pattern", [-18]),
         ]:
             self.received.clear()
             self.weft(f"forward {self.url} --once --streams {stream} {flags}", **SIGNED)

@@ -2,15 +2,16 @@
 //!
 //! The node decides which sensor a name means, as for `weft read`.
 //!
-//! Invariant: a reading is omitted only if its name means another sensor. The cursor passes an
-//! omitted reading for good, so a name that means no sensor admits every account.
+//! Invariant: the cursor passes an omitted reading for good, so a connector stops at an ambiguous
+//! name that the user has written. A pattern omits such a stream instead, because any two accounts
+//! could otherwise stop each connector.
 
 use std::{
     collections::HashMap,
     time::{Duration, Instant},
 };
 
-use weft_client::host::{NameScope, NodeClient, StreamSigner, TimeQuery};
+use weft_client::host::{NameScope, NodeClient, StreamFilter, StreamSigner, TimeQuery};
 use weft_core::{address::Address, digest::KeyId, time::Time};
 
 use super::message::Message;
@@ -26,12 +27,14 @@ const STREAMS_MAX: usize = 1 << 16;
 /// Time for which an answer admits readings. Each stream costs one request in that time.
 const ADMITS_FOR: Duration = Duration::from_secs(600);
 
-/// Maximum number of accounts that get a note.
+/// Maximum number of notes on omitted readings.
 const NOTES_MAX: usize = 16;
 
 pub(super) struct IssuerFilter {
     node: NodeClient,
     scope: NameScope,
+    /// The streams that the user has selected without a wildcard.
+    named: Vec<String>,
     answers: HashMap<String, Answer>,
     reported: Vec<String>,
     output: Output,
@@ -41,17 +44,26 @@ pub(super) struct IssuerFilter {
 struct Answer {
     /// Empty if the name means no sensor.
     signers: Vec<StreamSigner>,
+    /// Whether several accounts post to the stream, and no rule selects one.
+    is_ambiguous: bool,
     /// Time of a commit that the node had before it answered.
     commit_time: u64,
     received: Instant,
 }
 
 impl IssuerFilter {
-    pub(super) fn new(source: &Source, callers: &[[u8; 32]], output: Output) -> Self {
+    pub(super) fn new(
+        source: &Source,
+        callers: &[[u8; 32]],
+        patterns: &[StreamFilter],
+        output: Output,
+    ) -> Self {
+        let named = patterns.iter().filter(|pattern| !pattern.has_wildcard());
         let text = |key: &[u8; 32]| Address::of(KeyId(*key)).text(source.genesis.kind);
         Self {
             node: source.node.clone(),
             scope: NameScope::of_callers(callers.iter().map(text).collect()),
+            named: named.map(ToString::to_string).collect(),
             answers: HashMap::new(),
             reported: Vec::new(),
             output,
@@ -74,14 +86,25 @@ impl IssuerFilter {
                 verdict
             }
         };
-        if !is_admitted && self.reported.len() < NOTES_MAX && !self.reported.contains(issuer) {
-            self.reported.push(issuer.clone());
-            self.output.note(&format!(
-                "note: {stream:?} means another sensor, so the readings of {issuer} are omitted; \
-                 --all-issuers sends them"
-            ));
+        if !is_admitted {
+            self.report_omission(stream, issuer);
         }
         Ok(is_admitted)
+    }
+
+    fn report_omission(&mut self, stream: &str, issuer: &str) {
+        let is_ambiguous = self.answers.get(stream).is_some_and(|it| it.signers.is_empty());
+        let subject = if is_ambiguous { stream } else { issuer };
+        if self.reported.len() >= NOTES_MAX || self.reported.iter().any(|one| one == subject) {
+            return;
+        }
+        self.reported.push(subject.to_owned());
+        let cause = if is_ambiguous {
+            format!("several accounts post to {stream:?}, so its readings are omitted")
+        } else {
+            format!("{stream:?} means another sensor, so the readings of {issuer} are omitted")
+        };
+        self.output.note(&format!("note: {cause}; --all-issuers sends them"));
     }
 
     async fn look_up(&self, message: &Message) -> Result<Answer, Failure> {
@@ -94,8 +117,23 @@ impl IssuerFilter {
         let none = TimeQuery { until: Some(Time::ZERO), ..TimeQuery::default() };
         let request = || self.node.readings_in(&self.scope, stream, &none);
         let page = ask_node(self.output, request).await?;
-        let signers = page.resolution.map(|it| it.signers).unwrap_or_default();
-        Ok(Answer { signers, commit_time, received: Instant::now() })
+        let is_ambiguous = page.is_ambiguous();
+        let signers = match self.answers.get(stream) {
+            // No stranger interrupts a sensor by making its name ambiguous.
+            Some(earlier) if is_ambiguous => earlier.signers.clone(),
+            _ => page.resolution.map(|it| it.signers).unwrap_or_default(),
+        };
+        if is_ambiguous && signers.is_empty() && self.named.contains(stream) {
+            let cause = format!(
+                "{stream:?} is ambiguous: {} accounts post to it, and no owner has published the \
+                 name",
+                page.issuer_count
+            );
+            return Err(Failure::usage(cause).next(
+                "pass --all-issuers, or let the owner publish the name with `weft device name`",
+            ));
+        }
+        Ok(Answer { signers, is_ambiguous, commit_time, received: Instant::now() })
     }
 }
 
@@ -104,7 +142,9 @@ impl Answer {
         let has_signed = |signer: &StreamSigner| {
             signer.issuer == issuer && signer.until.is_none_or(|end| committed <= end)
         };
-        self.signers.is_empty() || self.signers.iter().any(has_signed)
+        // A stream that the node does not know has no other sensor to protect.
+        let is_unknown = self.signers.is_empty() && !self.is_ambiguous;
+        is_unknown || self.signers.iter().any(has_signed)
     }
 
     /// `None` if the node must be asked again. An owner can name a new signer at any time, so an
@@ -122,9 +162,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_name_that_means_another_sensor_omits_a_reading() {
-        let answer = |signers| Answer { signers, commit_time: 9, received: Instant::now() };
+    fn a_name_admits_only_the_signers_of_its_sensor() {
+        let answer = |signers| Answer {
+            signers,
+            is_ambiguous: false,
+            commit_time: 9,
+            received: Instant::now(),
+        };
         assert!(answer(Vec::new()).admits("anybody", 1));
+        assert!(!Answer { is_ambiguous: true, ..answer(Vec::new()) }.admits("anybody", 1));
         let named = answer(vec![
             StreamSigner::new("new".to_owned(), None),
             StreamSigner::new("old".to_owned(), Some(Time::from_millis(7))),

@@ -148,8 +148,8 @@ impl<'a> Connector<'a> {
         let messages = Vec::new();
         // A sealed feed is the stream of one device.
         let is_filtered = source.feed == Feed::Ledger && !self.job.all_issuers;
-        let issuers =
-            is_filtered.then(|| IssuerFilter::new(source, &self.job.callers, self.output));
+        let issuers = is_filtered
+            .then(|| IssuerFilter::new(source, &self.job.callers, &self.patterns, self.output));
         let mut sender = Sender {
             connector: self,
             target,
