@@ -6,11 +6,9 @@
 //! Invariant: a gateway never leaves an account for which its key is in force, unless its operator
 //! chooses so. Agreements and names follow that account.
 
-use std::{
-    path::PathBuf,
-    sync::{Arc, Mutex},
-};
+use std::{path::PathBuf, sync::Arc};
 
+use parking_lot::Mutex;
 use weft_client::host::{ClientError, NodeClient, Obstacle};
 use weft_core::{
     address::{Address, NetworkKind},
@@ -20,7 +18,7 @@ use weft_core::{
 };
 use weft_keys::account_file::AccountLink;
 
-use crate::{Config, Gateway, StartError, lock::lock};
+use crate::{Config, Gateway, StartError};
 
 /// The key of a gateway, with its account.
 pub(crate) struct GatewayAccount {
@@ -85,12 +83,12 @@ impl GatewayAccount {
     }
 
     pub(crate) fn problem(&self) -> Option<AccountProblem> {
-        lock(&self.problem).clone()
+        self.problem.lock().clone()
     }
 
     /// Sets the problem, and logs each change.
     pub(crate) fn set_problem(&self, problem: Option<AccountProblem>) {
-        let before = std::mem::replace(&mut *lock(&self.problem), problem.clone());
+        let before = std::mem::replace(&mut *self.problem.lock(), problem.clone());
         match problem {
             problem if problem == before => {}
             Some(problem) => tracing::error!("{problem}"),

@@ -11,15 +11,13 @@
 //! cannot be derived, the reading has time 0, which the protocol defines as "no clock".
 
 use std::fmt;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
 
+use parking_lot::{Mutex, MutexGuard};
 use weft_client::host::{CLOCK_DIFFERENCE_MAX, clock_problem, machine_time, machine_uptime};
 use weft_core::time::{Span, Time};
 
-use crate::{
-    hosted::{CertainTime, Host},
-    lock::lock,
-};
+use crate::hosted::{CertainTime, Host};
 
 /// 2001-01-01. Clocks that were never set start in 1970, 1980 or 2000.
 const SET_SINCE: Time = weft_formats::signed::CLOCK_SET_SINCE;
@@ -188,7 +186,7 @@ impl Clock {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        lock(&self.state)
+        self.state.lock()
     }
 
     /// Returns the offset of the network's time from the system clock, in milliseconds. 0 if the

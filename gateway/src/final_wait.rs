@@ -3,12 +3,9 @@
 //! Invariant: a request subscribes before it reads the store, so it misses no outcome. A wait that
 //! ends early returns the present receipt, as a request without a wait does.
 
-use std::{
-    collections::HashMap,
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::{collections::HashMap, sync::Arc, time::Duration};
 
+use parking_lot::Mutex;
 use serde_json::{Map, Value, json};
 use tokio::{
     sync::{Semaphore, watch},
@@ -19,7 +16,6 @@ use weft_tls::wait_until_set;
 use crate::{
     device::DeviceName,
     ingest::Ingest,
-    lock::lock,
     queue::CurrentStore,
     receipt::{Receipt, Stage},
     upload::{Accepted, MessageId, Refusal},
@@ -58,12 +54,12 @@ pub(crate) struct Waiters(Mutex<HashMap<DeviceName, watch::Sender<()>>>);
 impl Waiters {
     /// Announces that the final receipt of a message of `device` is stored.
     pub(crate) fn wake(&self, device: &DeviceName) {
-        lock(&self.0).remove(device);
+        self.0.lock().remove(device);
     }
 
     /// Returns a channel that closes at the next outcome of `device`.
     fn subscribe(&self, device: &DeviceName) -> Option<watch::Receiver<()>> {
-        let mut devices = lock(&self.0);
+        let mut devices = self.0.lock();
         let sender = devices.entry(device.clone()).or_insert_with(|| watch::Sender::new(()));
         (sender.receiver_count() < DEVICE_WAITS_MAX).then(|| sender.subscribe())
     }

@@ -9,12 +9,13 @@ use std::{
     error::Error,
     io,
     path::Path,
-    sync::{Arc, Mutex},
+    sync::Arc,
     time::{Duration, Instant},
 };
 
 use axum::Router;
 use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
 use tokio::{
     sync::{Notify, Semaphore},
     task::spawn_blocking,
@@ -48,7 +49,6 @@ pub use crate::tick::next_tick;
 use crate::{
     clock::Clock,
     device::{Claims, DeviceName, DeviceProblem, DeviceProblems, Registry, RetainMode},
-    lock::lock,
     private::{ChunkStore, DeletionRules, chunk_stream, purge_erased},
     queue::{Backlog, Content, CurrentStore, Entry, Store, StoreError, is_public_reading},
     upload::MessageId,
@@ -238,8 +238,8 @@ pub struct IdleFollower {
 
 impl Drop for IdleFollower {
     fn drop(&mut self) {
-        lock(&self.queue.chunks.unbought).remove(&self.stream);
-        lock(&self.queue.backlog).release_stream(&self.stream);
+        self.queue.chunks.unbought.lock().remove(&self.stream);
+        self.queue.backlog.lock().release_stream(&self.stream);
         self.queue.wakeup.notify_one();
     }
 }
@@ -266,13 +266,13 @@ impl QueueHandle {
 
     /// States that one follower of `stream` is a seller without a buyer.
     pub fn idle_follower(&self, stream: &StreamName) -> IdleFollower {
-        lock(&self.chunks.unbought).insert(stream.clone());
+        self.chunks.unbought.lock().insert(stream.clone());
         IdleFollower { queue: self.clone(), stream: stream.clone() }
     }
 
     /// Number of the messages that are in no signed body yet, without the entries of the journal.
     pub fn waiting(&self) -> usize {
-        let backlog = lock(&self.backlog);
+        let backlog = self.backlog.lock();
         backlog.stats().count.saturating_sub(backlog.journal_count())
     }
 
@@ -306,7 +306,7 @@ impl QueueHandle {
     /// Returns the cause if the port for readers cannot be opened.
     #[doc(hidden)]
     pub fn readers_problem(&self) -> Option<String> {
-        lock(&self.chunks.readers_problem).clone()
+        self.chunks.readers_problem.lock().clone()
     }
 
     /// Returns why readings of single devices were lately refused, or got another time.
@@ -340,7 +340,7 @@ impl QueueHandle {
         let end = end.map_err(|error| error.to_string())?;
         loop {
             // In each round, because the writer schedules a message after it has stored it.
-            lock(&self.backlog).end_proof_interval(end);
+            self.backlog.lock().end_proof_interval(end);
             self.wakeup.notify_one();
             if !self.scan(move |current| has_private_below(current, end)).await? {
                 return Ok(());
@@ -368,7 +368,7 @@ impl QueueHandle {
             if waiting.is_empty() {
                 return Ok(());
             }
-            waiting.iter().for_each(|(device, id)| lock(&self.backlog).hurry(device, *id));
+            waiting.iter().for_each(|(device, id)| self.backlog.lock().hurry(device, *id));
             self.wakeup.notify_one();
             sleep(FLUSH_POLL).await;
         }

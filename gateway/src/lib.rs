@@ -44,7 +44,6 @@ mod ingest;
 pub mod live;
 #[doc(hidden)]
 pub mod local;
-mod lock;
 mod management;
 mod metrics;
 mod preflight;

@@ -7,8 +7,9 @@
 mod expiries;
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use prometheus_client::encoding::{EncodeLabelSet, text};
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
@@ -18,7 +19,6 @@ use weft_client::host::commands::CommandResult;
 use weft_core::time::{Span, Time};
 
 use crate::device::DeviceName;
-use crate::lock::lock;
 use crate::queue::QueueStats;
 use crate::resources::ResourceMetrics;
 use crate::upload::{Accepted, Refusal, SIGNED_BODY};
@@ -279,7 +279,7 @@ impl Metrics {
         self.waiting_devices.set(signed(stats.devices as u64));
         self.oldest_ms.set(signed(now.as_millis().saturating_sub(oldest.as_millis())));
         let mut out = String::new();
-        let registry = lock(&self.registry);
+        let registry = self.registry.lock();
         self.last_message.clear();
         for (device, last) in devices {
             let label = DeviceLabel { device: device.into() };
@@ -302,18 +302,18 @@ pub(crate) struct Flight {
 
 impl FlightTimes {
     pub(crate) fn begin(&self, now: Time) -> Flight {
-        *lock(&self.0).entry(now).or_default() += 1;
+        *self.0.lock().entry(now).or_default() += 1;
         Flight { times: self.clone(), since: now }
     }
 
     fn oldest(&self) -> Option<Time> {
-        lock(&self.0).keys().next().copied()
+        self.0.lock().keys().next().copied()
     }
 }
 
 impl Drop for Flight {
     fn drop(&mut self) {
-        let mut times = lock(&self.times.0);
+        let mut times = self.times.0.lock();
         if let Some(count) = times.remove(&self.since).filter(|count| *count > 1) {
             times.insert(self.since, count - 1);
         }

@@ -9,11 +9,12 @@
 //! is reused.
 
 use std::{
-    sync::{Arc, Mutex, MutexGuard, Weak},
+    sync::{Arc, Weak},
     thread::sleep,
     time::{Duration, Instant},
 };
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::{
     runtime::Handle,
     sync::{Notify, mpsc, watch},
@@ -29,7 +30,6 @@ use crate::{
     config::BundleMode,
     hosted::StreamCounter,
     ingest::Ingest,
-    lock::lock,
     metrics::Metrics,
     private::ChunkStore,
     queue::{
@@ -134,7 +134,7 @@ impl QueueSupervisor {
     }
 
     fn backlog(&self) -> MutexGuard<'_, Backlog> {
-        lock(&self.backlog)
+        self.backlog.lock()
     }
 
     fn writer(&self, store: Arc<Store>) -> Result<Writer, StoreError> {
@@ -254,7 +254,7 @@ pub(crate) async fn monitor_disk_and_clock(
     loop {
         schedule.next(was_short || failed_at.is_some()).await;
         let seen = current.clone();
-        let queued = lock(&backlog).stats().bytes;
+        let queued = backlog.lock().stats().bytes;
         let look = move || {
             let store = seen.store().ok();
             store.iter().for_each(|store| store.check());
@@ -266,7 +266,7 @@ pub(crate) async fn monitor_disk_and_clock(
         };
 
         {
-            let mut backlog = lock(&backlog);
+            let mut backlog = backlog.lock();
             backlog.set_disk_allowance(allowance);
             backlog.follow_clock(&clock);
         }

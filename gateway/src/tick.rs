@@ -1,13 +1,14 @@
 //! Ticks: the periodic tasks of a process share their wake-ups, which cost more than their work.
 
 use std::{
-    sync::{Arc, LazyLock, Mutex},
+    sync::{Arc, LazyLock},
     time::Duration,
 };
 
+use parking_lot::Mutex;
 use tokio::time::{Instant, sleep_until};
 
-use crate::{lock::lock, queue::Backlog};
+use crate::queue::Backlog;
 
 /// Interval of the checks of disk and files.
 const CHECK_PERIOD: Duration = Duration::from_secs(1);
@@ -49,7 +50,7 @@ impl CheckSchedule {
         let deadline = Instant::now() + IDLE_CHECK_PERIOD.saturating_sub(CHECK_PERIOD);
         loop {
             next_tick(CHECK_PERIOD).await;
-            let before = std::mem::replace(&mut self.added, lock(&self.backlog).added);
+            let before = std::mem::replace(&mut self.added, self.backlog.lock().added);
             if has_problem || !self.may_rest || self.added != before || Instant::now() > deadline {
                 return;
             }

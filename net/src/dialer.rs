@@ -3,13 +3,9 @@
 //! Invariant: no peer is dialled twice at the same time. Each `Dial` of the machine ends in
 //! `PeerUp` or `DialFailed`.
 
-use std::{
-    collections::HashMap,
-    net::SocketAddr,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{collections::HashMap, net::SocketAddr, sync::Arc, time::Duration};
 
+use parking_lot::{Mutex, MutexGuard};
 use quinn::{Connection, Endpoint, TransportConfig};
 use tokio::{
     sync::Notify,
@@ -65,7 +61,7 @@ impl Fixed {
     }
 
     fn last_error(&self) -> MutexGuard<'_, Option<Arc<HandshakeError>>> {
-        self.error.lock().unwrap_or_else(PoisonError::into_inner)
+        self.error.lock()
     }
 }
 
@@ -96,7 +92,7 @@ impl PendingDials {
     }
 
     fn dialled(&self) -> MutexGuard<'_, HashMap<NodeId, bool>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

@@ -4,11 +4,9 @@
 //! flight with each acknowledgement; in between, and for unsent bytes, the gauge estimates.
 //! Invariant: an error of the estimate ends with the first acknowledgement on an idle connection.
 
-use std::{
-    sync::{Mutex, MutexGuard, PoisonError},
-    time::{Duration, Instant},
-};
+use std::time::{Duration, Instant};
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 
 use crate::pacer::Pacer;
@@ -222,7 +220,7 @@ impl Gauge {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 }
 

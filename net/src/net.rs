@@ -5,12 +5,13 @@ use std::{
     io,
     net::SocketAddr,
     sync::{
-        Arc, Mutex, OnceLock, PoisonError,
+        Arc, OnceLock,
         atomic::{AtomicU64, Ordering},
     },
     time::Duration,
 };
 
+use parking_lot::Mutex;
 use quinn::{Connection, Endpoint};
 use tokio::{runtime::Handle, task::JoinSet, time::timeout};
 use weft_core::{
@@ -274,7 +275,7 @@ impl Net {
     }
 
     fn close_all(&self) {
-        self.tasks.lock().unwrap_or_else(PoisonError::into_inner).abort_all();
+        self.tasks.lock().abort_all();
         for peer in self.shared.registry.all() {
             peer.close(CloseFrame::shutdown());
         }

@@ -10,11 +10,12 @@ use std::{
     collections::HashMap,
     net::SocketAddr,
     sync::{
-        Arc, Mutex, OnceLock, PoisonError,
+        Arc, OnceLock,
         atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering},
     },
 };
 
+use parking_lot::Mutex;
 use quinn::{Connection, SendStream};
 use rustls::pki_types::CertificateDer;
 use tokio::{
@@ -285,5 +286,5 @@ async fn write_control(peer: Arc<Peer>, mut stream: SendStream) -> Result<(), St
 pub(crate) fn pending_answers(
     peer: &Peer,
 ) -> std::sync::MutexGuard<'_, HashMap<Ticket, oneshot::Sender<Vec<Message>>>> {
-    peer.answers.lock().unwrap_or_else(PoisonError::into_inner)
+    peer.answers.lock()
 }

@@ -10,9 +10,10 @@
 
 use std::{
     collections::HashMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError, atomic::Ordering},
+    sync::{Arc, atomic::Ordering},
 };
 
+use parking_lot::{Mutex, MutexGuard};
 use weft_core::digest::NodeId;
 
 use crate::{handshake::HandshakeError, peer::Peer};
@@ -85,7 +86,7 @@ impl Registry {
     }
 
     fn peers(&self) -> MutexGuard<'_, HashMap<NodeId, Arc<Peer>>> {
-        self.peers.lock().unwrap_or_else(PoisonError::into_inner)
+        self.peers.lock()
     }
 }
 

@@ -5,11 +5,12 @@
 use std::{
     collections::{BTreeSet, HashMap},
     sync::{
-        Arc, Mutex, MutexGuard, OnceLock, PoisonError,
+        Arc, OnceLock,
         atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering},
     },
 };
 
+use parking_lot::{Mutex, MutexGuard};
 use quinn::{Connection, Endpoint, ServerConfig};
 use tokio::{runtime::Handle, sync::watch};
 use weft_core::{
@@ -74,11 +75,11 @@ pub(crate) struct Admitted {
 
 impl Shared {
     pub(crate) fn server(&self) -> MutexGuard<'_, ServerConfig> {
-        self.server.lock().unwrap_or_else(PoisonError::into_inner)
+        self.server.lock()
     }
 
     pub(crate) fn admitted(&self) -> MutexGuard<'_, Option<Admitted>> {
-        self.admitted.lock().unwrap_or_else(PoisonError::into_inner)
+        self.admitted.lock()
     }
 
     pub(crate) fn admits(&self, node: &NodeId) -> bool {

@@ -5,10 +5,11 @@
 //! streams. A peer that loses its whole share is disconnected, and can connect again.
 
 use std::{
-    sync::{Arc, Mutex, MutexGuard, PoisonError, atomic::Ordering},
+    sync::{Arc, atomic::Ordering},
     time::Duration,
 };
 
+use parking_lot::{Mutex, MutexGuard};
 use quinn::VarInt;
 use tokio::{runtime::Handle, time::sleep};
 use weft_core::{machine::WindowBudget, time::Span};
@@ -72,7 +73,7 @@ impl Windows {
     }
 
     fn budget(&self) -> MutexGuard<'_, WindowBudget> {
-        self.budget.lock().unwrap_or_else(PoisonError::into_inner)
+        self.budget.lock()
     }
 }
 

@@ -38,7 +38,6 @@ use crate::{
         services::visitors,
     },
     clock::{ClockDoubt, ClockState},
-    lock::lock,
     ops::retention::posters,
 };
 
@@ -240,7 +239,7 @@ impl NodeHandle {
     /// Returns the last use of each reader token that was used since the previous call.
     pub fn take_token_uses(&self) -> BTreeMap<String, Time> {
         let Some(api) = self.api.get().and_then(Weak::upgrade) else { return BTreeMap::new() };
-        std::mem::take(&mut lock(&api.authenticator.uses))
+        std::mem::take(&mut api.authenticator.uses.lock())
     }
 
     /// Whether `account` has an offer on the ledger, or a buyer with an open channel.

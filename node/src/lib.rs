@@ -20,7 +20,6 @@ mod api;
 mod assemble;
 mod clock;
 mod handle;
-mod lock;
 mod node;
 mod ops;
 mod pipeline;

@@ -8,13 +8,11 @@
 
 use std::{
     hash::Hash,
-    sync::{
-        Mutex, PoisonError,
-        atomic::{AtomicUsize, Ordering},
-    },
+    sync::atomic::{AtomicUsize, Ordering},
 };
 
 use dashmap::DashMap;
+use parking_lot::Mutex;
 
 /// Map of the newest entries.
 pub(crate) struct Recent<K, V> {
@@ -69,7 +67,7 @@ impl<K: Eq + Hash, V: Clone> Recent<K, V> {
     /// Each thread that finds the young generation full waits here. Otherwise the map would grow
     /// for as long as the rotating thread is preempted.
     fn rotate(&self) {
-        let _rotation = self.rotation.lock().unwrap_or_else(PoisonError::into_inner);
+        let _rotation = self.rotation.lock();
         if self.young.load(Ordering::Acquire) < self.max {
             return;
         }

@@ -15,9 +15,10 @@ mod table_tests;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{Arc, Mutex, PoisonError},
+    sync::Arc,
 };
 
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 use weft_client::host::machine_time;
@@ -173,7 +174,7 @@ impl AccessStore {
     pub(crate) fn has_ended(&self, grant: &str) -> bool {
         self.is_abandoned(grant)
             || self.get().ending.contains(grant)
-            || self.ended.lock().unwrap_or_else(PoisonError::into_inner).contains(grant)
+            || self.ended.lock().contains(grant)
     }
 
     pub(crate) fn get(&self) -> Arc<Access> {
@@ -191,7 +192,7 @@ impl AccessStore {
     ) -> Result<T, Error> {
         self.file.update(|access| {
             // Each Grant that this change can take out of `ending` stays known as ended.
-            let mut ended = self.ended.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut ended = self.ended.lock();
             ended.extend(access.ending.iter().cloned());
             drop(ended);
             let now = self.node.as_ref().map_or(0, |node| node.certain_time().as_millis());

@@ -5,9 +5,10 @@
 
 use std::{
     path::{Path, PathBuf},
-    sync::{Arc, Mutex, PoisonError},
+    sync::Arc,
 };
 
+use parking_lot::Mutex;
 use serde::{Serialize, de::DeserializeOwned};
 use tokio::sync::watch;
 use weft_sdk::Error;
@@ -48,7 +49,7 @@ impl<T: State> StateFile<T> {
         &self,
         change: impl FnOnce(&mut T) -> Result<R, Error>,
     ) -> Result<R, Error> {
-        let _writing = self.writing.lock().unwrap_or_else(PoisonError::into_inner);
+        let _writing = self.writing.lock();
         let before = self.get();
         let mut content = T::clone(&before);
         let result = change(&mut content)?;

@@ -1,10 +1,8 @@
 //! State between calls: calls with equal settings share connections and the order of their posts.
 
-use std::{
-    collections::VecDeque,
-    sync::{Mutex, PoisonError},
-};
+use std::collections::VecDeque;
 
+use parking_lot::Mutex;
 use weft_sdk::{Client, Error, Settings};
 
 use crate::caller::NOTES;
@@ -16,7 +14,7 @@ const CLIENTS_MAX: usize = 256;
 pub(crate) fn find(settings: Settings) -> Result<Client, Error> {
     static OPEN: Mutex<VecDeque<Client>> = Mutex::new(VecDeque::new());
     let settings = settings.complete()?;
-    let mut open = OPEN.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut open = OPEN.lock();
     let index = open.iter().position(|client| *client.settings() == settings);
     let client = match index.and_then(|index| open.remove(index)) {
         Some(client) => client,

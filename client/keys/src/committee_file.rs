@@ -3,9 +3,9 @@
 use std::{
     fs,
     path::{Path, PathBuf},
-    sync::{Mutex, PoisonError},
 };
 
+use parking_lot::Mutex;
 use weft_core::{
     digest::GenesisId,
     epoch::{Trust, TrustFileError},
@@ -65,7 +65,7 @@ pub fn watch_recovery(file: PathBuf) -> impl Fn() -> Option<(GenesisId, u32)> + 
     let known = Mutex::new((None, None));
     move || {
         let version = weft_durable::FileStamp::of(&file);
-        let mut known = known.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = known.lock();
         if known.0 != version {
             let last = |trust: Trust| Some((trust.genesis, trust.replaced.last()?.recovery_epoch));
             *known = (version, load_saved(&file).ok().flatten().and_then(last));

@@ -25,12 +25,9 @@ mod location;
 mod pkcs11;
 mod retrying;
 
-use std::{
-    fmt, mem,
-    path::Path,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-};
+use std::{fmt, mem, path::Path, sync::Arc};
 
+use parking_lot::Mutex;
 use weft_core::{
     address::Address,
     keys::{
@@ -262,7 +259,7 @@ impl ExternalKey {
     ) -> Result<Signature, KeyError> {
         let verified = answer.and_then(|bytes| self.verify(message, bytes));
         let failure = verified.as_ref().err();
-        let previous = mem::replace(&mut *lock(&self.failure), failure.cloned());
+        let previous = mem::replace(&mut *self.failure.lock(), failure.cloned());
         match failure {
             None if previous.is_some() => tracing::info!("key signs again"),
             Some(error) if previous.as_ref() != Some(error) => {
@@ -283,11 +280,6 @@ impl ExternalKey {
             )
         })
     }
-}
-
-/// Locks a mutex, also after a panic of another holder: no guarded state can be half updated.
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Replaces the back end in a static program, which cannot load a module.

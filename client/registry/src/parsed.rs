@@ -9,9 +9,10 @@
 use std::{
     any::{Any, TypeId},
     collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
 };
 
+use parking_lot::{Mutex, MutexGuard};
 use serde::{Serialize, de::DeserializeOwned};
 
 /// The content of a device file.
@@ -29,7 +30,7 @@ struct Parsed {
 
 fn cache() -> MutexGuard<'static, BTreeMap<TypeId, Parsed>> {
     static CACHE: Mutex<BTreeMap<TypeId, Parsed>> = Mutex::new(BTreeMap::new());
-    CACHE.lock().unwrap_or_else(PoisonError::into_inner)
+    CACHE.lock()
 }
 
 /// Returns the content of `text`. The lock covers the parser, so that concurrent readers of a

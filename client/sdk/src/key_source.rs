@@ -3,9 +3,10 @@
 use std::{
     fs,
     path::{Path, PathBuf},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
 };
 
+use parking_lot::{Mutex, MutexGuard};
 use weft_core::keys::{Scheme, Sign as _};
 use weft_keys::{Key, Location, account_file};
 use weft_text::files::is_taken;
@@ -63,5 +64,5 @@ pub fn next_for_file(failure: Error, uri: &Path, step: &str) -> Error {
 }
 
 fn opened() -> MutexGuard<'static, Vec<(PathBuf, Arc<Key>)>> {
-    OPENED.lock().unwrap_or_else(PoisonError::into_inner)
+    OPENED.lock()
 }

@@ -16,10 +16,11 @@ mod outcome;
 mod submit;
 
 use std::{
-    sync::{Arc, Mutex, PoisonError},
+    sync::Arc,
     time::{Duration, Instant},
 };
 
+use parking_lot::Mutex;
 use tokio::{sync, task::spawn_blocking};
 use weft_core::{
     address::{Address, NetworkKind},
@@ -135,7 +136,7 @@ pub struct Poster {
     restart: Option<SequenceRestart>,
     kind: NetworkKind,
     genesis: GenesisId,
-    count: sync::Mutex<Count>,
+    count: parking_lot::Mutex<Count>,
     /// Unused tips of the last response, with its time of arrival. Each tip is used once, because
     /// many transactions on the same parents widen the Tangle, which costs all nodes.
     tips: Mutex<Option<(Instant, Tips)>>,
@@ -185,7 +186,10 @@ impl Poster {
             builder: Builder::new(tips.network, issuer).signed_by(key.public_key().id()),
             kind: tips.kind,
             genesis: tips.genesis,
-            count: sync::Mutex::new(Count { next: Sequence(account.next), registration: None }),
+            count: parking_lot::Mutex::new(Count {
+                next: Sequence(account.next),
+                registration: None,
+            }),
             tips: Mutex::new(Some((Instant::now(), tips))),
             root: Mutex::new(None),
             sent: submit::SentBodies::default(),
@@ -255,7 +259,7 @@ impl Poster {
         match &sent {
             Ok(posted) => {
                 *count = Count { next: count.next.max(Sequence(1)), registration: None };
-                *self.root.lock().unwrap_or_else(PoisonError::into_inner) = Some(posted.id);
+                *self.root.lock() = Some(posted.id);
             }
             // The body was not stored, so the next reading may register the account instead.
             Err(ClientError::Refused(problem)) if !problem.is_transient() => {

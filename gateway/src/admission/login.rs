@@ -11,10 +11,11 @@
 //! Left out on purpose: a login without a node. Stored tokens stay valid during an outage.
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use aws_lc_rs::rand;
+use parking_lot::Mutex;
 use tokio::sync::{Mutex as AsyncMutex, OnceCell};
 use tokio::task::spawn_blocking;
 use tokio::time::Instant;
@@ -35,7 +36,6 @@ use crate::agreements::ReportedStreams;
 use crate::clock::Clock;
 use crate::config::DevicesConfig;
 use crate::device::{DeviceDirectory, DeviceName, Login, Logins, Token};
-use crate::lock::lock;
 use crate::metrics::Metrics;
 use crate::queue::{CurrentStore, StoreError};
 use crate::tick::next_tick;
@@ -174,7 +174,7 @@ impl LoginService {
         });
         let answered = answered.await.map_err(|_| LoginError::Unavailable("it shuts down"))?;
         let (responder, answer) = answered?;
-        let mut handshakes = lock(&self.handshakes);
+        let mut handshakes = self.handshakes.lock();
         let open = handshakes.iter_mut().rfind(|one| one.id == id).ok_or(LoginError::Unknown)?;
         open.responder = Some(responder);
         Ok([&id[..], &answer].concat())
@@ -188,7 +188,9 @@ impl LoginService {
         finish: &[u8],
     ) -> Result<Vec<u8>, LoginError> {
         // The responder is taken out, so a replayed Finish gets no second token.
-        let responder = lock(&self.handshakes)
+        let responder = self
+            .handshakes
+            .lock()
             .iter_mut()
             .rfind(|one| one.id == *id && one.start.elapsed() < HANDSHAKE_TIME)
             .and_then(|one| one.responder.take());
@@ -248,7 +250,7 @@ impl LoginService {
     fn reserve(&self) -> Result<HandshakeId, LoginError> {
         let id = random()?;
         let start = Instant::now();
-        let mut handshakes = lock(&self.handshakes);
+        let mut handshakes = self.handshakes.lock();
         let ended = handshakes.partition_point(|one| start - one.start >= HANDSHAKE_TIME);
         handshakes.drain(..ended);
         let limiting = handshakes.iter().nth_back(HANDSHAKES_PER_SECOND - 1);

@@ -8,10 +8,10 @@ use std::{
     fs, io,
     ops::Bound,
     path::{Path, PathBuf},
-    sync::{Mutex, MutexGuard},
     time::Duration,
 };
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::{sync::watch, task::spawn_blocking, time::timeout};
 use weft_core::{
     address::Address, agreement::Agreement, device::Device, digest::BodyId, time::Time,
@@ -25,7 +25,6 @@ use crate::{
     config::{Config, SealMode},
     derived::{DerivedStream, is_selector, stream_of},
     device::{DeviceName, FileWatch, RegistryError, Reports, parse_address},
-    lock::lock,
     queue::{Content, Entry},
 };
 
@@ -100,7 +99,7 @@ impl ReportedStreams {
             version: watch::Sender::default(),
             derived: watch::Sender::default(),
         };
-        reported.note_change(&mut lock(&reported.state));
+        reported.note_change(&mut reported.state.lock());
         Ok(reported)
     }
 
@@ -143,7 +142,7 @@ impl ReportedStreams {
 
     /// Returns the agreements that receive a stream of `device`.
     pub(crate) fn agreements_of(&self, device: &DeviceName) -> BTreeSet<BodyId> {
-        let state = lock(&self.state);
+        let state = self.state.lock();
         let prefix = format!("{device}/");
         let definitions = [&state.listed, &state.accepted].into_iter().flat_map(|reports| {
             let later = reports.range::<str, _>((Bound::Included(&*prefix), Bound::Unbounded));
@@ -166,12 +165,12 @@ impl ReportedStreams {
 
     /// Returns the agreement that receives a reading of `stream` with this time.
     pub(crate) fn agreement_at(&self, stream: &str, time: Time) -> Option<BodyId> {
-        lock(&self.state).report(stream, time).map(|report| report.agreement)
+        self.state.lock().report(stream, time).map(|report| report.agreement)
     }
 
     /// Whether `stream` has a report that was not stopped. Reads no file.
     pub(crate) fn lists(&self, stream: &str) -> bool {
-        lock(&self.state).report(stream, Time::ZERO).is_some()
+        self.state.lock().report(stream, Time::ZERO).is_some()
     }
 
     /// Whether an agreement reads `stream` at the network's time `now`.
@@ -191,7 +190,7 @@ impl ReportedStreams {
     /// first agreement.
     pub(super) async fn accept(&self, mut reports: Vec<(String, ActiveReport)>, replaced: Time) {
         {
-            let mut state = lock(&self.state);
+            let mut state = self.state.lock();
             // A report of whole readings that an earlier release began must continue.
             reports.retain(|(stream, report)| {
                 let running = state.accepted.get(stream).map(|running| running.agreement);
@@ -209,7 +208,7 @@ impl ReportedStreams {
     /// Continues the reports to `agreement` until its end in force.
     pub(super) fn extend(&self, agreement: &Agreement) {
         if let Some(extension) = &agreement.extension {
-            let mut state = lock(&self.state);
+            let mut state = self.state.lock();
             state.extended.insert(agreement.id, extension.end);
             self.note_change(&mut state);
         }
@@ -255,7 +254,7 @@ impl ReportedStreams {
 
     async fn store_accepted(&self) {
         let file = self.accepted_file.clone();
-        let reports = lock(&self.state).accepted.clone();
+        let reports = self.state.lock().accepted.clone();
         if let Ok(Err(error)) = spawn_blocking(move || write_accepted(&file, &reports)).await {
             tracing::warn!(%error, "cannot store the accepted reports; a restart needs the node");
         }
@@ -263,7 +262,7 @@ impl ReportedStreams {
 
     /// Reloads the file, also if it seems unchanged.
     pub(crate) fn reload_file(&self) {
-        let mut state = lock(&self.state);
+        let mut state = self.state.lock();
         state.file.invalidate();
         self.reload(&mut state);
     }
@@ -275,7 +274,7 @@ impl ReportedStreams {
 
     /// Locks the state, and reads a changed file. So a change applies to the next reading.
     fn current(&self) -> MutexGuard<'_, State> {
-        let mut state = lock(&self.state);
+        let mut state = self.state.lock();
         self.reload(&mut state);
         state
     }

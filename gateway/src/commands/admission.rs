@@ -6,11 +6,12 @@
 use std::{
     collections::HashMap,
     future::ready,
-    sync::{Arc, Mutex, Weak},
+    sync::{Arc, Weak},
     time::Duration,
 };
 
 use futures_util::{FutureExt as _, future::BoxFuture};
+use parking_lot::Mutex;
 use tokio::sync::{Mutex as AsyncMutex, OwnedMutexGuard};
 use weft_client::host::commands::{
     Command, CommandEntry, CommandReport, CommandResult, GENERATED_ID,
@@ -24,7 +25,7 @@ use super::{
     dispatch::{Admitted, decode, interrupted},
     order::{Order, Target},
 };
-use crate::{lock::lock, upload::delivery_key};
+use crate::upload::delivery_key;
 
 /// Locks of the ids that requests hold, by the repeat key.
 #[derive(Default)]
@@ -48,7 +49,7 @@ struct Arrival {
 
 impl OpenIds {
     fn lock_of(&self, key: [u8; 32]) -> Arc<AsyncMutex<()>> {
-        let mut open = lock(&self.0);
+        let mut open = self.0.lock();
         if open.len() == open.capacity() {
             open.retain(|_, turn| turn.strong_count() > 0);
         }

@@ -7,14 +7,13 @@
 //! The key is random for each run, so no request survives a restart or a restore. A sliding window
 //! with one bit per challenge detects replays, as in IPsec (RFC 4303 section 3.4.3).
 
-use std::{sync::Mutex, time::Duration};
+use std::time::Duration;
 
 use aws_lc_rs::{hmac, rand::SystemRandom};
 use data_encoding::HEXLOWER;
+use parking_lot::Mutex;
 use tokio::time::Instant;
 use weft_client::host::commands::{Challenge, GENERATED_ID};
-
-use crate::lock::lock;
 
 /// Time within which a request must use its challenge.
 const LIFETIME: Duration = Duration::from_secs(60);
@@ -54,7 +53,7 @@ impl Challenges {
     }
 
     pub(super) fn issue(&self) -> Challenge {
-        let mut window = lock(&self.window);
+        let mut window = self.window.lock();
         let number = window.next;
         window.next += 1;
         window.replace(number, true);
@@ -75,7 +74,7 @@ impl Challenges {
         hmac::verify(&self.key, fields, tag).ok()?;
         let number = u64::from_le_bytes(*fields.first_chunk()?);
         let issued = self.start + Duration::from_millis(u64::from_le_bytes(*fields.last_chunk()?));
-        let mut window = lock(&self.window);
+        let mut window = self.window.lock();
         let is_valid = window.next - number <= WINDOW && window.replace(number, false);
         (is_valid && issued.elapsed() <= LIFETIME).then(|| Stamp { issued, id: id_of(tag) })
     }
@@ -117,7 +116,7 @@ mod tests {
         assert_eq!(run.redeem(&first.challenge).unwrap().id, first.id);
         assert!(run.redeem(&first.challenge).is_none());
         // A later challenge takes the bit of the first one.
-        lock(&run.window).next = WINDOW;
+        run.window.lock().next = WINDOW;
         let later = run.issue();
         assert!(run.redeem(&first.challenge).is_none() && run.redeem(&later.challenge).is_some());
     }

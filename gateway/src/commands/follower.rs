@@ -11,11 +11,12 @@ mod reads;
 use std::{
     collections::{BTreeMap, BTreeSet},
     future::pending,
-    sync::{Arc, Mutex},
+    sync::Arc,
     time::Duration,
 };
 
 use futures_util::FutureExt as _;
+use parking_lot::Mutex;
 use tokio::{
     sync::{Notify, Semaphore, watch},
     task::spawn_blocking,
@@ -35,7 +36,6 @@ use crate::{
     clock::Clock,
     device::{CommandSets, DeviceDirectory, parse_address},
     follow::{Interruption, LedgerFollower, follow_until},
-    lock::lock,
     queue::{CurrentStore, StoreError},
 };
 
@@ -151,7 +151,7 @@ impl Follower {
     /// Returns the later of the clock, and of the newest commit plus the time since its arrival.
     pub(super) fn now(&self) -> Time {
         let committed = self.state.borrow().committed;
-        let mut floor = lock(&self.floor);
+        let mut floor = self.floor.lock();
         let elapsed = u64::try_from(floor.1.elapsed().as_millis()).unwrap_or(u64::MAX);
         let bound = floor.0 + Span::from_millis(elapsed);
         if committed > bound {
@@ -242,7 +242,7 @@ impl Follower {
         let (commit, state) = self.read_state(outdated).await?;
         let state = Arc::new(state);
         self.state.send_replace(state.clone());
-        let stored = lock(&self.stored).clone();
+        let stored = self.stored.lock().clone();
         let is_changed = stored.rights != state.rights;
         if is_changed || state.committed.since(stored.committed) >= STORED_AGE_MAX {
             let current = self.current.clone();
@@ -250,7 +250,7 @@ impl Follower {
             let bytes = is_changed.then(|| state.rights.to_bytes());
             let written = spawn_blocking(move || current.store()?.set_command_rights(time, bytes));
             match written.await.unwrap_or(Err(StoreError::Stopped)) {
-                Ok(()) => *lock(&self.stored) = state,
+                Ok(()) => *self.stored.lock() = state,
                 Err(error) => tracing::warn!(%error, "cannot store the rights for commands"),
             }
         }

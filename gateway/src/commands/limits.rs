@@ -2,19 +2,14 @@
 //!
 //! Invariant: a command beyond a limit costs no write, so a flood takes no sync from other senders.
 
-use std::{
-    collections::HashMap,
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::{collections::HashMap, sync::Arc, time::Duration};
 
+use parking_lot::Mutex;
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore},
     time::Instant,
 };
 use weft_core::address::Address;
-
-use crate::lock::lock;
 
 /// Time in which a sender earns one command.
 const INTERVAL: Duration = Duration::from_millis(100);
@@ -37,7 +32,7 @@ struct Bucket {
 impl Limits {
     /// Returns the place of one open command; `None` beyond a limit.
     pub(super) fn admit(&self, key: LimitKey) -> Option<OwnedSemaphorePermit> {
-        let mut buckets = lock(&self.0);
+        let mut buckets = self.0.lock();
         let now = Instant::now();
         let new = || Bucket { full_at: now, open: Arc::new(Semaphore::new(BURST as usize)) };
         let bucket = buckets.entry(key).or_insert_with(new);
@@ -48,6 +43,6 @@ impl Limits {
 
     pub(super) fn remove_idle(&self) {
         let now = Instant::now();
-        lock(&self.0).retain(|_, it| it.full_at > now || Arc::strong_count(&it.open) > 1);
+        self.0.lock().retain(|_, it| it.full_at > now || Arc::strong_count(&it.open) > 1);
     }
 }

@@ -23,10 +23,11 @@ mod rights;
 mod token;
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use data_encoding::HEXLOWER;
+use parking_lot::Mutex;
 use serde_json::{Value, json};
 use tokio::sync::{Mutex as AsyncMutex, OnceCell, watch};
 use tokio::time::timeout;
@@ -46,7 +47,6 @@ use self::outbox::Outbox;
 use crate::clock::Clock;
 use crate::device::{DeviceDirectory, parse_address};
 use crate::hosted::{EndedGrants, Host};
-use crate::lock::lock;
 use crate::metrics::Metrics;
 use crate::private::ChunkStore;
 use crate::queue::{CurrentStore, StoreError};
@@ -186,12 +186,12 @@ impl Commands {
     }
 
     fn count_refused(&self, log: ReceiptLog) {
-        *lock(&self.refused).entry((log.device, log.owner)).or_default() += 1;
+        *self.refused.lock().entry((log.device, log.owner)).or_default() += 1;
     }
 
     async fn store_refused(&self) {
         let _counting = self.counting.lock().await;
-        let counts = std::mem::take(&mut *lock(&self.refused));
+        let counts = std::mem::take(&mut *self.refused.lock());
         for ((device, owner), count) in counts {
             let log = ReceiptLog { device, owner };
             let stored = async { self.chunks.open().await?.count_refused(log, count).await };

@@ -6,12 +6,13 @@
 use std::{
     collections::HashMap,
     sync::{
-        Arc, Mutex,
+        Arc,
         atomic::{AtomicU64, Ordering},
     },
     time::Duration,
 };
 
+use parking_lot::Mutex;
 use tokio::{
     sync::{Notify, watch},
     time::Instant,
@@ -20,7 +21,7 @@ use weft_client::host::commands::{Command, CommandReport, CommandResult};
 use weft_sealed::access::ReceiptLog;
 
 use super::{CommandRefusal, Commands, Sender, order::Message};
-use crate::{device::DeviceName, ingest::secrets::mask_answer, lock::lock};
+use crate::{device::DeviceName, ingest::secrets::mask_answer};
 
 /// Maximum length of a reported answer, in bytes. The rest is cut off.
 const ANSWER_BYTES_MAX: usize = 1_024;
@@ -129,7 +130,7 @@ impl DeviceQueue {
 impl Outbox {
     /// Changes the queue of a device, which exists only while it has content.
     fn change<T>(&self, device: &DeviceName, change: impl FnOnce(&mut DeviceQueue) -> T) -> T {
-        let mut devices = lock(&self.devices);
+        let mut devices = self.devices.lock();
         let queue = devices.entry(device.clone()).or_default();
         let changed = change(queue);
         if queue.open.is_empty() && queue.listeners.is_empty() {
@@ -206,7 +207,7 @@ impl Commands {
     /// Takes a message of `device` as the answer to its oldest command that expects one at `topic`.
     /// Returns whether there was such a command.
     pub(crate) fn handle_answer(&self, device: &DeviceName, topic: &str, payload: &[u8]) -> bool {
-        let devices = lock(&self.outbox.devices);
+        let devices = self.outbox.devices.lock();
         let open = devices.get(device).map_or(&[][..], |queue| &queue.open);
         open.iter().filter(|one| one.message.answer.as_deref() == Some(topic)).any(|outgoing| {
             let answer = mask_answer(topic, payload);

@@ -15,11 +15,12 @@ mod mailboxes;
 
 use std::{
     collections::{HashMap, hash_map::Entry},
-    sync::{Arc, Mutex},
+    sync::Arc,
     time::Duration,
 };
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use tokio::{
     sync::{mpsc, oneshot},
     time::timeout,
@@ -32,7 +33,6 @@ use crate::{
     clock::Clock,
     commands::Commands,
     device::{DeviceDirectory, DeviceName, parse_address},
-    lock::lock,
     metrics::Metrics,
     upload::{CONTROL_BYTES_MAX, ControlError, Refusal},
 };
@@ -142,7 +142,7 @@ impl Control {
         let receiver = receiver.ok_or_else(|| ControlError::NoDevice(to.to_owned()))?;
         let payload = [&from.to_bytes(), frame].concat().into();
         let sender = Some(device);
-        lock(&self.mailboxes).deliver(
+        self.mailboxes.lock().deliver(
             sender,
             &receiver,
             ControlKind::Peer,
@@ -153,7 +153,7 @@ impl Control {
 
     fn answer(&self, device: &DeviceName, kind: &str, payload: Bytes) -> Result<(), ControlError> {
         let key = (device.clone(), request_kind(kind)?);
-        let operator = lock(&self.requests).get_mut(&key).and_then(Option::take);
+        let operator = self.requests.lock().get_mut(&key).and_then(Option::take);
         operator.and_then(|operator| operator.send(payload).ok()).ok_or(ControlError::NoRequest)
     }
 
@@ -169,18 +169,18 @@ impl Control {
         let kind = request_kind(kind)?;
         let (operator, answer) = oneshot::channel();
         let key = (device.clone(), kind);
-        match lock(&self.requests).entry(key.clone()) {
+        match self.requests.lock().entry(key.clone()) {
             Entry::Occupied(_) => return Err(ControlError::Full),
             Entry::Vacant(place) => place.insert(Some(operator)),
         };
         let _open = OpenRequest { control: self, key };
-        lock(&self.mailboxes).deliver(None, &device, kind, request, self.clock.now())?;
+        self.mailboxes.lock().deliver(None, &device, kind, request, self.clock.now())?;
         timeout(ANSWER_TIME, answer).await.ok().and_then(Result::ok).ok_or(ControlError::NoAnswer)
     }
 
     /// Returns the oldest message of a mailbox, and leaves the message there.
     pub(crate) fn peek(&self, device: &DeviceName, kind: ControlKind) -> Option<ControlMessage> {
-        lock(&self.mailboxes).oldest(device, kind, self.clock.now())
+        self.mailboxes.lock().oldest(device, kind, self.clock.now())
     }
 
     /// Removes and returns the oldest message of a mailbox, if `is_wanted` accepts the message.
@@ -190,7 +190,7 @@ impl Control {
         kind: ControlKind,
         is_wanted: impl FnOnce(&ControlMessage) -> bool,
     ) -> Option<ControlMessage> {
-        let mut mailboxes = lock(&self.mailboxes);
+        let mut mailboxes = self.mailboxes.lock();
         let message = mailboxes.oldest(device, kind, self.clock.now()).filter(is_wanted)?;
         mailboxes.remove(message.number);
         Some(message)
@@ -216,13 +216,13 @@ impl Inbox<'_> {
         let kinds = ControlKind::ALL.into_iter().filter(|kind| matches(&kind.topic(&self.device)));
         let kinds = kinds.collect();
         let now = self.control.clock.now();
-        lock(&self.control.mailboxes).subscribe(&self.device, &self.sender, kinds, now);
+        self.control.mailboxes.lock().subscribe(&self.device, &self.sender, kinds, now);
     }
 }
 
 impl Drop for Inbox<'_> {
     fn drop(&mut self) {
-        lock(&self.control.mailboxes).unsubscribe(&self.device, &self.sender);
+        self.control.mailboxes.lock().unsubscribe(&self.device, &self.sender);
     }
 }
 
@@ -230,6 +230,6 @@ impl Drop for OpenRequest<'_> {
     fn drop(&mut self) {
         // A device that enters pairing mode later must not sign this request.
         self.control.take(&self.key.0, self.key.1, |_| true);
-        lock(&self.control.requests).remove(&self.key);
+        self.control.requests.lock().remove(&self.key);
     }
 }

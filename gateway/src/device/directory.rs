@@ -9,10 +9,11 @@ use std::{
     io,
     net::SocketAddr,
     path::{Path, PathBuf},
-    sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard},
+    sync::Arc,
     time::Duration,
 };
 
+use parking_lot::{Mutex, RwLock, RwLockReadGuard};
 use tokio::sync::watch;
 use weft_core::{
     address::Address,
@@ -29,7 +30,6 @@ use super::{
 use crate::{
     clock::Clock,
     hosted::{DeviceRights, plain::PlainRule},
-    lock::lock,
     tick::next_tick,
 };
 
@@ -139,13 +139,13 @@ impl DeviceDirectory {
 
     /// Reloads each file, also one that seems unchanged.
     pub(crate) fn reload_all(&self) {
-        self.files().into_iter().for_each(|file| lock(file).invalidate());
+        self.files().into_iter().for_each(|file| file.lock().invalidate());
         self.reload_changed();
     }
 
     /// Returns a cause for each file that has vanished or cannot be loaded.
     pub(crate) fn file_problems(&self) -> Vec<String> {
-        self.files().into_iter().filter_map(|file| lock(file).problem()).collect()
+        self.files().into_iter().filter_map(|file| file.lock().problem()).collect()
     }
 
     const fn files(&self) -> [&Mutex<FileWatch>; 6] {
@@ -162,11 +162,11 @@ impl DeviceDirectory {
 
     /// Reloads the changed files that decide about access. Returns the errors.
     pub(crate) fn reload(&self) -> Vec<RegistryError> {
-        let private = lock(&self.private_file).reload(|| self.load_private());
-        let claims = lock(&self.claims_file).reload(|| self.load_claims());
-        let trace = lock(&self.trace_file).reload(|| self.load_trace());
-        let registry = lock(&self.registry_file).reload(|| self.load_registry());
-        let commands = lock(&self.commands_file).reload(|| self.load_commands());
+        let private = self.private_file.lock().reload(|| self.load_private());
+        let claims = self.claims_file.lock().reload(|| self.load_claims());
+        let trace = self.trace_file.lock().reload(|| self.load_trace());
+        let registry = self.registry_file.lock().reload(|| self.load_registry());
+        let commands = self.commands_file.lock().reload(|| self.load_commands());
         [private, claims, trace, registry, commands].into_iter().filter_map(Result::err).collect()
     }
 
@@ -193,13 +193,13 @@ impl DeviceDirectory {
     fn set_registry(&self, registry: Arc<Registry>) -> Result<(), RegistryError> {
         self.tell_site(|rights| rights.note_entries(&registry))?;
         let owners = registry.devices.iter().map(|(name, device)| (device.token.0, name.clone()));
-        *lock(&self.token_owners) = owners.collect();
-        *self.registry.write().unwrap_or_else(PoisonError::into_inner) = registry;
+        *self.token_owners.lock() = owners.collect();
+        *self.registry.write() = registry;
         Ok(())
     }
 
     fn reload_inputs(&self) {
-        if let Err(error) = lock(&self.inputs_file).reload(|| self.load_inputs()) {
+        if let Err(error) = self.inputs_file.lock().reload(|| self.load_inputs()) {
             tracing::warn!(%error, "cannot reload the input settings; keeping the old ones");
         }
     }
@@ -207,7 +207,7 @@ impl DeviceDirectory {
     fn load_inputs(&self) -> Result<(), RegistryError> {
         let inputs = Inputs::load(&self.path)?.devices.into_iter();
         let inputs = inputs.map(|(name, settings)| (name, Arc::new(settings))).collect();
-        *self.inputs.write().unwrap_or_else(PoisonError::into_inner) = inputs;
+        *self.inputs.write() = inputs;
         Ok(())
     }
 
@@ -223,7 +223,7 @@ impl DeviceDirectory {
         sorted.sort_by_key(|(_, claim)| claim.generation);
         for (name, claim) in sorted {
             let is_known = known.devices.get(name) == Some(claim);
-            let parsed = lock(&self.addresses).by_name.get(name).map(|it| it.address);
+            let parsed = self.addresses.lock().by_name.get(name).map(|it| it.address);
             let address = match parsed {
                 Some(address) if is_known => Ok(address),
                 _ => parse_address(&claim.address),
@@ -232,7 +232,7 @@ impl DeviceDirectory {
             book.by_name.insert(name.clone(), AccountRef { address, generation: claim.generation });
             book.by_address.insert(address, (name.clone(), claim.generation));
         }
-        *lock(&self.addresses) = book;
+        *self.addresses.lock() = book;
         self.claims.send_replace(claims);
         Ok(())
     }
@@ -244,11 +244,11 @@ impl DeviceDirectory {
         };
         let listed = BTreeSet::from_iter(devices.into_iter().map(String::from));
         // New names become private at once, even if the profiles cannot be read below.
-        lock(&self.private_names).present.extend(listed.iter().cloned());
-        *lock(&self.endpoint) = Some((listen, seed));
+        self.private_names.lock().present.extend(listed.iter().cloned());
+        *self.endpoint.lock() = Some((listen, seed));
         // A change writes the profiles first, so they are at least as new as the list.
         let profiles = Profiles::load(&self.path)?.devices;
-        let PrivateNames { present, former, once_public } = &mut *lock(&self.private_names);
+        let PrivateNames { present, former, once_public } = &mut *self.private_names.lock();
         once_public.clear();
         for (name, profile) in profiles {
             if profile.was_public {
@@ -263,7 +263,7 @@ impl DeviceDirectory {
     }
 
     fn load_trace(&self) -> Result<(), RegistryError> {
-        *lock(&self.trace) = Arc::new(TraceSettings::load(&self.path)?);
+        *self.trace.lock() = Arc::new(TraceSettings::load(&self.path)?);
         Ok(())
     }
 
@@ -285,23 +285,23 @@ impl DeviceDirectory {
 
     /// Returns the content of `trace.toml`.
     pub(crate) fn trace_settings(&self) -> Arc<TraceSettings> {
-        lock(&self.trace).clone()
+        self.trace.lock().clone()
     }
 
     /// Returns the current registry.
     pub(crate) fn registry(&self) -> Arc<Registry> {
-        self.registry.read().unwrap_or_else(PoisonError::into_inner).clone()
+        self.registry.read().clone()
     }
 
     /// Returns the input settings of a device; `None` for the defaults.
     pub(crate) fn input(&self, name: &DeviceName) -> Option<Arc<InputSettings>> {
-        self.inputs.read().unwrap_or_else(PoisonError::into_inner).get(name).cloned()
+        self.inputs.read().get(name).cloned()
     }
 
     /// Returns the device of the registry that may have `token`. This does not authenticate.
     pub(crate) fn token_owner(&self, token: &[u8]) -> Option<DeviceName> {
         let hashes = [&[], TOKEN_PREFIX].map(|prefix| TokenHash::of(&[prefix, token].concat()));
-        let owners = lock(&self.token_owners);
+        let owners = self.token_owners.lock();
         hashes.iter().find_map(|hash| owners.get(&hash.0).cloned())
     }
 
@@ -363,22 +363,22 @@ impl DeviceDirectory {
 
     /// Returns the logins, which are locked meanwhile.
     pub(crate) fn logins(&self) -> RwLockReadGuard<'_, Logins> {
-        self.logins.read().unwrap_or_else(PoisonError::into_inner)
+        self.logins.read()
     }
 
     /// Replaces or removes the login of a device, and ends the sessions of its earlier token.
     pub(crate) fn set_login(&self, address: Address, login: Option<Login>) {
-        self.logins.write().unwrap_or_else(PoisonError::into_inner).set(address, login);
+        self.logins.write().set(address, login);
         self.changes.send_modify(|count| *count += 1);
     }
 
     fn is_blocked(&self, name: &DeviceName) -> bool {
-        self.blocked.read().unwrap_or_else(PoisonError::into_inner).contains(name)
+        self.blocked.read().contains(name)
     }
 
     /// Blocks a device and ends its sessions, or admits the device again.
     pub(crate) fn set_blocked(&self, name: &DeviceName, is_blocked: bool) {
-        let mut blocked = self.blocked.write().unwrap_or_else(PoisonError::into_inner);
+        let mut blocked = self.blocked.write();
         let is_change =
             if is_blocked { blocked.insert(name.clone()) } else { blocked.remove(name) };
         drop(blocked);
@@ -400,19 +400,19 @@ impl DeviceDirectory {
 
     /// Returns the name that the current owner of `device` gave to it in `claimed.toml`.
     pub(crate) fn claimed_name(&self, device: &LedgerDevice) -> Option<DeviceName> {
-        let (name, generation) = lock(&self.addresses).by_address.get(&device.id).cloned()?;
+        let (name, generation) = self.addresses.lock().by_address.get(&device.id).cloned()?;
         (generation == device.generation).then_some(name)
     }
 
     pub(crate) fn address_of(&self, name: &DeviceName) -> Option<Address> {
-        let claimed = lock(&self.addresses).by_name.get(name).map(|claim| claim.address);
+        let claimed = self.addresses.lock().by_name.get(name).map(|claim| claim.address);
         claimed.or_else(|| self.logins().named(name).map(|(address, _)| *address))
     }
 
     /// Returns the name of the claimed device at `address`.
     pub(crate) fn name_of(&self, address: &Address) -> Option<DeviceName> {
         let login = self.logins().get(address).map(|login| login.name.clone());
-        let name = login.or_else(|| Some(lock(&self.addresses).by_address.get(address)?.0.clone()));
+        let name = login.or_else(|| Some(self.addresses.lock().by_address.get(address)?.0.clone()));
         // `claimed.toml` may have given the name of a login to another device.
         name.filter(|name| self.address_of(name) == Some(*address))
     }
@@ -426,7 +426,7 @@ impl DeviceDirectory {
     ///
     /// A file that cannot be loaded keeps its last valid content, which [`Self::watch`] reports.
     pub(crate) fn claim(&self, name: &DeviceName) -> Option<AccountRef> {
-        let reloaded = lock(&self.claims_file).reload(|| self.load_claims());
+        let reloaded = self.claims_file.lock().reload(|| self.load_claims());
         // A valid file waits while the site cannot record it. A claim that it ends must not count.
         if reloaded.is_err()
             && let Ok(waiting) = Claims::load_shared(&self.path)
@@ -434,7 +434,7 @@ impl DeviceDirectory {
         {
             return None;
         }
-        lock(&self.addresses).by_name.get(name).copied()
+        self.addresses.lock().by_name.get(name).copied()
     }
 
     /// Returns the entry of `name` in `claimed.toml`, as of the last reload.
@@ -465,18 +465,18 @@ impl DeviceDirectory {
     }
 
     pub(crate) fn is_private(&self, name: &str) -> bool {
-        lock(&self.private_names).present.contains(name)
+        self.private_names.lock().present.contains(name)
     }
 
     /// Whether the device is private, and has never been public.
     pub(crate) fn is_always_private(&self, name: &str) -> bool {
-        let names = lock(&self.private_names);
+        let names = self.private_names.lock();
         names.present.contains(name) && !names.once_public.contains(name)
     }
 
     /// Whether the device is private, or was private before.
     pub(crate) fn has_private_readings(&self, name: &str) -> bool {
-        let names = lock(&self.private_names);
+        let names = self.private_names.lock();
         names.present.contains(name) || names.former.contains(name)
     }
 
@@ -488,12 +488,12 @@ impl DeviceDirectory {
 
     /// Whether any device is private, or was private before.
     pub(crate) fn has_private(&self) -> bool {
-        let names = lock(&self.private_names);
+        let names = self.private_names.lock();
         !names.present.is_empty() || !names.former.is_empty()
     }
 
     /// Returns address and seed of the endpoint for readers; `None` without `private.toml`.
     pub(crate) fn endpoint(&self) -> Option<(SocketAddr, EndpointSeed)> {
-        *lock(&self.endpoint)
+        *self.endpoint.lock()
     }
 }

@@ -8,9 +8,10 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     mem,
-    sync::{Arc, Mutex},
+    sync::Arc,
 };
 
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::sync::Notify;
 use weft_core::{
@@ -25,7 +26,6 @@ use crate::{
     clock::Clock,
     decode::FormatError,
     hosted::plain::Exposure,
-    lock::lock,
     upload::{Defect, Refusal},
 };
 
@@ -211,7 +211,7 @@ impl DeviceProblems {
         let exposure = mishap.exposure();
         let mut record = Record { cause, topic, at, stored_at: at, quota, input, exposure };
         let key = (mishap.subject(), device.clone());
-        let mut records = lock(&self.records);
+        let mut records = self.records.lock();
         let earlier = records.get(&key);
         if earlier.is_none() && records.len() >= PROBLEMS_MAX {
             return;
@@ -230,7 +230,7 @@ impl DeviceProblems {
 
     /// Returns the present problems, the gravest first.
     pub(crate) fn list(&self) -> Vec<DeviceProblem> {
-        let mut records = lock(&self.records);
+        let mut records = self.records.lock();
         self.remove_ended(&mut records);
         let problems = records.iter().map(|((subject, device), record)| DeviceProblem {
             device: device.to_string(),
@@ -242,7 +242,7 @@ impl DeviceProblems {
 
     /// Continues the problems from before the start.
     pub(crate) fn restore(&self, stored: Vec<StoredProblem>) {
-        let mut records = lock(&self.records);
+        let mut records = self.records.lock();
         for StoredProblem { device, subject, text, at, quota, input, exposure } in stored {
             let at = Time::from_millis(at);
             let input = input.map(Arc::new);
@@ -268,10 +268,10 @@ impl DeviceProblems {
     /// Returns the name of each problem that has changed since the last call, with `None` for one
     /// that has ended.
     pub(crate) fn take_changes(&self) -> Vec<(String, Option<StoredProblem>)> {
-        let changed = mem::take(&mut *lock(&self.changed));
+        let changed = mem::take(&mut *self.changed.lock());
         let to_stored = |key: (Subject, DeviceName)| {
             let (subject, device) = &key;
-            let stored = lock(&self.records).get(&key).map(|record| StoredProblem {
+            let stored = self.records.lock().get(&key).map(|record| StoredProblem {
                 device: device.clone(),
                 subject: *subject,
                 text: self.describe(device, record),
@@ -292,7 +292,7 @@ impl DeviceProblems {
     }
 
     fn mark_changed(&self, key: (Subject, DeviceName)) {
-        lock(&self.changed).insert(key);
+        self.changed.lock().insert(key);
         self.has_changed.notify_one();
     }
 

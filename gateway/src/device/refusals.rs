@@ -4,15 +4,12 @@
 //! lost. Anybody can present a wrong token, though, so a refusal counts only while nothing of that
 //! device gets through.
 
-use std::{
-    collections::{BTreeMap, VecDeque},
-    sync::Mutex,
-};
+use std::collections::{BTreeMap, VecDeque};
 
+use parking_lot::Mutex;
 use weft_core::time::{Span, Time};
 
 use super::DeviceName;
-use crate::lock::lock;
 
 /// Time after the first refusal in which a device can still show that it works.
 const PATIENCE: Span = Span::from_secs(30);
@@ -43,7 +40,7 @@ struct Run {
 
 impl RefusedLogins {
     pub(crate) fn note(&self, device: DeviceName, is_known: bool, now: Time) {
-        let Runs { by_name, strangers } = &mut *lock(&self.0);
+        let Runs { by_name, strangers } = &mut *self.0.lock();
         if !is_known && !by_name.contains_key(&device) {
             strangers.push_back(device.clone());
             if strangers.len() > STRANGERS_MAX
@@ -58,7 +55,7 @@ impl RefusedLogins {
     }
 
     pub(crate) fn end(&self, device: &DeviceName) {
-        lock(&self.0).by_name.remove(device);
+        self.0.lock().by_name.remove(device);
     }
 
     /// The number of refusals of each device that has sent nothing since the first one.
@@ -69,13 +66,13 @@ impl RefusedLogins {
     ) -> BTreeMap<DeviceName, u32> {
         // Without the lock, because the store can be slow and each login takes it.
         let firsts =
-            Vec::from_iter(lock(&self.0).by_name.iter().map(|(it, run)| (it.clone(), run.first)));
+            Vec::from_iter(self.0.lock().by_name.iter().map(|(it, run)| (it.clone(), run.first)));
         for (device, first) in firsts {
             if last_message(&device) >= Some(first) {
                 self.end(&device);
             }
         }
-        let runs = &mut lock(&self.0).by_name;
+        let runs = &mut self.0.lock().by_name;
         runs.retain(|_, run| now < run.last + MEMORY);
         let lasting = runs.iter().filter(|(_, run)| now >= run.first + PATIENCE);
         lasting.map(|(device, run)| (device.clone(), run.count)).collect()
@@ -97,7 +94,7 @@ mod tests {
         for number in 0..10 * STRANGERS_MAX {
             refused.note(name(&format!("scan{number}")), false, at(125));
         }
-        assert_eq!(lock(&refused.0).by_name.len(), 3 + STRANGERS_MAX);
+        assert_eq!(refused.0.lock().by_name.len(), 3 + STRANGERS_MAX);
         refused.end(&name("corrected"));
         let last_message = |device: &DeviceName| match device.as_str() {
             "connected" => Some(at(110)),

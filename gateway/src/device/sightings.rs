@@ -2,10 +2,11 @@
 //!
 //! The queue store keeps them, so a restart neither repeats a notice nor forgets a bridge.
 
-use std::{collections::BTreeSet, mem, sync::Mutex};
+use std::{collections::BTreeSet, mem};
+
+use parking_lot::Mutex;
 
 use super::DeviceName;
-use crate::lock::lock;
 
 /// Maximum sightings of one kind for a device. Further ones are not remembered, and not reported.
 const SIGHTINGS_MAX: usize = 64;
@@ -35,13 +36,13 @@ pub(crate) struct Sightings {
 
 impl Sightings {
     pub(crate) fn contains(&self, device: &DeviceName, kind: Sighting, topic: &str) -> bool {
-        lock(&self.known).contains(&kind.record(device, topic))
+        self.known.lock().contains(&kind.record(device, topic))
     }
 
     /// Returns whether the sighting is new, and is remembered from now on.
     pub(super) fn add(&self, device: &DeviceName, kind: Sighting, topic: &str) -> bool {
         let record = kind.record(device, topic);
-        let mut known = lock(&self.known);
+        let mut known = self.known.lock();
         if known.contains(&record) {
             return false;
         }
@@ -51,17 +52,17 @@ impl Sightings {
             return false;
         }
         known.insert(record.clone());
-        lock(&self.unsaved).push(record);
+        self.unsaved.lock().push(record);
         true
     }
 
     pub(crate) fn restore(&self, stored: Vec<String>) {
-        lock(&self.known).extend(stored);
+        self.known.lock().extend(stored);
     }
 
     /// Returns the records that were added since the last call.
     pub(crate) fn take_unsaved(&self) -> Vec<String> {
-        mem::take(&mut *lock(&self.unsaved))
+        mem::take(&mut *self.unsaved.lock())
     }
 }
 

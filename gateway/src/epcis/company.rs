@@ -1,12 +1,9 @@
 //! Company: the trace store of one device under one owner, with its captures and its sources.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use futures_util::future::join_all;
+use parking_lot::Mutex;
 use tokio::time::timeout;
 use weft_core::device::AccountRef;
 use weft_trace::Trace;
@@ -15,10 +12,7 @@ use super::{
     Context, EpcisError, Scope, View, blocking, budget::Budget, capture::Captures,
     follower::Follower, indexer::Indexer, source_status::SourceStatus, store::TraceStore,
 };
-use crate::{
-    device::{DeviceName, Source},
-    lock::lock,
-};
+use crate::device::{DeviceName, Source};
 
 /// Maximum wait for a running capture, after which its events count as missing.
 const CAPTURE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -69,7 +63,7 @@ impl Company {
 
     /// Returns the status of each source. With `refresh`, first reads the newest chunks.
     pub(crate) async fn sources(&self, refresh: bool) -> Vec<(DeviceName, SourceStatus)> {
-        let followers = lock(&self.followers).clone();
+        let followers = self.followers.lock().clone();
         let statuses = followers.into_iter().map(|(name, follower)| async move {
             let mut status = if refresh { follower.refresh().await } else { follower.status() };
             if status.is_up_to_date() {
@@ -112,7 +106,7 @@ impl Company {
         let authors = trace.events.iter().map(|event| (&event.company.id, &event.company.name));
         let mut removed = BTreeMap::from_iter(authors);
         removed.remove(&self.address());
-        for follower in lock(&self.followers).values() {
+        for follower in self.followers.lock().values() {
             removed.remove(&self.store.company_id(follower.target.device));
         }
         let warning = |name| {
@@ -123,7 +117,7 @@ impl Company {
 
     /// Follows exactly `sources`. The events of a removed source stay in the store.
     pub(super) fn follow(&self, sources: &BTreeMap<DeviceName, Source>) {
-        let mut followers = lock(&self.followers);
+        let mut followers = self.followers.lock();
         followers.retain(|name, _| sources.contains_key(name));
         for (name, source) in sources {
             let target = source.target().expect("loaded settings are checked");

@@ -1,10 +1,8 @@
 //! Context: the parts of the gateway that all companies share.
 
-use std::{
-    path::PathBuf,
-    sync::{Arc, Mutex},
-};
+use std::{path::PathBuf, sync::Arc};
 
+use parking_lot::Mutex;
 use tokio::sync::OnceCell;
 use weft_client::host::{NodeClient, market::BuyerEndpoint};
 use weft_core::{address::Address, keys::Sign as _, time::Time};
@@ -14,7 +12,6 @@ use crate::{
     clock::Clock,
     hosted::{EndpointLookup, Host},
     ingest::Ingest,
-    lock::lock,
     private::ChunkStore,
     queue::{Backlog, CurrentStore},
     supervise::QueueSupervisor,
@@ -68,7 +65,7 @@ impl Context {
 
     /// Whether the queue needs all remaining space of the disk.
     pub(super) fn is_disk_full(&self) -> bool {
-        let queued = lock(&self.backlog).stats().bytes;
+        let queued = self.backlog.lock().stats().bytes;
         self.queue.shortage(queued).is_some()
     }
 }

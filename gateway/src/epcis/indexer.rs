@@ -2,13 +2,10 @@
 //!
 //! The chunks do not leave the gateway, so the indexer writes no access receipt.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use futures_util::FutureExt as _;
+use parking_lot::Mutex;
 use tokio::{task::JoinSet, time::sleep};
 use weft_core::{device::AccountRef, tx::StreamName};
 use weft_sealed::access::{LocalChunk, PrivateStream};
@@ -18,7 +15,7 @@ use super::{
     prover::StreamProver,
     store::{FinalChunk, Origin, PostedBatch, TraceStore},
 };
-use crate::{device::EventStream, lock::lock};
+use crate::device::EventStream;
 
 /// Pause after a failure of a store, and after an invalid proof.
 const RETRY_PAUSE: Duration = Duration::from_secs(5);
@@ -41,7 +38,7 @@ impl Indexer {
 
     /// Indexes `stream` from now on.
     pub(super) fn add_stream(&self, stream: &StreamName) {
-        lock(&self.tasks).entry(stream.clone()).or_insert_with(|| {
+        self.tasks.lock().entry(stream.clone()).or_insert_with(|| {
             let private = PrivateStream { device: self.device, name: stream.clone() };
             let mut tasks = JoinSet::new();
             tasks.spawn(index(self.prover(stream), private).boxed());
@@ -54,7 +51,7 @@ impl Indexer {
     pub(super) fn add_found(&self, stream: &StreamName) -> bool {
         let Some((_, kind)) = EventStream::parse(stream.as_str()) else { return false };
         let is_indexed = matches!(kind, EventStream::Company) || {
-            let tasks = lock(&self.tasks);
+            let tasks = self.tasks.lock();
             tasks.len() < FOUND_STREAMS_MAX || tasks.contains_key(stream)
         };
         if is_indexed {
@@ -65,7 +62,7 @@ impl Indexer {
 
     /// Returns all added streams.
     pub(super) fn streams(&self) -> Vec<StreamName> {
-        lock(&self.tasks).keys().cloned().collect()
+        self.tasks.lock().keys().cloned().collect()
     }
 
     /// Returns the first chunk of `stream` that is not indexed.

@@ -8,10 +8,11 @@ use std::{
     fs,
     io::{self, ErrorKind},
     path::{Path, PathBuf},
-    sync::{Arc, Mutex},
+    sync::Arc,
 };
 
 use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
 use tokio::sync::{OnceCell, watch};
 use weft_core::{
     address::{Address, NetworkKind},
@@ -23,7 +24,6 @@ use weft_tls::wait_until_set;
 use super::{Company, Context, EpcisError, blocking, store::TraceStore};
 use crate::{
     device::{Claim, CompanySettings, DeviceName, EventStream, REGISTRY_POLL_PERIOD, TokenHash},
-    lock::lock,
     private::ChunkConsumer,
     tick::next_tick,
 };
@@ -105,7 +105,7 @@ impl Epcis {
 
     /// Returns the company whose store is in `folder`, also after a sale of its device.
     pub(crate) async fn stored_in(&self, folder: &str) -> Result<Option<Arc<Company>>, EpcisError> {
-        let slot = lock(&self.slots).values().find(|slot| slot.folder() == folder).cloned();
+        let slot = self.slots.lock().values().find(|slot| slot.folder() == folder).cloned();
         let Some(slot) = slot else { return Ok(None) };
         self.open_company(slot).await.map(Some)
     }
@@ -116,7 +116,7 @@ impl Epcis {
             for settings in self.context.ingest.devices.trace_settings().companies.values() {
                 self.slot(&settings.device);
             }
-            let slots = Vec::from_iter(lock(&self.slots).values().cloned());
+            let slots = Vec::from_iter(self.slots.lock().values().cloned());
             for slot in slots {
                 if slot.company.get().is_some_and(|company| company.store.needs_reopening()) {
                     self.close(&slot);
@@ -137,7 +137,7 @@ impl Epcis {
     fn close(&self, slot: &Slot) {
         let Slot { device, kind, .. } = *slot;
         let closed = Arc::new(Slot { device, kind, company: OnceCell::new() });
-        lock(&self.slots).insert((device.address, device.generation), closed);
+        self.slots.lock().insert((device.address, device.generation), closed);
     }
 
     /// Opens a company and applies its settings. A sold or disabled device has no settings.
@@ -164,12 +164,12 @@ impl Epcis {
         let (address, kind) = parse(NetworkKind::Test).or_else(|| parse(NetworkKind::Public))?;
         let device = AccountRef { address, generation: claim.generation };
         let new = || Arc::new(Slot { device, kind, company: OnceCell::new() });
-        Some(lock(&self.slots).entry((address, claim.generation)).or_insert_with(new).clone())
+        Some(self.slots.lock().entry((address, claim.generation)).or_insert_with(new).clone())
     }
 
     /// Returns the slots of the former owners of a device.
     fn former_slots(&self, AccountRef { address, generation }: AccountRef) -> Vec<Arc<Slot>> {
-        let slots = lock(&self.slots);
+        let slots = self.slots.lock();
         slots.range((address, 0)..(address, generation)).map(|(_, slot)| slot.clone()).collect()
     }
 
@@ -195,7 +195,7 @@ impl ChunkConsumer for Epcis {
         &'a self,
         PrivateStream { device, name }: &'a PrivateStream,
     ) -> BoxFuture<'a, bool> {
-        let slot = lock(&self.slots).get(&(device.address, device.generation)).cloned();
+        let slot = self.slots.lock().get(&(device.address, device.generation)).cloned();
         Box::pin(async move {
             let Some(slot) = EventStream::parse(name.as_str()).and(slot) else { return false };
             let Ok(company) = self.open_company(slot).await else { return true };

@@ -2,18 +2,14 @@
 //!
 //! The file is read for each proof, so `weft committee trust` needs no restart.
 
-use std::{
-    path::{Path, PathBuf},
-    sync::Mutex,
-};
+use std::path::{Path, PathBuf};
 
+use parking_lot::Mutex;
 use tokio::{sync::OnceCell, task::spawn_blocking};
 use weft_client::host::NodeClient;
 use weft_core::epoch::Trust;
 use weft_keys::committee_file;
 use weft_registry::TRUSTED_FILE;
-
-use crate::lock::lock;
 
 /// The committee at which the stored proofs begin.
 pub(super) struct TrustedCommittee {
@@ -48,7 +44,7 @@ impl TrustedCommittee {
 
     /// Logs each new reason for missing proofs. `None` after a proof.
     pub(super) fn report(&self, cause: Option<String>) {
-        let before = std::mem::replace(&mut *lock(&self.reported), cause.clone());
+        let before = std::mem::replace(&mut *self.reported.lock(), cause.clone());
         if let Some(cause) = cause.filter(|cause| before.as_ref() != Some(cause)) {
             tracing::warn!(file = %self.file.display(), "events get no proofs: {cause}");
         }

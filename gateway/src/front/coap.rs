@@ -22,11 +22,12 @@ mod options;
 use std::{
     collections::HashMap,
     net::SocketAddr,
-    sync::{Arc, Mutex},
+    sync::Arc,
     time::{Duration, Instant},
 };
 
 use coap_lite::{CoapOption, MessageClass, MessageType, Packet, RequestType, ResponseType};
+use parking_lot::Mutex;
 use tokio::{
     net::UdpSocket,
     sync::{Semaphore, watch},
@@ -48,7 +49,6 @@ use crate::{
         plain::Transport,
     },
     ingest::Ingest,
-    lock::lock,
     receipt::{Receipt, Stage},
     upload::{
         Accepted, CONTROL_BYTES_MAX, ControlError, Delivery, MessageId, Refusal, Upload,
@@ -421,7 +421,7 @@ impl Server {
             limit,
             payload: &request.payload,
         };
-        match lock(&self.bodies).add(&part, Instant::now()).map_err(RequestError::Block)? {
+        match self.bodies.lock().add(&part, Instant::now()).map_err(RequestError::Block)? {
             Progress::Complete(payload) => Ok(Some(payload)),
             Progress::Continue => Ok(None),
         }

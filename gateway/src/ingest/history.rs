@@ -24,7 +24,6 @@ use crate::{
     decode::SizeLimit,
     device::{DeviceName, EventStream, InputSettings},
     hosted::QueueHandle,
-    lock::lock,
     queue::{Content, StoreError},
     repeats::StreamKey,
     upload::MessageId,
@@ -223,7 +222,7 @@ impl HistoryWriter {
             let times = readings.iter().map(|reading| reading.time.as_millis());
             if let Some((first, last)) = times.clone().min().zip(times.max()) {
                 let key = StreamKey::new(name.as_str(), Some(account));
-                lock(&ingest.known_times).add_imported(&key, first..last.saturating_add(1));
+                ingest.known_times.lock().add_imported(&key, first..last.saturating_add(1));
             }
             let content = Content::History { device: account, stream: name, readings };
             devices.entry(device).or_default().push(content);

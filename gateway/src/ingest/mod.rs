@@ -19,11 +19,12 @@ mod time_field;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::poll_fn;
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
+use parking_lot::Mutex;
 use tokio::sync::{Mutex as AsyncMutex, mpsc, oneshot};
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
@@ -42,7 +43,6 @@ use crate::decode::SizeLimit;
 use crate::device::{DeviceDirectory, DeviceName, DeviceProblems, Mishap};
 use crate::final_wait::Waiters;
 use crate::hosted::plain::{Exposure, Transport};
-use crate::lock::lock;
 use crate::metrics::Metrics;
 use crate::private::ChunkStore;
 use crate::queue::{
@@ -339,7 +339,7 @@ impl Ingest {
     /// Whether the queue has space for more messages, after those on their way to the writer.
     fn has_room(&self, sizes: &[u64]) -> bool {
         let coming = self.queue.max_capacity() - self.queue.capacity();
-        lock(&self.backlog).has_room(coming + sizes.len(), sizes.iter().sum())
+        self.backlog.lock().has_room(coming + sizes.len(), sizes.iter().sum())
     }
 
     /// Stores a message durably. `None` if its topic is ignored.

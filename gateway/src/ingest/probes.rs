@@ -5,16 +5,16 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{Arc, Mutex, OnceLock, Weak},
+    sync::{Arc, OnceLock, Weak},
 };
 
+use parking_lot::Mutex;
 use weft_core::tx::ContentType;
 use weft_formats::series::{Declaration, DeclarationError, ProbeReading, ProbeSearch};
 
 use super::Ingest;
 use crate::{
     device::{InputSettings, Mishap},
-    lock::lock,
     queue::{CurrentStore, Store, StoreError},
     upload::{Upload, UploadKind, delivery_key},
 };
@@ -48,14 +48,14 @@ enum Finding {
 impl Probes {
     /// Continues with the findings that `queue` has kept, and stores further ones there.
     pub(crate) fn restore(&self, queue: &Arc<CurrentStore>) -> Result<(), StoreError> {
-        lock(&self.state).numbered = queue.store()?.numbered_senders()?;
+        self.state.lock().numbered = queue.store()?.numbered_senders()?;
         self.queue.get_or_init(|| Arc::downgrade(queue));
         Ok(())
     }
 
     fn examine(&self, stream: &str, reading: &ProbeReading) -> Finding {
         let sender = delivery_key(&[stream.as_bytes(), reading.tags.to_string().as_bytes()]);
-        let mut state = lock(&self.state);
+        let mut state = self.state.lock();
         let State { searches, numbered } = &mut *state;
         if searches.len() >= SENDERS_MAX && !searches.contains_key(&sender) {
             searches.clear();

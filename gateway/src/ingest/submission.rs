@@ -23,7 +23,6 @@ use crate::{
         is_identity,
     },
     device::{DeviceName, InputSettings, Mishap, NAME_BYTES_MAX, Sighting, TimeFault},
-    lock::lock,
     queue::{Content, Incoming, Packing, has_derived_name},
     upload::{Delivery, PacketDelivery, Refusal, Upload, UploadKind, delivery_key},
 };
@@ -196,7 +195,7 @@ impl Ingest {
     }
 
     fn note_shortened(&self, device: &DeviceName, topic: &str, stream: &str) {
-        let mut devices = lock(&self.short_streams);
+        let mut devices = self.short_streams.lock();
         let streams = devices.entry(device.clone()).or_default();
         if streams.len() < SHORT_STREAMS_MAX && streams.insert(stream.to_owned()) {
             tracing::warn!(
@@ -223,7 +222,7 @@ impl Ingest {
     }
 
     fn note_unmarked(&self, device: &DeviceName, stream: &str, error: DeclarationError) {
-        let mut devices = lock(&self.unmarked_streams);
+        let mut devices = self.unmarked_streams.lock();
         let streams = devices.entry(device.clone()).or_default();
         if streams.len() < UNMARKED_STREAMS_MAX && streams.insert((stream.to_owned(), error)) {
             tracing::warn!(%device, stream, "--tag-field or --name-field has no effect: {error}");
@@ -258,7 +257,7 @@ impl Ingest {
     /// after a node has lacked that key.
     fn sealed_delivery(&self, device: &DeviceName, sealed: &SealedBody, id: BodyId) -> Delivery {
         let is_registration = sealed.body.sequence.registers();
-        let refused = is_registration.then(|| lock(&self.unknown_keys).get(device).copied());
+        let refused = is_registration.then(|| self.unknown_keys.lock().get(device).copied());
         Delivery::Once(match refused.flatten() {
             Some(refused) => delivery_key(&[id.as_bytes(), refused.as_bytes()]),
             None => delivery_key(&[id.as_bytes()]),
@@ -267,7 +266,7 @@ impl Ingest {
 
     /// Notes that a node has refused `body` of a device with `unknown_key`.
     pub(crate) fn note_unknown_key(&self, device: &DeviceName, body: BodyId) {
-        lock(&self.unknown_keys).insert(device.clone(), body);
+        self.unknown_keys.lock().insert(device.clone(), body);
     }
 
     /// Returns the stored form of a message, the key that identifies its repeats, and its body if

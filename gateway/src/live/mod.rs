@@ -32,9 +32,10 @@ mod stored;
 
 use std::{
     ops::Range,
-    sync::{Arc, Mutex, Weak},
+    sync::{Arc, Weak},
 };
 
+use parking_lot::Mutex;
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore, watch},
     task::spawn_blocking,
@@ -65,7 +66,6 @@ use crate::{
     clock::{Arrival, Clock},
     decode::replace_wrong_times,
     device::{DeviceDirectory, DeviceName},
-    lock::lock,
     private::{
         ChunkStore, QueryError,
         series::{Found, Outlines},
@@ -336,7 +336,7 @@ impl LiveReadings {
     fn unproved(&self, mut entry: Entry, first_new: u64) -> Option<(AccountRef, LiveReading)> {
         let LiveContext { backlog, clock, .. } = &self.0.context;
         let stamp = entry.received;
-        let mut backlog = lock(backlog);
+        let mut backlog = backlog.lock();
         backlog.follow_clock(clock);
         backlog.correct(&mut entry);
         let start = (entry.id.0 < first_new).then_some(backlog.start);

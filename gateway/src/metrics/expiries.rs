@@ -1,7 +1,6 @@
 //! Gauge of expiries: the certificate of the gateway, and the Grants to its account.
 
-use std::sync::Mutex;
-
+use parking_lot::Mutex;
 use prometheus_client::{
     encoding::EncodeLabelSet,
     metrics::{family::Family, gauge::Gauge},
@@ -10,8 +9,6 @@ use prometheus_client::{
 use weft_client::host::expiry::{self, ExpiryKind};
 use weft_core::time::Time;
 use weft_tls::ServedCertificate;
-
-use crate::lock::lock;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct ExpiryLabel {
@@ -31,7 +28,7 @@ impl Expiries {
     }
 
     pub(crate) fn set_grants(&self, grants: Vec<(ExpiryKind, Time)>) {
-        *lock(&self.grants) = grants;
+        *self.grants.lock() = grants;
     }
 
     /// Sets the gauge for the network's time `now`. An anonymous caller gets no time of a Grant.
@@ -41,7 +38,7 @@ impl Expiries {
         is_anonymous: bool,
         now: Time,
     ) {
-        let mut all = if is_anonymous { Vec::new() } else { lock(&self.grants).clone() };
+        let mut all = if is_anonymous { Vec::new() } else { self.grants.lock().clone() };
         let expiry = certificate.and_then(ServedCertificate::expiry_ms);
         all.extend(expiry.map(|at| (ExpiryKind::Certificate, Time::from_millis(at))));
         self.gauge.clear();

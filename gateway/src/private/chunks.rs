@@ -8,10 +8,11 @@ use std::{
     collections::BTreeSet,
     ops::Range,
     path::PathBuf,
-    sync::{Arc, Mutex, OnceLock, Weak},
+    sync::{Arc, OnceLock, Weak},
 };
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use parking_lot::Mutex;
 use tokio::{
     runtime::Handle,
     sync::{Mutex as AsyncMutex, Notify, OnceCell, oneshot, watch},
@@ -37,7 +38,6 @@ use super::{DeletionRules, files::StoreFiles, signatures::ChunkContent};
 use crate::{
     Config,
     device::DeviceName,
-    lock::lock,
     metrics::Metrics,
     queue::{BodyContent, Content, Entry, NextBody, Store, StoreError, next_body},
     upload::MessageId,
@@ -248,7 +248,7 @@ impl ChunkStore {
     /// Whether a reader, such as a seller, waits for the next chunk of `stream`.
     pub(crate) fn is_followed(&self, device: AccountRef, name: &StreamName) -> bool {
         let stream = || PrivateStream { device, name: name.clone() };
-        let idle = usize::from(lock(&self.unbought).contains(name));
+        let idle = usize::from(self.unbought.lock().contains(name));
         self.store.get().is_some_and(|store| store.follower_count(&stream()) > idle)
     }
 
@@ -289,7 +289,7 @@ impl ChunkStore {
             return Ok(());
         }
         let (done, waiting) = oneshot::channel();
-        lock(&self.due_callers).push(done);
+        self.due_callers.lock().push(done);
         self.due_wanted.notify_one();
         waiting.await.map_err(|_| "the gateway has stopped".to_owned())?
     }

@@ -3,12 +3,10 @@
 //! The handles of a site outlive their gateway, and the tasks of the store end some time after the
 //! last handle. The next gateway in this process must not depend on either.
 
-use std::{
-    path::Path,
-    sync::{PoisonError, RwLock},
-};
+use std::path::Path;
 
 use bytes::Bytes;
+use parking_lot::RwLock;
 use weft_market::store::FjallStore;
 use weft_sealed::store::{Store, StoreError, Table, WriteBatch};
 
@@ -26,7 +24,7 @@ enum State {
 impl StoreFiles {
     /// Opens the files, unless a call whose caller has given up did so. Blocks.
     pub(super) fn open(&self, dir: &Path) -> Result<(), StoreError> {
-        let mut state = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.0.write();
         match *state {
             State::Unopened => *state = State::Open(Box::new(FjallStore::open_without_bill(dir)?)),
             State::Open(_) => {}
@@ -37,14 +35,14 @@ impl StoreFiles {
 
     /// Waits for the running calls, and unlocks the directory. Each later call fails. Blocks.
     pub(super) fn close(&self) {
-        *self.0.write().unwrap_or_else(PoisonError::into_inner) = State::Closed;
+        *self.0.write() = State::Closed;
     }
 
     fn with_store<T>(
         &self,
         call: impl FnOnce(&FjallStore) -> Result<T, StoreError>,
     ) -> Result<T, StoreError> {
-        match &*self.0.read().unwrap_or_else(PoisonError::into_inner) {
+        match &*self.0.read() {
             State::Open(store) => call(store),
             State::Unopened | State::Closed => Err(stopped()),
         }

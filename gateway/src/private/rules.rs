@@ -3,11 +3,9 @@
 //! Invariant: an erasure that has reached the store holds for good, whatever happens to the file.
 //! A store from an older backup gets the erasures of the file before its first read.
 
-use std::{
-    path::{Path, PathBuf},
-    sync::Mutex,
-};
+use std::path::{Path, PathBuf};
 
+use parking_lot::Mutex;
 use tokio::{
     sync::{Mutex as AsyncMutex, watch},
     task::spawn_blocking,
@@ -23,7 +21,7 @@ use weft_sealed::{
     store::StoreError,
 };
 
-use crate::{device::FileWatch, lock::lock};
+use crate::device::FileWatch;
 
 /// The rules of all private devices.
 pub(crate) struct DeletionRules {
@@ -44,7 +42,7 @@ impl DeletionRules {
 
     /// Whether the file has changed since the last call.
     pub(super) fn has_changed(&self) -> bool {
-        lock(&self.file).has_changed()
+        self.file.lock().has_changed()
     }
 
     /// The time for which the readings of `device` are kept; `None` without a limit.
@@ -54,7 +52,7 @@ impl DeletionRules {
 
     /// Returns why the rules in force may differ from the file.
     pub(crate) fn problem(&self) -> Option<String> {
-        lock(&self.file).problem()
+        self.file.lock().problem()
     }
 
     /// Reads the file, and returns after `store` has its erasures. An invalid file changes nothing.
@@ -63,7 +61,7 @@ impl DeletionRules {
         let registry = self.registry.clone();
         let loaded = spawn_blocking(move || Retentions::load(&registry)).await;
         let loaded = loaded.map_err(|error| StoreError::Stopped { cause: error.to_string() })?;
-        lock(&self.file).set_failed(loaded.is_err());
+        self.file.lock().set_failed(loaded.is_err());
         match loaded {
             Ok(loaded) => *content = loaded,
             Err(error) => tracing::error!(%error, "the earlier retentions stay in force"),

@@ -33,7 +33,6 @@ use crate::{
     device::{EndpointSeed, REGISTRY_POLL_PERIOD},
     hosted::{EndedGrants, Host, access::HostRules},
     ingest::Ingest,
-    lock::lock,
     metrics::Metrics,
     queue::CurrentStore,
     tick::next_tick,
@@ -144,7 +143,7 @@ impl PrivateService {
             };
             let next = "see `weft device endpoint`; give each gateway its own registry folder";
             tracing::error!(%error, %address, "cannot serve readers; {next}");
-            *lock(&self.chunks.readers_problem) = Some(error.to_string());
+            *self.chunks.readers_problem.lock() = Some(error.to_string());
             sleep(RETRY_PAUSE).await;
         }
     }
@@ -170,7 +169,7 @@ async fn accept_readers(
     chunks: &ChunkStore,
 ) -> Result<(), MarketError> {
     let mut endpoint = SellerEndpoint::open(address, Vec::new(), seed.0).await?;
-    *lock(&chunks.readers_problem) = None;
+    *chunks.readers_problem.lock() = None;
     tracing::info!(endpoint = %format_args!("{}@{address}", endpoint.endpoint), "serving readers");
     let mut sessions = JoinSet::new();
     while let Some(reader) = endpoint.guests.accept().await {

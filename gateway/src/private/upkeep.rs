@@ -27,7 +27,6 @@ use super::service::NodeHost;
 use crate::device::{DeviceName, REGISTRY_POLL_PERIOD};
 use crate::ingest::Ingest;
 use crate::live::JOURNAL_DEVICE;
-use crate::lock::lock;
 use crate::metrics::Metrics;
 use crate::queue::{Content, CurrentStore, Incoming};
 use crate::tick::next_tick;
@@ -241,7 +240,7 @@ impl<'a> Deleter<'a> {
         loop {
             // Taken before the run, so that no backup is answered by a run that began before its
             // call.
-            let callers = std::mem::take(&mut *lock(&chunks.due_callers));
+            let callers = std::mem::take(&mut *chunks.due_callers.lock());
             let mut erased = Ok(());
             if !callers.is_empty() {
                 self.next_expiry = Instant::now();

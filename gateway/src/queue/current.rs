@@ -5,11 +5,12 @@
 
 use std::{
     path::{Path, PathBuf},
-    sync::{Arc, Mutex, MutexGuard},
+    sync::Arc,
 };
 
+use parking_lot::{Mutex, MutexGuard};
+
 use super::{Arrivals, Backlog, FreeSpace, Store, StoreError};
-use crate::lock::lock;
 
 /// Maximum size of a message with its keys, in bytes.
 const MESSAGE_BYTES: u64 = 32 * 1024;
@@ -31,7 +32,7 @@ impl CurrentStore {
     }
 
     fn state(&self) -> MutexGuard<'_, Result<Arc<Store>, String>> {
-        lock(&self.state)
+        self.state.lock()
     }
 
     /// Returns the data directory.
@@ -77,11 +78,11 @@ impl CurrentStore {
             }
             Ok(_) => {}
         }
-        let queued = lock(backlog).stats().bytes;
+        let queued = backlog.lock().stats().bytes;
         if let Some(room) = self.shortage(queued) {
             return Some(room.to_string());
         }
-        let backlog = lock(backlog);
+        let backlog = backlog.lock();
         let is_full = !backlog.has_room(1, MESSAGE_BYTES);
         is_full.then(|| {
             let count = backlog.stats().count;

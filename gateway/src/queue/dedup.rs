@@ -12,16 +12,12 @@
 //! The last 131,072 delivery keys are stored with the queue. A repeat of an older delivery is
 //! stored twice, but never lost.
 
-use std::{
-    collections::HashMap,
-    mem,
-    sync::{Arc, Mutex, MutexGuard},
-};
+use std::{collections::HashMap, mem, sync::Arc};
 
+use parking_lot::{Mutex, MutexGuard};
 use weft_core::time::Time;
 
 use super::{Store, StoreError, WriteBatch, deliveries::KnownDelivery};
-use crate::lock::lock;
 use crate::upload::{Delivery, MessageId, PacketDelivery};
 
 /// Maximum clients with pending records between two groups of messages.
@@ -45,7 +41,7 @@ impl ConfirmedAcks {
     }
 
     fn lock(&self) -> MutexGuard<'_, Noted> {
-        lock(&self.0)
+        self.0.lock()
     }
 }
 

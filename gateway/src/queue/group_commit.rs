@@ -7,12 +7,10 @@
 //! first failure there are no further syncs, because any part of the written data may be missing on
 //! disk.
 
-use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
-
+use parking_lot::{Condvar, Mutex, MutexGuard};
 use tokio::sync::Notify;
 
 use super::StoreError;
-use crate::lock::lock;
 
 /// Sync state of one database.
 #[derive(Debug, Default)]
@@ -60,7 +58,7 @@ impl GroupCommit {
         state.asked += 1;
         let own = state.asked;
         while state.is_running && state.done < own && state.failure.is_none() {
-            state = self.moved.wait(state).unwrap_or_else(PoisonError::into_inner);
+            self.moved.wait(&mut state);
         }
         if state.done >= own {
             return Ok(());
@@ -88,7 +86,7 @@ impl GroupCommit {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        lock(&self.state)
+        self.state.lock()
     }
 }
 

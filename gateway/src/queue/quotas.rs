@@ -13,7 +13,7 @@ use super::{
     Store, StoreError,
     store::{Usage, key, little},
 };
-use crate::{device::DeviceName, lock::lock};
+use crate::device::DeviceName;
 
 pub(super) const USAGE: u8 = b'u';
 pub(super) const WORK: u8 = b'v';
@@ -67,6 +67,6 @@ impl Store {
 
     fn quota_record(&self, kind: u8, device: &DeviceName) -> [u64; 4] {
         let key = Slice::from(key(kind, device.as_str().as_bytes()));
-        lock(&self.quotas).0.get(&key).copied().unwrap_or_default()
+        self.quotas.lock().0.get(&key).copied().unwrap_or_default()
     }
 }

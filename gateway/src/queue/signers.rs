@@ -30,7 +30,6 @@ use super::{
     store::{counter, key, little},
 };
 use crate::{
-    lock::lock,
     signed::{Pin, UsedSequences},
     upload::MessageId,
 };
@@ -178,12 +177,12 @@ impl Store {
 
     /// Returns the last reading of the signed message that begins with the reading `first`.
     pub(crate) fn message_end(&self, first: MessageId) -> Option<MessageId> {
-        lock(&self.message_ends).get(&first).copied()
+        self.message_ends.lock().get(&first).copied()
     }
 
     /// Returns the signed message of a recent reading, also one that has lost its signature.
     pub(crate) fn recent_message(&self, reading: MessageId) -> Option<MessageCopy> {
-        lock(&self.recent_messages).find(reading)
+        self.recent_messages.lock().find(reading)
     }
 
     /// Returns the message of a sensor that begins with the reading `first`.
@@ -194,7 +193,7 @@ impl Store {
 
     /// Adds the removal of the message that begins with the reading `first`, if there is one.
     pub(super) fn remove_signed(&self, first: MessageId, writes: &mut WriteBatch<'_>) {
-        if lock(&self.message_ends).remove(&first).is_some() {
+        if self.message_ends.lock().remove(&first).is_some() {
             writes.remove(message_key(first));
         }
     }
@@ -210,7 +209,7 @@ impl Store {
         let value = [last.0.to_le_bytes().to_vec(), message.to_bytes()].concat();
         writes.insert(message_key(first), value);
         // A failed write ends the store, and this index with it.
-        lock(&self.message_ends).insert(first, last);
+        self.message_ends.lock().insert(first, last);
     }
 }
 

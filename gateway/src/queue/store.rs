@@ -29,15 +29,10 @@
 //! Invariant: nothing is written after the first failed write or sync. The content of the disk is
 //! known again only after the store was reopened.
 
-use std::{
-    collections::HashSet,
-    mem,
-    ops::Range,
-    path::Path,
-    sync::{Mutex, MutexGuard},
-};
+use std::{collections::HashSet, mem, ops::Range, path::Path};
 
 use fjall::{Keyspace, KeyspaceCreateOptions, OwnedWriteBatch};
+use parking_lot::{Mutex, MutexGuard};
 use weft_core::{
     codec::Decode as _,
     digest::{BodyId, GenesisId},
@@ -56,7 +51,7 @@ use super::{
     quotas::{QuotaChange, Quotas},
     signers::{MessageEnds, RecentMessages, load_message_ends},
 };
-use crate::{device::DeviceName, lock::lock, signed::QueuedBodies, upload::MessageId};
+use crate::{device::DeviceName, signed::QueuedBodies, upload::MessageId};
 
 /// Size of the read cache, in bytes.
 const CACHE_BYTES: u64 = 16 << 20;
@@ -201,11 +196,11 @@ impl Store {
     }
 
     pub(super) fn sequence(&self) -> MutexGuard<'_, Sequence> {
-        lock(&self.next_sequence)
+        self.next_sequence.lock()
     }
 
     pub(super) fn deliveries(&self) -> MutexGuard<'_, DeliveryIndex> {
-        lock(&self.deliveries)
+        self.deliveries.lock()
     }
 
     /// Returns the next sequence: one above the highest one used.
@@ -363,16 +358,16 @@ impl Store {
     /// Adds a batch to the next group commit.
     pub(super) fn enqueue(&self, batch: OwnedWriteBatch, changes: Vec<QuotaChange>) {
         // Locked until the batch is queued, so that memory and disk get the changes in one order.
-        let mut quotas = lock(&self.quotas);
+        let mut quotas = self.quotas.lock();
         changes.into_iter().for_each(|change| quotas.apply(change));
-        lock(&self.unwritten).push(batch);
+        self.unwritten.lock().push(batch);
     }
 
     /// Writes the queued batches in order, and syncs them. One thread writes for all, because the
     /// database locks its journal for each batch and each sync: threads that compete for that lock
     /// wait for several syncs.
     pub(super) fn write_and_sync(&self) -> Result<(), StoreError> {
-        let batches = mem::take(&mut *lock(&self.unwritten));
+        let batches = mem::take(&mut *self.unwritten.lock());
         batches.into_iter().try_for_each(|batch| self.database.write(batch))?;
         Ok(self.database.sync()?)
     }

@@ -13,7 +13,7 @@ use super::{
     receipts::{self, RECEIPTS_MAX},
     store::{GENESIS, NEXT_DELIVERY, NEXT_ID, NEXT_SEQUENCE, NODE, Usage, key, waiting},
 };
-use crate::{device::DeviceName, lock::lock, receipt::Receipt};
+use crate::{device::DeviceName, receipt::Receipt};
 
 /// Changes that become durable together.
 pub(crate) struct WriteBatch<'a> {
@@ -62,7 +62,7 @@ impl<'a> WriteBatch<'a> {
         self.insert(waiting(entry.flow(), entry.id), entry.to_bytes());
         // Indexed before the write, for the next body of the group. A failed write ends the store.
         if matches!(entry.content, Content::Sealed(_)) {
-            lock(&self.store.signed).add(entry);
+            self.store.signed.lock().add(entry);
         }
         self.next_id = self.next_id.max(Some(entry.id.0 + 1));
         let expired = entry.id.0.checked_sub(RECEIPTS_MAX);
@@ -122,7 +122,7 @@ impl<'a> WriteBatch<'a> {
         for entry in entries {
             self.remove(waiting(entry.flow(), entry.id));
             match entry.content {
-                Content::Sealed(_) => lock(&self.store.signed).remove(entry, Instant::now()),
+                Content::Sealed(_) => self.store.signed.lock().remove(entry, Instant::now()),
                 Content::Private { .. } => self.store.remove_signed(entry.id, self),
                 _ => {}
             }

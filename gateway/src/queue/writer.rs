@@ -13,10 +13,11 @@ use std::{
     collections::HashMap,
     fmt::Display,
     mem,
-    sync::{Arc, Mutex, MutexGuard},
+    sync::Arc,
     time::{Duration, Instant},
 };
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::{
     runtime::Handle,
     sync::{Notify, mpsc, oneshot},
@@ -34,7 +35,6 @@ use crate::{
     clock::{Clock, Stamp},
     decode::FormatError,
     device::{Device, DeviceName, DeviceProblems, Mishap, Quota, TokenHash},
-    lock::lock,
     receipt::{Downlink, Receipt, Stage, shows_effect},
     signed::{Finding, Remarks},
     upload::{Accepted, Delivery, MessageId, Refusal},
@@ -469,7 +469,7 @@ impl Writer {
             return Ok(decided);
         }
         let private = self.store.sequences_of(finding.issuer).map_err(|_| Refusal::Storage)?;
-        let queued = lock(&self.store.signed);
+        let queued = self.store.signed.lock();
         let next = queued.after_registration(device, finding).max(finding.after_private(&private));
         let verdict = queued.check(device, finding, Instant::now()).map_err(Refusal::Signed);
         drop(queued);
@@ -506,7 +506,7 @@ impl Writer {
     }
 
     fn backlog(&self) -> MutexGuard<'_, Backlog> {
-        lock(&self.backlog)
+        self.backlog.lock()
     }
 }
 
@@ -549,7 +549,7 @@ impl DeviceUsage {
         } else {
             return Ok(None);
         };
-        if is_soft && lock(backlog).disk_allowance() >= SOFT_QUOTA_ALLOWANCE_MIN {
+        if is_soft && backlog.lock().disk_allowance() >= SOFT_QUOTA_ALLOWANCE_MIN {
             return Ok(Some(what));
         }
         let retry_after = Duration::from_millis(DAY_MS - now.as_millis() % DAY_MS);

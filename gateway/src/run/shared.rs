@@ -1,13 +1,9 @@
 //! Shared state of the listeners: creates the services, and binds the sockets.
 
-use std::{
-    net::SocketAddr,
-    path::Path,
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::{net::SocketAddr, path::Path, sync::Arc, time::Duration};
 
 use futures_util::FutureExt as _;
+use parking_lot::Mutex;
 use tokio::{
     net::{TcpListener, UdpSocket},
     sync::{mpsc, watch},

@@ -21,10 +21,11 @@ mod pipeline;
 mod restore;
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
+use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
@@ -43,7 +44,6 @@ use crate::decode::replace_wrong_times;
 use crate::device::DeviceName;
 use crate::hosted::StreamCounter;
 use crate::ingest::Ingest;
-use crate::lock::lock;
 use crate::metrics::Metrics;
 use crate::private::ChunkStore;
 use crate::queue::{Backlog, Content, Entry, NetworkBinding, Store, StoreError};
@@ -259,7 +259,7 @@ impl Sender {
                 tracing::warn!("{problem}");
             }
             // Under the lock, so that no batch has times from before a step that the clock follows.
-            let mut backlog = lock(&self.backlog);
+            let mut backlog = self.backlog.lock();
             if self.clock.end_comparison(offset_ms, is_witnessed) {
                 backlog.follow_clock(&self.clock);
                 break;
@@ -277,7 +277,7 @@ impl Sender {
 
     /// Sets the time of each message; `taken` contains the times of arrival.
     fn date(&self, entries: &mut [Entry], taken: &[(MessageId, Time)]) {
-        let backlog = lock(&self.backlog);
+        let backlog = self.backlog.lock();
         let start = backlog.start;
         let corrections = backlog.corrections.clone();
         drop(backlog);
@@ -313,7 +313,7 @@ impl Sender {
     /// Counts a reading with an impossible time, and reports its device once.
     fn report(&self, device: &DeviceName, time: Time) {
         self.metrics.device_clock_wrong();
-        let mut reported = lock(&self.wrong_clocks);
+        let mut reported = self.wrong_clocks.lock();
         if reported.insert(device.clone()) {
             let time = time.as_millis();
             let message = "wrong device clock: the gateway dates the device's readings";

@@ -8,15 +8,10 @@
 //! Subscribers poll the node after a timeout, or at once if the node requires a reader token for
 //! its events.
 
-use std::{
-    collections::HashMap,
-    mem,
-    pin::pin,
-    sync::{Arc, Mutex, MutexGuard},
-    time::Duration,
-};
+use std::{collections::HashMap, mem, pin::pin, sync::Arc, time::Duration};
 
 use futures_util::StreamExt as _;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::{
     sync::{oneshot, watch},
     time::{sleep, timeout},
@@ -26,7 +21,6 @@ use weft_core::digest::BodyId;
 use weft_tls::wait_until_set;
 
 use super::PAUSE_MAX;
-use crate::lock::lock;
 
 /// The bytes that the id of a body shares with the ids of its members, which events name.
 type BodyKey = [u8; BodyId::BUNDLE_PREFIX_BYTES];
@@ -108,7 +102,7 @@ impl OutcomeTracker {
     }
 
     fn lock(&self) -> MutexGuard<'_, HashMap<BodyKey, oneshot::Sender<Settled>>> {
-        lock(&self.expected)
+        self.expected.lock()
     }
 }
 

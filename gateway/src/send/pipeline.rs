@@ -21,12 +21,13 @@ mod submit;
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::{
-        Arc, Mutex, MutexGuard,
+        Arc,
         atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering},
     },
     time::Duration,
 };
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::{
     sync::{Notify, OwnedSemaphorePermit, Semaphore},
     task::JoinSet,
@@ -56,7 +57,6 @@ use super::{
 use crate::{
     agreements::BacklogSorter,
     device::DeviceName,
-    lock::lock,
     metrics::Flight,
     private::{PostedChunk, chunk_stream},
     queue::{Backlog, Outgoing, StoreError},
@@ -332,7 +332,7 @@ impl DeliveryPipeline {
     }
 
     fn backlog(&self) -> MutexGuard<'_, Backlog> {
-        lock(&self.sender.backlog)
+        self.sender.backlog.lock()
     }
 
     /// Returns whether protocol 8 is in force, and then lets readings gather in bundles.
@@ -359,7 +359,7 @@ impl DeliveryPipeline {
     async fn refresh_tips(&self) {
         if let Ok(tips) = self.sender.node.tips().await {
             self.work_bits.store(tips.work_bits, Ordering::Relaxed);
-            *lock(&self.beacon) = tips.anchor;
+            *self.beacon.lock() = tips.anchor;
         }
     }
 

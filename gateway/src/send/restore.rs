@@ -25,7 +25,6 @@ use super::Sender;
 use crate::{
     device::DeviceName,
     live::journal_stream,
-    lock::lock,
     private::chunk_stream,
     queue::{Entry, NextChunk, StoreError, WriteBatch},
     receipt::{Receipt, Stage},
@@ -97,7 +96,7 @@ impl Sender {
         }
         writes.mark_checked();
         writes.commit(Some(Sequence(unknown.end - 1)))?;
-        bodies.finals.iter().for_each(|(_, entries)| lock(&self.backlog).remove(entries));
+        bodies.finals.iter().for_each(|(_, entries)| self.backlog.lock().remove(entries));
         self.metrics.unknown_bodies(count);
         if count > 0 {
             tracing::warn!(

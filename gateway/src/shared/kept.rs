@@ -11,7 +11,6 @@ use weft_series::KeptSequences;
 use super::SharedCopies;
 use crate::{
     live::LiveError,
-    lock::lock,
     private::{QueryError, series::Scanner},
 };
 
@@ -61,10 +60,10 @@ impl SharedCopies {
         let Some(stream) = self.resolve(name) else { return Ok(KeptSequences::default()) };
         let key = (stream.device.generation, stream.name.clone());
         loop {
-            let next = lock(&self.0.kept).get(&key).map_or(0, |known| known.next);
+            let next = self.0.kept.lock().get(&key).map_or(0, |known| known.next);
             let page = scanner.store.read_remaining(&stream, Time::ZERO, next..u64::MAX);
             let page = scanner.wait(page)?;
-            let mut all = lock(&self.0.kept);
+            let mut all = self.0.kept.lock();
             let known = all.entry(key.clone()).or_default();
             if page.next == next {
                 return Ok(known.by_issuer.get(&issuer).cloned().unwrap_or_default());

@@ -12,7 +12,6 @@ use crate::{
         LiveError, LiveOutline, LivePage, LivePart, LiveQuery, LoadedPart, load_part,
         outline_final, read_final,
     },
-    lock::lock,
     private::{
         QueryError,
         series::{Scanner, Scope, Segment},
@@ -84,7 +83,9 @@ impl SharedCopies {
         let mut names = Vec::from_iter(self.visible().into_iter().map(|stream| stream.name));
         let devices = BTreeMap::from_iter(self.devices().into_iter().map(|it| (it.copy, it)));
         names.extend(
-            lock(&self.0.public)
+            self.0
+                .public
+                .lock()
                 .iter()
                 .filter_map(|(copy, name)| Some(format!("{}/{name}", devices.get(copy)?.partner))),
         );

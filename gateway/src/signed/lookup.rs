@@ -4,10 +4,11 @@
 //! [`SILENT_TIME`]. Known keys still verify signatures then.
 
 use std::{
-    sync::{Arc, Mutex},
+    sync::Arc,
     time::{Duration, Instant},
 };
 
+use parking_lot::Mutex;
 use quick_cache::sync::Cache;
 use tokio::{sync::Semaphore, task::JoinHandle, time::timeout};
 use weft_client::host::{AccountState, ClientError, LedgerAccount, NodeClient, codes};
@@ -25,7 +26,7 @@ use weft_delivery::{Origin, Signer};
 use weft_formats::signed::Message;
 
 use super::{Doubt, Fault, Finding, LedgerView, PrivateBody, Verdict};
-use crate::{lock::lock, upload::delivery_key};
+use crate::upload::delivery_key;
 
 /// Time for all questions about one body, and the longest wait before them.
 const ANSWER_TIME: Duration = Duration::from_secs(4);
@@ -119,13 +120,13 @@ impl Lookup {
         questions: impl Future<Output = Result<Option<(LedgerView, Verdict)>, ClientError>>,
     ) -> Option<(LedgerView, Verdict)> {
         let _turn = timeout(ANSWER_TIME, self.requests.acquire()).await.ok()?;
-        if lock(&self.timed_out).is_some_and(|at| at.elapsed() < SILENT_TIME) {
+        if self.timed_out.lock().is_some_and(|at| at.elapsed() < SILENT_TIME) {
             return None;
         }
         match timeout(ANSWER_TIME, questions).await {
             Ok(Ok(answer)) => return answer,
             Ok(Err(error)) => tracing::debug!(%error, "cannot check a signed body"),
-            Err(_) => *lock(&self.timed_out) = Some(Instant::now()),
+            Err(_) => *self.timed_out.lock() = Some(Instant::now()),
         }
         None
     }

@@ -1,10 +1,8 @@
 //! Shared store: the chunks and payments of many streams, with one writer and one bundler.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex, PoisonError},
-};
+use std::{collections::BTreeMap, sync::Arc};
 
+use parking_lot::Mutex;
 use tokio::{
     sync::{mpsc, watch},
     task::JoinHandle,
@@ -103,7 +101,7 @@ impl SharedStore {
     }
 
     fn usage_of(&self, stream: &StreamName) -> watch::Sender<()> {
-        let mut usage = self.usage.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut usage = self.usage.lock();
         usage.entry(stream.clone()).or_default().clone()
     }
 }

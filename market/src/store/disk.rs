@@ -10,15 +10,11 @@
 //! Invariant: the store changes no file in the directory before it holds the lock and has checked
 //! the format.
 
-use std::{
-    fmt,
-    ops::Range,
-    path::Path,
-    sync::{Mutex, OnceLock, PoisonError},
-};
+use std::{fmt, ops::Range, path::Path, sync::OnceLock};
 
 use bytes::Bytes;
 use fjall::{Keyspace, KeyspaceCreateOptions, KvSeparationOptions, OwnedWriteBatch, Readable as _};
+use parking_lot::Mutex;
 use weft_durable::{Database, DirectoryError, LockedDirectory};
 
 use super::{
@@ -200,7 +196,7 @@ impl fmt::Debug for FjallStore {
 
 impl Store for FjallStore {
     fn write(&self, batch: &WriteBatch) -> Result<(), StoreError> {
-        let mut bill_file = self.writing.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut bill_file = self.writing.lock();
         self.check_failure()?;
         let mut records = self.database.batch();
         for (table, key, value) in batch.iter() {

@@ -5,8 +5,10 @@
 use std::{
     collections::HashMap,
     net::{IpAddr, Ipv6Addr},
-    sync::{Arc, Mutex, PoisonError},
+    sync::Arc,
 };
+
+use parking_lot::Mutex;
 
 /// A client for limits: an IPv4 address, or an IPv6 /64, within which addresses cost nothing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -56,7 +58,7 @@ impl ClientLimiter {
 
     /// Returns a permit for a connection of `client`; `None` if the client has reached its limit.
     pub(super) fn acquire(self: &Arc<Self>, client: Client) -> Option<ClientPermit> {
-        let mut counts = self.counts.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut counts = self.counts.lock();
         let count = counts.entry(client).or_default();
         if *count >= self.most && !client.is_this_machine() {
             return None;
@@ -68,7 +70,7 @@ impl ClientLimiter {
 
 impl Drop for ClientPermit {
     fn drop(&mut self) {
-        let mut counts = self.limiter.counts.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut counts = self.limiter.counts.lock();
         if let Some(count) = counts.get_mut(&self.client) {
             *count -= 1;
             if *count == 0 {
@@ -95,6 +97,6 @@ mod tests {
         let local: Vec<_> = (0..5).map(|_| acquire("127.0.0.1")).collect();
         assert!(local.iter().all(Option::is_some), "a proxy on this machine");
         drop(local);
-        assert!(clients.counts.lock().unwrap().is_empty(), "no client is kept");
+        assert!(clients.counts.lock().is_empty(), "no client is kept");
     }
 }

@@ -21,10 +21,11 @@ mod sockets;
 use std::{
     fmt::Display,
     path::{Path, PathBuf},
-    sync::{Arc, Mutex, PoisonError},
+    sync::Arc,
     time::Duration,
 };
 
+use parking_lot::Mutex;
 use rustls::{
     CertificateError,
     Error::InvalidCertificate,
@@ -234,7 +235,7 @@ impl Certificate {
     /// Each call repeats a failed load, because a file can become readable without a change.
     fn current(&self) -> Option<Arc<CertifiedKey>> {
         let stamps = self.files.stamps();
-        let mut current = self.current.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut current = self.current.lock();
         if current.loaded != stamps {
             match self.successor(current.key.as_deref()) {
                 Ok(key) => {

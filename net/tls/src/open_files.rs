@@ -2,10 +2,7 @@
 //!
 //! Invariant: protocols without health checks leave an eighth of the connections to HTTP.
 
-use std::{
-    sync::{Mutex, MutexGuard, PoisonError},
-    time::{Duration, Instant},
-};
+use std::time::{Duration, Instant};
 
 use axum::{
     Router,
@@ -14,6 +11,7 @@ use axum::{
     middleware::{Next, from_fn},
     response::Response,
 };
+use parking_lot::{Mutex, MutexGuard};
 use weft_durable::{FilePermit, OpenFiles};
 
 /// Time for which a refusal is reported, and shortest interval between two warnings in the log.
@@ -77,7 +75,7 @@ pub fn only_probes(router: Router, refuse: fn(&str) -> Response) -> Router {
 
 fn refusals() -> MutexGuard<'static, Refusals> {
     static REFUSALS: Mutex<Refusals> = Mutex::new(Refusals { count: 0, last: None, logged: None });
-    REFUSALS.lock().unwrap_or_else(PoisonError::into_inner)
+    REFUSALS.lock()
 }
 
 fn is_recent(time: Option<Instant>) -> bool {

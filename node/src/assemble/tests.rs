@@ -6,13 +6,11 @@ mod site_disk;
 
 use std::{
     assert_matches,
-    sync::{
-        Mutex,
-        atomic::{AtomicBool, Ordering},
-    },
+    sync::atomic::{AtomicBool, Ordering},
 };
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use serde_json::Value;
 use tokio::sync::Notify;
 use weft_core::{
@@ -107,7 +105,7 @@ impl Store for Failing {
         self.store.stats()
     }
     fn space(&self) -> Option<Space> {
-        let free_bytes = self.free_bytes.lock().unwrap().unwrap_or(30 << 30);
+        let free_bytes = self.free_bytes.lock().unwrap_or(30 << 30);
         Some(Space { used_bytes: 50 << 30, free_bytes, total_bytes: 100 << 30, ..Space::default() })
     }
     fn serve(&self, request: &mut dyn FnMut(&dyn Store)) -> Result<(), StoreError> {

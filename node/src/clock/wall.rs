@@ -15,8 +15,8 @@
 use std::fs;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
-use std::sync::Mutex;
 
+use parking_lot::Mutex;
 use weft_client::host::CLOCK_DIFFERENCE_MAX;
 use weft_core::committee::Committee;
 use weft_core::digest::NodeId;
@@ -25,7 +25,6 @@ use weft_core::time::{Span, Time};
 use super::Clock;
 use super::doubt::{ClockDoubt, OpenDoubt};
 use super::step_rule::{Refusal, STEP_MAX, STEP_MIN_MS, Sample, StepRule};
-use crate::lock::lock;
 
 const FILE: &str = "clock.toml";
 /// Interval at which a refusal is written again. A reboot loses the time since the last write.
@@ -157,7 +156,7 @@ impl WallClock {
     /// Applies the rules of a site, which doubts a start long after its `newest_commit`.
     pub(crate) fn guard_start(&self, data_dir: &Path, newest_commit: Option<Time>) {
         let time = self.now();
-        let mut state = lock(&self.state);
+        let mut state = self.state.lock();
         state.is_site = true;
         state.ask_at = Some(Time::ZERO);
         state.doubt = OpenDoubt::open(data_dir, newest_commit, time, self.clock.now());
@@ -171,20 +170,20 @@ impl WallClock {
     /// Notes the committee in force. A commit has the lower median of the times of a quorum.
     pub(crate) fn follow_committee(&self, committee: &Committee, own: &NodeId) {
         let weight = committee.weigh(committee.author_of(own));
-        lock(&self.state).dates_alone = weight.saturating_mul(2) > committee.quorum();
+        self.state.lock().dates_alone = weight.saturating_mul(2) > committee.quorum();
     }
 
     /// Whether a site must not prune by the ledger time: its clock is in doubt, or the clocks of
     /// the validators have been far ahead of it.
     pub(crate) fn holds_history(&self, time: Time) -> bool {
-        let state = lock(&self.state);
+        let state = self.state.lock();
         state.doubt.is_some() || (state.is_site && state.ledger.since(time) > STEP_MAX)
     }
 
     /// Ends a doubt if the clock of a member, which shows `time`, agrees.
     pub(crate) fn compare_with_member(&self, time: Time) {
         if agree(self.now(), time) {
-            lock(&self.state).end_doubt("the clock of a member agrees");
+            self.state.lock().end_doubt("the clock of a member agrees");
         }
     }
 
@@ -195,7 +194,7 @@ impl WallClock {
 
     /// Follows the system clock as far as the rule allows, and returns all clocks.
     pub(crate) fn read(&self) -> ClockState {
-        let mut state = lock(&self.state);
+        let mut state = self.state.lock();
         let sample = self.clock.sample();
         let ledger = state.ledger;
         let step_ms = state.rule.follow(sample, ledger);
@@ -224,7 +223,7 @@ impl WallClock {
 
     /// Trusts the system clock, if it is still near the time that the operator has `seen`.
     pub(crate) fn accept(&self, seen: Time) -> Option<ClockState> {
-        let mut state = lock(&self.state);
+        let mut state = self.state.lock();
         let sample = self.clock.sample();
         if !agree(sample.system, seen) {
             return None;
@@ -238,7 +237,7 @@ impl WallClock {
 
     /// Notes a commit with the time `ledger`, which a right clock of the node shows as `own`.
     pub(crate) fn note_commit(&self, ledger: Time, own: Time) {
-        let mut state = lock(&self.state);
+        let mut state = self.state.lock();
         state.ledger = ledger;
         if !state.dates_alone && agree(ledger, own) {
             state.end_doubt("the clocks of the validators agree");
@@ -248,7 +247,7 @@ impl WallClock {
 
     /// Whether the last commits show a lasting difference between this clock and the ledger time.
     pub(crate) fn differs_from_ledger(&self) -> bool {
-        lock(&self.state).ledger_offset.lasting_ms != 0
+        self.state.lock().ledger_offset.lasting_ms != 0
     }
 
     /// Writes or removes the file, and returns all clocks.
@@ -337,7 +336,7 @@ mod tests {
         let is_doubted_after = |dates_alone, event: fn(&WallClock)| {
             let dir = tempfile::tempdir().unwrap();
             let wall = WallClock::open(Clock::start_at(day(20_007)), dir.path(), day(20_000));
-            lock(&wall.state).dates_alone = dates_alone;
+            wall.state.lock().dates_alone = dates_alone;
             wall.guard_start(dir.path(), Some(day(20_000)));
             event(&wall);
             let clocks = wall.read();

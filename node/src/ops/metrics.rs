@@ -14,9 +14,9 @@ mod open_files;
 mod time;
 
 use std::fmt;
-use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use prometheus_client::encoding::{EncodeLabelSet, text};
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
@@ -30,7 +30,6 @@ use weft_core::message::Message;
 use weft_core::time::Time;
 
 use self::gauges::GaugeMetrics;
-use crate::lock::lock;
 use crate::ops::throughput::{Throughput, ThroughputSample, ThroughputView};
 use crate::recent::Recent;
 
@@ -159,7 +158,7 @@ impl Metrics {
     }
 
     fn register(&self, version: &'static str) {
-        let mut registry = lock(&self.registry);
+        let mut registry = self.registry.lock();
         let build = Family::<Kind, Gauge>::default();
         build.get_or_create(&Kind { kind: version }).set(1);
         let r = &mut *registry;
@@ -268,7 +267,7 @@ impl Metrics {
     /// Encodes all metrics as OpenMetrics text.
     pub(crate) fn encode(&self, gauges: &Gauges) -> String {
         // Locked first, so that no answer gets the gauges of another caller.
-        let registry = lock(&self.registry);
+        let registry = self.registry.lock();
         self.gauges.set(gauges);
         // The machine counts these rejections itself.
         let known = self.mempool_rejected.get();

@@ -15,14 +15,12 @@
 
 use std::collections::VecDeque;
 use std::mem;
-use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use hdrhistogram::Histogram;
+use parking_lot::Mutex;
 use serde::Serialize;
 use weft_core::time::Time;
-
-use crate::lock::lock;
 
 /// Window of the latency percentiles, in seconds.
 const TIMES_SECONDS: usize = 60;
@@ -101,12 +99,12 @@ impl Throughput {
     /// Records an attached transaction.
     pub(crate) fn attached(&self, now: Instant) {
         self.with_slot(now, |slot| slot.attached += 1);
-        lock(&self.history).advance(self.uptime(now)).attached += 1;
+        self.history.lock().advance(self.uptime(now)).attached += 1;
     }
 
     /// Records a commit of `count` transactions, and the latencies of those attached here.
     pub(crate) fn ordered(&self, now: Instant, count: u64, took: impl Iterator<Item = Duration>) {
-        let mut history = lock(&self.history);
+        let mut history = self.history.lock();
         let interval = history.advance(self.uptime(now));
         interval.ordered += count;
         self.with_slot(now, |slot| {
@@ -120,12 +118,12 @@ impl Throughput {
 
     /// Returns the samples of the last hour. `time` is the clock of the node at `now`.
     pub(crate) fn history(&self, now: Instant, time: Time) -> Vec<ThroughputSample> {
-        lock(&self.history).samples(self.uptime(now), time)
+        self.history.lock().samples(self.uptime(now), time)
     }
 
     pub(crate) fn view(&self, now: Instant) -> ThroughputView {
         let second = self.second(now);
-        let slots = lock(&self.slots);
+        let slots = self.slots.lock();
         // The current second is incomplete and would lower the rate.
         let span = second.min(RATES_SECONDS);
         let whole = |slot: &&Slot| slot.second < second && slot.second + span >= second;
@@ -149,7 +147,7 @@ impl Throughput {
 
     fn with_slot(&self, now: Instant, change: impl FnOnce(&mut Slot)) {
         let second = self.second(now);
-        let mut slots = lock(&self.slots);
+        let mut slots = self.slots.lock();
         let at = usize::try_from(second % SLOTS as u64).unwrap_or(0);
         let Some(slot) = slots.get_mut(at) else { return };
         if slot.second != second {

@@ -3,9 +3,10 @@
 //! `weft_core::ingest` decides; this module gives it the store, a key cache, and a filter and held
 //! pool behind a lock. Any thread may call it at any time.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 use weft_core::{
     admit::{Candidate, Refusal, Rules},
@@ -20,10 +21,7 @@ use weft_core::{
 };
 use weft_storage::{Store, read_for_client};
 
-use crate::{
-    lock::lock,
-    pipeline::{key_cache::KeyCache, verifier::CachingVerifier},
-};
+use crate::pipeline::{key_cache::KeyCache, verifier::CachingVerifier};
 
 /// The checks of one node, and the state that they read.
 pub(crate) struct Checks {
@@ -84,7 +82,7 @@ impl Checks {
 
     /// Records the result of the checks, in the order of the arrivals.
     pub(crate) fn apply(&self, checked: Checked) -> Applied {
-        let applied = lock(&self.memory).apply(checked);
+        let applied = self.memory.lock().apply(checked);
         // The key may have become known after the check: then nobody else releases the transaction.
         if let Some(Input::KeyMissing { key, .. }) = &applied.input
             && self.store.key(key).is_some()
@@ -96,12 +94,12 @@ impl Checks {
 
     /// Adds a transaction that became part of the Tangle to the filter.
     pub(crate) fn attached(&self, id: &TxId) {
-        lock(&self.memory).attached(id);
+        self.memory.lock().attached(id);
     }
 
     /// Releases the transactions that wait for a key which the store holds now.
     pub(crate) fn key_known(&self, key: &KeyId) {
-        if lock(&self.memory).held.release(key) {
+        if self.memory.lock().held.release(key) {
             self.released.notify_one();
         }
     }
@@ -113,7 +111,7 @@ impl Checks {
 
     /// Takes at most `max` released transactions.
     pub(crate) fn take_released(&self, max: usize) -> Vec<Arrival> {
-        let (taken, more) = lock(&self.memory).held.take(max);
+        let (taken, more) = self.memory.lock().held.take(max);
         if more {
             self.released.notify_one();
         }
@@ -122,12 +120,12 @@ impl Checks {
 
     /// Number of held transactions, and their size in bytes.
     pub(crate) fn held_size(&self) -> (usize, u64) {
-        lock(&self.memory).held.size()
+        self.memory.lock().held.size()
     }
 
     /// Entries of the filter.
     pub(crate) fn seen_entries(&self) -> usize {
-        lock(&self.memory).seen.len()
+        self.memory.lock().seen.len()
     }
 }
 
@@ -137,7 +135,7 @@ impl NodeState for Checks {
     }
 
     fn memory<T>(&self, work: impl FnOnce(&mut Memory) -> T) -> T {
-        work(&mut lock(&self.memory))
+        work(&mut self.memory.lock())
     }
 
     fn next_position(&self) -> Position {

@@ -10,11 +10,12 @@
 use std::{
     collections::{BTreeMap, HashMap},
     sync::{
-        Arc, Mutex,
+        Arc,
         atomic::{AtomicU64, Ordering},
     },
 };
 
+use parking_lot::Mutex;
 use tokio::sync::{broadcast, oneshot, watch};
 use weft_core::{
     admit::Verified,
@@ -24,8 +25,6 @@ use weft_core::{
     time::Time,
     units::{CommitIndex, Position},
 };
-
-use crate::lock::lock;
 
 /// Recent certificates that are kept: all to which the machine can add late votes, and one more.
 const CERTIFICATES_MAX: usize = 9;
@@ -132,7 +131,7 @@ impl Feed {
     pub(crate) fn register(self: &Arc<Self>, id: TxId) -> Waiter {
         let receipt = Receipt(self.next.fetch_add(1, Ordering::Relaxed));
         let (sender, outcome) = oneshot::channel();
-        lock(&self.waiting).entry(id).or_default().push((receipt, sender));
+        self.waiting.lock().entry(id).or_default().push((receipt, sender));
         Waiter { feed: self.clone(), id, receipt, outcome }
     }
 
@@ -148,7 +147,7 @@ impl Feed {
 
     /// Reports a submission as attached, after its batch was synced.
     pub(crate) fn attached(&self, id: &TxId, position: Position, again: bool) {
-        for (_, sender) in lock(&self.waiting).remove(id).unwrap_or_default() {
+        for (_, sender) in self.waiting.lock().remove(id).unwrap_or_default() {
             // The submitter may have stopped waiting.
             let _ = sender.send(Outcome::Attached { position, again });
         }
@@ -156,7 +155,7 @@ impl Feed {
 
     /// Reports to all submitters of a transaction that the machine rejected it.
     pub(crate) fn refused(&self, id: &TxId, reason: &SubmitRefusal) {
-        for (_, sender) in lock(&self.waiting).remove(id).unwrap_or_default() {
+        for (_, sender) in self.waiting.lock().remove(id).unwrap_or_default() {
             let _ = sender.send(Outcome::Refused(reason.clone()));
         }
     }
@@ -216,7 +215,7 @@ impl Feed {
 
     /// Registers the waiter for a recovery command. `None` while another command is in flight.
     pub(crate) fn register_recovery(&self) -> Option<oneshot::Receiver<RecoveryResult>> {
-        let mut waiter = lock(&self.recovery);
+        let mut waiter = self.recovery.lock();
         waiter.is_none().then(|| {
             let (sender, result) = oneshot::channel();
             *waiter = Some(sender);
@@ -226,19 +225,19 @@ impl Feed {
 
     /// Reports the result of the recovery command in flight.
     pub(crate) fn recovered(&self, result: RecoveryResult) {
-        if let Some(waiter) = lock(&self.recovery).take() {
+        if let Some(waiter) = self.recovery.lock().take() {
             let _ = waiter.send(result);
         }
     }
 
     /// Ends all waits: no more results will come.
     pub(crate) fn close(&self) {
-        lock(&self.waiting).clear();
-        *lock(&self.recovery) = None;
+        self.waiting.lock().clear();
+        *self.recovery.lock() = None;
     }
 
     fn remove(&self, id: &TxId, receipt: Receipt) -> Option<oneshot::Sender<Outcome>> {
-        let mut waiting = lock(&self.waiting);
+        let mut waiting = self.waiting.lock();
         let waiters = waiting.get_mut(id)?;
         let place = waiters.iter().position(|(other, _)| *other == receipt)?;
         let (_, sender) = waiters.swap_remove(place);
@@ -292,7 +291,7 @@ mod tests {
         let expected = Some(Outcome::Attached { position: Position(3), again: false });
         assert_eq!(one.outcome().await, expected);
         assert_eq!(two.outcome().await, expected);
-        assert!(lock(&feed.waiting).is_empty());
+        assert!(feed.waiting.lock().is_empty());
     }
 
     #[tokio::test]
@@ -311,7 +310,7 @@ mod tests {
         let feed = Arc::new(Feed::new(4));
         let (gone, mut stays) = (feed.register(ID), feed.register(ID));
         drop(gone);
-        assert_eq!(lock(&feed.waiting).get(&ID).map(Vec::len), Some(1));
+        assert_eq!(feed.waiting.lock().get(&ID).map(Vec::len), Some(1));
         feed.close();
         assert_eq!(stays.outcome().await, None);
     }

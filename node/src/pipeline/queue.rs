@@ -7,11 +7,10 @@
 
 use std::{
     collections::VecDeque,
-    sync::{Condvar, Mutex},
     time::{Duration, Instant},
 };
 
-use crate::lock::{ignore_poison, lock};
+use parking_lot::{Condvar, Mutex};
 
 /// A bounded queue between two threads.
 #[derive(Debug)]
@@ -50,7 +49,7 @@ impl<T> Queue<T> {
     /// Queues items, each with its approximate size in bytes, and waits for room. An empty queue
     /// accepts an item of any size. The consumer is woken once per call if everything fits.
     pub(crate) fn put(&self, items: impl IntoIterator<Item = (T, usize)>) -> Result<(), Closed> {
-        let mut inner = lock(&self.inner);
+        let mut inner = self.inner.lock();
         for (item, bytes) in items {
             let full = |inner: &mut Inner<T>| {
                 let over = inner.bytes.saturating_add(bytes) > self.bytes_max;
@@ -60,7 +59,7 @@ impl<T> Queue<T> {
             };
             if full(&mut inner) {
                 self.filled.notify_one();
-                inner = ignore_poison(self.room.wait_while(inner, full));
+                self.room.wait_while(&mut inner, full);
             }
             if inner.closed {
                 return Err(Closed);
@@ -80,18 +79,16 @@ impl<T> Queue<T> {
     /// timeout, and [`Closed`] once the queue is closed and empty.
     pub(crate) fn take(&self, max: usize, wait: Option<Duration>) -> Result<Vec<T>, Closed> {
         let deadline = wait.and_then(|wait| Instant::now().checked_add(wait));
-        let mut inner = lock(&self.inner);
+        let mut inner = self.inner.lock();
         while inner.items.is_empty() && !inner.closed {
-            inner = match deadline {
-                None => ignore_poison(self.filled.wait(inner)),
+            match deadline {
+                None => self.filled.wait(&mut inner),
+                Some(deadline) if Instant::now() >= deadline => return Ok(Vec::new()),
                 Some(deadline) => {
-                    let left = deadline.saturating_duration_since(Instant::now());
-                    if left.is_zero() {
-                        return Ok(Vec::new());
-                    }
-                    ignore_poison(self.filled.wait_timeout(inner, left)).0
+                    // The loop checks the deadline itself.
+                    let _ = self.filled.wait_until(&mut inner, deadline);
                 }
-            };
+            }
         }
         if inner.items.is_empty() {
             return Err(Closed);
@@ -106,7 +103,7 @@ impl<T> Queue<T> {
 
     /// Queues `item` if the queue is empty, so that the consumer wakes up. Never waits.
     pub(crate) fn wake_with(&self, item: T) {
-        let mut inner = lock(&self.inner);
+        let mut inner = self.inner.lock();
         if inner.items.is_empty() && !inner.closed {
             inner.items.push_back((item, 0));
             self.filled.notify_one();
@@ -115,14 +112,14 @@ impl<T> Queue<T> {
 
     /// Rejects further items. Queued items can still be taken.
     pub(crate) fn close(&self) {
-        lock(&self.inner).closed = true;
+        self.inner.lock().closed = true;
         self.room.notify_all();
         self.filled.notify_all();
     }
 
     /// Number of queued items.
     pub(crate) fn len(&self) -> usize {
-        lock(&self.inner).items.len()
+        self.inner.lock().items.len()
     }
 }
 

@@ -1,17 +1,15 @@
 //! Split link: passes reports of a missed recovery to the API, and the operator's answer back.
 
-use std::{
-    mem,
-    sync::{Arc, Mutex},
-};
+use std::{mem, sync::Arc};
 
+use parking_lot::Mutex;
 use tokio::sync::watch;
 use weft_core::{
     digest::NodeId,
     machine::{Machine, SplitStatus},
 };
 
-use crate::{lock::lock, ops::split::describe};
+use crate::ops::split::describe;
 
 /// Shared by the machine thread, the writer and the API.
 #[derive(Clone)]
@@ -30,11 +28,11 @@ impl SplitLink {
 
     /// Queues the answer of the operator for the next step of the machine.
     pub(crate) fn dismiss(&self, reporters: Vec<NodeId>) {
-        lock(&self.dismissed).extend(reporters);
+        self.dismissed.lock().extend(reporters);
     }
 
     pub(super) fn apply_dismissals(&self, machine: &mut Machine) {
-        let reporters = mem::take(&mut *lock(&self.dismissed));
+        let reporters = mem::take(&mut *self.dismissed.lock());
         if !reporters.is_empty() {
             machine.dismiss_recovery_reports(&reporters);
         }

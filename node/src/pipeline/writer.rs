@@ -8,12 +8,13 @@
 
 use std::{
     sync::{
-        Arc, Mutex,
+        Arc,
         atomic::{AtomicUsize, Ordering},
     },
     time::Instant,
 };
 
+use parking_lot::Mutex;
 use weft_core::machine::Batch;
 use weft_storage::{
     Store, StoreError,
@@ -22,7 +23,6 @@ use weft_storage::{
 
 use crate::{
     clock::Clock,
-    lock::lock,
     ops::metrics::Metrics,
     pipeline::{
         activity::MachineActivity,
@@ -107,7 +107,7 @@ impl<'a, E> Writer<'a, E> {
 
     /// The last durable batch syncs for all. Effects before the first durable batch do not wait.
     fn write(&self, outputs: Vec<Output<E>>) -> Result<(), StoreError> {
-        let mut release = lock(&self.release);
+        let mut release = self.release.lock();
         let last_durable = outputs.iter().rposition(|output| output.durable);
         let mut written = Vec::new();
         let mut awaits_sync = false;

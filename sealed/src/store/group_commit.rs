@@ -126,9 +126,8 @@ async fn write_all(
 
 #[cfg(test)]
 mod tests {
-    use std::sync::{Condvar, Mutex};
-
     use bytes::Bytes;
+    use parking_lot::{Condvar, Mutex};
     use tokio::sync::Notify;
 
     use super::*;
@@ -146,8 +145,7 @@ mod tests {
     impl Store for BlockedStore {
         fn write(&self, batch: &WriteBatch) -> Result<(), StoreError> {
             self.entered.notify_one();
-            let is_open = self.is_open.lock().unwrap();
-            drop(self.opened.wait_while(is_open, |is_open| !*is_open).unwrap());
+            self.opened.wait_while(&mut self.is_open.lock(), |is_open| !*is_open);
             self.inner.write(batch)
         }
 
@@ -187,7 +185,7 @@ mod tests {
             tokio::task::yield_now().await;
         }
         assert_eq!(store.read(Table::Counter, b"k").unwrap(), None);
-        *store.is_open.lock().unwrap() = true;
+        *store.is_open.lock() = true;
         store.opened.notify_all();
         for write in writes {
             write.await.unwrap().unwrap();
@@ -206,7 +204,7 @@ mod tests {
         }
         let open = async {
             tokio::task::yield_now().await;
-            *store.is_open.lock().unwrap() = true;
+            *store.is_open.lock() = true;
             store.opened.notify_all();
         };
         let flush_and_read = async {

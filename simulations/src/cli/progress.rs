@@ -2,12 +2,10 @@
 //!
 //! Invariant: the bar is drawn on terminals only, and does not influence results.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Mutex, PoisonError},
-};
+use std::collections::BTreeMap;
 
 use indicatif::{ProgressBar, ProgressStyle};
+use parking_lot::Mutex;
 
 use crate::scenario::{
     campaign::{Stop, Watch},
@@ -64,7 +62,7 @@ impl Bar {
     }
 
     fn step(&self, job: Job, permille: u64) {
-        let mut moved = self.moved.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut moved = self.moved.lock();
         let before = moved.entry((job.point, job.seed)).or_default();
         let after = permille.min(STEPS).max(*before);
         self.bar.inc(after - *before);

@@ -4,11 +4,9 @@
 //! credential looks unused, and none has the time of an earlier one. Without a use, nothing is
 //! written.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Mutex, MutexGuard, PoisonError},
-};
+use std::collections::BTreeMap;
 
+use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
 use weft_sdk::{Error, site::credentials::CredentialKind};
 
@@ -96,7 +94,7 @@ impl LastUses {
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<String, u64>> {
-        self.times.lock().unwrap_or_else(PoisonError::into_inner)
+        self.times.lock()
     }
 }
 

@@ -3,11 +3,9 @@
 //! Invariant: a Grant is in [`Access::pending`] from before it is sent until its share is stored.
 //! Once no request holds it, it is abandoned: it opens nothing, and the upkeep revokes it.
 
-use std::{
-    collections::BTreeSet,
-    sync::{MutexGuard, PoisonError},
-};
+use std::collections::BTreeSet;
 
+use parking_lot::MutexGuard;
 use weft_sdk::Error;
 
 use super::{Access, AccessStore};
@@ -65,7 +63,7 @@ impl AccessStore {
     }
 
     fn held(&self) -> MutexGuard<'_, BTreeSet<String>> {
-        self.held.lock().unwrap_or_else(PoisonError::into_inner)
+        self.held.lock()
     }
 }
 

@@ -9,12 +9,13 @@ use std::{
     collections::BTreeMap,
     net::{IpAddr, Ipv4Addr},
     str::FromStr,
-    sync::{Arc, Mutex, PoisonError},
+    sync::Arc,
     time::{Duration, Instant},
 };
 
 use if_addrs::IfAddr;
 use ipnet::{IpNet, Ipv4Net};
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use weft_gateway::hosted::PlainPorts;
 use weft_registry::{DeviceName, Registry, TokenHash};
@@ -92,7 +93,7 @@ impl PlainAccess {
 
     /// Reads the subnets again after a moment, because a provider can change them at any time.
     fn is_in_own_subnet(&self, address: IpAddr) -> bool {
-        let mut known = self.subnets.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.subnets.lock();
         known.take_if(|(read, _)| read.elapsed() >= SUBNETS_TIME);
         let (_, subnets) = known.get_or_insert_with(|| (Instant::now(), own_subnets()));
         subnets.iter().any(|subnet| subnet.contains(&address))

@@ -3,11 +3,9 @@
 //! A login gets signatures of digests, which tell the site nothing about their purpose. So the site
 //! remembers them, and recognises one when it arrives at the endpoint for readers.
 
-use std::{
-    collections::VecDeque,
-    sync::{Arc, Mutex, PoisonError},
-};
+use std::{collections::VecDeque, sync::Arc};
 
+use parking_lot::Mutex;
 use weft_client::host::machine_time;
 use weft_core::address::Address;
 use weft_gateway::hosted::{AccessRules, ReaderRequest, TokenGroup};
@@ -29,7 +27,7 @@ pub(crate) struct GatewayRules(pub(crate) Arc<Site>);
 
 impl RecentSignatures {
     pub(crate) fn add(&self, signature: &[u8], login: &LoggedIn) {
-        let mut recent = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut recent = self.0.lock();
         if recent.len() == SIGNATURES_MAX {
             recent.pop_front();
         }
@@ -38,7 +36,7 @@ impl RecentSignatures {
 
     fn find(&self, signature: &[u8]) -> Option<LoggedIn> {
         let digest = TokenHash::of(signature);
-        let mut recent = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut recent = self.0.lock();
         let at = recent.iter().rposition(|(known, _)| *known == digest)?;
         let (_, login) = recent.remove(at)?;
         recent.push_back((digest, login.clone()));

@@ -6,9 +6,10 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     path::PathBuf,
-    sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError},
+    sync::{Arc, OnceLock},
 };
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::{
     sync::{Mutex as AsyncMutex, OwnedMutexGuard, watch},
     task::spawn_blocking,
@@ -157,7 +158,7 @@ impl AlarmStore {
     }
 
     pub(super) fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     /// Applies and stores the change of a person. After an error, nothing has changed.
@@ -203,7 +204,7 @@ impl AlarmStore {
     ) -> Result<T, Error> {
         let store = self.clone();
         let task = spawn_blocking(move || {
-            let _writing = store.writing.lock().unwrap_or_else(PoisonError::into_inner);
+            let _writing = store.writing.lock();
             write(&store)
         });
         task.await.map_err(Error::failed)?

@@ -16,10 +16,10 @@ use std::{
     fs,
     io::{self, Write as _},
     path::Path,
-    sync::{Mutex, PoisonError},
     time::Duration,
 };
 
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::{
     runtime,
@@ -306,7 +306,7 @@ fn take(
 ) -> Result<Backup, Error> {
     // The copies of one backup must stay out of the snapshot of another.
     static TAKING: Mutex<()> = Mutex::new(());
-    let _taking = TAKING.lock().unwrap_or_else(PoisonError::into_inner);
+    let _taking = TAKING.lock();
     remove_scratch(folder)?;
     let shared = received::stored_devices(folder)?;
     let mut backup = snapshot(folder)?;

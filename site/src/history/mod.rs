@@ -18,10 +18,10 @@ mod repeat;
 use std::{
     fs, io,
     path::{Path, PathBuf},
-    sync::{Mutex, PoisonError},
     time::Duration,
 };
 
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::{sync::watch, time::sleep};
 use weft_core::{
@@ -125,7 +125,7 @@ pub(crate) async fn complete(site: &Site) {
         let stored = result.and_then(|list| history.store(&rejoin, list));
         let problem = stored.err().map(|error| error.to_string());
         let has_failed = problem.is_some();
-        *history.problem.lock().unwrap_or_else(PoisonError::into_inner) = problem;
+        *history.problem.lock() = problem;
         if has_failed {
             sleep(RETRY_PAUSE).await;
         }
@@ -208,7 +208,7 @@ impl History {
                 )
             });
         }
-        let problem = self.problem.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let problem = self.problem.lock().clone();
         let next = problem.unwrap_or_else(|| "keep the site and the validators running".to_owned());
         self.is_rejoining().then(|| {
             format!("the site rejoins after a second history, so changes and shares wait; {next}")

@@ -3,11 +3,9 @@
 //! Invariants: a fact changes only when somebody changes the setting, so it has no state of
 //! operation. A secret, a payload or the value of a tag appears only as a hidden digest.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Mutex, PoisonError},
-};
+use std::collections::BTreeMap;
 
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use weft_registry::{DeviceFiles, DeviceRecord, Retentions, TokenHash};
@@ -238,7 +236,7 @@ fn all_tokens(site: &Site) -> Result<Facts, Error> {
 impl DeviceFacts {
     /// A removed device has no fact, although its record stays.
     fn update(&self, files: DeviceFiles) -> Facts {
-        let mut last = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last = self.0.lock();
         let (changed, mut facts) = match last.take() {
             Some((old, facts)) => (files.changed_since(&old), facts),
             None => (files.names(), Facts::new()),

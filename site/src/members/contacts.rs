@@ -6,11 +6,12 @@
 use std::{
     collections::{BTreeMap, HashMap},
     net::{SocketAddr, ToSocketAddrs as _},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
     time::Duration,
 };
 
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
+use parking_lot::{Mutex, MutexGuard};
 use tokio::{
     sync::Semaphore,
     task::{JoinSet, spawn_blocking},
@@ -119,7 +120,7 @@ impl Contacts {
     }
 
     fn all(&self) -> MutexGuard<'_, HashMap<NodeId, Contact>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

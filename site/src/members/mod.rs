@@ -29,9 +29,10 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     hash::{DefaultHasher, Hash as _, Hasher as _},
     path::Path,
-    sync::{Arc, Mutex, PoisonError},
+    sync::Arc,
 };
 
+use parking_lot::Mutex;
 use tokio::sync::watch;
 use weft_client::host::Currency;
 use weft_core::{address::NetworkKind, digest::NodeId, genesis::Genesis, keys::Sign as _};
@@ -166,7 +167,7 @@ impl Members {
     }
 
     pub(crate) fn roster(&self) -> Arc<Roster> {
-        let mut view = self.view.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut view = self.view.lock();
         let directory = self.file.get();
         let access = self.access.get();
         if !Arc::ptr_eq(&view.directory, &directory) || !Arc::ptr_eq(&view.access, &access) {
@@ -185,7 +186,7 @@ impl Members {
 
     /// Keeps members from claiming the names of the site's devices, which commands also accept.
     pub(crate) fn reserve_names(&self, device_names: Vec<String>) {
-        let mut view = self.view.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut view = self.view.lock();
         if view.device_names != device_names {
             *view = View { device_names, ..View::default() };
         }

@@ -57,7 +57,7 @@ pub(crate) struct Network {
     /// Held for the cards of a site that is not preferred. Callers get their turns in order.
     receiving: Mutex<()>,
     /// Held while the node gets its list, so that no older list replaces a newer one.
-    admitting: std::sync::Mutex<()>,
+    admitting: parking_lot::Mutex<()>,
 }
 
 impl Network {
@@ -80,7 +80,7 @@ impl Network {
             contacts: Contacts::default(),
             answers: AnswerCache::default(),
             receiving: Mutex::default(),
-            admitting: std::sync::Mutex::default(),
+            admitting: parking_lot::Mutex::default(),
         })
     }
 

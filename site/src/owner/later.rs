@@ -9,9 +9,10 @@
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
     ops::Range,
-    sync::{Mutex, MutexGuard, OnceLock, PoisonError},
+    sync::OnceLock,
 };
 
+use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
 use weft_client::host::{
     BodyView, Cursor, HistoryEntry, LedgerAccount, TxOutcome, codes, machine_time,
@@ -311,7 +312,7 @@ impl LaterPayments {
     }
 
     fn signed(&self) -> MutexGuard<'_, VecDeque<BodyId>> {
-        self.signed.lock().unwrap_or_else(PoisonError::into_inner)
+        self.signed.lock()
     }
 }
 

@@ -11,12 +11,13 @@ use std::{
     io,
     num::NonZeroU64,
     sync::{
-        Arc, Mutex, PoisonError,
+        Arc,
         atomic::{AtomicU64, Ordering},
     },
     time::Duration,
 };
 
+use parking_lot::Mutex;
 use tokio::{sync::OwnedSemaphorePermit, task::spawn_blocking, time::timeout};
 use weft_gateway::{
     live::{LiveError, LivePart, LiveRow},
@@ -265,11 +266,11 @@ impl SharedSorter {
             Order::Desc => (u64::MAX - time, stream, u64::MAX - place, u64::MAX - count),
         };
         let bytes = decoded_bytes(&row.decoded);
-        self.rows.lock().unwrap_or_else(PoisonError::into_inner).push(key, row, bytes)
+        self.rows.lock().push(key, row, bytes)
     }
 
     fn take_before(&self, end: Option<u64>) -> io::Result<Vec<SiteRow>> {
-        let mut sorter = self.rows.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut sorter = self.rows.lock();
         let mut page = Vec::<SiteRow>::new();
         let mut bytes = 0;
         let mut last_time = None;

@@ -20,7 +20,6 @@ use weft_sealed::access::Deletion;
 use super::{
     catalog::{Catalog, Comparison, CopyRecord},
     fetch::{Fetch, OwnerGateway},
-    lock,
     offers::{self, Admission, NameCache, Offer},
 };
 use crate::{
@@ -160,17 +159,17 @@ impl Keeper<'_> {
     async fn round(&mut self) -> Result<(), Error> {
         let received = &self.site.received;
         while self.tasks.try_join_next().is_some() {}
-        let erased = std::mem::take(&mut lock(&received.progress).erased);
+        let erased = std::mem::take(&mut received.progress.lock().erased);
         // The next save of the alarms repeats a failed one.
         if let Err(error) = alarms::forget_shared(self.site, &erased).await {
             tracing::warn!(%error, "the stored alarms can still have erased readings of a partner");
         }
 
         // Before the ledger is read: a Grant that a new one replaces is refused too.
-        let refusals = lock(&received.progress).refused.clone();
+        let refusals = received.progress.lock().refused.clone();
         let commit = self.site.node_client().status().await?.finality.committed;
         let offers = offers::find(self.site, &mut self.names).await?;
-        lock(&received.offers).clone_from(&offers);
+        received.offers.lock().clone_from(&offers);
         let admitted = offers.iter().filter(|offer| offer.admission == Admission::Admitted);
         let admitted = Vec::from_iter(admitted);
         let catalog = self.update_catalog(&admitted, &refusals, commit).await?;
@@ -181,7 +180,7 @@ impl Keeper<'_> {
         self.copies.retain(|number, _| kept.contains(number));
         self.gateways.retain(|owner, _| admitted.iter().any(|offer| offer.owner == *owner));
         {
-            let mut progress = lock(&received.progress);
+            let mut progress = received.progress.lock();
             progress.streams.retain(|number, _| kept.contains(number));
             progress.omissions.retain(|(number, _), _| kept.contains(number));
             progress.refused.retain(|number, _| !refusals.contains_key(number));

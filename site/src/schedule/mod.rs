@@ -8,12 +8,9 @@
 mod calendar;
 pub(crate) mod folder;
 
-use std::{
-    collections::BTreeMap,
-    sync::{Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{collections::BTreeMap, time::Duration};
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::{sync::Notify, time::Instant};
 use weft_gateway::hosted::next_tick;
 
@@ -76,6 +73,6 @@ impl<K: Ord> Attempts<K> {
     }
 
     fn failures(&self) -> MutexGuard<'_, BTreeMap<K, Failure>> {
-        self.failures.lock().unwrap_or_else(PoisonError::into_inner)
+        self.failures.lock()
     }
 }

@@ -3,13 +3,10 @@
 //! The authority has no name constraints, because the site must certify each host that it gets
 //! later, and Mbed TLS refuses them. So its name tells people not to install it in a browser.
 
-use std::{
-    net::IpAddr,
-    path::Path,
-    sync::{Mutex, PoisonError},
-};
+use std::{net::IpAddr, path::Path};
 
 use data_encoding::BASE64;
+use parking_lot::Mutex;
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
     KeyUsagePurpose, SanType, SerialNumber,
@@ -69,7 +66,7 @@ impl Name {
 
 /// Replaces each certificate that lacks a wanted name, or that no longer fits authority and key.
 pub(super) fn certify(folder: &Folder, wanted: &Wanted) -> Result<(), Error> {
-    let _issuing = ISSUING.lock().unwrap_or_else(PoisonError::into_inner);
+    let _issuing = ISSUING.lock();
     let authority = open_authority(folder)?;
     let key = match read_key(&folder.tls(KEY))? {
         Some(key) => key,

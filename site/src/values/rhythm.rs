@@ -2,12 +2,9 @@
 //!
 //! Invariant: Home and the alarm rules take that silence from here, so they agree.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Mutex, PoisonError},
-    time::Duration,
-};
+use std::{collections::BTreeMap, time::Duration};
 
+use parking_lot::Mutex;
 use tokio::time::Instant;
 use weft_client::host::{content::NamedValue, machine_time, series::Selector};
 use weft_gateway::live::LiveQuery;
@@ -90,7 +87,7 @@ pub(crate) async fn add_limits(site: &Site, readings: &mut [NewestReading]) {
 }
 
 async fn add_limit(site: &Site, reading: &mut NewestReading) {
-    let all = || site.values.rhythms.0.lock().unwrap_or_else(PoisonError::into_inner);
+    let all = || site.values.rhythms.0.lock();
     let key = (reading.stream.clone(), reading.tags.clone());
     let kept = all().get(&key).copied();
     if let Some(kept) = kept.filter(|it| it.newest == reading.time && it.at.elapsed() < KEPT_TIME) {

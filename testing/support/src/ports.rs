@@ -11,8 +11,9 @@ use std::{
     net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket},
     ops::Range,
     process,
-    sync::{Mutex, PoisonError},
 };
+
+use parking_lot::Mutex;
 
 /// Above the ports of `weft dev`.
 const FIRST: u16 = 15_000;
@@ -37,7 +38,7 @@ pub fn base_port() -> u16 {
 /// free.
 pub fn reserve_node_ports() -> Option<(u16, u16)> {
     static UNUSED: Mutex<Range<u16>> = Mutex::new(0..0);
-    let mut unused = UNUSED.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut unused = UNUSED.lock();
     if unused.is_empty() {
         let base = reserve_block()?;
         *unused = base..base + NODES_MAX;

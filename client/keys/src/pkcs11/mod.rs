@@ -9,10 +9,7 @@ mod login;
 mod thread;
 mod uri;
 
-use std::{
-    mem,
-    sync::{Arc, Mutex},
-};
+use std::{mem, sync::Arc};
 
 use cryptoki::{
     error::{Error, RvError},
@@ -23,10 +20,11 @@ use cryptoki::{
     object::{Attribute, AttributeType, KeyType, MlDsaParameterSetType, ObjectClass, ObjectHandle},
     session::Session,
 };
+use parking_lot::Mutex;
 use weft_core::keys::{PublicKey, Scheme};
 
 use self::{login::Login, uri::Uri};
-use super::{Backend, BackendError, Key, lock};
+use super::{Backend, BackendError, Key};
 
 /// Opens the key of the URI with `attributes`. With a scheme in `create`, generates the key first.
 pub(super) fn open(attributes: &str, create: Option<Scheme>) -> Result<Key, BackendError> {
@@ -52,7 +50,7 @@ impl Backend for TokenKey {
     fn sign(&self, message: &[u8]) -> Result<Vec<u8>, BackendError> {
         let connection = self.0.clone();
         let message = message.to_vec();
-        thread::call(move || lock(&connection).sign(&message))
+        thread::call(move || connection.lock().sign(&message))
     }
 }
 

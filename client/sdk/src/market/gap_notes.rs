@@ -1,11 +1,8 @@
 //! Notes about gaps: states missing chunks as times, with their likely cause, once per run.
 
-use std::{
-    ops::Range,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{ops::Range, sync::Arc, time::Duration};
 
+use parking_lot::{Mutex, MutexGuard};
 use serde_json::{Value, json};
 use tokio::time::timeout;
 use weft_client::host::market::{BuyerEndpoint, locate_gap};
@@ -98,7 +95,7 @@ impl GapNotes {
     }
 
     fn reported(&self) -> MutexGuard<'_, ChunkSet> {
-        self.reported.lock().unwrap_or_else(PoisonError::into_inner)
+        self.reported.lock()
     }
 }
 

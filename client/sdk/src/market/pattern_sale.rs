@@ -3,9 +3,10 @@
 use std::{
     collections::{BTreeSet, HashMap},
     path::Path,
-    sync::{Mutex, MutexGuard, Once, PoisonError},
+    sync::Once,
 };
 
+use parking_lot::{Mutex, MutexGuard};
 use weft_client::host::{StreamFilter, machine_time, market::SaleDetails};
 use weft_core::{time::Time, tx::StreamName};
 use weft_market::access::SESSIONS_MAX;
@@ -209,7 +210,7 @@ impl<'a> PatternSource<'a> {
     }
 
     fn relisted(&self) -> MutexGuard<'_, BTreeSet<String>> {
-        self.relisted.lock().unwrap_or_else(PoisonError::into_inner)
+        self.relisted.lock()
     }
 }
 

@@ -5,10 +5,10 @@
 use std::{
     collections::BTreeMap,
     path::{Path, PathBuf},
-    sync::{Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::{sync::Notify, task::spawn_blocking, time::sleep};
 use weft_core::digest::BodyId;
 use weft_text::files::beside;
@@ -61,7 +61,7 @@ impl PaymentsFile {
     }
 
     fn ticks(&self) -> MutexGuard<'_, PaidTicks> {
-        self.ticks.lock().unwrap_or_else(PoisonError::into_inner)
+        self.ticks.lock()
     }
 }
 

@@ -16,9 +16,10 @@ use std::{
     fs, mem,
     ops::{Range, RangeInclusive},
     path::{Path, PathBuf},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
 };
 
+use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
 use weft_client::host::{
     content::signed::Message,
@@ -426,7 +427,7 @@ impl PrivateSource {
     }
 
     fn progress(&self) -> MutexGuard<'_, Progress> {
-        self.progress.lock().unwrap_or_else(PoisonError::into_inner)
+        self.progress.lock()
     }
 
     fn save(&self, cursor: &Cursor) -> Result<(), Error> {

@@ -3,13 +3,9 @@
 //! Invariant: only the user's gateway, a share that the user passed, and a partner of the user's
 //! site select a device. Another received Grant selects none, because each account can give one.
 
-use std::{
-    collections::HashMap,
-    net::SocketAddr,
-    path::Path,
-    sync::{Arc, Mutex, PoisonError},
-};
+use std::{collections::HashMap, net::SocketAddr, path::Path, sync::Arc};
 
+use parking_lot::Mutex;
 use weft_client::host::{
     FixedPeer, NodeClient,
     market::{MarketError, ledger_view},
@@ -272,7 +268,7 @@ pub(crate) type Gateways = HashMap<(NodeId, SocketAddr), Arc<RemoteGateway>>;
 impl StreamAccess {
     /// Uses the socket in `known` for this gateway, so that many streams need only one.
     pub(crate) fn share_gateway(&mut self, known: &Mutex<Gateways>) {
-        let mut known = known.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = known.lock();
         let endpoint = (self.gateway.endpoint.id, self.gateway.endpoint.address);
         self.gateway = known.entry(endpoint).or_insert_with(|| self.gateway.clone()).clone();
     }

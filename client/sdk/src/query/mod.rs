@@ -22,9 +22,10 @@ mod summaries;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use weft_client::host::content::series::drop_outdated_probes;
 use weft_client::host::content::signed::Mark;
 use weft_client::host::content::table::{CellStyle, parse_columns};
@@ -324,7 +325,7 @@ impl Query {
         }
         if let Some(opened) = &self.opened {
             let limit = self.selection.limit.unwrap_or(PAGE_READINGS).into();
-            let page = opened.lock().unwrap_or_else(PoisonError::into_inner).next_page(limit)?;
+            let page = opened.lock().next_page(limit)?;
             self.is_complete = !page.more;
             return Ok((page, true));
         }

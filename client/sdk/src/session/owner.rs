@@ -10,10 +10,11 @@
 
 use std::{
     path::{Path, PathBuf},
-    sync::{Arc, Mutex, MutexGuard, PoisonError, Weak},
+    sync::{Arc, Weak},
 };
 
 use futures_util::future::BoxFuture;
+use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
 use weft_core::tx::{Payload, SealedBody};
 #[doc(hidden)]
@@ -151,5 +152,5 @@ pub(crate) fn hosted(key: &Path) -> Option<Arc<dyn OwnerSigner>> {
 }
 
 fn hosted_signers() -> MutexGuard<'static, Vec<(PathBuf, Weak<dyn OwnerSigner>)>> {
-    HOSTED.lock().unwrap_or_else(PoisonError::into_inner)
+    HOSTED.lock()
 }

@@ -3,12 +3,9 @@
 //! Invariant: the next sequence is read after the lock is taken, and stored before its release.
 //! Each body other than a batch is a [`Change`]; the seller's store keeps the batches.
 
-use std::{
-    collections::VecDeque,
-    path::PathBuf,
-    sync::{self, Arc, MutexGuard, PoisonError},
-};
+use std::{collections::VecDeque, path::PathBuf, sync::Arc};
 
+use parking_lot::MutexGuard;
 use tokio::{sync::Mutex, time::sleep};
 use weft_client::host::{Poster, market::SealGuard};
 use weft_core::{
@@ -44,7 +41,7 @@ type SharedChange = Arc<Mutex<Change>>;
 /// The account of a market command, which checks the funds and locks the key for each signature.
 pub struct SharedKey {
     state: Mutex<KeyState>,
-    changes: sync::Mutex<VecDeque<(BodyId, SharedChange)>>,
+    changes: parking_lot::Mutex<VecDeque<(BodyId, SharedChange)>>,
     poster: Arc<Poster>,
     funds: Funds,
     notes: Notes,
@@ -60,7 +57,7 @@ impl SharedKey {
     /// The key stays locked until [`Self::share`].
     pub fn new(account: Account, poster: Arc<Poster>, funds: Funds, notes: Notes) -> Self {
         let state = Mutex::new(KeyState { account, is_shared: false });
-        Self { state, changes: sync::Mutex::default(), poster, funds, notes }
+        Self { state, changes: parking_lot::Mutex::default(), poster, funds, notes }
     }
 
     /// Lets other commands use the key. A registration must be final before: it stores no sequence.
@@ -148,7 +145,7 @@ impl SharedKey {
     }
 
     fn changes(&self) -> MutexGuard<'_, VecDeque<(BodyId, SharedChange)>> {
-        self.changes.lock().unwrap_or_else(PoisonError::into_inner)
+        self.changes.lock()
     }
 
     fn find(&self, body: BodyId) -> Option<SharedChange> {

@@ -5,8 +5,9 @@
 //!
 //! Left out on purpose: protocol, parameters, key schemes and committee, which change at an epoch.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::{Mutex, MutexGuard};
 use weft_core::{address::NetworkKind, digest::GenesisId, tx::NetworkId};
 
 use super::NodeClient;
@@ -36,7 +37,7 @@ pub(super) struct KeptConstants(Arc<Mutex<Option<NetworkConstants>>>);
 
 impl KeptConstants {
     fn lock(&self) -> MutexGuard<'_, Option<NetworkConstants>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

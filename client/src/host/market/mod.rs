@@ -45,8 +45,6 @@ mod signers;
 mod site;
 mod web;
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
-
 use tokio::task::spawn_blocking;
 use weft_core::digest::BodyId;
 use weft_core::keys::KeyError;
@@ -180,10 +178,6 @@ async fn blocking<R: Clone + Send + 'static, T: Send + 'static>(
 ) -> Result<T, MarketError> {
     let records = records.clone();
     Ok(spawn_blocking(move || work(records)).await.map_err(|_| OpenError::Stopping)??)
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Returns 32 random bytes for a key.

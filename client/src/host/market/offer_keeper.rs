@@ -3,12 +3,9 @@
 //! Invariant: only the ledger time decides. A halt moves the expiry, so the local clock can pass
 //! an expiry that the ledger never reaches.
 
-use std::{
-    future::pending,
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::{future::pending, sync::Arc, time::Duration};
 
+use parking_lot::Mutex;
 use tokio::{
     sync::{Notify, watch},
     time::{sleep, timeout},
@@ -29,7 +26,6 @@ use super::{
     HttpLedger, MarketError, blocking,
     ledger::{found_or_none, ledger_error},
     listing::{WantedOffer, record_end, time_of_updates},
-    lock,
     site::Offers,
 };
 use crate::host::content::offer::{Profile, ProfileObserver, Sensor};
@@ -106,20 +102,20 @@ impl Observations {
     }
 
     pub(super) fn add(&self, stream: &str, reading: &Reading) {
-        if lock(&self.observer).observe(stream, reading) {
+        if self.observer.lock().observe(stream, reading) {
             self.changed.notify_one();
         }
     }
 
     pub(super) fn set_sensor(&self, sensor: Sensor) {
-        *lock(&self.sensor) = Some(sensor);
+        *self.sensor.lock() = Some(sensor);
         self.changed.notify_one();
         self.sensor_changed.notify_one();
     }
 
     fn profile(&self) -> Profile {
-        let mut profile = lock(&self.observer).profile().clone();
-        profile.sensor.clone_from(&lock(&self.sensor));
+        let mut profile = self.observer.lock().profile().clone();
+        profile.sensor.clone_from(&self.sensor.lock());
         profile
     }
 }

@@ -3,15 +3,16 @@
 //! Invariant: no sequence with a batch of a sold stream is skipped. A second copy of the seller
 //! must collide there, because it would seal other readings under the same chunk number.
 
-use std::{collections::BTreeSet, sync::Mutex};
+use std::collections::BTreeSet;
 
+use parking_lot::Mutex;
 use weft_core::{
     codec::Decode as _,
     tx::{Body, ContentType, Transaction},
     units::Sequence,
 };
 
-use super::{HttpLedger, history::indexed_batches, lock};
+use super::{HttpLedger, history::indexed_batches};
 use crate::host::{BodyView, ClientError, Cursor, HistoryEntry};
 
 /// Sequences that one call can skip.
@@ -23,11 +24,11 @@ pub(super) struct SoldStreams(Mutex<BTreeSet<String>>);
 
 impl SoldStreams {
     pub(super) fn add(&self, stream: &str) {
-        lock(&self.0).insert(stream.to_owned());
+        self.0.lock().insert(stream.to_owned());
     }
 
     fn contains(&self, stream: &str) -> bool {
-        lock(&self.0).contains(stream)
+        self.0.lock().contains(stream)
     }
 }
 

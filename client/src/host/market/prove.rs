@@ -12,9 +12,9 @@
 //! from its offer. An invented channel harms only the buyer that invented it.
 
 use std::collections::VecDeque;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::time::{Instant, sleep};
 use weft_core::address::Address;
 use weft_core::digest::{BodyId, KeyId, TxId};
@@ -116,7 +116,7 @@ impl BatchProver {
     }
 
     fn trust(&self) -> MutexGuard<'_, Trust> {
-        self.trust.lock().unwrap_or_else(PoisonError::into_inner)
+        self.trust.lock()
     }
 }
 
@@ -135,7 +135,7 @@ impl RecentVerifier {
     }
 
     fn recent(&self) -> MutexGuard<'_, VecDeque<ValidSignature>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

@@ -4,9 +4,10 @@ use std::{
     collections::HashMap,
     net::SocketAddr,
     path::Path,
-    sync::{Arc, Mutex, OnceLock},
+    sync::{Arc, OnceLock},
 };
 
+use parking_lot::Mutex;
 use tokio::{net::TcpListener, sync::watch, task::JoinHandle};
 use weft_core::{
     address::NetworkKind,
@@ -18,7 +19,7 @@ use weft_market::drive::{Lapse, LapseReceiver, Ledger as _, SellerPort, SellerRo
 use weft_net::{AlpnEndpoint, AlpnListener};
 use weft_tls::{ServedCertificate, bind_tcp};
 
-use super::{HttpLedger, MarketError, SellerEndpoint, lock, random_secret, web};
+use super::{HttpLedger, MarketError, SellerEndpoint, random_secret, web};
 
 /// The sockets of a seller. Dropping the site closes them.
 pub struct SellerSite {
@@ -144,10 +145,10 @@ impl SellerSite {
 
     /// Serves the buyers of a sale.
     pub(super) fn add(&self, port: SellerPort, listing: Listing, is_net: bool) {
-        lock(&self.offers.listed).insert(listing.id, (listing, is_net));
+        self.offers.listed.lock().insert(listing.id, (listing, is_net));
         self.offers.router.add(port);
-        if let Some(guests) = lock(&self.guests).take() {
-            *lock(&self.acceptor) = Some(tokio::spawn(accept(guests, self.offers.clone())));
+        if let Some(guests) = self.guests.lock().take() {
+            *self.acceptor.lock() = Some(tokio::spawn(accept(guests, self.offers.clone())));
         }
     }
 }
@@ -155,23 +156,23 @@ impl SellerSite {
 impl Offers {
     /// The offer as listed at the start of its sale, with the name of its unit.
     pub(super) fn terms(&self, offer: &BodyId) -> Option<(Listing, &'static str)> {
-        let (listing, is_net) = lock(&self.listed).get(offer)?.clone();
+        let (listing, is_net) = self.listed.lock().get(offer)?.clone();
         let unit = if is_net { OfferDetails::NET_UNIT } else { listing.offer.unit.name() };
         Some((listing, unit))
     }
 
     pub(super) fn remove(&self, offer: &BodyId) {
-        lock(&self.listed).remove(offer);
+        self.listed.lock().remove(offer);
     }
 
     pub(super) fn count(&self) -> usize {
-        lock(&self.listed).len()
+        self.listed.lock().len()
     }
 }
 
 impl Drop for SellerSite {
     fn drop(&mut self) {
-        lock(&self.acceptor).iter().for_each(JoinHandle::abort);
+        self.acceptor.lock().iter().for_each(JoinHandle::abort);
     }
 }
 

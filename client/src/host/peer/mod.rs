@@ -10,10 +10,11 @@ mod link;
 
 use std::{
     net::SocketAddr,
-    sync::{Arc, Mutex, PoisonError},
+    sync::Arc,
     time::{Duration, Instant},
 };
 
+use parking_lot::Mutex;
 use tokio::time::timeout;
 use weft_core::{
     address::Address, device::Device, keys::Sign, state_proof::StateProof, time::Span,
@@ -176,7 +177,7 @@ impl LocalPeer {
 
     /// Calls `step` with the verifier and the reading of its timer.
     fn verify<T>(&self, step: impl FnOnce(&mut Verifier, Span) -> T) -> T {
-        let mut verifier = self.verifier.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut verifier = self.verifier.lock();
         let uptime = uptime(self.started);
         verifier.raise_time(machine_time(), uptime);
         step(&mut verifier, uptime)

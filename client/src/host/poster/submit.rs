@@ -5,10 +5,10 @@
 
 use std::{
     collections::VecDeque,
-    sync::{Mutex, PoisonError},
     time::{Duration, Instant},
 };
 
+use parking_lot::Mutex;
 use tokio::{task::spawn_blocking, time::sleep};
 use weft_core::{
     codec::Encode as _,
@@ -134,13 +134,13 @@ pub(super) struct SentBodies(Mutex<VecDeque<(BodyId, SealedBody)>>);
 
 impl SentBodies {
     fn insert(&self, id: BodyId, sealed: &SealedBody) {
-        let mut bodies = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut bodies = self.0.lock();
         bodies.truncate(CACHED_MAX - 1);
         bodies.push_front((id, sealed.clone()));
     }
 
     pub(super) fn find(&self, id: BodyId) -> Option<SealedBody> {
-        let bodies = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let bodies = self.0.lock();
         bodies.iter().find(|(cached, _)| *cached == id).map(|(_, sealed)| sealed.clone())
     }
 }
@@ -271,7 +271,7 @@ impl Poster {
     /// Returns an attachment point whose tips no other transaction of this poster uses, if
     /// possible.
     async fn attach_point(&self) -> Result<AttachPoint, ClientError> {
-        let kept = self.tips.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let kept = self.tips.lock().take();
         let fresh = kept.filter(|(at, kept)| at.elapsed() < TIPS_FRESH && kept.tips.len() >= 2);
         let (at, mut tips) = match fresh {
             Some(fresh) => fresh,
@@ -282,22 +282,22 @@ impl Poster {
         let parents = choose_parents(&pair, [random_number(), random_number()]);
         let parents = below_root(self.root().await, parents);
         let point = AttachPoint { parents, anchor: tips.anchor, work_bits: tips.work_bits };
-        *self.tips.lock().unwrap_or_else(PoisonError::into_inner) = Some((at, tips));
+        *self.tips.lock() = Some((at, tips));
         Ok(point)
     }
 
     /// Returns the transaction that registers the account, until it is ordered.
     async fn root(&self) -> Option<TxId> {
-        let root = (*self.root.lock().unwrap_or_else(PoisonError::into_inner))?;
+        let root = (*self.root.lock())?;
         let is_ordered = self.node.transaction(root).await.is_ok_and(|tx| tx.fate.commit.is_some());
         if is_ordered {
-            *self.root.lock().unwrap_or_else(PoisonError::into_inner) = None;
+            *self.root.lock() = None;
         }
         (!is_ordered).then_some(root)
     }
 
     pub(super) fn forget_tips(&self) {
-        *self.tips.lock().unwrap_or_else(PoisonError::into_inner) = None;
+        *self.tips.lock() = None;
     }
 }
 

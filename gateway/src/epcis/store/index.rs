@@ -24,7 +24,7 @@ use weft_core::{
 use weft_trace::{INDEX_VERSION, IndexKey, Order, Record};
 
 use super::{CHUNK, EpcisError, GAP, OriginNumber, TraceStore, key, key_fields};
-use crate::{device::EventStream, lock::lock, upload::delivery_key};
+use crate::{device::EventStream, upload::delivery_key};
 
 const INDEX: u8 = b'i';
 pub(super) const VERSION: &[u8] = b"iv";
@@ -73,7 +73,7 @@ impl TraceStore {
 
     /// Returns one warning per stream with invalid readings.
     pub(crate) fn warnings(&self) -> Result<Vec<String>, EpcisError> {
-        let origins = lock(&self.origins).clone();
+        let origins = self.origins.lock().clone();
         let mut warnings = Vec::new();
         for (number, origin) in origins {
             let role = if origin.device == self.device { "company" } else { "source" };

@@ -12,11 +12,12 @@ mod view;
 use std::{
     collections::{BTreeMap, BTreeSet},
     path::Path,
-    sync::{Mutex, OnceLock},
+    sync::OnceLock,
     time::{Duration, Instant},
 };
 
 use fjall::{Keyspace, KeyspaceCreateOptions, OwnedWriteBatch};
+use parking_lot::Mutex;
 use tokio::sync::watch;
 use weft_core::{
     address::{Address, NetworkKind},
@@ -41,7 +42,7 @@ pub(crate) use self::{
     view::{Scope, View},
 };
 use super::EpcisError;
-use crate::{device::TokenHash, lock::lock};
+use crate::device::TokenHash;
 
 /// Format of the directory. Each change of a record outside the index needs a new number.
 const FORMAT: &str = "weft-trace 1";
@@ -162,7 +163,7 @@ impl TraceStore {
 
     /// Stores the time of the last contact with a source.
     pub(crate) fn set_contact(&self, id: &[u8; 32], contact: Time) -> Result<(), EpcisError> {
-        let _appending = lock(&self.next_position);
+        let _appending = self.next_position.lock();
         let cursor = Cursor { contact, ..self.cursor(id)? };
         let mut batch = self.database.batch();
         batch.insert(&self.records, key(CURSOR, &[id]), cursor.to_bytes());
@@ -171,7 +172,7 @@ impl TraceStore {
 
     /// Moves the cursor to the chunk `next`, and notes that the chunks before it are lost.
     pub(crate) fn skip(&self, origin: &Origin, id: &[u8; 32], next: u64) -> Result<(), EpcisError> {
-        let _appending = lock(&self.next_position);
+        let _appending = self.next_position.lock();
         let cursor = self.cursor(id)?;
         let mut batch = self.database.batch();
         if next <= cursor.next_chunk {
@@ -194,7 +195,7 @@ impl TraceStore {
         FinalChunk { posted, readings, proof }: FinalChunk,
         now: Time,
     ) -> Result<(), EpcisError> {
-        let mut next = lock(&self.next_position);
+        let mut next = self.next_position.lock();
         let mut batch = self.database.batch();
         self.check_writable()?;
         let number = self.register(origin);
@@ -218,7 +219,7 @@ impl TraceStore {
             batch.insert(&self.records, position_key(PROOF, first), proof);
         } else {
             batch.insert(&self.records, unproved_key(number, first), []);
-            lock(&self.unproved).insert((number, first));
+            self.unproved.lock().insert((number, first));
         }
         self.commit(batch)
     }
@@ -230,9 +231,9 @@ impl TraceStore {
         from: u64,
     ) -> Result<Option<(u64, PostedBatch)>, EpcisError> {
         let Some(number) = self.number_of(origin.device, &origin.stream) else { return Ok(None) };
-        let found = lock(&self.unproved).range((number, from)..=(number, u64::MAX)).next().copied();
+        let found = self.unproved.lock().range((number, from)..=(number, u64::MAX)).next().copied();
         let Some((_, first)) = found else { return Ok(None) };
-        let _appended = lock(&self.next_position);
+        let _appended = self.next_position.lock();
         if self.check_writable().is_err() {
             return Ok(None);
         }
@@ -246,22 +247,22 @@ impl TraceStore {
         batch.insert(&self.records, position_key(PROOF, first), proof);
         batch.remove(&self.records, unproved_key(origin, first));
         self.commit(batch)?;
-        lock(&self.unproved).remove(&(origin, first));
+        self.unproved.lock().remove(&(origin, first));
         Ok(())
     }
 
     fn load(&self) -> Result<(), EpcisError> {
         for record in self.database.prefix([ORIGIN]) {
             let (key, value) = record.into_inner()?;
-            lock(&self.origins).insert(key_fields(&key).u32()?, Origin::from_bytes(&value)?);
+            self.origins.lock().insert(key_fields(&key).u32()?, Origin::from_bytes(&value)?);
         }
         for record in self.database.prefix([UNPROVED]) {
             let key = record.key()?;
             let mut fields = key_fields(&key);
-            lock(&self.unproved).insert((fields.u32()?, u64::from_be_bytes(fields.array()?)));
+            self.unproved.lock().insert((fields.u32()?, u64::from_be_bytes(fields.array()?)));
         }
         if let Some(last) = self.database.prefix([READING]).next_back() {
-            *lock(&self.next_position) = u64::from_be_bytes(key_fields(&last.key()?).array()?) + 1;
+            *self.next_position.lock() = u64::from_be_bytes(key_fields(&last.key()?).array()?) + 1;
         }
         Ok(())
     }
@@ -269,21 +270,21 @@ impl TraceStore {
     /// Returns the number of a known or new origin, and takes its current name.
     fn register(&self, origin: &Origin) -> OriginNumber {
         let known = self.number_of(origin.device, &origin.stream);
-        let mut origins = lock(&self.origins);
+        let mut origins = self.origins.lock();
         let number = known.unwrap_or_else(|| origins.keys().next_back().map_or(1, |last| last + 1));
         origins.insert(number, origin.clone());
         number
     }
 
     fn number_of(&self, device: Address, stream: &StreamName) -> Option<OriginNumber> {
-        let origins = lock(&self.origins);
+        let origins = self.origins.lock();
         let found = origins.iter().find(|(_, one)| one.device == device && one.stream == *stream);
         found.map(|(number, _)| *number)
     }
 
     fn origin(&self, number: OriginNumber) -> Result<Origin, EpcisError> {
         let missing = || format!("the trace store lacks origin {number}; restore a backup");
-        lock(&self.origins).get(&number).cloned().ok_or_else(|| EpcisError::Storage(missing()))
+        self.origins.lock().get(&number).cloned().ok_or_else(|| EpcisError::Storage(missing()))
     }
 
     /// Reads a record that must exist.

@@ -83,7 +83,7 @@ fn views_show_each_event_once_also_after_a_restart_and_a_rebuild() {
         assert!(events(&store, &Scope::Partner(stream("packer/epcis/0000000c"))).is_empty());
         assert!(store.warnings().unwrap().concat().contains("farm: invalid events skipped: 2;"));
         assert_eq!(store.next_unproved(&origin(OWN), 0).unwrap(), None);
-        assert_eq!(*lock(&store.next_position), 12);
+        assert_eq!(*store.next_position.lock(), 12);
         store
     };
     drop(check(store));

@@ -21,7 +21,6 @@ use super::index::{MAIN_PARTITION, entry_key};
 use super::{
     CHUNK, EpcisError, Origin, PROOF, PostedBatch, READING, StoredReading, TraceStore, position_key,
 };
-use crate::lock::lock;
 
 /// Selection of records by their stream.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -88,7 +87,7 @@ impl Lookup for View<'_> {
             // The Grant names the device. The issuer of a batch without proof is only a claim.
             company: Company { id: self.store.company_id(origin.device), name: origin.name },
             recorded: reading.time.as_millis().cast_signed(),
-            proved: !lock(&self.store.unproved).contains(&(number, position - u64::from(item))),
+            proved: !self.store.unproved.lock().contains(&(number, position - u64::from(item))),
         }))
     }
 }

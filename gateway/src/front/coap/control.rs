@@ -20,7 +20,6 @@ use crate::{
     control::{ControlKind, ControlMessage},
     decode::Declared,
     device::DeviceName,
-    lock::lock,
     upload::{CONTROL_BYTES_MAX, ControlError, Refusal},
 };
 
@@ -52,7 +51,7 @@ pub(super) fn send(
         return Ok(reply_to_block(ResponseType::Continue, request));
     };
     let key = exchange_key(request, from, &payload);
-    let mut sent = lock(&server.last_sent);
+    let mut sent = server.last_sent.lock();
     if sent.get(&device) != Some(&key) {
         server.control.send(&device, target, payload.into())?;
         sent.insert(device, key);
@@ -103,7 +102,7 @@ pub(super) fn take_command(
         ));
     }
     let key = exchange_key(request, from, &[]);
-    let mut taken = lock(&server.last_taken);
+    let mut taken = server.last_taken.lock();
     if taken.get(&device).is_none_or(|last| last.request != key)
         && let Some(delivery) = server.control.commands.listen(device.clone(), |_| true).take()
     {

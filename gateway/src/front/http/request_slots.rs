@@ -2,14 +2,12 @@
 //!
 //! Invariant: a request waits for a common slot only while its device is within its share.
 
-use std::{
-    collections::HashMap,
-    sync::{Arc, Mutex},
-};
+use std::{collections::HashMap, sync::Arc};
 
+use parking_lot::Mutex;
 use tokio::sync::{AcquireError, OwnedSemaphorePermit, Semaphore, SemaphorePermit};
 
-use crate::{device::DeviceName, lock::lock};
+use crate::device::DeviceName;
 
 /// Maximum concurrent requests of all devices, and of one device. Further requests wait.
 const REQUESTS_MAX: usize = 32;
@@ -35,7 +33,7 @@ impl RequestSlots {
     }
 
     fn share(&self, device: &DeviceName) -> Arc<Semaphore> {
-        let mut shares = lock(&self.shares);
+        let mut shares = self.shares.lock();
         shares.retain(|_, share| Arc::strong_count(share) > 1);
         let new = || Arc::new(Semaphore::new(DEVICE_REQUESTS_MAX));
         shares.entry(device.clone()).or_insert_with(new).clone()
@@ -59,6 +57,6 @@ mod tests {
         assert_eq!(held.each_ref().map(Vec::len), [8, 0, 8, 8, 8, 0]);
         drop(held);
         assert_eq!(take_all("e").len(), 8);
-        assert_eq!(lock(&slots.shares).len(), 1);
+        assert_eq!(slots.shares.lock().len(), 1);
     }
 }

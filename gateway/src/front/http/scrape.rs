@@ -14,9 +14,7 @@ use tokio::task::spawn_blocking;
 use weft_core::time::Time;
 
 use super::{Http, problem};
-use crate::{
-    device::DeviceName, hosted::AnonymousRequest, lock::lock, queue::StoreError, upload::Refusal,
-};
+use crate::{device::DeviceName, hosted::AnonymousRequest, queue::StoreError, upload::Refusal};
 
 const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
@@ -35,7 +33,7 @@ pub(super) async fn metrics(
         http.metrics.expiries.update(http.certificate.as_ref(), is_anonymous, now);
         http.metrics.withheld(is_anonymous);
         http.metrics.resources.update(http.current.dir());
-        let stats = lock(&http.backlog).stats();
+        let stats = http.backlog.lock().stats();
         http.metrics.text(stats, devices, http.clock.now())
     });
     match text.await {

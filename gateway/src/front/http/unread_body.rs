@@ -3,10 +3,7 @@
 //! Many clients read no response before they have sent the whole body. A closed connection would
 //! give such a client a broken pipe in place of the cause.
 
-use std::{
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
 use axum::{
     body::{Body, BodyDataStream, HttpBody as _},
@@ -19,10 +16,10 @@ use futures_util::{
     StreamExt as _,
     stream::{Fuse, poll_fn},
 };
+use parking_lot::Mutex;
 use tokio::time::timeout;
 
 use super::BODY_TIME;
-use crate::lock::lock;
 
 /// Size up to which a body fits into the buffers of its connection, in bytes.
 const BUFFERED_BYTES: u64 = 8 << 10;
@@ -47,7 +44,7 @@ pub(super) async fn discard_after_refusal(request: Request, next: Next) -> Respo
 }
 
 fn shared_body(chunks: Arc<Mutex<Fuse<BodyDataStream>>>) -> Body {
-    Body::from_stream(poll_fn(move |context| lock(&chunks).poll_next_unpin(context)))
+    Body::from_stream(poll_fn(move |context| chunks.lock().poll_next_unpin(context)))
 }
 
 async fn discard(body: Body) {

@@ -3,14 +3,12 @@
 //! Invariant: the log gets no text of the client except the name of a known device, because each
 //! field of CONNECT can hold a token.
 
-use std::{collections::BTreeMap, sync::Mutex, time::Duration};
+use std::{collections::BTreeMap, time::Duration};
 
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use crate::{
-    device::{DeviceDirectory, DeviceName},
-    lock::lock,
-};
+use crate::device::{DeviceDirectory, DeviceName};
 
 /// Time in which a warning is not repeated.
 const PERIOD: Duration = Duration::from_secs(60);
@@ -47,7 +45,7 @@ impl LoginLog {
     }
 
     fn admit(&self, login: &RefusedLogin, now: Instant) -> bool {
-        let mut recent = lock(&self.0);
+        let mut recent = self.0.lock();
         recent.retain(|_, time| now.duration_since(*time) < PERIOD);
         let is_due = recent.len() < WARNINGS_MAX && !recent.contains_key(login);
         if is_due {

@@ -37,12 +37,13 @@ mod wire;
 use std::{
     collections::BTreeMap,
     sync::{
-        Arc, Mutex, MutexGuard,
+        Arc,
         atomic::{AtomicU64, Ordering},
     },
 };
 
 use bytes::Bytes;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::{
     io::{AsyncRead, AsyncWrite},
     sync::{mpsc, watch},
@@ -59,7 +60,6 @@ use crate::{
     hosted::{RewindTest, access::HostRules, plain::Transport},
     ingest::Ingest,
     live::LiveReadings,
-    lock::lock,
     metrics::Metrics,
     queue::CurrentStore,
     receipt::Downlink,
@@ -188,7 +188,7 @@ impl Connections {
     }
 
     fn list(&self) -> MutexGuard<'_, BTreeMap<ConnectionKey, Connection>> {
-        lock(&self.list)
+        self.list.lock()
     }
 
     /// Returns the keys of the connected clients of `device`.

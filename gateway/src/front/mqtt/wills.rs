@@ -5,19 +5,15 @@
 //! Wills are in memory only. A shutdown stores the waiting wills. A shutdown drops the delayed
 //! wills of connected clients, because those clients can resume their sessions after the restart.
 
-use std::{
-    collections::HashMap,
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::{collections::HashMap, sync::Arc, time::Duration};
 
+use parking_lot::Mutex;
 use tokio::{sync::watch, task::AbortHandle, time::timeout};
 use weft_tls::wait_until_set;
 
 use crate::{
     device::DeviceName,
     ingest::{Ingest, Submission},
-    lock::lock,
 };
 
 /// Maximum waiting wills. A further will is stored without its delay.
@@ -52,18 +48,18 @@ impl Wills {
         delay: Duration,
         mut stop: watch::Receiver<bool>,
     ) {
-        if delay.is_zero() || lock(&self.waiting).len() >= WAITING_MAX {
+        if delay.is_zero() || self.waiting.lock().len() >= WAITING_MAX {
             return self.store(will).await;
         }
         if *stop.borrow() {
             return;
         }
         // Locked first, so that the timer finds the will.
-        let mut waiting = lock(&self.waiting);
+        let mut waiting = self.waiting.lock();
         let wills = self.clone();
         let timer = tokio::spawn(async move {
             let _ = timeout(delay, wait_until_set(&mut stop)).await;
-            let due = lock(&wills.waiting).remove(&client);
+            let due = wills.waiting.lock().remove(&client);
             if let Some((will, _)) = due {
                 wills.store(will).await;
             }
@@ -73,7 +69,7 @@ impl Wills {
 
     /// Cancels the will of a resumed session (MQTT-3.1.3-9), and stores that of a replaced session.
     pub(super) async fn handle_connect(&self, client: [u8; 32], is_resumed: bool) {
-        let Some((will, timer)) = lock(&self.waiting).remove(&client) else { return };
+        let Some((will, timer)) = self.waiting.lock().remove(&client) else { return };
         timer.abort();
         if !is_resumed {
             self.store(will).await;

@@ -5,12 +5,9 @@
 //!
 //! Invariant: a segment that may have lost readings is read again.
 
-use std::{
-    collections::BTreeMap,
-    ops::Range,
-    sync::{Arc, Mutex},
-};
+use std::{collections::BTreeMap, ops::Range, sync::Arc};
 
+use parking_lot::Mutex;
 use quick_cache::{Weighter, unsync::Cache};
 use weft_core::{address::Address, time::Time};
 use weft_sealed::access::{PrivateStream, StreamLayout};
@@ -23,7 +20,6 @@ use super::{
     scanner::{Scanner, Scope},
     segment::{Extent, SEGMENT_CHUNKS, SEGMENT_READINGS, Segment, holes},
 };
-use crate::lock::lock;
 
 /// Maximum size of all outlines, in bytes. An evicted outline is built again.
 const OUTLINES_BYTES_MAX: u64 = 32 << 20;
@@ -78,7 +74,7 @@ impl Outlines {
             since: scope.since,
             is_in_fleet: layout.is_in_fleet,
         };
-        let mut outline = lock(&self.0).get(&key).cloned().unwrap_or_default();
+        let mut outline = self.0.lock().get(&key).cloned().unwrap_or_default();
         outline.obey(layout);
         let mut index = Index::open(scanner, &scope.stream, layout);
         index.complete(|chunks| outline.readings_in(chunks))?;
@@ -92,7 +88,7 @@ impl Outlines {
         let result = outline.fill(scanner, scope, &holes(layout.kept.clone(), taken.into_iter()));
         segments.extend(outline.segments.values().cloned());
         if !outline.segments.is_empty() {
-            lock(&self.0).insert(key, outline);
+            self.0.lock().insert(key, outline);
         }
         segments.retain(|segment| segment.extent.times.end > since);
         segments.sort_by_key(|segment| segment.chunks.start);

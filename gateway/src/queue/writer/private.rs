@@ -10,7 +10,6 @@ use std::ops::RangeInclusive;
 use super::{Group, Writer};
 use crate::{
     device::{DeviceName, TokenHash},
-    lock::lock,
     queue::{QueuedMessage, Signer, StoreError, WriteBatch},
     receipt::{Receipt, Stage},
     signed::{Finding, Pin, PrivateBody, Remarks, UsedSequences},
@@ -92,7 +91,7 @@ impl Writer {
         writes.set_signer(signer, pin, &used);
         let message = QueuedMessage { copy: finding.private_copy(), signed: message.clone() };
         self.store.add_signed(MessageId(number.0 + 1), *numbers.end(), &message, writes);
-        lock(&self.store.recent_messages).push(numbers.clone(), message.copy);
+        self.store.recent_messages.lock().push(numbers.clone(), message.copy);
         let receipt = receipt(name, number, finding);
         writes.keep_receipt(&receipt);
         group.private.signers.push((signer, pin, used));

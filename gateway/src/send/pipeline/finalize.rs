@@ -12,10 +12,11 @@
 
 use std::{
     collections::BTreeMap,
-    sync::{Arc, Mutex, atomic::Ordering},
+    sync::{Arc, atomic::Ordering},
     time::{Duration, Instant},
 };
 
+use parking_lot::Mutex;
 use tokio::{
     sync::Notify,
     task::spawn_blocking,
@@ -36,7 +37,6 @@ use super::{DeliveryPipeline, FAILURE_PAUSE, InFlightBody, PAUSE_MIN, PendingOut
 use crate::{
     account::AccountProblem,
     device::DeviceName,
-    lock::lock,
     queue::{Entry, Outgoing, StoreError, WriteBatch},
     receipt::{Receipt, Stage},
 };
@@ -306,7 +306,7 @@ impl DeliveryPipeline {
 
     /// Whether new bodies must wait.
     pub(super) fn is_paused(&self) -> bool {
-        !lock(&self.refused.bodies).is_empty() || self.sender.key.problem().is_some()
+        !self.refused.bodies.lock().is_empty() || self.sender.key.problem().is_some()
     }
 
     /// Keeps a body of the gateway that took no effect, and can still do so.
@@ -324,7 +324,7 @@ impl DeliveryPipeline {
         let sequence = sealed.body.sequence;
         let body =
             Arc::new(InFlightBody { signed_after, ..self.in_flight(sealed, outgoing, None) });
-        lock(&self.refused.bodies).insert(sequence, body.clone());
+        self.refused.bodies.lock().insert(sequence, body.clone());
         body
     }
 
@@ -344,7 +344,7 @@ impl DeliveryPipeline {
 
     /// Handles the oldest bodies. Returns whether one of them has stopped waiting.
     async fn resume_page(self: &Arc<Self>) -> Result<bool, ResumeError> {
-        let waiting = Vec::from_iter(lock(&self.refused.bodies).values().cloned());
+        let waiting = Vec::from_iter(self.refused.bodies.lock().values().cloned());
         // Only a refusal shows that the gateway needs a membership for its bodies.
         let obstacle = self.poster.obstacle().await?;
         let obstacle = obstacle.filter(|obstacle| obstacle.is_key() || !waiting.is_empty());
@@ -438,7 +438,7 @@ impl DeliveryPipeline {
         } else {
             self.requeue_after(body, Span::default()).await;
         }
-        lock(&self.refused.bodies).remove(&body.sealed.body.sequence);
+        self.refused.bodies.lock().remove(&body.sealed.body.sequence);
         true
     }
 }

@@ -10,12 +10,9 @@
 //!
 //! Invariant: a held body leaves the disk only together with the write of its final receipt.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
+use parking_lot::Mutex;
 use tokio::{sync::Notify, time::timeout};
 use weft_client::host::{ClientError, codes};
 use weft_core::{
@@ -31,7 +28,6 @@ use weft_delivery::Verdict;
 
 use super::{DeliveryPipeline, InFlightBody, finalize::ResumeError};
 use crate::{
-    lock::lock,
     queue::{Content, HeldRecord, Outgoing, StoreError},
     receipt::Stage,
 };
@@ -84,7 +80,7 @@ impl DeliveryPipeline {
     pub(super) fn load_held(&self) -> Result<(), StoreError> {
         let counts = self.sender.store.held_counts()?;
         self.sender.metrics.held(counts.values().sum());
-        *lock(&self.held.counts) = counts;
+        *self.held.counts.lock() = counts;
         Ok(())
     }
 
@@ -119,7 +115,7 @@ impl DeliveryPipeline {
 
     /// Changes the number of held bodies of `issuer`. Returns false if that would exceed a limit.
     fn count_held(&self, issuer: Address, change: isize) -> bool {
-        let mut counts = lock(&self.held.counts);
+        let mut counts = self.held.counts.lock();
         let own = counts.get(&issuer).copied().unwrap_or(0).saturating_add_signed(change);
         let all = counts.values().sum::<usize>().saturating_add_signed(change);
         if own > ISSUER_BODIES_MAX || all > BODIES_MAX {
@@ -136,7 +132,7 @@ impl DeliveryPipeline {
     /// Posts or drops held bodies as their devices change, until the future is dropped.
     pub(in crate::send) async fn release_held(self: Arc<Self>) {
         loop {
-            let issuers = Vec::from_iter(lock(&self.held.counts).keys().copied());
+            let issuers = Vec::from_iter(self.held.counts.lock().keys().copied());
             if issuers.is_empty() {
                 self.held.added.notified().await;
                 continue;

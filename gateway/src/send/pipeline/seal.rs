@@ -29,7 +29,6 @@ use super::{DeliveryPipeline, InFlightBody, PAUSE_MIN};
 use crate::{
     agreements::{ActiveReport, GapTerms, WaitingReading},
     device::DeviceName,
-    lock::lock,
     queue::{
         BodyContent, Content, Entry, NextBody, NextChunk, Outgoing, Packing, ScheduledBatch,
         ScheduledMember, StoreError, WriteBatch, member_of,
@@ -224,7 +223,7 @@ impl DeliveryPipeline {
         };
         let waiting = Vec::from_iter(entries.iter().map(reading));
         let now = clock.date(self.now());
-        let delay = lock(&self.sorter).release(stream, report, terms, waiting, now);
+        let delay = self.sorter.lock().release(stream, report, terms, waiting, now);
         if let Some(delay) = delay
             && entries.len() < SORTED_MAX
         {
@@ -297,7 +296,7 @@ impl DeliveryPipeline {
         let sequence = self.take_sequence();
         let sealed = self.sign(sequence, payload, time)?;
         let outgoing = Outgoing { sequence: Some(sequence), sealed: sealed.to_bytes(), entries };
-        let signed_after = lock(&self.beacon).index;
+        let signed_after = self.beacon.lock().index;
         Ok(InFlightBody { signed_after, ..self.in_flight(sealed, Arc::new(outgoing), permit) })
     }
 
@@ -317,7 +316,7 @@ impl DeliveryPipeline {
         // body is newer.
         if sequence >= SequenceRestart::FLOOR_MIN {
             Handle::current().block_on(self.refresh_tips());
-            draft = draft.beacon(*lock(&self.beacon));
+            draft = draft.beacon(*self.beacon.lock());
         }
         draft.time(time).seal(&*self.sender.key).map_err(SealFailure::of)
     }
@@ -480,7 +479,7 @@ impl DeliveryPipeline {
     /// The batch is scheduled before, so an arrival during an outage hides the readings that waited
     /// behind it.
     pub(super) async fn read_periods(&self, device: &DeviceName) -> Periods {
-        let known_until = *lock(&self.starts_known_until);
+        let known_until = *self.starts_known_until.lock();
         let mut stages = BTreeMap::new();
         for id in self.sender.reported.agreements_of(device) {
             let stage = loop {
@@ -502,7 +501,7 @@ impl DeliveryPipeline {
     pub(super) async fn learn_starts(&self) {
         let Ok(network) = self.sender.node.network().await else { return };
         if self.sender.reported.await_derived(network.last_commit.index).await {
-            let mut known = lock(&self.starts_known_until);
+            let mut known = self.starts_known_until.lock();
             *known = Time::from_millis(network.last_commit.time).max(*known);
         }
     }

@@ -1,11 +1,9 @@
 //! Ciphertext cache: the newest sealed chunks in memory, older ones in the store.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Mutex, PoisonError},
-};
+use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use tokio::task::spawn_blocking;
 
 use crate::store::SellerRecords;
@@ -31,7 +29,7 @@ impl CiphertextCache {
 
     /// Adds a new chunk, and evicts the oldest ones beyond the size limit.
     pub(super) fn insert(&self, sequence: u64, ciphertext: Bytes) {
-        let mut newest = self.newest.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut newest = self.newest.lock();
         newest.bytes += ciphertext.len();
         newest.chunks.insert(sequence, ciphertext);
         while newest.bytes > self.bytes_max
@@ -42,7 +40,7 @@ impl CiphertextCache {
     }
 
     pub(super) fn remove(&self, sequence: u64) {
-        let mut newest = self.newest.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut newest = self.newest.lock();
         let length = newest.chunks.remove(&sequence).map_or(0, |ciphertext| ciphertext.len());
         newest.bytes = newest.bytes.saturating_sub(length);
     }
@@ -50,7 +48,7 @@ impl CiphertextCache {
     /// Returns the ciphertext of a chunk from the cache or from disk; `None` if it was deleted.
     pub(super) async fn read(&self, sequence: u64) -> Option<Bytes> {
         let cached = |newest: &Newest| newest.chunks.get(&sequence).cloned();
-        let cached = cached(&self.newest.lock().unwrap_or_else(PoisonError::into_inner));
+        let cached = cached(&self.newest.lock());
         if cached.is_some() {
             return cached;
         }

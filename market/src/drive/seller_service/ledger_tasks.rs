@@ -6,12 +6,9 @@
 //! - At most one request of each kind waits per channel, and [`HELLOS_MAX`] for unknown channels.
 //! - A failed request is repeated, and never reported as a result.
 
-use std::{
-    collections::HashMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{collections::HashMap, sync::Arc, time::Duration};
 
+use parking_lot::Mutex;
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore, mpsc},
     task::JoinHandle,
@@ -138,7 +135,7 @@ impl LedgerTasks {
     ) {
         let LedgerPermits { lookups, changes, .. } = &self.permits;
         let permits = if change.is_some() { changes.clone() } else { lookups.clone() };
-        if lock(&self.waiting).insert(request, change).is_some() {
+        if self.waiting.lock().insert(request, change).is_some() {
             return;
         }
         let ledger = self.ledger.clone();
@@ -148,7 +145,7 @@ impl LedgerTasks {
         tokio::spawn(async move {
             // The semaphore is never closed.
             let Ok(_permit) = permits.acquire_owned().await else { return };
-            let change = lock(&waiting).remove(&request).flatten();
+            let change = waiting.lock().remove(&request).flatten();
             let mut claimed = None;
             if let Some((payload, index)) = change {
                 match submit(&*ledger, payload).await {
@@ -180,10 +177,6 @@ impl Drop for LedgerTasks {
     fn drop(&mut self) {
         self.commits.abort();
     }
-}
-
-fn lock(waiting: &Mutex<WaitingRequests>) -> MutexGuard<'_, WaitingRequests> {
-    waiting.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 async fn look_up(ledger: &dyn Ledger, id: BodyId, claimed: Option<u32>) -> TaskEvent {

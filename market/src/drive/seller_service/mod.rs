@@ -21,15 +21,9 @@ mod router;
 mod supply;
 mod task_event;
 
-use std::{
-    any::Any,
-    collections::HashMap,
-    ops::Range,
-    panic::{RefUnwindSafe, UnwindSafe},
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::{any::Any, collections::HashMap, ops::Range, sync::Arc, time::Duration};
 
+use parking_lot::Mutex;
 use tokio::{
     sync::{broadcast, mpsc, oneshot, watch},
     task::{JoinHandle, spawn_blocking},
@@ -187,11 +181,6 @@ pub struct SellerService {
     final_end: watch::Receiver<u64>,
     actor: JoinHandle<()>,
 }
-
-// The released type has both traits. Only the store behind the port lacks them, and the port never
-// writes to that store.
-impl UnwindSafe for SellerService {}
-impl RefUnwindSafe for SellerService {}
 
 impl SellerService {
     /// Starts the service with the records of an earlier run: sends unfinished batches again, and

@@ -6,12 +6,9 @@
 //!
 //! Invariant: a buyer gets only proofs of the chunks that this seller stores.
 
-use std::{
-    ops::Range,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{ops::Range, sync::Arc, time::Duration};
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::{
     sync::{Mutex as AsyncMutex, Semaphore, watch},
     task::spawn_blocking,
@@ -162,7 +159,7 @@ impl ProofKeeper {
     }
 
     fn pruned(&self) -> MutexGuard<'_, PrunedChunks> {
-        self.pruned.lock().unwrap_or_else(PoisonError::into_inner)
+        self.pruned.lock()
     }
 
     /// Deletes the proofs of deleted chunks, and stores those of some chunks below `end`.

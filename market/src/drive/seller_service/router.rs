@@ -2,13 +2,9 @@
 //!
 //! The QUIC connection of a buyer answers periods and inquiries, and then carries one session.
 
-use std::{
-    any::Any,
-    collections::HashMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{any::Any, collections::HashMap, sync::Arc, time::Duration};
 
+use parking_lot::{Mutex, MutexGuard};
 use quinn::{Connection, SendStream, VarInt};
 use tokio::{sync::Semaphore, time::timeout};
 use weft_core::{codec::Encode as _, digest::BodyId};
@@ -96,7 +92,7 @@ impl SellerRouter {
     }
 
     fn ports(&self) -> MutexGuard<'_, HashMap<BodyId, SellerPort>> {
-        self.ports.lock().unwrap_or_else(PoisonError::into_inner)
+        self.ports.lock()
     }
 }
 

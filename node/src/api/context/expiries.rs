@@ -1,10 +1,8 @@
 //! Expiries of a node: its certificate, its reader tokens, and the Grants to its account.
 
-use std::{
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
+use parking_lot::Mutex;
 use tokio::{
     sync::Semaphore,
     task::spawn_blocking,
@@ -19,12 +17,9 @@ use weft_core::{
 use weft_tls::ServedCertificate;
 
 use super::{Api, SharedApi};
-use crate::{
-    lock::lock,
-    ops::{
-        config::{Config, Readers},
-        tokens::TokenStore,
-    },
+use crate::ops::{
+    config::{Config, Readers},
+    tokens::TokenStore,
 };
 
 /// Longest wait for the disk, after which a request gets the last result. Also the shortest pause
@@ -77,7 +72,7 @@ impl Api {
             let _ = timeout(SEARCH_TIME, search).await;
         }
         let now = self.wall.now();
-        expiry::earliest(&lock(&self.expiries.found), now)
+        expiry::earliest(&self.expiries.found.lock(), now)
     }
 
     async fn search_expiries(self: SharedApi) {
@@ -89,6 +84,6 @@ impl Api {
         let grants = grants.await.unwrap_or_default();
         let api = self.clone();
         let files = spawn_blocking(move || api.expiries.read_files(api.wall.now())).await;
-        *lock(&self.expiries.found) = [files.unwrap_or_default(), grants].concat();
+        *self.expiries.found.lock() = [files.unwrap_or_default(), grants].concat();
     }
 }

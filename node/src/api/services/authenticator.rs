@@ -1,11 +1,9 @@
 //! Authentication: finds the reader that a token identifies.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex},
-};
+use std::{collections::BTreeMap, sync::Arc};
 
 use axum::http::StatusCode;
+use parking_lot::Mutex;
 use tokio::task::spawn_blocking;
 use weft_client::host::codes;
 use weft_core::time::Time;
@@ -17,7 +15,6 @@ use super::{
 };
 use crate::{
     api::http::problem::{ApiResult, Problem},
-    lock::lock,
     node::StartError,
     ops::{
         config::Config,
@@ -82,7 +79,7 @@ impl Authenticator {
         if scope.is_expired(now) {
             return Err(unauthorized(&format!("reader token {name} has expired")));
         }
-        lock(&self.uses).insert(name.to_string(), now);
+        self.uses.lock().insert(name.to_string(), now);
         Ok(Reader::Token { name, scope: Arc::new(scope), filter: self.filter.clone() })
     }
 }

@@ -6,11 +6,9 @@
 //!
 //! Invariant: any number of foreign bodies delays a list by at most twice [`OUTCOME_WAIT`].
 
-use std::{
-    sync::Mutex,
-    time::{Duration, Instant},
-};
+use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use weft_core::{
     account::Account,
     address::Address,
@@ -25,8 +23,6 @@ use weft_core::{
     units::{Position, Sequence},
 };
 use weft_storage::Store;
-
-use crate::lock::lock;
 
 /// Shortest wait for an outcome. A working committee commits within a second.
 const OUTCOME_WAIT: Duration = Duration::from_secs(2);
@@ -81,7 +77,7 @@ impl ListFilter {
     }
 
     fn waits_at(&self, position: Position, end: Position) -> bool {
-        let mut state = lock(&self.0);
+        let mut state = self.0.lock();
         if let Some((_, end)) = state.running.take_if(|(since, _)| since.elapsed() >= OUTCOME_WAIT)
         {
             state.released = end;

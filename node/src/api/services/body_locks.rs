@@ -2,15 +2,11 @@
 //!
 //! Invariant: an entry exists as long as a task holds or awaits its lock.
 
-use std::{
-    collections::HashMap,
-    sync::{Arc, Mutex},
-};
+use std::{collections::HashMap, sync::Arc};
 
+use parking_lot::Mutex;
 use tokio::sync::{Mutex as AsyncMutex, OwnedMutexGuard};
 use weft_core::digest::BodyId;
-
-use crate::lock::lock;
 
 type Lock = Arc<AsyncMutex<()>>;
 
@@ -30,7 +26,7 @@ pub(crate) struct BodyLock<'a> {
 impl BodyLocks {
     /// Waits for the lock on a body.
     pub(crate) async fn lock(&self, body: BodyId) -> BodyLock<'_> {
-        let lock = lock(&self.0).entry(body).or_default().clone();
+        let lock = self.0.lock().entry(body).or_default().clone();
         // Created before the wait, so that a cancelled wait removes the entry.
         let mut guard = BodyLock { locks: self, body, lock, held: None };
         guard.held = Some(guard.lock.clone().lock_owned().await);
@@ -40,7 +36,7 @@ impl BodyLocks {
 
 impl Drop for BodyLock<'_> {
     fn drop(&mut self) {
-        let mut locks = lock(&self.locks.0);
+        let mut locks = self.locks.0.lock();
         self.held = None;
         // Two references, the map's and this one: no task waits, and none can start to while the
         // map is locked.
@@ -68,10 +64,10 @@ mod tests {
                 () = std::future::ready(()) => {}
             }
         }
-        assert_eq!(lock(&locks.0).len(), 1);
+        assert_eq!(locks.0.lock().len(), 1);
         let second = locks.lock(one);
         drop(first);
         drop(second.await);
-        assert!(lock(&locks.0).is_empty());
+        assert!(locks.0.lock().is_empty());
     }
 }

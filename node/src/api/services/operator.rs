@@ -3,19 +3,15 @@
 //! Invariant: each command is signed by the key of this node, over a random challenge that is valid
 //! once. Requests without that signature change nothing, the challenge included.
 
-use std::sync::Mutex;
-
 use axum::http::StatusCode;
 use bytes::Bytes;
+use parking_lot::Mutex;
 use weft_core::{
     codec::{Decode, DecodeError, Reader},
     keys::{HostVerifier, PublicKey, Signature, Verify as _},
 };
 
-use crate::{
-    api::http::problem::{ApiResult, Problem},
-    lock::lock,
-};
+use crate::api::http::problem::{ApiResult, Problem};
 
 /// Authenticates the operator of this node.
 pub(crate) struct OperatorAuth {
@@ -30,7 +26,7 @@ impl OperatorAuth {
     }
 
     pub(crate) fn challenge(&self) -> [u8; 32] {
-        *lock(&self.challenge)
+        *self.challenge.lock()
     }
 
     /// Returns the command of a signed request, and replaces the challenge. `message` returns the
@@ -55,7 +51,7 @@ impl OperatorAuth {
             let detail = format!("the command is not signed by node {node}; use its node.key");
             return Err(Problem::new(StatusCode::FORBIDDEN, "not_operator", detail));
         }
-        let mut challenge = lock(&self.challenge);
+        let mut challenge = self.challenge.lock();
         if *challenge != signed {
             let detail = "the challenge was used, or the node restarted; give the command again";
             return Err(Problem::new(StatusCode::CONFLICT, "challenge", detail));

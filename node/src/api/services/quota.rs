@@ -6,13 +6,11 @@
 use std::{
     collections::HashMap,
     hash::Hash,
-    sync::Mutex,
     time::{Duration, Instant},
 };
 
+use parking_lot::Mutex;
 use weft_tls::Client;
-
-use crate::lock::lock;
 
 #[derive(Clone, Copy, Debug)]
 struct Bucket {
@@ -39,7 +37,7 @@ impl<K: Copy + Eq + Hash> Quota<K> {
     /// Takes `cost` tokens from the bucket of `client`, or returns the time until that is possible.
     pub(crate) fn take(&self, client: K, cost: u64, now: Instant) -> Result<(), Duration> {
         let cost = cost.min(self.burst);
-        let mut buckets = lock(&self.buckets);
+        let mut buckets = self.buckets.lock();
         if buckets.len() >= self.clients_max && !buckets.contains_key(&client) {
             self.make_room(&mut buckets, now);
         }
@@ -126,7 +124,7 @@ mod tests {
         for last in 0..100 {
             quota.take(client(&format!("10.0.0.{last}")), 1, now).unwrap();
         }
-        assert!(quota.buckets.lock().unwrap().len() <= 4);
+        assert!(quota.buckets.lock().len() <= 4);
         assert!(quota.take(empty, 1, now).is_err(), "the emptiest bucket stays longest");
     }
 }

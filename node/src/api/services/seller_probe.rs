@@ -13,17 +13,17 @@ use std::{
     collections::HashMap,
     future::pending,
     net::{IpAddr, SocketAddr},
-    sync::Mutex,
     time::{Duration, Instant},
 };
 
 use futures_util::future::{BoxFuture, FutureExt as _, Shared, select_all};
+use parking_lot::Mutex;
 use tokio::time::timeout;
 use weft_client::host::market::BuyerEndpoint;
 use weft_core::{digest::BodyId, market::objects::Listing};
 use weft_market::drive::request_quote;
 
-use crate::{lock::lock, ops::config::Config};
+use crate::ops::config::Config;
 
 /// Time for handshake and response, with one retransmission.
 const TIMEOUT: Duration = Duration::from_secs(3);
@@ -79,7 +79,7 @@ impl SellerProbe {
     }
 
     fn start(&self, listing: &Listing) -> Option<Probe> {
-        let mut probes = lock(&self.probes);
+        let mut probes = self.probes.lock();
         probes.retain(|_, (started, _)| started.elapsed() < RESULT_LIFETIME);
         if let Some((_, probe)) = probes.get(&listing.id) {
             return Some(probe.clone());

@@ -70,7 +70,7 @@ async fn refuses_readings_until_it_has_space(is_archive: bool) {
     };
     commit_transfer(0).await;
 
-    *store.free_bytes.lock().unwrap() = None;
+    *store.free_bytes.lock() = None;
     for sequence in 1.. {
         if post("/v1/bodies", reading.to_bytes()).await["id"].is_string() {
             break;

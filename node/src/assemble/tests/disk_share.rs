@@ -67,7 +67,7 @@ async fn post_near_the_limit(exempts: Exempt) {
         assert_eq!(post_all(2, 0..1).await, None);
         // A changed figure shows that the node has measured after the funded reading.
         for gib in [9_u64, 30] {
-            *store.free_bytes.lock().unwrap() = Some(gib << 30);
+            *store.free_bytes.lock() = Some(gib << 30);
             let line = format!("weft_disk_free_bytes {}\n", gib << 30);
             WAIT.every_ms(20).until_async(async || metrics().await.contains(&line)).await;
         }

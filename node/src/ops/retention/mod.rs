@@ -19,10 +19,11 @@ pub(crate) mod share;
 mod target;
 
 use std::{
-    sync::{Mutex, OnceLock},
+    sync::OnceLock,
     time::{Duration, Instant},
 };
 
+use parking_lot::Mutex;
 use serde::Serialize;
 use tokio::{
     task::spawn_blocking,
@@ -39,7 +40,7 @@ use self::{
     share::{ShareMonitor, UnfundedShare},
     target::StoredHistory,
 };
-use crate::{api::context::SharedApi, lock::lock, ops::config::Config};
+use crate::{api::context::SharedApi, ops::config::Config};
 
 /// Shortest pause between two measurements.
 const PAUSE_MIN: Duration = Duration::from_secs(1);
@@ -117,7 +118,7 @@ impl DiskMonitor {
     }
 
     pub(crate) fn usage(&self) -> DiskUsage {
-        *lock(&self.usage)
+        *self.usage.lock()
     }
 }
 
@@ -215,7 +216,7 @@ impl RetentionTask {
     }
 
     fn publish(&self, usage: DiskUsage) {
-        let before = std::mem::replace(&mut *lock(&self.api.disk.usage), usage);
+        let before = std::mem::replace(&mut *self.api.disk.usage.lock(), usage);
         let used_bytes = usage.space.used_bytes;
         if usage.state == RetentionState::Refusing && before.prune_below < usage.prune_below {
             let hint = "free disk space";

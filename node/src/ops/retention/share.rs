@@ -11,10 +11,10 @@ use std::{
     collections::BTreeSet,
     io::ErrorKind,
     path::PathBuf,
-    sync::Mutex,
     time::{Duration, Instant},
 };
 
+use parking_lot::Mutex;
 use weft_core::{
     address::{Address, NetworkKind},
     codec::Decode as _,
@@ -26,7 +26,7 @@ use weft_core::{
 use weft_storage::Store;
 
 use super::{DiskUsage, RetentionState};
-use crate::{Config, lock::lock, recent::Recent};
+use crate::{Config, recent::Recent};
 
 /// File in the data directory with the addresses that count as funded, one per line.
 pub(crate) const EXEMPT_FILE: &str = "exempt-accounts";
@@ -88,7 +88,7 @@ impl UnfundedShare {
     ) -> bool {
         let has_funds = |address: &Address| {
             let is_exempt =
-                self.configured.contains(address) || lock(&self.exempt).contains(address);
+                self.configured.contains(address) || self.exempt.lock().contains(address);
             is_exempt || archive.account(address).is_some_and(|it| it.balance >= FUNDED_MIN)
         };
         let has_owner = || archive.device(&body.issuer).is_some_and(|it| has_funds(&it.owner));
@@ -107,7 +107,7 @@ impl UnfundedShare {
         now: Instant,
     ) -> Result<ShareCharge, Duration> {
         let cost = TURNOVER.mul_f64(bytes as f64 / limit_bytes.max(bytes).max(1) as f64);
-        let mut common = lock(&self.common);
+        let mut common = self.common.lock();
         let own = self.by_key.find(&key).unwrap_or(now);
         let pause = common.saturating_duration_since(now + BURST);
         let pause = pause.max(own.saturating_duration_since(now + KEY_BURST));
@@ -121,7 +121,7 @@ impl UnfundedShare {
 
     /// Takes back the charge for a body that was not stored.
     pub(crate) fn refund(&self, ShareCharge { key, cost }: ShareCharge) {
-        let mut common = lock(&self.common);
+        let mut common = self.common.lock();
         *common = common.checked_sub(cost).unwrap_or(*common);
         if let Some(own) = self.by_key.find(&key).and_then(|own| own.checked_sub(cost * 4 / 3)) {
             self.by_key.insert(key, own);
@@ -145,7 +145,7 @@ impl UnfundedShare {
                 Err(error) => mistake = mistake.or(Some(format!("line {number}: {error}"))),
             }
         }
-        *lock(&self.exempt) = exempt;
+        *self.exempt.lock() = exempt;
         mistake
     }
 }

@@ -7,9 +7,10 @@
 use std::{
     collections::{HashMap, HashSet},
     hash::Hash,
-    sync::{Arc, Mutex},
+    sync::Arc,
 };
 
+use parking_lot::Mutex;
 use weft_client::host::names::PublishedName;
 use weft_core::{
     address::Address,
@@ -17,8 +18,6 @@ use weft_core::{
     machine::{Archive, Table},
 };
 use weft_storage::Store;
-
-use crate::lock::lock;
 
 /// Keys per read of a rebuild.
 const PAGE: usize = 4_096;
@@ -46,7 +45,7 @@ impl NameIndex {
         is_wanted: impl Fn(&PublishedName) -> bool,
         generation: impl Fn(&Address) -> Option<u32>,
     ) -> Option<PublishedName> {
-        let statements = lock(&self.0).by_name.get(name).cloned()?;
+        let statements = self.0.lock().by_name.get(name).cloned()?;
         // Generations never fall. Otherwise void Grants would cost each lookup a read of the store.
         let mut void = HashSet::new();
         let found = statements.iter().filter(|one| is_wanted(one)).find(|one| {
@@ -55,14 +54,14 @@ impl NameIndex {
             now == Some(one.device.generation)
         });
         if !void.is_empty() {
-            remove(&mut lock(&self.0).by_name, name.to_owned(), |one| void.contains(&one.grant));
+            remove(&mut self.0.lock().by_name, name.to_owned(), |one| void.contains(&one.grant));
         }
         found.cloned()
     }
 
     /// The statements of all owners of `device`.
     pub(crate) fn of_device(&self, device: &Address) -> Statements {
-        lock(&self.0).by_device.get(device).cloned().unwrap_or_default()
+        self.0.lock().by_device.get(device).cloned().unwrap_or_default()
     }
 
     /// Reads all Grants of the ledger.
@@ -77,14 +76,14 @@ impl NameIndex {
                 entries.set(id, stored_name(store, &id));
             }
         }
-        *lock(&self.0) = entries;
+        *self.0.lock() = entries;
     }
 
     /// Reads the Grants that commits have created, changed or revoked.
     pub(super) fn refresh(&self, store: &dyn Store, grants: &[BodyId]) {
         for id in grants {
             let name = stored_name(store, id);
-            lock(&self.0).set(*id, name);
+            self.0.lock().set(*id, name);
         }
     }
 }
@@ -149,7 +148,7 @@ mod tests {
                 created: Time::from_millis(byte.into()),
                 expiry: None,
             };
-            lock(&index.0).set(grant.id, PublishedName::of(&grant));
+            index.0.lock().set(grant.id, PublishedName::of(&grant));
         }
         for expected in [3, 1] {
             let reads = Cell::new(0);

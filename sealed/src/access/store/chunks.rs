@@ -9,7 +9,7 @@
 //! - Each sequence below the length of a stream has a chunk, lies in a gap, or was deleted by age.
 //! - No key of a sequence in a gap is released, and the sequence is never used again.
 
-use std::{ops::Range, sync::PoisonError};
+use std::ops::Range;
 
 use tokio::sync::watch;
 use weft_core::{
@@ -227,7 +227,7 @@ impl PrivateStore {
 
     pub(super) fn notify(&self, stream: &[u8]) {
         for followers in [&self.followers, &self.copiers] {
-            let followers = followers.lock().unwrap_or_else(PoisonError::into_inner);
+            let followers = followers.lock();
             followers.get(stream).into_iter().for_each(|followers| followers.send_replace(()));
         }
     }
@@ -291,7 +291,7 @@ impl PrivateStore {
     /// The number of receivers of [`Self::follow`] for `stream`.
     #[doc(hidden)]
     pub fn follower_count(&self, stream: &PrivateStream) -> usize {
-        let followers = self.followers.lock().unwrap_or_else(PoisonError::into_inner);
+        let followers = self.followers.lock();
         followers.get(&stream.key()).map_or(0, watch::Sender::receiver_count)
     }
 
@@ -492,7 +492,7 @@ impl Records {
 }
 
 fn subscribe(followers: &Followers, stream: &PrivateStream) -> watch::Receiver<()> {
-    let mut followers = followers.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut followers = followers.lock();
     followers.retain(|_, sender| !sender.is_closed());
     followers.entry(stream.key()).or_insert_with(|| watch::channel(()).0).subscribe()
 }

@@ -9,12 +9,9 @@
 //! - A chunk expires whole, after all earlier chunks, and only if its batch is final. A retention
 //!   also requires that each of its readings is older than the limit.
 
-use std::{
-    collections::BTreeSet,
-    ops::Range,
-    sync::{Mutex, MutexGuard, PoisonError},
-};
+use std::{collections::BTreeSet, ops::Range};
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::OnceCell;
 use weft_core::{
     address::Address,
@@ -78,7 +75,7 @@ pub(super) struct ExpiredChunks {
 
 impl ErasedDevices {
     fn lock(&self) -> MutexGuard<'_, BTreeSet<Address>> {
-        self.devices.lock().unwrap_or_else(PoisonError::into_inner)
+        self.devices.lock()
     }
 }
 

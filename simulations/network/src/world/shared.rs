@@ -10,10 +10,11 @@
 use std::{
     collections::BTreeMap,
     hash::{DefaultHasher, Hash as _, Hasher as _},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
 };
 
 use bytes::Bytes;
+use parking_lot::{Mutex, MutexGuard};
 use weft_core::{
     admit::Verified,
     checkpoint::VerifiedCheckpoint,
@@ -104,7 +105,7 @@ pub(crate) struct SharedValues(Arc<Mutex<Table>>);
 
 impl SharedValues {
     fn table(&self) -> MutexGuard<'_, Table> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     /// Encodes a message for a receiver.
@@ -171,7 +172,7 @@ impl Verify for Remembering<'_> {
         message: &[u8],
         signature: &Signature,
     ) -> Result<(), SignatureError> {
-        let mut valid = self.valid.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut valid = self.valid.lock();
         let is_same = |known: &ValidSignature| {
             known.key == key.id() && known.message == message && known.signature == *signature
         };

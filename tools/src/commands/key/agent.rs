@@ -1,7 +1,8 @@
 //! Signing agent: answers one request within the limits, and logs payments and refusals.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use weft_core::{
     address::Address,
     codec::Decode as _,
@@ -68,7 +69,7 @@ impl Agent {
         let amount = amount_of(&body.payload);
         let Some(spending) = self.spending.as_ref().filter(|_| amount > 0) else { return sign() };
         // Locked from the check to the record, so that two payments cannot use the same rest.
-        let mut spending = spending.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut spending = spending.lock();
         spending.check(amount, now_ms()).map_err(Response::Refused)?;
         let signature = sign()?;
         spending

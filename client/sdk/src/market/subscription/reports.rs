@@ -4,10 +4,10 @@
 
 use std::{
     collections::HashMap,
-    sync::{Mutex, PoisonError},
     time::{Duration, Instant},
 };
 
+use parking_lot::Mutex;
 use serde_json::{Value, json};
 use tokio::sync::broadcast::{self, error::RecvError};
 use weft_client::host::Currency;
@@ -123,7 +123,7 @@ impl Reports {
 
     /// Reports that `subject` waits, unless the cause was reported a moment ago.
     pub(super) fn report_wait(&self, subject: &str, cause: &str) {
-        let mut causes = self.causes.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut causes = self.causes.lock();
         causes.retain(|_, reported| reported.elapsed() < QUIET_TIME);
         if causes.len() < CAUSES_MAX && !causes.contains_key(cause) {
             causes.insert(cause.to_owned(), Instant::now());

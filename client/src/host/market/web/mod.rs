@@ -8,7 +8,7 @@ mod sessions;
 mod x402;
 
 use std::{
-    sync::{Arc, Mutex, Weak},
+    sync::{Arc, Weak},
     time::{Duration, Instant},
 };
 
@@ -23,6 +23,7 @@ use axum::{
 };
 use bytes::Bytes;
 use data_encoding::HEXLOWER;
+use parking_lot::Mutex;
 use serde::Deserialize;
 use serde_json::json;
 use tokio::{
@@ -48,7 +49,7 @@ use self::{
     sessions::{IDLE_TIME, Sessions},
     x402::{Hex, Payment, Requirements},
 };
-use super::{lock, site::Offers};
+use super::site::Offers;
 
 /// Longest wait of a request for a frame: below the buyer's timeout for a key.
 const PATIENCE: Duration = Duration::from_secs(8);
@@ -84,11 +85,6 @@ struct Handler(Router);
 #[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct BuyerRoutes(pub Router);
-
-// The released `SellOptions` has both traits, and holds these routes. Nothing changes a router
-// after its creation, so a panic cannot leave it half changed.
-impl std::panic::UnwindSafe for BuyerRoutes {}
-impl std::panic::RefUnwindSafe for BuyerRoutes {}
 
 /// Status, code and detail of a problem document.
 struct Problem(StatusCode, &'static str, &'static str);
@@ -250,7 +246,7 @@ impl WebSeller {
 
     fn requirements(&self, port: &SellerPort, cause: &str) -> Result<Requirements, Problem> {
         let (listing, unit) = self.offers.terms(&port.offer()).ok_or(NO_OFFER)?;
-        let challenge = lock(&self.challenges).issue(Instant::now());
+        let challenge = self.challenges.lock().issue(Instant::now());
         let (network, kind) = self.offers.network;
         Ok(x402::required(network, kind, &listing, unit, &challenge, cause))
     }
@@ -268,7 +264,7 @@ impl WebSeller {
         if !self.sessions.make_room() {
             return Err(BUSY);
         }
-        if !lock(&self.challenges).redeem(challenge, Instant::now()) {
+        if !self.challenges.lock().redeem(challenge, Instant::now()) {
             return Ok(None);
         }
         let exporter =

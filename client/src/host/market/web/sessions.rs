@@ -8,14 +8,12 @@
 
 use std::{
     collections::{HashMap, hash_map::Entry},
-    sync::Mutex,
     time::{Duration, Instant},
 };
 
+use parking_lot::Mutex;
 use weft_core::digest::BodyId;
 use weft_market::drive::SellerSession;
-
-use crate::host::market::lock;
 
 /// Time after which a session without a request ends: above the timeout for a payment.
 pub(super) const IDLE_TIME: Duration = Duration::from_secs(75);
@@ -45,7 +43,7 @@ pub(super) struct ReservedSlot<'a> {
 impl Sessions {
     /// Whether a further session fits. A full table first drops those that the seller has ended.
     pub(super) fn make_room(&self) -> bool {
-        let mut slots = lock(&self.0);
+        let mut slots = self.0.lock();
         if slots.len() >= SESSIONS_MAX {
             slots.retain(|_, slot| slot.as_ref().is_none_or(|kept| !kept.session.is_closed()));
         }
@@ -54,7 +52,7 @@ impl Sessions {
 
     /// Removes the session that waits under `commitment`, and returns it if it buys `offer`.
     pub(super) fn take(&self, commitment: &Commitment, offer: BodyId) -> Option<SellerSession> {
-        let mut slots = lock(&self.0);
+        let mut slots = self.0.lock();
         let kept = slots.get_mut(commitment)?.take()?;
         slots.remove(commitment);
         (kept.offer == offer).then_some(kept.session)
@@ -62,7 +60,7 @@ impl Sessions {
 
     /// Reserves a free commitment. It is public, and an observer must not take it meanwhile.
     pub(super) fn reserve(&self, commitment: Commitment) -> Option<ReservedSlot<'_>> {
-        match lock(&self.0).entry(commitment) {
+        match self.0.lock().entry(commitment) {
             Entry::Vacant(slot) => slot.insert(None),
             Entry::Occupied(_) => return None,
         };
@@ -71,7 +69,7 @@ impl Sessions {
 
     pub(super) fn end_idle(&self) {
         let is_recent = |kept: &KeptSession| kept.answered.elapsed() < IDLE_TIME;
-        lock(&self.0).retain(|_, slot| slot.as_ref().is_none_or(is_recent));
+        self.0.lock().retain(|_, slot| slot.as_ref().is_none_or(is_recent));
     }
 }
 
@@ -86,7 +84,7 @@ impl ReservedSlot<'_> {
 
 impl Drop for ReservedSlot<'_> {
     fn drop(&mut self) {
-        let mut slots = lock(&self.sessions.0);
+        let mut slots = self.sessions.0.lock();
         match self.kept.take() {
             Some(kept) => slots.insert(self.commitment, Some(kept)),
             None => slots.remove(&self.commitment),
@@ -110,6 +108,6 @@ mod tests {
         assert!(sessions.take(&[0; 32], BodyId::ZERO).is_none());
         assert!(reserve(0).is_none() && !sessions.make_room());
         drop(running);
-        assert!(lock(&sessions.0).is_empty());
+        assert!(sessions.0.lock().is_empty());
     }
 }

@@ -6,11 +6,12 @@
 use std::{
     collections::BTreeSet,
     pin::pin,
-    sync::{Arc, Mutex, Weak},
+    sync::{Arc, Weak},
     time::Duration,
 };
 
 use futures_util::{StreamExt as _, future::try_join_all};
+use parking_lot::Mutex;
 use tokio::{sync::watch, task::AbortHandle, time::timeout};
 use weft_client::host::{
     Access, ClientError, EventFilter, EventKinds, NodeClient, NodeEvent, Reading, SignerCache,
@@ -29,7 +30,7 @@ use super::{
 };
 use crate::{
     device::parse_address, front::mqtt::packets::DisconnectReason, live::journal_stream,
-    local::LocalFollower, lock::lock, metrics::Metrics, shared::SharedCopies, tick::next_tick,
+    local::LocalFollower, metrics::Metrics, shared::SharedCopies, tick::next_tick,
 };
 
 /// Time for which the node's answer about a credential is used, and timeout of the next request.
@@ -137,7 +138,7 @@ impl Feed {
 
     /// Adds a subscriber until it is dropped.
     pub(super) fn add(&self, subscriber: &Arc<Subscriber>) {
-        let mut subscribers = lock(&self.subscribers);
+        let mut subscribers = self.subscribers.lock();
         subscribers.retain(|other| other.strong_count() > 0);
         subscribers.push(Arc::downgrade(subscriber));
     }
@@ -297,7 +298,7 @@ impl Feed {
         let topic = message::topic(stream);
         let mut wanted = BTreeSet::new();
         let mut subscribers: Vec<_> =
-            lock(&self.subscribers).iter().filter_map(Weak::upgrade).collect();
+            self.subscribers.lock().iter().filter_map(Weak::upgrade).collect();
         subscribers.retain(|subscriber| {
             let forms = subscriber.forms(&topic);
             let is_interested = !forms.is_empty();

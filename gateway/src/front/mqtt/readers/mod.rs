@@ -29,10 +29,11 @@ mod subscriber;
 
 use std::{
     collections::HashMap,
-    sync::{Arc, Mutex, Weak},
+    sync::{Arc, Weak},
     time::Duration,
 };
 
+use parking_lot::Mutex;
 use tokio::sync::{Mutex as AsyncMutex, OwnedMutexGuard, Semaphore, SemaphorePermit};
 use weft_client::host::{self, Access, ClientError, NodeClient, ReadRights};
 use weft_durable::OpenFiles;
@@ -51,7 +52,6 @@ use crate::{
     hosted::DeviceRights,
     live::LiveReadings,
     local::LocalReadings,
-    lock::lock,
     metrics::Metrics,
     queue::ReaderKey,
     shared::SharedCopies,
@@ -160,7 +160,7 @@ impl Readers {
     /// has stored its session.
     async fn take_over(&self, key: ReaderKey, subscriber: &Arc<Subscriber>) -> OwnedMutexGuard<()> {
         let turn = {
-            let mut clients = lock(&self.clients);
+            let mut clients = self.clients.lock();
             clients.retain(|_, (_, turn)| Arc::strong_count(turn) > 1);
             let (newest, turn) = clients.entry(key).or_default();
             if let Some(older) = newest.upgrade() {
@@ -198,7 +198,7 @@ impl Readers {
             let opened = private.insert(PrivateAccess::new(local, node.clone(), issuer));
             followers = opened.follow(None).await.map_err(|_| UNAVAILABLE)?;
         }
-        let mut feeds = lock(&self.feeds);
+        let mut feeds = self.feeds.lock();
         feeds.retain(|_, feed| feed.strong_count() > 0);
         let running = feeds.get(&credential).and_then(Weak::upgrade);
         if let Some(handle) = running.filter(|handle| handle.feed.serves(&access)) {

@@ -8,10 +8,11 @@
 use std::{
     collections::{BTreeSet, HashMap},
     slice,
-    sync::{Arc, Mutex},
+    sync::Arc,
     time::{Duration, Instant},
 };
 
+use parking_lot::Mutex;
 use weft_client::host::{ClientError, NodeClient, StreamOrigin, StreamPattern, content::Decoded};
 use weft_core::{device::AccountRef, tx::ContentType};
 use weft_formats::signed::{MessageCopy, SeenReadings};
@@ -25,7 +26,6 @@ use crate::{
     front::mqtt::packets::DisconnectReason,
     live::{LiveError, LiveQuery, LiveRow},
     local::{LocalFollower, LocalMessage, LocalReadings},
-    lock::lock,
     queue::ReaderProgress,
     upload::MessageId,
 };
@@ -186,7 +186,7 @@ impl PrivateAccess {
             return Ok(false);
         };
         let device = (name.to_owned(), claimed.device);
-        if let Some(known) = lock(&self.owners).get(owner) {
+        if let Some(known) = self.owners.lock().get(owner) {
             let is_found = known.devices.contains(&device);
             if known.read.elapsed() < if is_found { FOUND_PERIOD } else { MISSING_PERIOD } {
                 return Ok(is_found);
@@ -195,7 +195,7 @@ impl PrivateAccess {
         let names = self.node.names_by(owner).await?;
         let devices = Vec::from_iter(names.into_iter().map(|it| (it.name, it.device)));
         let is_found = devices.contains(&device);
-        let mut owners = lock(&self.owners);
+        let mut owners = self.owners.lock();
         owners.retain(|_, known| known.read.elapsed() < FOUND_PERIOD);
         owners.insert(owner.clone(), PublishedDevices { read: Instant::now(), devices });
         Ok(is_found)

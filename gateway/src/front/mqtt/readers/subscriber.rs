@@ -5,9 +5,10 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{Arc, Mutex},
+    sync::Arc,
 };
 
+use parking_lot::Mutex;
 use rmqtt_codec::types::QoS;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, watch};
 
@@ -20,7 +21,6 @@ use crate::{
         packets::{DisconnectReason, PublishOptions, Subscription},
         topics,
     },
-    lock::lock,
     metrics::Metrics,
 };
 
@@ -67,7 +67,7 @@ impl Subscriber {
 
     /// Adds or replaces a subscription. Returns whether it is new; `None` above the limits.
     pub(super) fn subscribe(&self, subscription: &Subscription) -> Option<bool> {
-        let mut all = lock(&self.subscriptions);
+        let mut all = self.subscriptions.lock();
         let filter = &subscription.filter;
         let has_room = all.len() < FILTERS_MAX || all.contains_key(filter);
         (has_room && filter.len() <= FILTER_BYTES_MAX)
@@ -75,18 +75,18 @@ impl Subscriber {
     }
 
     pub(super) fn unsubscribe(&self, filter: &str) {
-        lock(&self.subscriptions).remove(filter);
+        self.subscriptions.lock().remove(filter);
     }
 
     pub(super) fn subscriptions(&self) -> Vec<Subscription> {
-        lock(&self.subscriptions).values().cloned().collect()
+        self.subscriptions.lock().values().cloned().collect()
     }
 
     /// Combines the options of all subscriptions that select `message`; `None` if there is none.
     pub(super) fn options(&self, message: &ReadingMessage) -> Option<PublishOptions> {
         let ReadingMessage { topic, stream, origin, .. } = message;
         let mut combined = None::<PublishOptions>;
-        for subscription in lock(&self.subscriptions).values() {
+        for subscription in self.subscriptions.lock().values() {
             let filter = &subscription.filter;
             if origin.is_selectable_by(filter.strip_prefix(PREFIX).unwrap_or_default(), stream)
                 && topics::matches(filter, topic)
@@ -109,7 +109,7 @@ impl Subscriber {
             let below = form.owner.as_ref().map(|owner| topic_below(owner, topic));
             topics::matches(streams, below.as_deref().unwrap_or(topic)).then_some(form)
         };
-        lock(&self.subscriptions).keys().filter_map(form).collect()
+        self.subscriptions.lock().keys().filter_map(form).collect()
     }
 
     /// Queues a message without waiting.

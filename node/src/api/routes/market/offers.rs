@@ -35,7 +35,6 @@ use crate::api::{
         text_or_hex,
     },
 };
-use crate::lock::lock;
 
 pub(super) fn routes() -> Routes {
     routes! {
@@ -219,7 +218,7 @@ impl Wanted {
     ) -> (Vec<(Listing, OfferDetails)>, Option<OfferKey>) {
         let (keys, next) = match &self.search {
             Some(search) if self.stream.is_none() => {
-                let mut index = lock(&market.offers);
+                let mut index = market.offers.lock();
                 index.update(archive, now.commit);
                 index.candidates(search, self.seller, self.after, self.limit)
             }

@@ -12,12 +12,13 @@ use std::{
     collections::HashMap,
     net::SocketAddr,
     path::{Path, PathBuf},
-    sync::{Arc, Mutex},
+    sync::Arc,
     time::Duration,
 };
 
 use axum::http::HeaderMap;
 use futures_util::FutureExt as _;
+use parking_lot::Mutex;
 use tokio::{sync::broadcast, task::spawn_blocking, time::sleep};
 use weft_client::host::{
     Attach, NodeClient, Obstacle, Poster,
@@ -31,7 +32,6 @@ use weft_keys::{BackendError, Key, Location, key_file::KeyFileError};
 
 use self::token::Token;
 use crate::{
-    lock::lock,
     ops::config::{Config, MarketConfig},
     stop::StopSignal,
     tokens::ReaderToken,
@@ -135,7 +135,7 @@ impl Purchases {
 
     /// The reason why the key of the paying account cannot buy, with the next step.
     pub(crate) fn key_problem(&self) -> Option<String> {
-        lock(&self.key_problem).clone()
+        self.key_problem.lock().clone()
     }
 
     /// Checks the key until the node stops, and logs each change.
@@ -149,7 +149,7 @@ impl Purchases {
                     self.check_key().await
                 } => problem,
             };
-            let before = std::mem::replace(&mut *lock(&self.key_problem), problem.clone());
+            let before = std::mem::replace(&mut *self.key_problem.lock(), problem.clone());
             match problem {
                 problem if problem == before => {}
                 Some(problem) => tracing::error!("{problem}"),
@@ -199,16 +199,16 @@ impl Purchases {
         offer: BodyId,
     ) -> Result<broadcast::Receiver<PurchaseEvent>, PurchaseError> {
         let _beginning = self.beginning.lock().await;
-        if let Some(running) = lock(&self.running).get(&offer) {
+        if let Some(running) = self.running.lock().get(&offer) {
             return Ok(running.subscribe());
         }
         let limit = self.config.offers_max;
-        if lock(&self.running).len() >= limit {
+        if self.running.lock().len() >= limit {
             return Err(PurchaseError::Busy { limit });
         }
         let buying = self.begin(offer).await?;
         let (sender, receiver) = broadcast::channel(BEHIND_MAX);
-        lock(&self.running).insert(offer, sender.clone());
+        self.running.lock().insert(offer, sender.clone());
         tokio::spawn(self.clone().run(offer, buying, sender).boxed());
         Ok(receiver)
     }
@@ -274,7 +274,7 @@ impl Purchases {
         };
         // Releases the directory before another purchase can start.
         drop(buying);
-        lock(&self.running).remove(&offer);
+        self.running.lock().remove(&offer);
         tracing::info!(%offer, cause = %end, "purchase ended");
         // An error means that no reader is left.
         let _ = sender.send(PurchaseEvent::Ended(end.into()));
