@@ -26,6 +26,7 @@ let rewrite = null;
 const settlements = [];
 let forgesProofs = false;
 let disguisesChunks = false;
+let isOutdated = false;
 
 /** Records each payment, and loses the answers of the next `lost` of them. */
 const proxy = await listen(createServer(async (asked, answer) => {
@@ -42,6 +43,9 @@ const proxy = await listen(createServer(async (asked, answer) => {
   if (forgesProofs && asked.url?.includes("/proofs/")) frames.write("00000000", frames.length >> 1);
   if (disguisesChunks && asked.method === "GET" && frames.includes('"earliest"')) {
     return void answer.end(JSON.stringify({ ...JSON.parse(String(frames)), earliest: 1 }));
+  }
+  if (isOutdated && asked.url?.includes("/period")) {
+    return void answer.end(JSON.stringify({ ...JSON.parse(String(frames)), supply: undefined }));
   }
   answer.writeHead(response.status).end(rewrite && asked.method === "POST" && response.ok
     ? rewrite(frames, JSON.parse(atob(signature)).payload, body) : frames);
@@ -207,6 +211,9 @@ test("a period selects within a pack, and the seller proves what a node has prun
   const options = { since: "2026-01-01 02:00", until: "2026-01-01 04:00", maxSpend: 99 };
   const buy = () => take(buyer.purchase(seller.offer, options), Infinity);
   await eventually(async () => (await fetch(`${target}/v1/offers/${seller.offer}/proofs/0`)).ok);
+  isOutdated = true;
+  await assert.rejects(buy(), { code: "outdated_seller" });
+  isOutdated = false;
   // Within its history, only the node counts.
   await assert.rejects(buy(), /has no valid ones; nothing was locked/);
   lowest = 1e9;

@@ -16,7 +16,7 @@ use super::{
     ledger::Ledger,
     link::{EitherFrame, LinkError, Receiver},
     retry::retry_transient,
-    terms_request::{TermsRequestError, request_period},
+    terms_request::TermsRequestError,
 };
 use crate::{
     buyer::EndReason,
@@ -58,27 +58,22 @@ impl Inquirer {
         Self { listing, link: Mutex::default() }
     }
 
-    /// Asks whether further readings come. A seller of an earlier release counts as live.
+    /// Asks whether further readings come.
     pub async fn supply(&self, dial: &dyn Dial) -> Result<Supply, TermsRequestError> {
         match self.ask(dial, Inquiry::Supply(self.listing.id)).await? {
-            Some(InquiryAnswer::Supply(supply)) => Ok(supply),
-            Some(_) => Err(UNEXPECTED.into()),
-            None => Ok(Supply::Live),
+            InquiryAnswer::Supply(supply) => Ok(supply),
+            _ => Err(UNEXPECTED.into()),
         }
     }
 
-    /// The first run of chunks with measurements in a period. A seller of an earlier release
-    /// answers by the times of its batches.
+    /// The first run of chunks with measurements in a period.
     pub async fn period(
         &self,
         dial: &dyn Dial,
         request: PeriodRequest,
     ) -> Result<PeriodQuote, TermsRequestError> {
-        let quote = match self.ask(dial, Inquiry::Measured(request.clone())).await? {
-            Some(InquiryAnswer::Measured(quote)) => quote,
-            Some(_) => return Err(UNEXPECTED.into()),
-            None => return request_period(dial, &self.listing, request).await,
-        };
+        let answer = self.ask(dial, Inquiry::Measured(request.clone())).await?;
+        let InquiryAnswer::Measured(quote) = answer else { return Err(UNEXPECTED.into()) };
         if quote.chunks.is_empty() {
             return Ok(PeriodQuote::default());
         }
@@ -113,7 +108,7 @@ impl Inquirer {
     #[doc(hidden)]
     pub async fn has_proof(&self, dial: &dyn Dial, chunk: u64) -> Result<bool, TermsRequestError> {
         let answer = self.ask(dial, Inquiry::Proof { offer: self.listing.id, chunk }).await?;
-        Ok(matches!(answer, Some(InquiryAnswer::Proof(_))))
+        Ok(matches!(answer, InquiryAnswer::Proof(_)))
     }
 
     /// The batch that the seller states for `chunk`, without a verification.
@@ -124,7 +119,7 @@ impl Inquirer {
         chunk: u64,
     ) -> Result<Option<BodyId>, TermsRequestError> {
         Ok(match self.ask(dial, Inquiry::Proof { offer: self.listing.id, chunk }).await? {
-            Some(InquiryAnswer::Proof(file)) => stated_batch(&file),
+            InquiryAnswer::Proof(file) => stated_batch(&file),
             _ => None,
         })
     }
@@ -159,10 +154,9 @@ impl Inquirer {
         chunk: u64,
     ) -> Result<Probe, TermsRequestError> {
         let proof = match self.ask(dial, Inquiry::Proof { offer: self.listing.id, chunk }).await? {
-            Some(InquiryAnswer::Proof(proof)) => proof,
-            Some(InquiryAnswer::NoProof { next }) if next > chunk => return Ok(Probe::Later(next)),
-            Some(_) => return Err(UNEXPECTED.into()),
-            None => return Ok(Probe::Later(u64::MAX)),
+            InquiryAnswer::Proof(proof) => proof,
+            InquiryAnswer::NoProof { next } if next > chunk => return Ok(Probe::Later(next)),
+            _ => return Err(UNEXPECTED.into()),
         };
         if let Some((body, issuer, data)) = retry_transient(|| ledger.verify_proof(&proof)).await?
             && offered_batch(&self.listing, issuer, &data).is_some_and(|it| it.chunk == chunk)
@@ -172,12 +166,11 @@ impl Inquirer {
         Ok(Probe::Later(u64::MAX))
     }
 
-    /// `None` from a seller of an earlier release, which does not know the frame.
     async fn ask(
         &self,
         dial: &dyn Dial,
         inquiry: Inquiry,
-    ) -> Result<Option<InquiryAnswer>, TermsRequestError> {
+    ) -> Result<InquiryAnswer, TermsRequestError> {
         let mut kept = self.link.lock().await;
         let response = async {
             // A seller ends a connection after some inquiries or some seconds.
@@ -194,12 +187,13 @@ impl Inquirer {
         match timeout(ANSWER_TIMEOUT, response).await.map_err(|_| TermsRequestError::Late)? {
             Ok((link, answer)) => {
                 *kept = Some(link);
-                Ok(Some(answer))
+                Ok(answer)
             }
+            // A seller calls each frame malformed whose tag it does not know.
             Err(TermsRequestError::Refused(EndReason::Refused(refusal)))
                 if refusal.code == Code::Malformed =>
             {
-                Ok(None)
+                Err(TermsRequestError::Outdated)
             }
             Err(error) => Err(error),
         }

@@ -16,7 +16,7 @@ use crate::{
 };
 
 /// Returns once the seller of `listing` has promised the close of `open`. The request pays nothing.
-/// A seller of an earlier release does not answer. `key` signs for the payer.
+/// `key` signs for the payer.
 pub async fn request_refund(
     dial: &dyn Dial,
     listing: &Listing,

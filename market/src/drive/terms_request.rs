@@ -44,6 +44,9 @@ pub enum TermsRequestError {
     /// The seller refused the request, or violated the protocol.
     #[error(transparent)]
     Refused(#[from] EndReason),
+    /// The seller knows no inquiries, without which a buyer cannot tell what it has bought before.
+    #[error("the seller is older than 0.4.0, so nothing is bought from it")]
+    Outdated,
     /// The ledger could not be queried.
     #[error(transparent)]
     Ledger(#[from] LedgerError),
@@ -93,8 +96,7 @@ pub async fn request_quote(dial: &dyn Dial, listing: &Listing) -> Result<Quote, 
     }
 }
 
-/// Requests the chunks of a period from the seller of `listing`. A seller of an earlier release
-/// refuses with [`Code::Malformed`](crate::frame::Code::Malformed).
+/// Requests the chunks of a period from the seller of `listing`, by the times of their batches.
 pub async fn request_period(
     dial: &dyn Dial,
     listing: &Listing,

@@ -32,7 +32,6 @@ pub(super) struct Facts {
     stock: Option<Range<u64>>,
     runs: BTreeMap<[u64; 4], PeriodQuote>,
     provable: BTreeMap<u64, u64>,
-    batches: BTreeMap<BodyId, bool>,
     recorded: BTreeMap<u64, bool>,
     stated_batches: BTreeMap<u64, Option<BodyId>>,
     kept: BTreeMap<(usize, u64), ChunkMark>,
@@ -56,9 +55,6 @@ impl Facts {
             }
             (Step::Provable(from), Answer::Provable(first)) => {
                 self.provable.insert(from, first);
-            }
-            (Step::HasBatch(batch), Answer::Whether(is_found)) => {
-                self.batches.insert(batch, is_found);
             }
             (Step::IsRecorded(chunk), Answer::Whether(is_recorded)) => {
                 self.recorded.insert(chunk, is_recorded);
@@ -123,10 +119,6 @@ impl Facts {
 
     pub(super) fn provable(&self, from: u64) -> Decision<u64> {
         self.provable.get(&from).copied().ok_or(Step::Provable(from))
-    }
-
-    pub(super) fn has_batch(&self, batch: BodyId) -> Decision<bool> {
-        self.batches.get(&batch).copied().ok_or(Step::HasBatch(batch))
     }
 
     pub(super) fn is_recorded(&self, chunk: u64) -> Decision<bool> {

@@ -35,7 +35,7 @@ pub struct ChunkMark {
     batch: BodyId,
     readings: u64,
     measured: Option<RangeInclusive<Time>>,
-    /// The times of the messages, which an earlier seller states instead.
+    /// The times of the messages, which a seller states if it cannot decode the measurements.
     received: Option<RangeInclusive<Time>>,
 }
 
@@ -61,8 +61,6 @@ impl ChunkMark {
 pub(super) struct HeldSearch {
     holdings: Holdings,
     times: SortedTimes,
-    /// Whether the seller is of a release that quotes no chunks.
-    pub(super) is_old_seller: bool,
 }
 
 /// The relation between the numbers of the seller and those of kept chunks.
@@ -88,7 +86,7 @@ struct Start {
 impl HeldSearch {
     pub(super) fn new(mut holdings: Holdings) -> Self {
         let times = mem::take(&mut holdings.times).into_sorted();
-        Self { holdings, times, is_old_seller: false }
+        Self { holdings, times }
     }
 
     pub(super) fn decide(&self, facts: &Facts) -> Decision<End> {
@@ -132,10 +130,6 @@ impl HeldSearch {
     /// Compares the newest of the `kept` chunks whose number the seller has.
     fn numbering(&self, facts: &Facts, offer: usize, kept: &ChunkSet) -> Decision<Numbering> {
         let Some(newest) = kept.last() else { return Ok(Numbering::Other) };
-        if self.is_old_seller {
-            let is_unpruned = facts.has_batch(facts.kept(offer, newest)?.batch)?;
-            return Ok(if is_unpruned { Numbering::Same(u64::MAX) } else { Numbering::Other });
-        }
         // First, so that a chunk below the end cannot appear after a later answer.
         let stock = facts.stock()?;
         let ranges = kept.ranges().iter().rev();

@@ -115,13 +115,7 @@ impl PurchaseMachine {
             (Task::Buy(run), Answer::Failed { cause, is_transient }) => {
                 run.handle_failure(cause, is_transient);
             }
-            (Task::Buy(run), Answer::Unsupported) => run.handle_failure(String::new(), false),
-            (Task::Hold(search), Answer::Unsupported) if !search.is_old_seller => {
-                search.is_old_seller = true;
-            }
-            (_, Answer::Failed { .. } | Answer::Unsupported) => {
-                self.pending = Some(End::Failed.into());
-            }
+            (_, Answer::Failed { .. }) => self.pending = Some(End::Failed.into()),
             (_, answer) => self.facts.learn(step, answer),
         }
     }

@@ -57,8 +57,6 @@ pub enum Step {
     DepositMin,
     /// List the account's open channels for an offer that has ended: [`Answer::Deposits`].
     Deposits,
-    /// Ask whether the node still has this batch: [`Answer::Whether`].
-    HasBatch(BodyId),
     /// Ask the seller for its oldest and its next chunk: [`Answer::Stock`].
     Stock,
     /// Ask the seller for the first run among `chunks` with readings at `times`: [`Answer::Run`].
@@ -130,8 +128,6 @@ pub enum Answer {
         lasted: Duration,
     },
     Resumed,
-    /// The seller is of a release that does not know the request.
-    Unsupported,
     /// The driver keeps its error for [`End::Failed`].
     Failed {
         cause: String,

@@ -76,19 +76,17 @@ export async function selectSigned(
   return signed;
 }
 
-/** Each reading once, sorted by time. The periods select by measurement, and by message. */
+/** Each reading once, sorted by time. `measured` selects by the times of measurements. */
 export async function sortedReadings(
-  stream: string, chunks: AsyncIterable<KeptChunk>, periods: { measured?: Range; sent?: Range },
+  stream: string, chunks: AsyncIterable<KeptChunk>, measured?: Range,
 ): Promise<PaidReading[]> {
-  const [since, until] = periods.sent ?? [0, Infinity];
   const parts = [];
   const handle = await call("chunkExportStart", null);
   try {
     for await (const chunk of chunks) {
       const isNew = await call("chunkExport", { handle, chunk });
-      const isSent = chunk.readings.map(([time]) => time >= since && time < until);
-      const readings = await toReadings(stream, chunk, periods.measured);
-      parts.push(readings.filter(({ place }) => isNew[place] && isSent[place]));
+      const readings = await toReadings(stream, chunk, measured);
+      parts.push(readings.filter(({ place }) => isNew[place]));
     }
   } finally {
     await call("chunkExportEnd", handle);

@@ -115,9 +115,8 @@ export async function* purchase(
     }
     const cost = await buyer.reach({ kind: "quote", times: wanted });
     await requireBuyable(cost, limit);
-    const selection = seller.selectsByMessage ? { sent: wanted } : { measured: wanted };
     const readKept = async () => {
-      const readings = await sortedReadings(stream, kept.chunks(), selection);
+      const readings = await sortedReadings(stream, kept.chunks(), wanted);
       if (sensorSignature !== undefined) await requireSignatures(readings, sensorSignature);
       return readings;
     };
@@ -188,7 +187,7 @@ export async function bought(
     names.push(...record.related ?? [], name);
     stream ??= record.stream;
   }
-  const readings = await sortedReadings(stream ?? "", stores.chunks(names), { measured });
+  const readings = await sortedReadings(stream ?? "", stores.chunks(names), measured);
   return { ...total, readings };
 }
 

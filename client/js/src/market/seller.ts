@@ -21,9 +21,10 @@ const BRACE = 0x7b;
 
 const NEXT_STEP = "the seller may be stopped; a page with https needs a seller with https";
 
+const OUTDATED = "the seller is older than 0.4.0, so nothing is bought from it; " +
+  "ask its operator to upgrade it, or choose another offer";
+
 export class Seller {
-  /** Whether the seller is of a release whose periods are those of messages, not measurements. */
-  selectsByMessage = false;
   /** In the order of the next tries. */
   private urls: string[] = [];
   /** The terms of the last challenge, which each payment repeats. */
@@ -45,7 +46,7 @@ export class Seller {
     return toHex(await this.request({ path: "sample", signal }));
   }
 
-  /** An earlier seller selects by the times of its messages, and counts as live. */
+  /** Each purchase asks this before its first deposit or payment. */
   async period(wanted: { times?: Range; chunks?: Range }, signal?: AbortSignal): Promise<Period> {
     const [since, until] = wanted.times ?? [];
     const [first, end] = wanted.chunks ?? [];
@@ -54,15 +55,14 @@ export class Seller {
     if (!period || !isValid(period, wanted.chunks)) {
       throw new RefusedError("refused", "the seller has sent an invalid price; try another offer");
     }
-    this.selectsByMessage = period.supply === undefined;
+    if (period.supply === undefined) throw new RefusedError("outdated_seller", OUTDATED);
     const isFile = period.supply === "loading" || period.supply === "finished";
     return isFile ? period : { ...period, supply: "live" };
   }
 
   /** The unverified proof of a chunk's batch, or else the next chunk that can have one. */
   async proof(chunk: number, signal?: AbortSignal): Promise<{ proof?: string; next: number }> {
-    // An earlier seller lacks the route.
-    const answer = await this.request({ path: `proofs/${chunk}`, accepts: 404, signal });
+    const answer = await this.request({ path: `proofs/${chunk}`, signal });
     const { proof, next } = parse<{ proof?: unknown; next?: unknown }>(answer) ?? {};
     if (isHex(proof)) return { proof, next: ENDLESS };
     return { next: isCount(next) && next > chunk ? next : ENDLESS };

@@ -45,6 +45,11 @@ impl From<MarketError> for Error {
                 .next(format!("raise {MAX_SPEND} by at least {price}, the price of one unit")),
             MarketError::NoOffer => Self::new(ErrorKind::NotFound, cause)
                 .next("list all offers with `weft market list`"),
+            MarketError::Enquire(TermsRequestError::Outdated) => {
+                Self::new(ErrorKind::Refused, cause)
+                    .with_code("outdated_seller")
+                    .next("ask its operator to upgrade it, or choose another offer")
+            }
             MarketError::Enquire(_) => Self::new(ErrorKind::Unreachable, cause)
                 .next("the seller may be offline: retry later, or choose another offer"),
             MarketError::Net(_) => {

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use tokio::task::spawn_blocking;
-use weft_client::host::market::{HttpLedger, find_held};
+use weft_client::host::market::find_held;
 use weft_core::{market::objects::Listing, time::Time};
 use weft_market::{
     drive::Dial,
@@ -36,7 +36,6 @@ impl StreamFiles {
         subscription: Option<(Time, Subscribed)>,
         awaited: ChunkSet,
         listing: &Listing,
-        ledger: &HttpLedger,
         dial: &dyn Dial,
     ) -> Result<Held, Error> {
         let files = self.clone();
@@ -47,7 +46,7 @@ impl StreamFiles {
         holdings.subscribed = subscribed;
         holdings.awaited = awaited;
         let read_mark = |offer, sequence| self.read_mark(offer, sequence);
-        find_held(holdings, read_mark, listing, ledger, dial).await
+        find_held(holdings, read_mark, listing, dial).await
     }
 
     fn read_into(&self, mut holdings: Holdings) -> Result<Holdings, Error> {

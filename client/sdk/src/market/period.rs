@@ -17,9 +17,8 @@ use weft_core::{
     units::Amount,
 };
 use weft_market::{
-    buyer::EndReason,
-    drive::{Ledger as _, TermsRequestError},
-    frame::{Code, Refusal, Supply},
+    drive::Ledger as _,
+    frame::Supply,
     purchase::{PERIOD_READINGS_MAX, PeriodTally, SeenReadings, is_affordable},
 };
 use weft_text::format::grouped;
@@ -37,7 +36,7 @@ use super::{
 };
 use crate::{
     Error, ErrorKind, Notes,
-    argument::{FIRST_CHUNK, MAX_SPEND, NODES, SINCE, UNTIL},
+    argument::{MAX_SPEND, NODES, SINCE, UNTIL},
     signatures::{describe_left_out, require},
 };
 
@@ -91,11 +90,6 @@ impl OfferBuyer {
             self.warn_of_unsigned().await?;
         }
         self.holding_buyer().quote(self.offer, times).await.map_err(|error| match error {
-            MarketError::Enquire(TermsRequestError::Refused(EndReason::Refused(Refusal {
-                code: Code::Malformed,
-                ..
-            }))) => Error::new(ErrorKind::Refused, "this seller is too old to sell by time")
-                .next(format!("ask its operator for an upgrade, or buy with {FIRST_CHUNK:#}")),
             MarketError::NoOffer | MarketError::Enquire(_) => self.name_export(error.into()),
             error => error.into(),
         })

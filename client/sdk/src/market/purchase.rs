@@ -280,7 +280,7 @@ impl OfferBuyer {
                 awaited_elsewhere(&self.dir, &self.folders, self.offer, ledger).await?
             };
             let files = StreamFiles::around(self.file(&listing), &self.folders);
-            files.find_held(None, awaited, &listing, ledger, &*self.dial).await
+            files.find_held(None, awaited, &listing, &*self.dial).await
         };
         self.held.get_or_try_init(|| Box::pin(find)).await
     }

@@ -1,6 +1,8 @@
 //! Driver of the purchase machine: performs its steps on ledger, seller and store.
 //!
-//! Invariant: the driver decides nothing about chunks and amounts. `buy` runs the sessions.
+//! Invariants:
+//! - The driver decides nothing about chunks and amounts. `buy` runs the sessions.
+//! - No deposit is locked for an outdated seller.
 
 use std::{collections::BTreeMap, ops::Range, sync::Arc, time::Duration};
 
@@ -30,6 +32,9 @@ const TERMS_TIME: Duration = Duration::from_secs(30);
 const PROMISE_TIME: Duration = Duration::from_secs(5);
 const CLOSE_TIME: Duration = Duration::from_secs(30);
 
+/// Time for which a stored channel waits to learn whether its seller is outdated.
+const RELEASE_TIME: Duration = Duration::from_secs(3);
+
 /// Pause between two lookups of a channel that the seller closes.
 const CLOSE_POLL: Duration = Duration::from_millis(200);
 
@@ -39,7 +44,6 @@ pub async fn find_held<Error: From<MarketError>>(
     holdings: Holdings,
     read_mark: impl Fn(usize, u64) -> Result<ChunkMark, Error>,
     listing: &Listing,
-    ledger: &dyn Ledger,
     dial: &dyn Dial,
 ) -> Result<Held, Error> {
     let seller = ListedSeller::new(listing.clone());
@@ -51,9 +55,6 @@ pub async fn find_held<Error: From<MarketError>>(
             Step::Stock => within(TERMS_TIME, seller.stock(dial)).await,
             Step::Run { times, chunks } => {
                 within(TERMS_TIME, seller.run(dial, times, chunks)).await
-            }
-            Step::HasBatch(batch) => {
-                Ok(Answer::Whether(ledger.data(batch).await.map_err(MarketError::from)?.is_some()))
             }
             Step::BatchOf(chunk) => within(TERMS_TIME, seller.batch_of(dial, chunk)).await,
             Step::Kept { offer, sequence } => Ok(Answer::Kept(read_mark(offer, sequence)?)),
@@ -103,6 +104,8 @@ pub(super) struct PurchaseDriver {
     pub(super) unclosed: BTreeMap<BodyId, MarketError>,
     /// End of the wait for all channels of an ended offer.
     close_deadline: Option<Instant>,
+    /// Whether the seller has answered an inquiry, which an outdated one cannot.
+    is_seller_current: bool,
 }
 
 /// A seller, at the address of the last lookup of its offer.
@@ -121,6 +124,7 @@ impl PurchaseDriver {
             error: None,
             unclosed: BTreeMap::new(),
             close_deadline: None,
+            is_seller_current: false,
         }
     }
 
@@ -217,11 +221,16 @@ impl PurchaseDriver {
                 self.read().await
             }
             Step::Open { deposit, first } => {
+                self.refuse_outdated_seller(TERMS_TIME).await?;
                 let channel = self.open_channel(deposit, first).await?;
                 self.open.push(channel);
                 self.read().await
             }
-            Step::Extend(id) => self.extend(id).await.map(Answer::Whether),
+            // This step precedes each session on a stored channel, which outlasts an absent seller.
+            Step::Extend(id) => match self.refuse_outdated_seller(RELEASE_TIME).await {
+                Err(error @ MarketError::Enquire(TermsRequestError::Outdated)) => Err(error),
+                _ => self.extend(id).await.map(Answer::Whether),
+            },
             Step::Close(id) => {
                 let result = self.close(id).await;
                 Ok(self.note_close(id, result))
@@ -235,8 +244,7 @@ impl PurchaseDriver {
                 sleep(time).await;
                 Ok(Answer::Resumed)
             }
-            Step::HasBatch(_)
-            | Step::IsRecorded(_)
+            Step::IsRecorded(_)
             | Step::BatchOf(_)
             | Step::Kept { .. }
             | Step::Session(_)
@@ -244,6 +252,16 @@ impl PurchaseDriver {
                 unreachable!("the caller performs {step:?}")
             }
         }
+    }
+
+    async fn refuse_outdated_seller(&mut self, time: Duration) -> Result<(), MarketError> {
+        if !self.is_seller_current {
+            // An inquirer of its own, so that no idle connection stays beside the session.
+            let inquirer = Inquirer::new(self.listing()?.clone());
+            within(time, inquirer.supply(&*self.buyer.dial)).await?;
+            self.is_seller_current = true;
+        }
+        Ok(())
     }
 
     async fn read(&self) -> Result<Answer, MarketError> {
@@ -340,14 +358,7 @@ async fn await_close(ledger: &dyn Ledger, channel: BodyId) -> Result<(), MarketE
 }
 
 fn answer_of(error: &MarketError) -> Answer {
-    match error {
-        MarketError::Enquire(TermsRequestError::Refused(EndReason::Refused(refusal)))
-            if refusal.code == Code::Malformed =>
-        {
-            Answer::Unsupported
-        }
-        _ => Answer::Failed { cause: error.to_string(), is_transient: is_transient(error) },
-    }
+    Answer::Failed { cause: error.to_string(), is_transient: is_transient(error) }
 }
 
 /// Whether a later attempt of a running purchase can succeed.
@@ -363,7 +374,9 @@ fn is_transient(error: &MarketError) -> bool {
         MarketError::Enquire(TermsRequestError::Refused(EndReason::Refused(refusal))) => {
             matches!(refusal.code, Code::Busy | Code::Stopping | Code::NoSuchOffer)
         }
-        MarketError::Enquire(error) => !matches!(error, TermsRequestError::Refused(_)),
+        MarketError::Enquire(error) => {
+            !matches!(error, TermsRequestError::Refused(_) | TermsRequestError::Outdated)
+        }
         _ => false,
     }
 }

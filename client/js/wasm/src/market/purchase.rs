@@ -201,8 +201,8 @@ fn step_view(step: Step, request: Argument<'_>) -> Answer {
             variant("pause", vec![("timeMs", time_ms.into()), ("cause", cause.into())])
         }
         Step::End(end) => end_view(end, request)?,
-        // Each seller over HTTP quotes periods, and the records always have a live start.
-        Step::HasBatch(_) | Step::Write(Change::KeepPosition) => {
+        // The records always have a live start.
+        Step::Write(Change::KeepPosition) => {
             return Err("the purchase needs a step that this client lacks".into());
         }
     })

@@ -28,13 +28,11 @@ impl<'a> StartSearch<'a> {
 
     /// The held chunks of the stream, and the first chunk to buy.
     pub(super) async fn find_held(&self, awaited: ChunkSet) -> Result<Held, TaskError> {
-        let TaskContext { folders, records, since, ledger, dial, .. } = self.context;
+        let TaskContext { folders, records, since, dial, .. } = self.context;
         let files = StreamFiles::around(self.context.file(self.listing), &folders.all);
         let progress =
             records.progress(self.listing, *since, |it| files.index_of(&self.context.file(it)))?;
-        Ok(files
-            .find_held(Some((*since, progress)), awaited, self.listing, ledger, &**dial)
-            .await?)
+        Ok(files.find_held(Some((*since, progress)), awaited, self.listing, &**dial).await?)
     }
 
     pub(super) async fn backlog(&self) -> Result<Option<Backlog>, TaskError> {
