@@ -16,11 +16,11 @@
 //! ```
 
 use data_encoding::{BASE64, HEXLOWER};
-use serde::{Deserialize, Deserializer, Serialize, de::Error as _};
+use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
 use serde_json::Value;
 use weft_core::{
     agreement::{MemberEvidence, Step},
-    codec::Decode,
+    codec::{Decode, Encode},
     digest::{BodyId, DIGEST_BYTES},
     tx::Body,
 };
@@ -111,7 +111,14 @@ pub fn member_body_id(MemberEvidence { opening, evidence }: &MemberEvidence) -> 
 }
 
 /// A value that JSON contains as its canonical bytes in Base64.
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Base64<T>(pub(super) T);
+
+impl<T: Encode> Serialize for Base64<T> {
+    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+        to.serialize_str(&BASE64.encode(&self.0.to_bytes()))
+    }
+}
 
 impl<'de, T: Decode> Deserialize<'de> for Base64<T> {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {

@@ -12,11 +12,13 @@ use weft_core::{
     genesis::Genesis,
     keys::Scheme,
     params::Params,
+    replay::SequenceRestart,
     tx::{CommitRef, NetworkId},
 };
 
 use super::{
     BodyView, Finality, LedgerAccount, Problem, ReadingView, TxStatus,
+    agreements::Base64,
     text::{self, encoded::Encoded},
 };
 
@@ -186,18 +188,50 @@ pub struct SubmittedBodies {
     pub refused: Option<Problem>,
 }
 
-/// Account state at one node.
+/// Account in the last commit, and the next sequence at this node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Account {
     /// Account address.
     pub address: String,
-    /// One above the highest stored sequence; 0 if there is none, or the registration was refused.
+    /// Sequence for the next body: one above the highest sequence that a key of the account signed,
+    /// ordered or not. 0 if the ledger refused the registration of the account.
     pub next: u64,
-    /// Whether the node knows the key of the account.
+    /// Whether this node has the first key of the account.
     pub registered: bool,
     /// Account state on the ledger.
     #[serde(flatten)]
     pub ledger: LedgerAccount,
+    /// Present if a change of the key has lowered `next` and `consumed`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub restart: Option<RestartInfo>,
+    /// Whether the network admits all bodies of the account. False only on a network for members.
+    pub admitted: bool,
+}
+
+impl Account {
+    /// The sequences that changes of the key have reopened.
+    pub fn sequence_restart(&self) -> Option<&SequenceRestart> {
+        self.restart.as_ref().map(|restart| &restart.bytes.0)
+    }
+}
+
+/// Restart of the sequences of an account. In a reopened sequence, a body needs a recent beacon,
+/// unless it is a new reading under a new key.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = SequenceRestart))]
+pub struct RestartInfo {
+    /// Commit of the last restart.
+    commit: u64,
+    /// The SequenceRestart, encoded in Base64.
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
+    bytes: Base64<SequenceRestart>,
+}
+
+impl From<SequenceRestart> for RestartInfo {
+    fn from(restart: SequenceRestart) -> Self {
+        Self { commit: restart.commit.0, bytes: Base64(restart) }
+    }
 }
 
 /// Page of an ascending list.
@@ -211,14 +245,18 @@ pub struct Page<T> {
 
 /// Reading in lists and events.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = ReadingFields))]
 pub struct Reading {
     /// Position in the answering node's local order.
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub cursor: Cursor,
     /// Transaction id.
     #[serde(with = "text")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub id: TxId,
     /// Body id.
     #[serde(with = "text")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub body: BodyId,
     /// Address of the issuer.
     pub issuer: String,
@@ -230,11 +268,12 @@ pub struct Reading {
     pub size: u64,
     /// Content of the reading.
     #[serde(flatten)]
+    #[cfg_attr(feature = "openapi", schema(inline))]
     pub content: ReadingView,
-    /// Time at which the answering node attached it, in ms since the Unix epoch. Events only.
+    /// Time at which the answering node attached it, in ms since the Unix epoch. Live events only.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub attached_at: Option<u64>,
-    /// Source of the transaction: `local`, `gossip` or `answer`. Events only.
+    /// Source of the transaction: `local`, `gossip` or `answer`. Live events only.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub source: Option<String>,
 }
@@ -275,24 +314,34 @@ pub struct LogPage {
     pub next: Cursor,
 }
 
-/// Transaction with its body and its status.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+/// Transaction, or a member of a bundle as a plain reading with its own ids, time and size.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = Described))]
 pub struct TxDetails {
     /// Transaction id.
     #[serde(with = "text")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub id: TxId,
     /// Body id.
     #[serde(with = "text")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub body: BodyId,
     /// Position in the answering node's local order.
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub position: Cursor,
     /// Transactions that this one approves.
     #[serde(with = "text::list")]
+    #[cfg_attr(feature = "openapi", schema(value_type = Vec<String>))]
     pub parents: Vec<TxId>,
     /// Commit reference of the anchor, in hexadecimal.
     pub anchor: String,
-    /// Address of the issuer.
+    /// Nonce of the proof of work, as a decimal string: it can exceed the integers of JSON.
+    pub nonce: String,
+    /// Address of the issuer that the body names.
     pub issuer: String,
+    /// Whether the ledger authorises the signing key for the issuer. If not, the body is no
+    /// statement of that account.
+    pub authentic: bool,
     /// Sequence of the body.
     pub sequence: u64,
     /// Time of the device's clock, in ms since the Unix epoch; 0 = no clock.
@@ -302,19 +351,28 @@ pub struct TxDetails {
     pub expires: u64,
     /// Length of the transaction, in bytes.
     pub size: u64,
+    /// Index in the bundle, for a member.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub member: Option<u16>,
+    /// Transaction id of the bundle, for a member.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub bundle: Option<String>,
     /// Payload of the body.
     pub content: BodyView,
     /// Id of the signing key.
     #[serde(with = "text")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub key: KeyId,
     /// Scheme of the signing key.
     #[serde(with = "text")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub scheme: Scheme,
     /// Status of the transaction, or of the body if a body was requested.
     #[serde(flatten)]
     pub fate: TxStatus,
-    /// Ids of all attachments of the body. Empty unless a body was requested.
+    /// Attachments of the body, oldest first; only in answers about a body.
     #[serde(default, with = "text::list", skip_serializing_if = "Vec::is_empty")]
+    #[cfg_attr(feature = "openapi", schema(value_type = Vec<String>))]
     pub attachments: Vec<TxId>,
 }
 

@@ -16,7 +16,7 @@ use weft_delivery::{
 };
 
 use super::{
-    AccountState, ClientError, Cursor, NodeClient, Poster, Problem, TxOutcome, TxStatus, codes,
+    Account, ClientError, Cursor, NodeClient, Poster, Problem, TxOutcome, TxStatus, codes,
 };
 
 /// A verdict, with the transaction on which it rests.
@@ -85,7 +85,7 @@ impl<'a> Examination<'a> {
                 Answer::LastCommit(LastCommit { index, time: Time::from_millis(finality.time) })
             }
             Question::Account => {
-                Answer::Account(self.node.account_state(self.address).await?.view(self.body))
+                Answer::Account(self.node.account(self.address).await?.view(self.body))
             }
             Question::Body => Answer::Body(self.look_up(self.finding.body).await?),
             Question::Consumer => Answer::Consumer(self.find_consumer().await?),
@@ -177,13 +177,13 @@ impl NodeClient {
     }
 }
 
-impl AccountState {
+impl Account {
     pub(super) fn view(&self, body: &Body) -> AccountView {
-        let is_used = self.account.ledger.has_used(body.sequence);
+        let is_used = self.ledger.has_used(body.sequence);
         AccountView {
-            commit: CommitIndex(self.account.ledger.commit),
-            next: Sequence(self.account.next),
-            sequence: SequenceState::of(is_used, self.restart.as_ref(), body),
+            commit: CommitIndex(self.ledger.commit),
+            next: Sequence(self.next),
+            sequence: SequenceState::of(is_used, self.sequence_restart(), body),
         }
     }
 }

@@ -26,7 +26,10 @@ use weft_core::{
     tx::KeyRotate,
 };
 
-use super::text::{self, encoded::Encoded};
+use super::{
+    payloads::DevicePayload,
+    text::{self, encoded::Encoded},
+};
 
 /// A Grant or request, as one node sees it.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
@@ -39,38 +42,39 @@ pub struct GrantInfo {
 
 /// An applied change of a device or of Grants.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct DeviceEvent {
     /// Index of the commit.
     pub commit: u64,
-    /// Index of the transaction in the commit.
+    /// Index of the transaction in the commit. Effects of agreements follow the last transaction.
     pub leaf: u32,
     /// Ledger time of the commit, in ms since the Unix epoch.
     pub time: u64,
-    /// Transaction id.
+    /// Transaction id; zero for the effect of a timer.
     #[serde(with = "text")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub id: TxId,
-    /// Address of the issuer.
+    /// Body id; zero for the effect of a timer.
+    #[serde(with = "text")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
+    pub body: BodyId,
+    /// Address of the issuer; for the effect of an agreement, of its first party.
     pub issuer: String,
     /// The change.
     pub content: DeviceChange,
 }
 
-/// The payload of a [`DeviceEvent`].
+/// The change in a device event.
+// The kind is text, so that a gateway also heeds the kinds of a newer node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct DeviceChange {
     /// `device_claim`, `device_update`, `device_purchase`, `grant_request`, `grant_issuance`,
     /// `grant_update`, or `agreement_effect` for a transfer or Grant by an agreement.
     pub kind: String,
-    /// The change in one line, for people.
-    pub summary: String,
-    /// Address of the changed device.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub device: Option<String>,
-    /// The created or changed Grants.
-    #[serde(default, with = "text::list", skip_serializing_if = "Vec::is_empty")]
-    pub grants: Vec<BodyId>,
+    /// The changed device and Grants.
+    #[serde(flatten)]
+    pub payload: DevicePayload,
 }
 
 /// Reader token for a Grant.

@@ -1,6 +1,4 @@
 //! Node API responses on finality: transaction status, commits and ledger accounts.
-//!
-//! Invariant: a response without finality fields is parsed as "not final".
 
 use serde::{Deserialize, Serialize};
 use weft_core::{
@@ -130,24 +128,19 @@ pub struct Committed {
 
 /// Account state on the ledger, as of a commit.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct LedgerAccount {
     /// Whether the account exists on the ledger.
-    #[serde(default)]
     pub exists: bool,
-    /// Balance in base units, as decimal text.
-    #[serde(default)]
+    /// Balance in base units, as a decimal string: it can exceed the integers of JSON.
     pub balance: String,
     /// One above the highest used sequence.
-    #[serde(default)]
     pub consumed: u64,
     /// Ranges of lower sequences that are still unused, ascending.
-    #[serde(default)]
     pub gaps: Vec<SequenceGap>,
     /// Id of the current key.
-    #[serde(default)]
     pub key: String,
     /// Index of the commit that this state is of.
-    #[serde(default)]
     pub commit: u64,
 }
 
@@ -161,16 +154,19 @@ pub struct SequenceGap {
     pub end: u64,
 }
 
-/// Body in the history of its issuer.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+/// Transaction that consumed a sequence of its account.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = Done))]
 pub struct HistoryEntry {
     /// Sequence of the body.
     pub sequence: u64,
     /// Ordered transaction.
     #[serde(with = "text")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub id: TxId,
     /// Body id.
     #[serde(with = "text")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub body: BodyId,
     /// Time of the device's clock, in ms since the Unix epoch; 0 = no clock.
     pub time: u64,
@@ -182,7 +178,8 @@ pub struct HistoryEntry {
 }
 
 /// Transfer received by an account.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = Received))]
 pub struct IncomingTransfer {
     /// Address of the sender.
     pub from: String,
@@ -195,6 +192,7 @@ pub struct IncomingTransfer {
 
 /// Commit with the transactions that it ordered.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Commit {
     /// Index of the commit. The first commit has index 1.
     pub index: u64,
@@ -202,13 +200,22 @@ pub struct Commit {
     pub id: String,
     /// Id of the previous commit.
     pub previous: String,
-    /// Ledger time, in ms since the Unix epoch.
+    /// Epoch whose committee made the commit.
+    pub epoch: u32,
+    /// Round of the leader.
+    pub round: u64,
+    /// Committee index of the leader.
+    pub leader: u16,
+    /// Ledger time: the median clock of the committee, in ms since the Unix epoch.
     pub time: u64,
     /// Whether a quorum certified the commit.
     pub certified: bool,
-    /// Commit reference in hexadecimal, for use as a beacon.
+    /// Reference for bodies that name the commit as their beacon: 32 bytes in hexadecimal.
     pub reference: String,
-    /// Transactions in ledger order.
+    /// Merkle root of the ledger in hexadecimal; only in some commits.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub state_root: Option<String>,
+    /// Transactions in ledger order, at most 4,096.
     pub leaves: Vec<CommitLeaf>,
 }
 
@@ -239,24 +246,36 @@ pub struct CommitLeaf {
 
 /// Finality progress of a node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = FinalityStatus))]
 pub struct Finality {
     /// Index of the last commit; 0 is the genesis.
     pub committed: u64,
-    /// Id of the last commit.
+    /// Id of the last commit; without one, the id of the genesis.
     pub commit: String,
     /// Ledger time of the last commit, in ms since the Unix epoch.
     pub time: u64,
-    /// Time at which the node created the last commit, or started, in ms since the Unix epoch.
+    /// Time at which this node made the last commit, or started, in ms since the Unix epoch.
     pub made_at: u64,
     /// Index of the last certified commit.
     pub certified: u64,
     /// Number of the epoch in force.
-    #[serde(default)]
     pub epoch: u32,
     /// Highest round with a quorum of checkpoints.
     pub round: u64,
-    /// Number of transactions that are attached but not ordered.
+    /// Round that at least one honest validator has reached, as seen since the start.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub heard: Option<u64>,
+    /// Attached transactions without a commit.
     pub unordered: u64,
-    /// Signing state of the node: `follower`, `asking`, `active`, `observer` or `alarmed`.
+    /// Acknowledged bodies without a settled outcome. The node attaches them again as needed.
+    pub open_bodies: u64,
+    /// Index of the oldest commit that is kept; 1 for a complete history.
+    pub lowest: u64,
+    /// Signing state: `follower` (not a validator), `asking` (recovering its last signed round from
+    /// the other validators), `active`, `observer` (its disk lacks signed checkpoints; signing
+    /// resumes at `signs_from`) or `alarmed`.
     pub signing: String,
+    /// Round at which an `observer` resumes signing, once enough validators have answered.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub signs_from: Option<u64>,
 }

@@ -36,7 +36,7 @@ use super::{
     time_text::{self, TimeZone},
 };
 
-pub use accounts::{AccountState, Obstacle};
+pub use accounts::Obstacle;
 pub use constants::NetworkConstants;
 pub use epcis::{CaptureJob, EpcisClient, EpcisCompany, EventPreview, EventState};
 pub use failover::DEFAULT_NODES;

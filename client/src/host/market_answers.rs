@@ -4,6 +4,7 @@
 
 use std::net::SocketAddr;
 
+use data_encoding::HEXLOWER;
 use serde::{Deserialize, Serialize};
 use weft_core::{
     digest::{BodyId, NodeId, PayRoot, Salt},
@@ -18,14 +19,17 @@ use super::{
 
 /// Listed offer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct ListedOffer {
-    /// Offer id.
+    /// Offer id: the id of the body that made the offer.
     #[serde(with = "text")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub id: BodyId,
     /// Address of the seller.
     pub seller: String,
     /// Bond that is locked while the offer is listed, in base units.
     #[serde(with = "text")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub bond: u64,
     /// Terms of the offer.
     #[serde(flatten)]
@@ -34,26 +38,29 @@ pub struct ListedOffer {
     pub commit: u64,
 }
 
-/// Listed offer with the fields that protocol 8 adds.
+/// Listed offer with its description.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = OfferShown))]
 #[non_exhaustive]
 pub struct DetailedOffer {
     /// The offer.
     #[serde(flatten)]
     pub listed: ListedOffer,
     /// Number of updates of the offer.
-    #[serde(default)]
     pub revision: u32,
-    /// Description by the seller; empty if there is none, or if it is no text.
-    #[serde(default)]
+    /// Description by the seller; empty if there is none, or if it is not valid UTF-8.
     pub description: String,
-    /// The seller's claims about the data, if the offer has any.
+    /// The description in hexadecimal, if it is not valid UTF-8.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub description_data: Option<String>,
+    /// The seller's claims about the data, if the description has any. `description` omits them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub profile: Option<Profile>,
-    /// Address of the manufacturer that vouches for the key of the profile's sensor, by the ledger.
+    /// Address of the account that has published the key of the profile's sensor as that of a
+    /// device which it has made. Every account can do that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub manufacturer: Option<String>,
-    /// The newest batches, in the answer to a search. Absent if the node shows none.
+    /// The newest batches, if the request asks for them, and the node shows one to this reader.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub activity: Option<OfferActivity>,
     /// Seller, contact and real prices, as far as the node states them.
@@ -76,15 +83,26 @@ pub struct OfferActivity {
 }
 
 impl DetailedOffer {
-    /// Text and profile of the description, also in the answer of a node that does not split them.
-    pub fn described(&self) -> (&str, Profile) {
-        match &self.profile {
-            Some(profile) => (&self.description, profile.clone()),
-            None => {
-                let (text, profile) = offer::split(&self.description);
-                (text, profile.unwrap_or_default())
-            }
+    /// Adds the revision and the description to an offer.
+    #[doc(hidden)]
+    pub fn new(listed: ListedOffer, details: &OfferDetails) -> Self {
+        let text = str::from_utf8(&details.description).ok();
+        let (description, profile) = offer::split(text.unwrap_or_default());
+        Self {
+            listed,
+            revision: details.revision,
+            description: description.to_owned(),
+            description_data: text.is_none().then(|| HEXLOWER.encode(&details.description)),
+            profile,
+            manufacturer: None,
+            activity: None,
+            shop: None,
         }
+    }
+
+    /// Text and profile of the description.
+    pub fn described(&self) -> (&str, Profile) {
+        (&self.description, self.profile.clone().unwrap_or_default())
     }
 
     /// The description as the ledger has it.

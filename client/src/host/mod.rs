@@ -7,7 +7,7 @@
 //! from transient failures, and contains the delay that the node requested.
 //!
 //! The node writes its answers with the types that have an OpenAPI schema. Their comments are the
-//! descriptions in its OpenAPI document, and the order of their fields is that of its JSON.
+//! descriptions in its OpenAPI document.
 //!
 //! Certificates of https URLs are checked against those of the system, of `SSL_CERT_FILE`, and of
 //! [`Authorities`]. Proxies of the environment (`http_proxy`, `https_proxy`, `no_proxy`) are not
@@ -64,6 +64,7 @@ pub mod names;
 pub mod network;
 pub mod offer_search;
 mod operation;
+pub mod payloads;
 #[cfg(feature = "peer-quic")]
 pub mod peer;
 mod poster;
@@ -80,10 +81,10 @@ pub mod webhook;
 mod work;
 
 pub use answers::{
-    Account, Cursor, CursorError, LogLine, Page, Peer, Readiness, ReadinessCheck, Reading, Status,
-    Submitted, SubmittedBodies, Tips, TxDetails,
+    Account, Cursor, CursorError, LogLine, Page, Peer, Readiness, ReadinessCheck, Reading,
+    RestartInfo, Status, Submitted, SubmittedBodies, Tips, TxDetails,
 };
-pub use body_view::{BodyView, ReadingView, TransferOutput};
+pub use body_view::{BodyView, DecodedContent, ReadingView, TransferOutput};
 pub use certificate::TlsFault;
 pub use clock::{
     CLOCK_DIFFERENCE_MAX, ClockComparison, clock_problem, machine_time, machine_uptime,
@@ -102,9 +103,9 @@ pub use final_answers::{
 };
 pub use fixed_peer::{FixedPeer, ParsePeerError};
 pub use http::{
-    Access, AccountState, CaptureJob, CsvDownload, DEFAULT_NODES, EpcisClient, EpcisCompany,
-    EventPreview, EventState, GatewayClient, GatewayLogin, LoginError, NodeClient, Obstacle,
-    Readers, SeriesFilter, SeriesRequest,
+    Access, CaptureJob, CsvDownload, DEFAULT_NODES, EpcisClient, EpcisCompany, EventPreview,
+    EventState, GatewayClient, GatewayLogin, LoginError, NodeClient, Obstacle, Readers,
+    SeriesFilter, SeriesRequest,
 };
 #[doc(hidden)]
 pub use http::{NetworkConstants, SiteAnswer, SiteRequest};

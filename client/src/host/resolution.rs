@@ -48,7 +48,7 @@ impl NameScope {
 
 /// The sensor that a stream name means.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Resolution {
     /// The deciding rule: `request`, `caller`, `site`, `oldest_name` or `only_issuer`. Without a
     /// sensor: `ambiguous` or `unknown`.
@@ -57,9 +57,9 @@ pub struct Resolution {
     pub owner: Option<String>,
     /// Address of the device, if a published name is selected.
     pub device: Option<String>,
-    /// The accounts whose readings count, the present signer first.
+    /// The accounts whose readings count, the present signer first. Empty for all issuers.
     pub signers: Vec<StreamSigner>,
-    /// Number of issuers of the stream whose readings are omitted.
+    /// Number of issuers of the stream whose readings are omitted; 0 for a grant token.
     pub other_issuers: u64,
 }
 

@@ -80,8 +80,10 @@ impl TimePage {
     }
 }
 
-/// Decoded reading with its position in the ledger.
+/// Decoded reading with its position in the ledger. Ledger time replaces a device time before the
+/// year 2000 or more than 1 h after the commit. A member of a bundle has its own ids.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[non_exhaustive]
 pub struct FinalReading {
     /// Time, content and values.
@@ -93,11 +95,14 @@ pub struct FinalReading {
     pub issuer: String,
     /// Transaction id.
     #[serde(with = "text")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub id: TxId,
     /// Body id.
     #[serde(with = "text")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub body: BodyId,
     /// Position of the transaction in the local order of the answering node.
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub cursor: Cursor,
     /// Sequence of the body.
     pub sequence: u64,
@@ -105,14 +110,16 @@ pub struct FinalReading {
     pub commit: u64,
     /// Index of the transaction in the commit.
     pub leaf: u32,
-    /// Ledger time of the commit.
+    /// Ledger time of the commit, in ms since the Unix epoch.
     pub committed: u64,
     /// For a private or bought reading with a verified signature of its sensor: `signed`, or
     /// `undated` if the clock of the sensor was wrong and its site has set the time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "openapi", schema(ignore))]
     pub signature: Option<String>,
     /// With `signature`: the address of the sensor.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "openapi", schema(ignore))]
     pub sensor: Option<String>,
 }
 
@@ -203,37 +210,57 @@ impl IssuerSummary {
 
 /// Page of streams, sorted by name.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[non_exhaustive]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct StreamPage {
     /// Streams of the page.
     pub streams: Vec<StreamSummary>,
-    /// Cursor of the next page.
+    /// Cursor of the next page: the last listed name.
     pub next: String,
     /// Whether further streams can follow. A page with `more` can be empty.
     pub more: bool,
-    /// Ledger time before which the node has no readings; `None` if the node has all history.
+    /// Ledger time before which the node has no readings, in ms since the Unix epoch; null if the
+    /// node has all history.
     pub pruned_before: Option<u64>,
 }
 
 /// Stream with the figures of the sensor that its name means.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[non_exhaustive]
 pub struct StreamSummary {
     /// Stream name.
     pub name: String,
     /// Selected issuer; empty for an ambiguous name.
     pub issuer: String,
-    /// Number of stored readings.
+    /// Number of stored readings. For a grant token that opens only a part of them, at most 10,000.
     pub readings: u64,
-    /// Rate of the newest readings; `None` without two readings of different times.
+    /// Rate of the newest 64 readings; null without two readings of different times.
     pub per_minute: Option<f64>,
-    /// Newest reading.
+    /// Newest reading; null if only other issuers have readings, or the node has just pruned it.
     pub last: Option<FinalReading>,
-    /// The first 16 issuers, in the order of their first posts.
+    /// The first 16 issuers, in the order of their first posts. Empty for a grant token.
     pub issuers: Vec<IssuerSummary>,
-    /// Number of issuers.
+    /// Number of issuers. For a grant token, only the signers of its device count.
     pub issuer_count: u64,
-    /// The sensor that the name means; `None` from a node that does not resolve names.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    /// The sensor that the name means.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "openapi", schema(value_type = Resolution, required = true))]
     pub resolution: Option<Resolution>,
+}
+
+impl StreamSummary {
+    /// Describes a stream without its figures.
+    #[doc(hidden)]
+    pub const fn new(name: String, issuer: String, resolution: Resolution) -> Self {
+        Self {
+            name,
+            issuer,
+            readings: 0,
+            per_minute: None,
+            last: None,
+            issuers: Vec::new(),
+            issuer_count: 0,
+            resolution: Some(resolution),
+        }
+    }
 }

@@ -8,7 +8,7 @@ use weft_core::keys::{HostKey, Scheme};
 
 use crate::{
     events::status,
-    posts::{account, described, problem, reading, stored, tips},
+    posts::{account, account_with, described, problem, reading, stored, tips},
     scripted::{Reply, Request, ScriptedNode},
 };
 
@@ -100,8 +100,7 @@ async fn a_poster_sends_its_own_copy_if_the_next_node_lacks_or_withholds_a_body(
 async fn a_poster_sends_a_pruned_body_again_only_if_its_sequence_is_unused() {
     let skipped = json!([{ "first": 1, "end": 2 }]);
     for (consumed, gaps, posts) in [(1, json!([]), 2), (3, skipped, 2), (3, json!([]), 1)] {
-        let account = json!({ "address": "tweft1x", "next": 1, "registered": true,
-            "consumed": consumed, "gaps": gaps });
+        let account = account_with(1, consumed, &gaps);
         let applied = json!({ "outcome": { "code": "applied", "detail": "" } });
         let node = node(move |request, before| match (request.route().as_str(), before) {
             ("GET /v1/tips", _) => tips(&[1]),

@@ -35,8 +35,20 @@ pub(crate) fn tips(tips: &[u8]) -> Reply {
     )
 }
 
+/// An account whose key is that of the posters in these tests.
+pub(crate) fn account_with(
+    next: u64,
+    consumed: u64,
+    gaps: &serde_json::Value,
+) -> serde_json::Value {
+    let key = HostKey::from_seed(Scheme::MlDsa44, &[1; 32]).unwrap().public_key().id();
+    json!({ "address": "tweft1x", "next": next, "registered": next > 0, "exists": consumed > 0,
+        "balance": "0", "consumed": consumed, "gaps": gaps, "key": key.to_string(),
+        "admitted": true, "commit": 0 })
+}
+
 pub(crate) fn account(next: u64) -> Reply {
-    Reply::Json(200, json!({ "address": "tweft1x", "next": next, "registered": next > 0 }))
+    Reply::Json(200, account_with(next, 0, &json!([])))
 }
 
 pub(crate) fn stored(request: &Request) -> Reply {
@@ -230,7 +242,7 @@ async fn a_body_with_enough_attachments_counts_as_posted() {
                 json!({ "id": "ab".repeat(32), "body": id, "position": "3", "parents": [],
                     "anchor": zero, "issuer": "tweft1x", "sequence": 1, "time": 0, "expires": 0,
                     "size": 2_600, "content": content, "key": zero, "scheme": "ml-dsa-44",
-                    "nonce": "1", "attachments": ["ab".repeat(32)] }),
+                    "nonce": "1", "authentic": true, "attachments": ["ab".repeat(32)] }),
             )
         }
         _ => account(1),
@@ -285,7 +297,8 @@ pub(crate) fn described(route: &str, fate: &serde_json::Value) -> Reply {
     let content = json!({ "kind": "data", "stream": "hall", "content_type": 0 });
     let mut value = json!({ "id": "ab".repeat(32), "body": id, "position": "3", "parents": [],
         "anchor": zero, "issuer": "tweft1x", "sequence": 1, "time": 0, "expires": 0,
-        "size": 2_600, "content": content, "key": zero, "scheme": "ml-dsa-44" });
+        "size": 2_600, "content": content, "key": zero, "scheme": "ml-dsa-44", "nonce": "1",
+        "authentic": true });
     value.as_object_mut().unwrap().extend(fate.as_object().unwrap().clone());
     Reply::Json(200, value)
 }

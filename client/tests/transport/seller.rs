@@ -21,7 +21,7 @@ use weft_core::{
 use weft_market::drive::{Ledger as _, Resumption};
 
 use crate::{
-    posts::{described, problem, tips},
+    posts::{account_with, described, problem, tips},
     scripted::{Reply, ScriptedNode},
 };
 
@@ -45,8 +45,7 @@ async fn a_collision_under_one_key_stops_the_seller() {
 async fn resume(outcome: &'static str, history: Option<Vec<Value>>) -> Option<Resumption> {
     let status = json!({ "node": "", "version": "", "network": "", "genesis": "00".repeat(32),
         "label": "", "uptime_ms": 0, "position": "0", "tips": 1, "peers": 0, "syncing": false });
-    let account = json!({ "address": "tweft1x", "next": 3, "registered": true, "consumed": 3,
-        "key": key().public_key().id().to_string() });
+    let account = account_with(3, 3, &json!([]));
     let other = batch(1, 8).attach(Attachment::new([TxId::ZERO; 2], CommitRef::NONE));
     let node = ScriptedNode::start(move |request, _| match request.route().as_str() {
         "GET /v1/tips" => tips(&[1]),

@@ -124,7 +124,7 @@ impl LedgerFollower<DeviceEvent> for DeviceFollower<'_> {
             return self.confirm_changes().await;
         }
         for event in events {
-            if let Some(address) = event.content.device
+            if let Some(address) = event.content.payload.device
                 && self.is_followed(&address)
             {
                 self.refresh(&address, false).await;

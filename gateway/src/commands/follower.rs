@@ -231,10 +231,10 @@ impl Follower {
         let is_known =
             |address: &Address| devices.contains_key(address) || keys.contains_key(address);
         let known = |text: &str| parse_address(text).ok().filter(is_known);
-        let device = event.content.device.as_deref().and_then(known);
+        let device = event.content.payload.device.as_deref().and_then(known);
         named.extend(device);
         device.or_else(|| known(&event.issuer)).is_some()
-            || event.content.grants.iter().any(|id| grants.contains_key(id))
+            || event.content.payload.grants.iter().any(|id| grants.contains_key(id))
     }
 
     /// Publishes and stores a new state. Returns the index of a commit that the state includes.

@@ -11,7 +11,7 @@ use std::{
 use parking_lot::Mutex;
 use quick_cache::sync::Cache;
 use tokio::{sync::Semaphore, task::JoinHandle, time::timeout};
-use weft_client::host::{AccountState, ClientError, LedgerAccount, NodeClient, codes};
+use weft_client::host::{ClientError, LedgerAccount, NodeClient, codes};
 use weft_core::{
     account::Account,
     codec::{Decode as _, Encode as _, encode_list},
@@ -139,19 +139,18 @@ impl Lookup {
         // A second node may lack the body that has used the sequence at the first.
         let node = self.node.pin();
         let expired_at = expired_at(&node, body).await?;
-        let AccountState { account: shown, is_admitted, restart, .. } =
-            node.account_state(&issuer).await?;
+        let shown = node.account(&issuer).await?;
         let Some(account) = sequences(&shown.ledger) else { return Ok(None) };
         let key = body.signing_key();
         self.fetch_key(&node, key).await?;
-        let excluding = restart.filter(|restart| !restart.admits(body, |_| true));
+        let excluding = shown.sequence_restart().filter(|restart| !restart.admits(body, |_| true));
         let verdict = if !account.is_fresh(body.sequence) || excluding.is_some() {
             check_used(&node, &issuer, body).await?
         } else if shown.ledger.key != key.to_string() {
             check_key(&node, &issuer, key).await?
-        } else if !is_admitted && shown.ledger.exists && body.payload.is_agreement_operation() {
+        } else if !shown.admitted && shown.ledger.exists && body.payload.is_agreement_operation() {
             Verdict::Doubtful(Doubt::Membership)
-        } else if !is_admitted {
+        } else if !shown.admitted {
             Verdict::Invalid(Fault::Membership)
         } else if expired_at.is_some_and(|commit| shown.ledger.commit < commit) {
             // The body can have been applied in a commit that this account lacks.

@@ -16,8 +16,8 @@ import { accountLink, commitLink, epochLink, moment, pill, short, span, whole }
  * @property {number} weight
  * @property {string} state
  * @property {boolean} ready
- * @property {number} [newest_protocol]
- * @property {number} [signs_in_seconds]
+ * @property {number | null} newest_protocol
+ * @property {number | null} signs_in_seconds
  */
 
 /**
@@ -25,13 +25,13 @@ import { accountLink, commitLink, epochLink, moment, pill, short, span, whole }
  * @property {number} epoch
  * @property {Config} config
  * @property {Validator[]} validators
- * @property {{config: Config, deadline: number}} [pending]
+ * @property {{config: Config, deadline: number} | null} pending
  * @property {{id: string, changes: string[], effects: string[], deadline: number,
  *   approvals: string[], weight: number, expiry: number}[]} proposals
  * @property {string} phase
  * @property {number} standstill_ms
  * @property {number} recovery_after_ms
- * @property {number} [needs_recovery_file]
+ * @property {number | null} needs_recovery_file
  * @property {{reporter: string, epoch: number}[]} recovery_reports
  * @property {string} node
  */
@@ -79,7 +79,7 @@ function recoveryNotice({ recovery_reports }) {
 /** @param {Network} network */
 function standstillNotice({ standstill_ms, recovery_after_ms, needs_recovery_file }) {
   if (standstill_ms < recovery_after_ms) return null;
-  const next = needs_recovery_file === undefined
+  const next = needs_recovery_file === null
     ? ["Start the missing validators. If finality stays stopped, run ",
       el("code", {}, "weft committee recover"), " on every validator."]
     : [`A peer reports that epoch ${needs_recovery_file} began with a recovery file. Run `,

@@ -169,7 +169,7 @@ async fn a_poster_without_a_valid_token_learns_outcomes_and_no_content() {
     let body = client.settled(posted.body).await.unwrap();
     for known in [body, client.transaction(posted.id).await.unwrap()] {
         assert!(known.fate.is_settled());
-        assert_eq!((known.content, known.issuer.as_str(), known.time), (BodyView::Other, "", 0));
+        assert_eq!((known.content, known.issuer.as_str(), known.time), (BodyView::Withheld, "", 0));
     }
     let commit = client.commit(None).await.unwrap();
     assert!(commit.beacon().is_some() && commit.leaves.is_empty());

@@ -327,7 +327,7 @@ async fn device_events_show_the_effects_of_readings_timers_and_settlements() {
         (&returned, format!("transfer device {goods} to {ann} by agreement {id}")),
     ] {
         assert_eq!(
-            (&event.content.summary, event.content.device.as_ref()),
+            (&event.content.payload.summary, event.content.payload.device.as_ref()),
             (&expected, Some(&goods))
         );
     }

@@ -154,9 +154,10 @@ impl Fleet {
         assert_eq!(by_body.attachments, [tx]);
         for found in [node.transaction(tx).await.unwrap(), by_body] {
             assert_eq!((found.id, found.body, found.time), (tx, body, START_MS + 4));
-            assert_matches!(found.content, BodyView::Data(data) if data.stream == "hall/a");
+            assert_matches!(found.content, BodyView::Data(data) if data.raw.stream == "hall/a");
         }
-        assert_eq!(node.transaction(self.tx).await.unwrap().content, BodyView::Other);
+        let content = node.transaction(self.tx).await.unwrap().content;
+        assert_matches!(content, BodyView::Bundle(bundle) if bundle.members.len() == 4);
         let whole = self.get(&format!("/v1/transactions/{}", self.tx)).await.json;
         assert_eq!(column(&whole["content"]["members"], "id"), self.ids(&[0, 1, 2, 3]));
         self.get(&format!("/v1/transactions/{}", self.tx.member(4))).await.expect(404);

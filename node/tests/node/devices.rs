@@ -189,11 +189,11 @@ async fn a_sale_shows_in_objects_history_and_events() {
     fleet.apply(bob, fleet.update(DeviceOperation::Retire)).await;
     assert_eq!(api.get(&path).await.code(), (404, "retired"));
     let history = operator.device_history(&address, Cursor::START, 9).await.unwrap().items;
-    let verbs = history.iter().map(|one| one.content.summary.split(' ').next().unwrap());
+    let verbs = history.iter().map(|one| one.content.payload.summary.split(' ').next().unwrap());
     assert_eq!(Vec::from_iter(verbs), ["claim", "disable", "offer", "buy", "retire"]);
     let mut events = pin!(operator.device_events(history[0].commit).await.unwrap());
     let mut next = async || timeout(PATIENCE, events.try_next()).await.unwrap().unwrap().unwrap();
-    assert_eq!(next().await.content.grants, [grant]);
+    assert_eq!(next().await.content.payload.grants, [grant]);
     for expected in &history[1..] {
         assert_eq!(&next().await, expected);
     }

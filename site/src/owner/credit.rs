@@ -226,7 +226,7 @@ async fn lock_and_scan(site: &Site) -> Result<SigningLock<'_>, Error> {
     let mut lock = SigningLock::acquire(site).await?;
     // A lost copy of this site can have paid or declined the id, which then only the ledger shows.
     lock.await_foreign().await?;
-    site.signer.later.scan(site, &lock.state.account.ledger).await?;
+    site.signer.later.scan(site, &lock.state.ledger).await?;
     Ok(lock)
 }
 

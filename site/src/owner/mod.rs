@@ -35,7 +35,7 @@ use tokio::{
 };
 use weft_client::{
     Builder,
-    host::{AccountState, Attach, Finding, Poster, codes, machine_time},
+    host::{self, Attach, Finding, Poster, codes, machine_time},
 };
 use weft_core::{
     digest::BodyId,
@@ -104,7 +104,7 @@ struct SigningLock<'a> {
     poster: &'a Poster,
     account: Account,
     journal: Journal,
-    state: AccountState,
+    state: host::Account,
     /// The stored next sequence.
     counter: u64,
     foreign: MutexGuard<'a, Option<Range<u64>>>,
@@ -240,7 +240,7 @@ async fn sign(site: &Site, mut order: Order) -> Result<Signed, Error> {
         if let Some(signed) = lock.recall(&order).await? {
             // A restore can undo the registration, without which no later body takes effect.
             let is_orphan = signed.settled.is_none() && !signed.sealed.body.sequence.registers();
-            if is_orphan && lock.state.account.ledger.exists && lock.next().registers() {
+            if is_orphan && lock.state.ledger.exists && lock.next().registers() {
                 let registration = lock.seal(&Order::new(filler(lock.poster.issuer()))).await?;
                 drop(lock);
                 let open = |error: Error| Error::open(signed.sealed.body.id(), error.cause());
@@ -261,7 +261,7 @@ async fn sign(site: &Site, mut order: Order) -> Result<Signed, Error> {
     if is_guarded {
         lock.await_foreign().await?;
         // The sequence follows from the same state, so a later body of a lost site collides.
-        site.signer.later.scan(site, &lock.state.account.ledger).await?;
+        site.signer.later.scan(site, &lock.state.ledger).await?;
         if !order.confirm_unpaid
             && let (Some(id), Some(summary)) = (&order.once, &summary)
         {
@@ -340,9 +340,9 @@ impl<'a> SigningLock<'a> {
                 .next("stop that program, or run it with a login in place of the key file")
             })??;
         let counter = account.stored_next(poster.genesis()).unwrap_or(0);
-        let state = poster.node().account_state(&site.owner).await?;
-        site.signer.later.begin(counter, &state.account.ledger)?;
-        crate::journal::begin(site, &state.account.ledger)?;
+        let state = poster.node().account(&site.owner).await?;
+        site.signer.later.begin(counter, &state.ledger)?;
+        crate::journal::begin(site, &state.ledger)?;
         let journal = Journal::of(key, poster);
         let mut lock = Self { site, poster, account, journal, state, counter, foreign };
         lock.note_foreign();
@@ -350,12 +350,12 @@ impl<'a> SigningLock<'a> {
     }
 
     fn next(&self) -> Sequence {
-        let account = &self.state.account;
+        let account = &self.state;
         // A node that has the key and expects sequence 0 has seen the refusal of the registration.
         if account.next == 0 && account.registered {
             return Sequence::ZERO;
         }
-        next_sequence(Sequence(account.next), Sequence(self.counter), self.state.restart.is_some())
+        next_sequence(Sequence(account.next), Sequence(self.counter), account.restart.is_some())
     }
 
     /// A registration keeps its sequence free until a node accepts it.
@@ -391,7 +391,7 @@ impl<'a> SigningLock<'a> {
         let Order { payload, sequence, lasting, .. } = order;
         let key = self.account.signer();
         let key_id = key.public_key().id();
-        let ledger = &self.state.account.ledger;
+        let ledger = &self.state.ledger;
         // A seller signs its waiting batches again under the next key.
         let is_batch = payload.reading().is_some() || payload.bundle().is_some();
         if ledger.exists && ledger.key != key_id.to_string() && !is_batch {
@@ -406,7 +406,7 @@ impl<'a> SigningLock<'a> {
         let builder = Builder::new(self.poster.network(), self.poster.issuer()).signed_by(key_id);
         let draft = builder.payload(Sequence(sequence), payload.clone()).map_err(Error::usage)?;
         let mut draft = draft.time(machine_time());
-        let restart = self.state.restart.as_ref();
+        let restart = self.state.sequence_restart();
         // The proof of a transfer gets a lower bound for its time from the beacon.
         let needs_beacon = matches!(payload, Payload::Transfer(_))
             || restart.is_some_and(|restart| !restart.admits(draft.body(), |_| false));
@@ -493,7 +493,7 @@ impl<'a> SigningLock<'a> {
 
     /// Notes the sequences that the node has from another signer, such as a lost copy of the site.
     fn note_foreign(&mut self) {
-        let end = self.state.account.next;
+        let end = self.state.next;
         if end > self.counter {
             let start = self.foreign.as_ref().map_or(self.counter, |it| it.start.min(self.counter));
             *self.foreign = Some(start..end);
@@ -507,7 +507,7 @@ impl<'a> SigningLock<'a> {
         let deadline = Instant::now() + LEDGER_TIME;
         let mut since = None;
         while let Some(Range { start, end }) = *self.foreign {
-            let ledger = &self.state.account.ledger;
+            let ledger = &self.state.ledger;
             let has_gap = ledger.gaps.iter().any(|gap| gap.first < end && start < gap.end);
             if ledger.consumed >= end && !has_gap {
                 break;
@@ -522,7 +522,7 @@ impl<'a> SigningLock<'a> {
                 return Err(stalled());
             }
             sleep(LEDGER_POLL).await;
-            self.state = node.account_state(&self.site.owner).await?;
+            self.state = node.account(&self.site.owner).await?;
             self.note_foreign();
         }
         *self.foreign = None;

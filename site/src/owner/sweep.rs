@@ -71,7 +71,7 @@ async fn await_current(site: &Site) {
 async fn sweep(site: &Site) -> Result<(), Error> {
     site.history.require_one()?;
     let lock = SigningLock::acquire(site).await?;
-    let ledger = lock.state.account.ledger.clone();
+    let ledger = lock.state.ledger.clone();
     site.signer.later.scan(site, &ledger).await?;
     drop(lock);
     for (age, record) in journal(site).await?.open_records() {

@@ -41,7 +41,6 @@ pub(crate) struct Args {
 struct DecodedTx<'a> {
     #[serde(flatten)]
     tx: &'a TxDetails,
-    authentic: bool,
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
     decoded: &'a [Decoded],
     #[serde(flatten)]
@@ -90,15 +89,14 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     }
     let Some(file) = args.raw else {
         let decoded = match &described.content {
-            BodyView::Data(content) => content.decoded(described.time),
+            BodyView::Data(content) => content.raw.decoded(described.time),
             _ => Vec::new(),
         };
         let fetched = OtherPayload::fetch_with_body(node, described.id, &described.content).await;
         let (other, members) = fetched
             .map(|(other, body)| (other, Member::all_of(&described, &body)))
             .unwrap_or_default();
-        let authentic = node.is_authentic(described.body).await?;
-        let shown = DecodedTx { tx: &described, authentic, decoded: &decoded, other, members };
+        let shown = DecodedTx { tx: &described, decoded: &decoded, other, members };
         return output.show(&shown, || text(&shown));
     };
     let bytes = node.transaction_bytes(described.id).await?;
@@ -135,7 +133,7 @@ async fn find(node: &NodeClient, id: TxId) -> Result<TxDetails, Failure> {
     }
 }
 
-fn text(DecodedTx { tx, authentic, decoded, other, members }: &DecodedTx<'_>) -> String {
+fn text(DecodedTx { tx, decoded, other, members }: &DecodedTx<'_>) -> String {
     let TxDetails { id, body, issuer, sequence, scheme, key, anchor, size, position, .. } = tx;
     let list = |ids: &[TxId]| match ids {
         [] => "none".to_owned(),
@@ -152,7 +150,7 @@ fn text(DecodedTx { tx, authentic, decoded, other, members }: &DecodedTx<'_>) ->
         [] => String::new(),
         ids => format!("attachments  {}\n", list(ids)),
     };
-    let issuer = if *authentic {
+    let issuer = if tx.authentic {
         labelled(issuer)
     } else {
         format!("UNKNOWN: the body names {issuer}, but no key of that account signed it")
@@ -185,7 +183,8 @@ fn text(DecodedTx { tx, authentic, decoded, other, members }: &DecodedTx<'_>) ->
 fn describe_payload(content: &BodyView, decoded: &[Decoded]) -> (String, String) {
     let one_line = |text: &Option<String>| text.as_deref().map(|text| foreign::line(text).into());
     match content {
-        BodyView::Data(ReadingView { stream, content_type, content_type_name, text, data }) => {
+        BodyView::Data(content) => {
+            let ReadingView { stream, content_type, content_type_name, text, data } = &content.raw;
             let name = content_type_name.as_deref().unwrap_or("unnamed");
             let about = format!("stream       {stream}\ntype         {content_type} ({name})\n");
             let line = |row: &Decoded| format!("{}  {}", date(row.time), values(row));

@@ -192,7 +192,7 @@ fn when(done: &HistoryEntry) -> String {
 fn line(DescribedEntry { done, other }: &DescribedEntry) -> String {
     let what = match &done.content {
         BodyView::Data(content) => {
-            format!("posted to {:?}: {}", content.stream, summary(content, done.time))
+            format!("posted to {:?}: {}", content.raw.stream, summary(&content.raw, done.time))
         }
         BodyView::Transfer { outputs, text, .. } => {
             let paid = outputs

@@ -27,7 +27,11 @@ pub(crate) fn summary(content: &ReadingView, time_ms: u64) -> String {
 
 /// Describes a market operation. Other payloads are unknown to this version.
 pub(crate) fn market_operation(payload: &BodyView) -> String {
-    match payload {
+    describe_market(payload).unwrap_or_else(|| "something that this version does not know".into())
+}
+
+fn describe_market(payload: &BodyView) -> Option<String> {
+    Some(match payload {
         BodyView::Offer(offer) => {
             format!(
                 "offered {:?} for {} per {}",
@@ -49,11 +53,8 @@ pub(crate) fn market_operation(payload: &BodyView) -> String {
         }
         BodyView::ChannelClose { channel, ticks: None } => format!("closed channel {channel}"),
         BodyView::ChannelWithdraw { channel } => format!("asked to end channel {channel}"),
-        BodyView::Data(_)
-        | BodyView::Transfer { .. }
-        | BodyView::KeyRotate { .. }
-        | BodyView::Other => "something that this version does not know".to_owned(),
-    }
+        _ => return None,
+    })
 }
 
 /// Describes a proposal or an approval. `None` for other payloads.
@@ -70,7 +71,7 @@ fn governance_operation(payload: &Payload, kind: NetworkKind) -> Option<String> 
     }
 }
 
-/// Description of a payload for which [`BodyView`] has no variant.
+/// Description of a payload other than a reading, a transfer, a key change or a market operation.
 #[derive(Default, Serialize)]
 pub(crate) struct OtherPayload {
     /// A proposal or an approval.
@@ -113,7 +114,13 @@ impl OtherPayload {
         id: TxId,
         content: &BodyView,
     ) -> Option<(Self, Body)> {
-        let BodyView::Other = content else { return None };
+        let is_plain = matches!(
+            content,
+            BodyView::Data(_) | BodyView::Transfer { .. } | BodyView::KeyRotate { .. }
+        );
+        if is_plain || describe_market(content).is_some() {
+            return None;
+        }
         let tx = Transaction::from_bytes(&node.transaction_bytes(id).await.ok()?).ok()?;
         Some((Self::of(&tx.body.payload, node.kind().await.ok()?), tx.body))
     }

@@ -15,25 +15,11 @@ use weft_core::{
 
 use super::{NodeClient, paging, present, time_parameter};
 use crate::host::{
-    Account, ClientError, Cursor, HistoryEntry, IncomingTransfer, Page,
-    agreements::Base64,
-    codes,
+    Account, ClientError, Cursor, HistoryEntry, IncomingTransfer, Page, codes,
     locks::AccountLocks,
     statement::{Statement, StatementQuery},
     text,
 };
-
-/// An account with its membership and the restart of its sequences, from one commit.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct AccountState {
-    /// Key and sequences.
-    pub account: Account,
-    /// Whether the network admits the account. True at a node that does not report it.
-    pub is_admitted: bool,
-    /// The sequences that changes of the key have reopened.
-    pub restart: Option<SequenceRestart>,
-}
 
 /// Reason why the ledger refuses the bodies of a key at present. The reason can pass.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -93,36 +79,10 @@ impl NodeClient {
         self.json(&["v1", "accounts", address], &[]).await
     }
 
-    /// Returns key, sequences and membership of the account at `address`.
-    pub async fn account_state(&self, address: &str) -> Result<AccountState, ClientError> {
-        #[derive(Deserialize)]
-        struct Answer {
-            #[serde(flatten)]
-            account: Account,
-            admitted: Option<bool>,
-            restart: Option<Restart>,
-        }
-        #[derive(Deserialize)]
-        struct Restart {
-            bytes: Base64<SequenceRestart>,
-        }
-        let answer: Answer = self.json(&["v1", "accounts", address], &[]).await?;
-        Ok(AccountState {
-            account: answer.account,
-            is_admitted: answer.admitted != Some(false),
-            restart: answer.restart.map(|restart| restart.bytes.0),
-        })
-    }
-
     /// Returns the key in force of the account at `address`, if the ledger names one.
     #[doc(hidden)]
     pub async fn key_in_force(&self, address: &str) -> Result<Option<KeyId>, ClientError> {
-        #[derive(Deserialize)]
-        struct Answer {
-            key: Option<String>,
-        }
-        let answer: Answer = self.json(&["v1", "accounts", address], &[]).await?;
-        Ok(answer.key.and_then(|key| key.parse().ok()))
+        Ok(self.account(address).await?.ledger.key.parse().ok())
     }
 
     /// Returns the obstacle for bodies that `key` signs for the account at `address`.
@@ -131,17 +91,12 @@ impl NodeClient {
         address: &str,
         key: KeyId,
     ) -> Result<Option<Obstacle>, ClientError> {
-        #[derive(Deserialize)]
-        struct Answer {
-            key: Option<String>,
-            admitted: Option<bool>,
-        }
-        let answer: Answer = self.json(&["v1", "accounts", address], &[]).await?;
+        let account = self.account(address).await?;
         let address = address.to_owned();
-        if answer.key.is_some_and(|in_force| in_force != key.to_string()) {
+        if account.ledger.key != key.to_string() {
             return Ok(Some(Obstacle::Key { key, address }));
         }
-        Ok((answer.admitted == Some(false)).then_some(Obstacle::Membership { address }))
+        Ok((!account.admitted).then_some(Obstacle::Membership { address }))
     }
 
     /// Returns the restart of the sequences of the account at `address`, if it had one. `reached`
@@ -154,7 +109,7 @@ impl NodeClient {
         if reached < SequenceRestart::FLOOR_MIN {
             return Ok(None);
         }
-        Ok(self.account_state(address).await?.restart)
+        Ok(self.account(address).await?.sequence_restart().cloned())
     }
 
     /// Whether `body` of the account at `address` is older than a restart of its sequence. Such a

@@ -95,16 +95,6 @@ impl NodeClient {
         self.parsed(&self.fetch(|node| node.get(&path, &query).timeout(SUBMIT_TIMEOUT)).await?)
     }
 
-    /// Returns whether the ledger authorises the key of a body for the issuer that the body names.
-    pub async fn is_authentic(&self, body: BodyId) -> Result<bool, ClientError> {
-        #[derive(Deserialize)]
-        struct Answer {
-            authentic: bool,
-        }
-        let answer: Answer = self.json(&["v1", "bodies", &body.to_string()], &[]).await?;
-        Ok(answer.authentic)
-    }
-
     /// Returns the encoded proof of a transaction or a body. Fails with status 404 until the commit
     /// is certified. After committee changes the proof can have version 2: see
     /// [`Self::epoch_proof`].

@@ -85,7 +85,7 @@ pub(super) async fn newest_batches(
         let batches = entries.iter().rev().filter_map(|entry| batch_of(entry, stream));
         search.newest.extend(batches.take(REORDERED_MAX - search.newest.len()));
         // The history omits the members of a bundle.
-        if !is_indexed && entries.iter().any(|entry| entry.content == BodyView::Other) {
+        if !is_indexed && entries.iter().any(|entry| entry.content.may_hide_readings()) {
             is_indexed = true;
             let indexed = indexed_batches(node, address, stream, &wanted).await?;
             if !indexed.is_empty() {
@@ -225,7 +225,8 @@ async fn page(
 }
 
 fn batch_of(entry: &HistoryEntry, stream: &str) -> Option<SealedBatch> {
-    let BodyView::Data(data) = &entry.content else { return None };
+    let BodyView::Data(content) = &entry.content else { return None };
+    let data = &content.raw;
     let is_batch =
         data.stream == stream && ContentType(data.content_type) == ContentType::SEALED_BATCH;
     SealedBatch::from_bytes(&data.bytes().filter(|_| is_batch)?).ok()

@@ -79,11 +79,10 @@ pub(super) async fn skip(ledger: &HttpLedger, first: Sequence) -> Result<bool, C
 async fn may_have_batch(ledger: &HttpLedger, entry: &HistoryEntry) -> Result<bool, ClientError> {
     Ok(match &entry.content {
         BodyView::Data(data) => {
-            ContentType(data.content_type) == ContentType::SEALED_BATCH
-                && ledger.sold.contains(&data.stream)
+            ContentType(data.raw.content_type) == ContentType::SEALED_BATCH
+                && ledger.sold.contains(&data.raw.stream)
         }
-        // The history omits the members of a bundle.
-        BodyView::Other => {
+        content if content.may_hide_readings() => {
             let tx =
                 Transaction::from_bytes(&ledger.node().transaction_bytes(entry.id).await?).ok();
             tx.is_none_or(|tx| {

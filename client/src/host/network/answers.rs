@@ -4,11 +4,11 @@
 
 use serde::{Deserialize, Serialize};
 use weft_core::{
-    address::Address,
+    address::{Address, NetworkKind},
     commit::CommitRecord,
     committee::Author,
     digest::{BodyId, CommitId, ConfigId, NodeId},
-    epoch::{Governors, Handover, NetworkConfig, ProtocolRules},
+    epoch::{Governors, Handover, NetworkConfig, OpenProposal, ProtocolRules},
     genesis::Genesis,
     time::Time,
     tx::GovernanceProposal,
@@ -19,7 +19,7 @@ use crate::host::text::{self, encoded::Encoded};
 
 /// The current epoch, as one node sees it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct NetworkInfo {
     /// The config in force.
     pub config: ConfigInfo,
@@ -36,7 +36,7 @@ pub struct NetworkInfo {
     /// `open` (leaders commit), `closing` (handover votes are missing), `recovering` (recovery
     /// votes are missing) or `switching` (commits before the handover are missing).
     pub phase: String,
-    /// Weight of the recovery votes so far; only in the phase `recovering`.
+    /// Weight of the recovery votes so far; null outside of the phase `recovering`.
     pub recovery_weight: Option<u64>,
     /// Whether the node takes proposals and approvals; in a new network, false until a quorum of
     /// the validators signs.
@@ -50,7 +50,6 @@ pub struct NetworkInfo {
     /// An epoch that began with a recovery file which the node lacks, according to a peer.
     pub needs_recovery_file: Option<u32>,
     /// Reports of such a file that the operator has not answered.
-    #[serde(default)]
     pub recovery_reports: Vec<RecoveryReportInfo>,
     /// The last commit of the node.
     pub last_commit: LastCommit,
@@ -58,6 +57,7 @@ pub struct NetworkInfo {
     pub certified: u64,
     /// Id of the answering node.
     #[serde(with = "text")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub node: NodeId,
     /// Newest protocol version that the answering node supports.
     pub newest_protocol: u16,
@@ -102,12 +102,13 @@ impl RecoveryReportInfo {
 
 /// State of a validator.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct ValidatorInfo {
     /// Index in the committee.
     pub place: u16,
     /// Node id.
     #[serde(with = "text")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub node: NodeId,
     /// Weight of its votes.
     pub weight: u64,
@@ -147,21 +148,29 @@ impl CommitInfo {
 
 /// The last commit of a node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct LastCommit {
     /// Index of the commit; 0 is the genesis.
     pub index: u64,
     /// Commit id.
     #[serde(with = "text")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub id: CommitId,
     /// Ledger time, in ms since the Unix epoch.
     pub time: u64,
+    /// The commit record, encoded in hexadecimal. Clients without access to all content get the
+    /// record only once the standstill allows a recovery.
+    #[cfg_attr(feature = "openapi", schema(value_type = Option<String>))]
     record: Option<Encoded<CommitRecord>>,
 }
 
 impl LastCommit {
-    /// The commit record. Clients without access to all content get the record only once the
-    /// standstill allows a recovery.
+    /// Describes a commit, with its record if the client may see it.
+    pub fn new(index: CommitIndex, id: CommitId, time: Time, record: Option<CommitRecord>) -> Self {
+        Self { index: index.0, id, time: time.as_millis(), record: record.map(Encoded) }
+    }
+
+    /// The commit record, unless the node withholds it.
     pub fn record(&self) -> Option<&CommitRecord> {
         self.record.as_ref().map(|record| &record.0)
     }
@@ -188,13 +197,16 @@ impl PendingInfo {
 
 /// A proposal that lacks approvals.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct ProposalInfo {
     /// Id of the body that made the proposal.
     #[serde(with = "text")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub id: BodyId,
     /// The changes, one line each, for people.
     pub changes: Vec<String>,
+    /// The changes, with only those parameters that an approval would change now.
+    pub effects: Vec<String>,
     /// Ledger time from which the readiness of a quorum is enough, in ms since the Unix epoch.
     pub deadline: u64,
     /// Addresses that approved, the proposer first.
@@ -203,10 +215,33 @@ pub struct ProposalInfo {
     pub weight: u64,
     /// Ledger time at which the proposal expires, in ms since the Unix epoch.
     pub expiry: u64,
+    /// The proposal, encoded in hexadecimal.
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     bytes: Encoded<GovernanceProposal>,
 }
 
 impl ProposalInfo {
+    /// Describes a proposal under `config`. `base` is the config that an approval would change: the
+    /// pending one, or that in force.
+    pub fn new(
+        open: &OpenProposal,
+        config: &NetworkConfig,
+        base: &NetworkConfig,
+        kind: NetworkKind,
+    ) -> Self {
+        let changes = &open.proposal.changes;
+        Self {
+            id: open.id,
+            changes: changes.iter().map(|change| change.describe(kind)).collect(),
+            effects: changes.iter().map(|change| change.describe_against(base, kind)).collect(),
+            deadline: open.proposal.deadline.as_millis(),
+            approvals: open.approvals.iter().map(|account| account.text(kind)).collect(),
+            weight: config.approval_weight(&open.approvals),
+            expiry: open.expiry.as_millis(),
+            bytes: Encoded(open.proposal.clone()),
+        }
+    }
+
     /// The proposal.
     pub const fn decoded(&self) -> &GovernanceProposal {
         &self.bytes.0
@@ -215,7 +250,7 @@ impl ProposalInfo {
 
 /// An epoch in the chain of epochs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct EpochInfo {
     /// The config of the epoch.
     pub config: ConfigInfo,
@@ -224,15 +259,38 @@ pub struct EpochInfo {
     /// Index of the first commit.
     pub first_commit: u64,
     /// Number of the epoch before; missing in epoch 0.
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub previous: Option<u32>,
     /// Number of the next epoch, if the node knows one.
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub next: Option<u32>,
     /// Whether the epoch began with a recovery file, without signatures.
     pub from_recovery_file: bool,
+    /// The handover that started the epoch, encoded in hexadecimal; missing in epoch 0.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "openapi", schema(value_type = Option<String>))]
     handover: Option<Encoded<Handover>>,
 }
 
 impl EpochInfo {
+    /// Describes the epoch that `handover` has started, or else epoch 0, without its neighbours.
+    pub fn new(
+        config: &NetworkConfig,
+        first_commit: CommitIndex,
+        handover: Option<Handover>,
+        genesis: &Genesis,
+    ) -> Self {
+        Self {
+            config: ConfigInfo::new(config, genesis),
+            since: handover.as_ref().map_or(genesis.created, |one| one.last.time).as_millis(),
+            first_commit: first_commit.0,
+            previous: None,
+            next: None,
+            from_recovery_file: handover.as_ref().is_some_and(|one| one.signers.is_empty()),
+            handover: handover.map(Encoded),
+        }
+    }
+
     /// The handover that started the epoch; missing in epoch 0.
     pub fn handover(&self) -> Option<&Handover> {
         self.handover.as_ref().map(|handover| &handover.0)

@@ -169,7 +169,7 @@ impl Poster {
 
     /// Whether the sequence of `body` is still open for that body.
     pub(in crate::host) async fn is_unused(&self, body: &Body) -> Result<bool, ClientError> {
-        let account = self.node.account_state(&body.issuer.text(self.kind)).await?;
+        let account = self.node.account(&body.issuer.text(self.kind)).await?;
         Ok(account.view(body).sequence == SequenceState::Unused)
     }
 

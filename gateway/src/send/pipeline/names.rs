@@ -81,7 +81,7 @@ impl LedgerFollower<DeviceEvent> for NameFollower<'_> {
         }
         for DeviceEvent { content, .. } in events {
             if matches!(content.kind.as_str(), "grant_issuance" | "grant_update") {
-                names.extend(self.pipeline.own_names(content.grants, &self.claims).await?);
+                names.extend(self.pipeline.own_names(content.payload.grants, &self.claims).await?);
             }
         }
         self.pipeline.confirm(names, &mut self.sequence).await

@@ -104,23 +104,23 @@ impl Sender {
     ) -> Result<(), RestoreError> {
         let has_chunks = self.chunks.exists() || self.ingest.seals_readings();
         let readings = match &entry.content {
-            BodyView::Data(view) => Vec::from_iter(data_of(view).map(|data| ShownReading {
+            BodyView::Data(view) => Vec::from_iter(data_of(&view.raw).map(|data| ShownReading {
                 id: entry.body,
                 time_ms: entry.time,
                 data,
             })),
-            // Each bundle or report costs a request, and matters only for waiting public readings
-            // and for chunks.
-            BodyView::Other if bodies.shown > 0 && !waiting.has_public() && !has_chunks => {
+            content if !content.may_hide_readings() => Vec::new(),
+            // Each bundle costs a request, and matters only for waiting public readings and for
+            // chunks.
+            _ if bodies.shown > 0 && !waiting.has_public() && !has_chunks => {
                 bodies.shown += 1;
                 return Ok(());
             }
-            BodyView::Other => {
+            _ => {
                 let readings = self.fetch_readings(entry).await?;
                 bodies.hidden += u64::from(readings.is_none());
                 readings.unwrap_or_default()
             }
-            _ => Vec::new(),
         };
         bodies.shown += u64::from(!readings.is_empty());
         let is_applied = entry.fate.outcome.as_ref().is_some_and(TxOutcome::is_applied);

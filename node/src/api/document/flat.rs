@@ -13,8 +13,10 @@ pub(super) fn flatten(schemas: &mut Schemas) {
     let named = schemas.clone();
     for schema in schemas.values_mut() {
         if let Some(options) = schema.get_mut("oneOf").and_then(Value::as_array_mut) {
-            for option in options.iter_mut().filter(|option| option.get("allOf").is_some()) {
-                *option = flat(option, &named);
+            for option in options {
+                if option.get("allOf").is_some() {
+                    *option = flat(option, &named);
+                }
                 if let Some(tag) = tag(option) {
                     option["title"] = tag;
                 }

@@ -4,7 +4,7 @@
 
 use axum::{Json, extract::State};
 use serde::Serialize;
-use weft_client::host::TxStatus;
+use weft_client::host::{HistoryEntry, IncomingTransfer, TxStatus};
 use weft_core::{
     address::{Address, NetworkKind},
     codec::Decode as _,
@@ -25,7 +25,7 @@ use crate::api::{
         params::{Cursor, Paging, Params, Segment, page},
         problem::ApiResult,
     },
-    views::PayloadView,
+    views::describe_payload,
 };
 
 pub(super) fn routes() -> Routes {
@@ -35,41 +35,20 @@ pub(super) fn routes() -> Routes {
     }
 }
 
-/// Transaction that consumed a sequence of its account.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Done))]
-struct HistoryEntry {
-    /// Sequence of the body.
-    sequence: u64,
-    /// Transaction id.
-    id: String,
-    /// Body id.
-    body: String,
-    /// Clock of the device, in ms since the Unix epoch; 0 if it has no clock.
-    time: u64,
-    /// Payload of the body.
-    content: PayloadView,
-    /// Status of the transaction.
-    #[serde(flatten)]
-    tx_status: TxStatus,
-}
-
-impl HistoryEntry {
-    fn of(
-        id: &TxId,
-        body_id: &BodyId,
-        body: &Body,
-        kind: NetworkKind,
-        tx_status: TxStatus,
-    ) -> Self {
-        Self {
-            sequence: body.sequence.0,
-            id: id.to_string(),
-            body: body_id.to_string(),
-            time: body.time.as_millis(),
-            content: PayloadView::of(body, kind),
-            tx_status,
-        }
+fn describe_entry(
+    id: TxId,
+    body_id: BodyId,
+    body: &Body,
+    kind: NetworkKind,
+    status: TxStatus,
+) -> HistoryEntry {
+    HistoryEntry {
+        sequence: body.sequence.0,
+        id,
+        body: body_id,
+        time: body.time.as_millis(),
+        content: describe_payload(body, kind),
+        fate: status,
     }
 }
 
@@ -106,24 +85,11 @@ async fn history(
         let behind = |(sequence, _): &(Sequence, TxId)| Cursor::behind(sequence.0);
         let (bodies, next) = page(&found, after, behind, |(_, id)| {
             let (body_id, body) = stored(store, id)?;
-            Some(HistoryEntry::of(id, &body_id, &body, kind, as_of.tx_status(store, id)))
+            Some(describe_entry(*id, body_id, &body, kind, as_of.tx_status(store, id)))
         });
         HistoryPage { bodies, next }
     });
     Ok(Json(page.await?))
-}
-
-/// Transfer to an account.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-struct Received {
-    /// Address of the sender.
-    from: String,
-    /// Amount for this account in base units, as a decimal string.
-    amount: String,
-    /// The whole transfer, with the sequence of its issuer.
-    #[serde(flatten)]
-    done: HistoryEntry,
 }
 
 /// Page of received transfers.
@@ -131,7 +97,7 @@ struct Received {
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 struct ReceivedPage {
     /// Transfers in ledger order.
-    transfers: Vec<Received>,
+    transfers: Vec<IncomingTransfer>,
     /// Cursor of the next page.
     #[cfg_attr(test, schema(value_type = String))]
     next: Cursor,
@@ -161,9 +127,9 @@ async fn received(
             |(place, _)| behind(*place),
             |(_, id)| {
                 let (body_id, body) = stored(store, id)?;
-                let done = HistoryEntry::of(id, &body_id, &body, kind, as_of.tx_status(store, id));
+                let done = describe_entry(*id, body_id, &body, kind, as_of.tx_status(store, id));
                 let amount = paid_to(&address, &body).to_string();
-                Some(Received { from: body.issuer.text(kind), amount, done })
+                Some(IncomingTransfer { from: body.issuer.text(kind), amount, done })
             },
         );
         ReceivedPage { transfers, next }

@@ -39,7 +39,7 @@ use self::{
     subscriber::{Phase, Subscriber},
 };
 #[cfg(test)]
-use super::{agreements::StepView, devices::DeviceEvent};
+use super::agreements::StepView;
 use super::{
     events::resume::{CommitProgress, Resume},
     table::{Routes, routes},
@@ -114,7 +114,7 @@ enum EventData {
         epoch: u32,
     },
     /// `devices`.
-    Devices(Box<DeviceEvent>),
+    Devices(Box<weft_client::host::devices::DeviceEvent>),
     /// `agreements`.
     Agreements(Box<StepView>),
     /// `readings`.

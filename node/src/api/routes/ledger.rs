@@ -1,12 +1,9 @@
 //! Queries of the ledger: accounts and commits.
 
 use axum::{Extension, Json, extract::State};
-use data_encoding::{BASE64, HEXLOWER};
-use serde::Serialize;
-use weft_client::host::{CommitLeaf, SequenceGap};
-use weft_core::{
-    codec::Encode as _, machine::Archive, replay::SequenceRestart, units::CommitIndex,
-};
+use data_encoding::HEXLOWER;
+use weft_client::host::{Account, Commit, CommitLeaf, LedgerAccount, RestartInfo, SequenceGap};
+use weft_core::{codec::Encode as _, machine::Archive, units::CommitIndex};
 
 use super::table::{Routes, routes};
 use crate::api::{
@@ -27,53 +24,6 @@ pub(super) fn routes() -> Routes {
         get "/v1/accounts/{address}" => account,
         get "/v1/commits/latest" => latest_commit,
         get "/v1/commits/{index}" => commit,
-    }
-}
-
-/// Account in the last commit, and the next sequence at this node.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-struct Account {
-    /// Address.
-    address: String,
-    /// Sequence for the next body: one above the highest sequence that a key of the account signed,
-    /// ordered or not. 0 if the ledger refused the registration of the account.
-    next: u64,
-    /// Whether this node has the first key of the account.
-    registered: bool,
-    /// Whether the account exists in the ledger.
-    exists: bool,
-    /// Balance in base units, as a decimal string: it can exceed the integers of JSON.
-    balance: String,
-    /// One above the highest consumed sequence.
-    consumed: u64,
-    /// Unused sequences below `consumed`, in ascending ranges.
-    gaps: Vec<SequenceGap>,
-    /// Present if a change of the key has lowered `next` and `consumed`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    restart: Option<Restart>,
-    /// Id of the current key.
-    key: String,
-    /// Whether the network admits all bodies of the account. False only on a network for members.
-    admitted: bool,
-    /// Commit of this state.
-    commit: u64,
-}
-
-/// Restart of the sequences of an account. In a reopened sequence, a body needs a recent beacon,
-/// unless it is a new reading under a new key.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = SequenceRestart))]
-struct Restart {
-    /// Commit of the last restart.
-    commit: u64,
-    /// The SequenceRestart, encoded in Base64.
-    bytes: String,
-}
-
-impl Restart {
-    fn of(restart: SequenceRestart) -> Self {
-        Self { commit: restart.commit.0, bytes: BASE64.encode(&restart.to_bytes()) }
     }
 }
 
@@ -98,53 +48,24 @@ async fn account(
         let exists = account.is_some();
         let account = account.unwrap_or_default();
         let is_open = exists || !Archive::new(store).is_registration_refused(&address);
+        let gaps = account.gaps().map(|gap| SequenceGap { first: gap.start, end: gap.end });
         Account {
             address: address.text(kind),
             next: if is_open { next_sequence(store, &address, account.clone()).0 } else { 0 },
             registered: store.key(&address.first_key()).is_some(),
-            exists,
-            balance: account.balance.to_string(),
-            consumed: account.next().0,
-            gaps: account
-                .gaps()
-                .map(|gap| SequenceGap { first: gap.start, end: gap.end })
-                .collect(),
-            restart: sequence_restart(Archive::new(store), &address).map(Restart::of),
-            key: account.key_in_force(&address).to_string(),
+            ledger: LedgerAccount {
+                exists,
+                balance: account.balance.to_string(),
+                consumed: account.next().0,
+                gaps: gaps.collect(),
+                key: account.key_in_force(&address).to_string(),
+                commit: status.anchor.index.0,
+            },
+            restart: sequence_restart(Archive::new(store), &address).map(RestartInfo::from),
             admitted: Archive::new(store).is_member(&address, config, time),
-            commit: status.anchor.index.0,
         }
     });
     Ok(Json(found.await?))
-}
-
-/// Commit with the ordered transactions.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-struct Commit {
-    /// Index; the first commit has index 1.
-    index: u64,
-    /// Commit id.
-    id: String,
-    /// Id of the previous commit.
-    previous: String,
-    /// Epoch whose committee made the commit.
-    epoch: u32,
-    /// Round of the leader.
-    round: u64,
-    /// Committee index of the leader.
-    leader: u16,
-    /// Ledger time: the median clock of the committee, in ms since the Unix epoch.
-    time: u64,
-    /// Whether a quorum certificate exists.
-    certified: bool,
-    /// Reference for bodies that name the commit as their beacon: 32 bytes in hexadecimal.
-    reference: String,
-    /// Merkle root of the ledger in hexadecimal; only in some commits.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    state_root: Option<String>,
-    /// Ordered transactions, at most 4,096.
-    leaves: Vec<CommitLeaf>,
 }
 
 /// Returns the last commit. At a node with reader tokens, `leaves` is empty unless the token opens

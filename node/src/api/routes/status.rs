@@ -2,6 +2,7 @@
 
 use axum::{Json, extract::State};
 use serde::Serialize;
+use weft_client::host::Finality;
 use weft_core::{
     machine::{By, Status, SyncStatus, WaitsFor},
     time::Time,
@@ -96,7 +97,7 @@ struct StatusAnswer {
     /// Time by which the last commit is older because the network rests, in ms.
     rest_lag_ms: u64,
     /// Progress of finality.
-    finality: FinalityStatus,
+    finality: Finality,
     /// Present once the committee has signed a history that contradicts the chain of this node.
     #[serde(skip_serializing_if = "Option::is_none")]
     second_history: Option<SecondHistoryView>,
@@ -124,42 +125,6 @@ struct AdoptedCommits {
     /// An earlier commit of this node that no peer could link to the snapshot.
     #[serde(skip_serializing_if = "Option::is_none")]
     uncompared: Option<u64>,
-}
-
-/// Progress of finality at this node.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-struct FinalityStatus {
-    /// Index of the last commit; 0 is the genesis.
-    committed: u64,
-    /// Id of the last commit; without one, the id of the genesis.
-    commit: String,
-    /// Ledger time of the last commit, in ms since the Unix epoch.
-    time: u64,
-    /// Time at which this node made the last commit, or started, in ms since the Unix epoch.
-    made_at: u64,
-    /// Index of the last certified commit.
-    certified: u64,
-    /// Number of the epoch in force.
-    epoch: u32,
-    /// Highest round with a quorum of checkpoints.
-    round: u64,
-    /// Round that at least one honest validator has reached, as seen since the start.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    heard: Option<u64>,
-    /// Attached transactions without a commit.
-    unordered: usize,
-    /// Acknowledged bodies without a settled outcome. The node attaches them again as needed.
-    open_bodies: usize,
-    /// Index of the oldest commit that is kept; 1 for a complete history.
-    lowest: u64,
-    /// Signing state: `follower` (not a validator), `asking` (recovering its last signed round from
-    /// the other validators), `active`, `observer` (its disk lacks signed checkpoints; signing
-    /// resumes at `signs_from`) or `alarmed`.
-    signing: &'static str,
-    /// Round at which an `observer` resumes signing, once enough validators have answered.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    signs_from: Option<u64>,
 }
 
 /// Progress of state sync.
@@ -240,7 +205,7 @@ async fn status(State(api): State<SharedApi>) -> Json<StatusAnswer> {
         syncing: status.fetching || status.sync.is_some(),
         sync: status.sync.map(|sync| SyncView::of(&sync, api.clock.now())),
         rest_lag_ms: submissions.rest.time_lag.as_millis(),
-        finality: FinalityStatus {
+        finality: Finality {
             committed: status.anchor.index.0,
             commit: status.committed.0.to_string(),
             time: status.committed.1.as_millis(),
@@ -249,10 +214,10 @@ async fn status(State(api): State<SharedApi>) -> Json<StatusAnswer> {
             epoch: status.epoch.current.number(),
             round: status.round.count(),
             heard: status.heard.map(Round::count),
-            unordered: status.unordered,
-            open_bodies: submissions.open_bodies,
+            unordered: status.unordered as u64,
+            open_bodies: submissions.open_bodies as u64,
             lowest: status.lowest.0,
-            signing: signing_kind(status.signing),
+            signing: signing_kind(status.signing).to_owned(),
             signs_from: status.signs_from.map(Round::count),
         },
         second_history: witness.second_history.map(SecondHistoryView::from),

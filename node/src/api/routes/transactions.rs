@@ -9,7 +9,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use serde::Deserialize;
-use weft_client::host::{BodyPosition, LogLine, LogPage, TipsAnswer};
+use weft_client::host::{BodyPosition, LogLine, LogPage, TipsAnswer, TxDetails};
 use weft_core::{
     codec::Decode as _,
     digest::{BodyId, TxId},
@@ -28,7 +28,7 @@ use crate::api::services::members::{Located, locate_body, locate_transaction};
 use crate::api::services::pruned::{is_body_pruned, is_transaction_pruned};
 use crate::api::services::reader::Reader;
 use crate::api::services::visitors::AtSite;
-use crate::api::views::TransactionView;
+use crate::api::views::{describe_transaction, redact};
 
 const OCTETS: &str = "application/octet-stream";
 
@@ -92,7 +92,7 @@ struct TransactionParams {
     get, path = "/v1/transactions/{id}", tag = "query", params(TransactionParams, ("id" = String,)),
     responses(
         (status = 200, content(
-            (TransactionView = "application/json"),
+            (TxDetails = "application/json"),
             (Vec<u8> = "application/octet-stream"),
         )),
         (status = 400, body = Problem),
@@ -135,12 +135,12 @@ async fn transaction(
         return Ok((octets, bytes).into_response());
     }
     let described =
-        TransactionView::of(&entry, &tx, member, api.genesis.kind, tx_status, authentic)
+        describe_transaction(&entry, &tx, member, api.genesis.kind, tx_status, authentic)
             .ok_or_else(unreadable)?;
     match reader.require_all() {
         Ok(()) => Ok(Json(described).into_response()),
         // A new account attaches to its registration until the registration is ordered.
-        Err(_) if described.registers() => Ok(Json(described.redacted()).into_response()),
+        Err(_) if described.sequence == 0 => Ok(Json(redact(described)).into_response()),
         Err(refusal) => Err(refusal),
     }
 }
@@ -158,7 +158,7 @@ fn resubmit() -> Problem {
 #[cfg_attr(test, utoipa::path(
     get, path = "/v1/bodies/{id}", tag = "query", params(WaitParams, ("id" = String,)),
     responses(
-        (status = 200, body = TransactionView),
+        (status = 200, body = TxDetails),
         (status = 400, body = Problem),
         (status = 404, body = Problem),
     )
@@ -168,7 +168,7 @@ async fn body(
     Extension(reader): Extension<Reader>,
     Segment(id): Segment<BodyId>,
     Params(WaitParams { wait }): Params<WaitParams>,
-) -> ApiResult<Json<TransactionView>> {
+) -> ApiResult<Json<TxDetails>> {
     let absent = || api.absent(&format!("body {id}"));
     let located = api.read(move |store| locate_body(store, id));
     let Located { id, member } = located.await?.ok_or_else(absent)?;
@@ -187,10 +187,11 @@ async fn body(
     let (entry, bytes, attachments, tx_status, authentic) = found.await?.ok_or_else(absent)?;
     let tx = Transaction::from_shared(&bytes).map_err(|_| unreadable())?;
     let described =
-        TransactionView::of(&entry, &tx, member, api.genesis.kind, tx_status, authentic)
+        describe_transaction(&entry, &tx, member, api.genesis.kind, tx_status, authentic)
             .ok_or_else(unreadable)?;
-    let described = if reader.reads_all() { described } else { described.redacted() };
-    Ok(Json(described.with_attachments(&attachments)))
+    let described = if reader.reads_all() { described } else { redact(described) };
+    let attachments = attachments.iter().map(|id| id.member(member)).collect();
+    Ok(Json(TxDetails { attachments, ..described }))
 }
 
 /// The attachments of a body; `None` if the node has pruned it.

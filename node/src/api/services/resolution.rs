@@ -8,7 +8,6 @@
 
 use std::sync::Arc;
 
-use serde::Serialize;
 use weft_client::host::names::{PublishedName, is_device_name};
 use weft_core::{
     address::{Address, NetworkKind},
@@ -63,10 +62,8 @@ pub(crate) enum Issuers {
     All,
 }
 
-/// The rule that decided the meaning of a name. With `ambiguous`, `issuers` lists the candidates.
-#[derive(Clone, Copy, PartialEq, Eq, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-#[serde(rename_all = "snake_case")]
+/// The rule that decided the meaning of a name.
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum ResolvedBy {
     /// The request names the owner or the issuer.
     Request,
@@ -82,6 +79,21 @@ pub(crate) enum ResolvedBy {
     Ambiguous,
     /// The name is not published, and this node has no readings of the stream.
     Unknown,
+}
+
+impl ResolvedBy {
+    /// The value of the field `by`.
+    pub(crate) const fn name(self) -> &'static str {
+        match self {
+            Self::Request => "request",
+            Self::Caller => "caller",
+            Self::Site => "site",
+            Self::OldestName => "oldest_name",
+            Self::OnlyIssuer => "only_issuer",
+            Self::Ambiguous => "ambiguous",
+            Self::Unknown => "unknown",
+        }
+    }
 }
 
 /// The meaning of a stream name.

@@ -2,263 +2,191 @@
 //!
 //! A reading for an agreement is shown as a reading.
 
-use serde::Serialize;
-use weft_client::host::{ChannelTerms, OfferTerms, TransferOutput, describe_operation};
-use weft_core::address::NetworkKind;
-use weft_core::digest::ModuleId;
-use weft_core::machine::LogEntry;
-use weft_core::tx::{self, Body, CallInput, Payload, Transfer};
-
-use super::device::{DevicePayload, RecoveryPayload};
-use super::governance::{ApprovalPayload, ProposalPayload};
-use super::market::{
-    ChannelReference, ClaimPayload, ClosePayload, OfferReference, TopUpPayload, channel_terms,
-    offer_terms,
+use weft_client::host::{
+    BodyView, TransferOutput, describe_operation,
+    payloads::{
+        AgreementPayload, ApprovalPayload, BundlePayload, CountPayload, DescribedOfferPayload,
+        DescriptionView, DevicePayload, OfferUpdatePayload, ProposalPayload, RecoveryPayload,
+        SelectorPayload,
+    },
 };
-use super::operation::{
-    BundlePayload, CountPayload, DescribedOfferPayload, OfferUpdatePayload, SelectorPayload,
+use weft_core::{
+    address::{Address, NetworkKind},
+    digest::ModuleId,
+    tx::{Body, CallInput, GrantIssuance, Output, Payload, StreamName, Transfer},
 };
-use super::{Content, text_or_hex};
 
-/// Payload of a body.
-#[derive(Debug, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-#[serde(tag = "kind", rename_all = "snake_case")]
-#[cfg_attr(test, schema(as = Said))]
-pub(crate) enum PayloadView {
-    /// Reading.
-    Data(Content),
-    /// Transfer to other accounts.
-    Transfer(Outputs),
-    /// Rotation to the next key of the account.
-    KeyRotate(NextKey),
-    /// Offer of a stream.
-    Offer(OfferTerms),
-    /// End of an offer.
-    OfferEnd(OfferReference),
-    /// Opening of a payment channel.
-    ChannelOpen(ChannelTerms),
-    /// Higher deposit or later expiry of a channel.
-    ChannelTopUp(TopUpPayload),
-    /// Claim of paid ticks.
-    ChannelClaim(ClaimPayload),
-    /// End of a channel by the payee.
-    ChannelClose(ClosePayload),
-    /// Request of the payer to end a channel.
-    ChannelWithdraw(ChannelReference),
-    /// Payload that the client may not read.
-    Withheld,
-    /// Proposal to change the network config.
-    GovernanceProposal(ProposalPayload),
-    /// Approval of a proposal.
-    GovernanceApproval(ApprovalPayload),
-    /// Claim of a device.
-    DeviceClaim(DevicePayload),
-    /// Change of a device.
-    DeviceUpdate(DevicePayload),
-    /// Purchase of a device.
-    DevicePurchase(DevicePayload),
-    /// Request for a Grant.
-    GrantRequest(DevicePayload),
-    /// New Grant, or approval of a request.
-    GrantIssuance(DevicePayload),
-    /// Revocation or new expiry of Grants.
-    GrantUpdate(DevicePayload),
-    /// Change of the recovery policy of the issuer.
-    RecoveryPolicyUpdate(RecoveryPayload),
-    /// Step in the recovery of an account.
-    RecoveryApproval(RecoveryPayload),
-    /// Publication of a module.
-    ModulePublication(AgreementPayload),
-    /// Proposal of an agreement.
-    AgreementProposal(AgreementPayload),
-    /// Acceptance of an agreement.
-    AgreementAcceptance(AgreementPayload),
-    /// Statement to an agreement.
-    AgreementStatement(AgreementPayload),
-    /// Evidence of an earlier reading for an agreement.
-    AgreementEvidence(AgreementPayload),
-    /// Vote to settle an agreement.
-    AgreementSettlement(AgreementPayload),
-    /// Larger deposit in an agreement.
-    AgreementTopUp(AgreementPayload),
-    /// Transfer or Grant by an agreement; only in `devices` events.
-    AgreementEffect(DevicePayload),
-    /// Readings of many streams.
-    Bundle(BundlePayload),
-    /// Start of counted streams.
-    CountStart(CountPayload),
-    /// End of counted streams.
-    CountEnd(CountPayload),
-    /// Offer of a stream, with a description.
-    DescribedOffer(DescribedOfferPayload),
-    /// Renewal or correction of an offer.
-    OfferUpdate(OfferUpdatePayload),
-    /// Publication of a selector for the sources of agreements.
-    SelectorPublication(SelectorPayload),
-    /// Confirmation of Grants by the account that they name.
-    GrantConfirmation(DevicePayload),
-    /// Payload without a JSON representation.
-    Other,
-}
+use super::{
+    decode_content,
+    market::{channel_terms, net_if, offer_terms},
+    text_or_hex,
+};
 
-impl PayloadView {
-    pub(crate) fn of(body: &Body, kind: NetworkKind) -> Self {
-        if let Some(reading) = body.readings().next().filter(|first| first.member.is_none()) {
-            return Self::Data(Content::of(body, &reading));
-        }
-        let agreement = || AgreementPayload::of(body, kind);
-        match &body.payload {
-            Payload::Transfer(transfer) => Self::Transfer(Outputs::of(transfer, kind)),
-            Payload::KeyRotate(rotation) => Self::KeyRotate(NextKey {
-                key: rotation.key.id().to_string(),
-                scheme: rotation.key.scheme().name(),
-            }),
-            Payload::Offer(offer) => Self::Offer(offer_terms(offer, kind)),
-            Payload::OfferEnd(end) => Self::OfferEnd(OfferReference::of(end)),
-            Payload::ChannelOpen(open) => Self::ChannelOpen(channel_terms(open, kind)),
-            Payload::ChannelTopUp(more) => Self::ChannelTopUp(TopUpPayload::of(more)),
-            Payload::ChannelClaim(claim) => Self::ChannelClaim(ClaimPayload::of(claim)),
-            Payload::ChannelClose(close) => Self::ChannelClose(ClosePayload::of(close)),
-            Payload::ChannelWithdraw(wish) => Self::ChannelWithdraw(ChannelReference::of(wish)),
-            Payload::GovernanceProposal(proposal) => {
-                Self::GovernanceProposal(ProposalPayload::of(proposal, kind))
-            }
-            Payload::GovernanceApproval(approval) => {
-                Self::GovernanceApproval(ApprovalPayload::of(approval))
-            }
-            Payload::DeviceClaim(_) => Self::DeviceClaim(DevicePayload::of(body, kind)),
-            Payload::DeviceUpdate(_) => Self::DeviceUpdate(DevicePayload::of(body, kind)),
-            Payload::DevicePurchase(_) => Self::DevicePurchase(DevicePayload::of(body, kind)),
-            Payload::GrantRequest(_) => Self::GrantRequest(DevicePayload::of(body, kind)),
-            Payload::GrantIssuance(_) => Self::GrantIssuance(DevicePayload::of(body, kind)),
-            Payload::GrantUpdate(_) => Self::GrantUpdate(DevicePayload::of(body, kind)),
-            Payload::RecoveryPolicyUpdate(_) => {
-                Self::RecoveryPolicyUpdate(RecoveryPayload::of(body, kind))
-            }
-            Payload::RecoveryApproval(_) => Self::RecoveryApproval(RecoveryPayload::of(body, kind)),
-            Payload::ModulePublication(_) => Self::ModulePublication(agreement()),
-            Payload::AgreementProposal(_) => Self::AgreementProposal(agreement()),
-            Payload::AgreementCall(call) => match call.input {
-                CallInput::Acceptance => Self::AgreementAcceptance(agreement()),
-                CallInput::Statement(_) => Self::AgreementStatement(agreement()),
-                CallInput::Evidence(_) | CallInput::MemberEvidence(_) => {
-                    Self::AgreementEvidence(agreement())
-                }
-                _ => Self::Other,
-            },
-            Payload::AgreementTopUp(_) => Self::AgreementTopUp(agreement()),
-            Payload::AgreementVote(_) | Payload::AgreementSettlement(_) => {
-                Self::AgreementSettlement(agreement())
-            }
-            other => Self::of_protocol_8(other, kind),
-        }
+/// Describes the payload of a body; a bundle without its members.
+pub(crate) fn describe_payload(body: &Body, kind: NetworkKind) -> BodyView {
+    if let Some(reading) = body.readings().next().filter(|first| first.member.is_none()) {
+        return BodyView::Data(decode_content(body, &reading));
     }
-
-    /// Adds the members to the view of a bundle. Lists of transactions omit them.
-    pub(super) fn with_members(self, entry: &LogEntry, body: &Body) -> Self {
-        match self {
-            Self::Bundle(bundle) => Self::Bundle(bundle.with_members(entry, body)),
-            other => other,
+    let device = || describe_device_change(body, kind);
+    let agreement = || describe_agreement_operation(body, kind);
+    let recovery = |account: &Address| RecoveryPayload {
+        summary: body.payload.describe_recovery(kind).unwrap_or_default(),
+        account: account.text(kind),
+    };
+    match &body.payload {
+        Payload::Transfer(transfer) => describe_transfer(transfer, kind),
+        Payload::KeyRotate(rotation) => {
+            BodyView::KeyRotate { key: rotation.key.id(), scheme: rotation.key.scheme() }
         }
-    }
-
-    fn of_protocol_8(payload: &Payload, kind: NetworkKind) -> Self {
-        let summary = describe_operation(payload, kind).unwrap_or_default();
-        match payload {
-            Payload::Bundle(bundle) => Self::Bundle(BundlePayload::of(summary, bundle)),
-            Payload::CountStart(start) => {
-                Self::CountStart(CountPayload::of(summary, start.issuer.text(kind), &start.streams))
-            }
-            Payload::CountEnd(end) => {
-                Self::CountEnd(CountPayload::of(summary, end.issuer.text(kind), &end.streams))
-            }
-            Payload::DescribedOffer(offer) => {
-                Self::DescribedOffer(DescribedOfferPayload::of(summary, offer, kind))
-            }
-            Payload::OfferUpdate(update) => {
-                Self::OfferUpdate(OfferUpdatePayload::of(summary, update))
-            }
-            Payload::SelectorPublication(publication) => {
-                Self::SelectorPublication(SelectorPayload::of(summary, publication))
-            }
-            Payload::GrantConfirmation(confirmation) => {
-                let grants = confirmation.grants.iter().map(ToString::to_string).collect();
-                Self::GrantConfirmation(DevicePayload { summary, device: None, grants })
-            }
-            _ => Self::Other,
+        Payload::Offer(offer) => BodyView::Offer(offer_terms(offer, kind)),
+        Payload::OfferEnd(end) => BodyView::OfferEnd { offer: end.offer },
+        Payload::ChannelOpen(open) => BodyView::ChannelOpen(channel_terms(open, kind)),
+        Payload::ChannelTopUp(more) => BodyView::ChannelTopUp {
+            channel: more.channel,
+            amount: more.amount.0,
+            expiry: more.expiry.as_millis(),
+        },
+        Payload::ChannelClaim(paid) => BodyView::ChannelClaim {
+            channel: paid.channel,
+            ticks: paid.claim.index,
+            word: paid.claim.word,
+        },
+        Payload::ChannelClose(close) => BodyView::ChannelClose {
+            channel: close.channel,
+            ticks: close.claim.as_ref().map(|claim| claim.index),
+        },
+        Payload::ChannelWithdraw(wish) => BodyView::ChannelWithdraw { channel: wish.channel },
+        Payload::GovernanceProposal(proposal) => BodyView::GovernanceProposal(ProposalPayload {
+            changes: proposal.changes.iter().map(|change| change.describe(kind)).collect(),
+            deadline: proposal.deadline.as_millis(),
+        }),
+        Payload::GovernanceApproval(approval) => BodyView::GovernanceApproval(ApprovalPayload {
+            proposal: approval.proposal.to_string(),
+        }),
+        Payload::DeviceClaim(_) => BodyView::DeviceClaim(device()),
+        Payload::DeviceUpdate(_) => BodyView::DeviceUpdate(device()),
+        Payload::DevicePurchase(_) => BodyView::DevicePurchase(device()),
+        Payload::GrantRequest(_) => BodyView::GrantRequest(device()),
+        Payload::GrantIssuance(_) => BodyView::GrantIssuance(device()),
+        Payload::GrantUpdate(_) => BodyView::GrantUpdate(device()),
+        Payload::RecoveryPolicyUpdate(_) => BodyView::RecoveryPolicyUpdate(recovery(&body.issuer)),
+        Payload::RecoveryApproval(approval) => {
+            BodyView::RecoveryApproval(recovery(&approval.account))
         }
+        Payload::ModulePublication(_) => BodyView::ModulePublication(agreement()),
+        Payload::AgreementProposal(_) => BodyView::AgreementProposal(agreement()),
+        Payload::AgreementCall(call) => match call.input {
+            CallInput::Acceptance => BodyView::AgreementAcceptance(agreement()),
+            CallInput::Statement(_) => BodyView::AgreementStatement(agreement()),
+            CallInput::Evidence(_) | CallInput::MemberEvidence(_) => {
+                BodyView::AgreementEvidence(agreement())
+            }
+            _ => BodyView::Other,
+        },
+        Payload::AgreementTopUp(_) => BodyView::AgreementTopUp(agreement()),
+        Payload::AgreementVote(_) | Payload::AgreementSettlement(_) => {
+            BodyView::AgreementSettlement(agreement())
+        }
+        other => describe_protocol_8(other, kind),
     }
 }
 
-/// Transfer. Its reference is in `text` if it is valid UTF-8, else in `data`.
-#[derive(Debug, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-pub(crate) struct Outputs {
-    /// Receivers and amounts.
-    outputs: Vec<TransferOutput>,
-    /// Payment reference, if it is valid UTF-8.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    text: Option<String>,
-    /// Payment reference in hexadecimal, if it is not valid UTF-8.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    data: Option<String>,
-}
-
-impl Outputs {
-    fn of(transfer: &Transfer, kind: NetworkKind) -> Self {
-        let output = |output: &tx::Output| TransferOutput {
-            to: output.to.text(kind),
-            amount: output.amount.to_string(),
-        };
-        let outputs = transfer.outputs().iter().map(output).collect();
-        let (text, data) = text_or_hex(transfer.reference());
-        Self { outputs, text, data }
+/// Describes a change of a device or of Grants.
+pub(crate) fn describe_device_change(body: &Body, kind: NetworkKind) -> DevicePayload {
+    let grants = match &body.payload {
+        Payload::GrantRequest(_) => vec![body.id()],
+        Payload::GrantIssuance(issuance) => match **issuance {
+            GrantIssuance::Approval { request, .. } => vec![request],
+            _ => vec![body.id()],
+        },
+        Payload::GrantUpdate(update) => update.grants().to_vec(),
+        _ => Vec::new(),
+    };
+    DevicePayload {
+        summary: body.payload.describe_device_operation(kind).unwrap_or_default(),
+        device: body.payload.device().map(|device| device.text(kind)),
+        grants,
     }
 }
 
-/// Key that signs all later bodies.
-#[derive(Debug, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-pub(crate) struct NextKey {
-    /// Key id.
-    key: String,
-    /// Signature scheme.
-    scheme: &'static str,
+fn describe_transfer(transfer: &Transfer, kind: NetworkKind) -> BodyView {
+    let output = |output: &Output| TransferOutput {
+        to: output.to.text(kind),
+        amount: output.amount.to_string(),
+    };
+    let (text, data) = text_or_hex(transfer.reference());
+    BodyView::Transfer { outputs: transfer.outputs().iter().map(output).collect(), text, data }
 }
 
-/// Operation on a module or an agreement.
-#[derive(Debug, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-pub(crate) struct AgreementPayload {
-    /// The operation in one line, for people.
-    summary: String,
-    /// Id of the agreement.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    agreement: Option<String>,
-    /// Id of the published or proposed module.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    module: Option<String>,
-    /// Declared fuel.
-    fuel: u32,
+fn describe_agreement_operation(body: &Body, kind: NetworkKind) -> AgreementPayload {
+    let (agreement, module) = match &body.payload {
+        Payload::ModulePublication(module) => (None, Some(ModuleId::of(&module.code))),
+        Payload::AgreementProposal(proposal) => (Some(body.id()), Some(proposal.spec.module)),
+        Payload::AgreementCall(call) => (Some(call.agreement), None),
+        Payload::AgreementSettlement(vote) => (Some(vote.agreement), None),
+        Payload::AgreementVote(vote) => (Some(vote.settlement.agreement), None),
+        Payload::AgreementTopUp(more) => (Some(more.agreement), None),
+        _ => (None, None),
+    };
+    AgreementPayload {
+        summary: body.payload.describe_agreement(kind).unwrap_or_default(),
+        agreement: agreement.map(|id| id.to_string()),
+        module: module.map(|id| id.to_string()),
+        fuel: body.payload.fuel(),
+    }
 }
 
-impl AgreementPayload {
-    pub(crate) fn of(body: &Body, kind: NetworkKind) -> Self {
-        let (agreement, module) = match &body.payload {
-            Payload::ModulePublication(module) => (None, Some(ModuleId::of(&module.code))),
-            Payload::AgreementProposal(proposal) => (Some(body.id()), Some(proposal.spec.module)),
-            Payload::AgreementCall(call) => (Some(call.agreement), None),
-            Payload::AgreementSettlement(vote) => (Some(vote.agreement), None),
-            Payload::AgreementVote(vote) => (Some(vote.settlement.agreement), None),
-            Payload::AgreementTopUp(more) => (Some(more.agreement), None),
-            _ => (None, None),
-        };
-        Self {
-            summary: body.payload.describe_agreement(kind).unwrap_or_default(),
-            agreement: agreement.map(|id| id.to_string()),
-            module: module.map(|id| id.to_string()),
-            fuel: body.payload.fuel(),
+fn describe_protocol_8(payload: &Payload, kind: NetworkKind) -> BodyView {
+    let summary = describe_operation(payload, kind).unwrap_or_default();
+    let count = |summary, issuer: &Address, streams: &[StreamName]| CountPayload {
+        summary,
+        issuer: issuer.text(kind),
+        streams: streams.iter().map(ToString::to_string).collect(),
+    };
+    match payload {
+        Payload::Bundle(bundle) => BodyView::Bundle(BundlePayload {
+            summary,
+            count: bundle.members().len(),
+            members: Vec::new(),
+        }),
+        Payload::CountStart(start) => {
+            BodyView::CountStart(count(summary, &start.issuer, &start.streams))
         }
+        Payload::CountEnd(end) => BodyView::CountEnd(count(summary, &end.issuer, &end.streams)),
+        Payload::DescribedOffer(described) => BodyView::DescribedOffer(DescribedOfferPayload {
+            summary,
+            offer: net_if(offer_terms(&described.offer, kind), described.is_net),
+            description: show_description(&described.description),
+        }),
+        Payload::OfferUpdate(update) => BodyView::OfferUpdate(OfferUpdatePayload {
+            summary,
+            offer: update.offer.to_string(),
+            revision: update.revision,
+            title: update.title.as_str().to_owned(),
+            sample_readings: update.sample.readings,
+            sample_delay_s: update.sample.delay_s,
+            endpoint: update.endpoint.to_string(),
+            addresses: update.addresses.iter().map(ToString::to_string).collect(),
+            expiry: update.expiry.as_millis(),
+            description: show_description(&update.description),
+        }),
+        Payload::SelectorPublication(publication) => {
+            BodyView::SelectorPublication(SelectorPayload {
+                summary,
+                selector: publication.selector.as_str().to_owned(),
+                stream: publication.selector.stream().to_string(),
+                expiry: publication.expiry.as_millis(),
+            })
+        }
+        Payload::GrantConfirmation(confirmation) => {
+            let grants = confirmation.grants.clone();
+            BodyView::GrantConfirmation(DevicePayload { summary, device: None, grants })
+        }
+        _ => BodyView::Other,
     }
+}
+
+fn show_description(bytes: &[u8]) -> DescriptionView {
+    let (description, description_data) = text_or_hex(bytes);
+    DescriptionView { description, description_data }
 }

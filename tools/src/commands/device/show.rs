@@ -260,7 +260,7 @@ pub(super) async fn history(
     }
     for event in &events {
         output.show(event, || {
-            let what = event.content.summary.replace(&format!(" {address}"), "");
+            let what = event.content.payload.summary.replace(&format!(" {address}"), "");
             let time = minute(Time::from_millis(event.time));
             let by = labelled(&event.issuer);
             format!("{time}  commit {:<7} {what}, by {by}", event.commit)

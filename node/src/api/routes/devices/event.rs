@@ -2,101 +2,89 @@
 //!
 //! Transfers and Grants can also be effects of the steps of an agreement, without a payload.
 
-use serde::Serialize;
+use weft_client::host::devices::{DeviceChange, DeviceEvent};
+use weft_client::host::payloads::DevicePayload;
 use weft_core::address::NetworkKind;
 use weft_core::agreement::{Action, Answer, Effect, Spec, Step};
 use weft_core::digest::{BodyId, TxId};
 use weft_core::machine::{Archive, Place};
+use weft_core::tx::Payload;
 use weft_core::units::CommitIndex;
 use weft_storage::Store;
 
 use crate::api::routes::account_history::stored;
 use crate::api::routes::agreements::{is_last_step, stored_spec};
-use crate::api::views::PayloadView;
-use crate::api::views::device::DevicePayload;
+use crate::api::views::describe_device_change;
 
-/// Applied change of a device or of Grants.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-pub(crate) struct DeviceEvent {
-    /// Index of the commit.
-    pub(super) commit: u64,
-    /// Index of the transaction in the commit. Effects of agreements follow the last transaction.
-    pub(crate) leaf: u32,
-    /// Ledger time of the commit, in ms since the Unix epoch.
-    pub(super) time: u64,
-    /// Transaction id; zero for the effect of a timer.
-    pub(super) id: String,
-    /// Body id; zero for the effect of a timer.
-    pub(super) body: String,
-    /// Address of the issuer; for the effect of an agreement, of its first party.
-    pub(crate) issuer: String,
-    /// Payload of the body.
-    pub(super) content: PayloadView,
+/// The event of the applied transaction `id`. `None` for other payloads, and after pruning.
+pub(crate) fn posted_event(
+    store: &dyn Store,
+    place: Place,
+    id: &TxId,
+    kind: NetworkKind,
+) -> Option<DeviceEvent> {
+    let (body_id, body) = stored(store, id)?;
+    let name = match body.payload {
+        Payload::DeviceClaim(_) => "device_claim",
+        Payload::DeviceUpdate(_) => "device_update",
+        Payload::DevicePurchase(_) => "device_purchase",
+        Payload::GrantRequest(_) => "grant_request",
+        Payload::GrantIssuance(_) => "grant_issuance",
+        Payload::GrantUpdate(_) => "grant_update",
+        _ => return None,
+    };
+    let payload = describe_device_change(&body, kind);
+    Some(DeviceEvent {
+        commit: place.index.0,
+        leaf: place.number,
+        time: Archive::new(store).record(place.index)?.time.as_millis(),
+        id: *id,
+        body: body_id,
+        issuer: body.issuer.text(kind),
+        content: DeviceChange { kind: name.to_owned(), payload },
+    })
 }
 
-impl DeviceEvent {
-    /// The event of the applied transaction `id`. `None` for other payloads, and after pruning.
-    pub(crate) fn stored(
-        store: &dyn Store,
-        place: Place,
-        id: &TxId,
-        kind: NetworkKind,
-    ) -> Option<Self> {
-        let found = stored(store, id).filter(|(_, body)| body.payload.is_device_operation());
-        let (body_id, body) = found?;
-        Some(Self {
-            commit: place.index.0,
-            leaf: place.number,
-            time: Archive::new(store).record(place.index)?.time.as_millis(),
-            id: id.to_string(),
-            body: body_id.to_string(),
-            issuer: body.issuer.text(kind),
-            content: PayloadView::of(&body, kind),
-        })
+/// The events of the steps of a commit, numbered from `first` on. The issuer of each event is
+/// the first party of its agreement.
+pub(crate) fn effect_events(
+    store: &dyn Store,
+    index: CommitIndex,
+    first: u32,
+    kind: NetworkKind,
+) -> Vec<DeviceEvent> {
+    let archive = Archive::new(store);
+    let mut events = Vec::new();
+    for (id, number) in archive.steps_in(index) {
+        let Some((_, step)) = archive.steps(&id, number, 1).pop() else { continue };
+        let effects = device_effects(archive, &id, number, &step);
+        let is_settled = matches!(step.action, Action::ExpiringVote { .. })
+            && is_last_step(archive, &id, number);
+        let has_events = is_settled || !effects.is_empty();
+        let Some(spec) = has_events.then(|| stored_spec(archive, &id)).flatten() else {
+            continue;
+        };
+        let body = step.body.unwrap_or(BodyId::ZERO);
+        let is_ordered_here = |tx: &TxId| archive.place(tx).is_some_and(|at| at.index == index);
+        let tx = store.attachments(&body).into_iter().find(is_ordered_here);
+        let changes = effects.iter().filter_map(|effect| change(effect, &id, &spec, kind));
+        let ends = spec.devices.iter().filter(|_| is_settled).map(|pledge| {
+            let device = pledge.device.text(kind);
+            let summary = format!("end the grants of agreement {id} on device {device}");
+            DevicePayload { summary, device: Some(device), grants: Vec::new() }
+        });
+        events.extend(changes.chain(ends).map(|payload| DeviceEvent {
+            commit: index.0,
+            leaf: first,
+            time: step.time.as_millis(),
+            id: tx.unwrap_or(TxId::ZERO),
+            body,
+            issuer: spec.party(0).map(|party| party.text(kind)).unwrap_or_default(),
+            content: DeviceChange { kind: "agreement_effect".to_owned(), payload },
+        }));
     }
-
-    /// The events of the steps of a commit, numbered from `first` on. The issuer of each event is
-    /// the first party of its agreement.
-    pub(crate) fn of_steps(
-        store: &dyn Store,
-        index: CommitIndex,
-        first: u32,
-        kind: NetworkKind,
-    ) -> Vec<Self> {
-        let archive = Archive::new(store);
-        let mut events = Vec::new();
-        for (id, number) in archive.steps_in(index) {
-            let Some((_, step)) = archive.steps(&id, number, 1).pop() else { continue };
-            let effects = device_effects(archive, &id, number, &step);
-            let is_settled = matches!(step.action, Action::ExpiringVote { .. })
-                && is_last_step(archive, &id, number);
-            let has_events = is_settled || !effects.is_empty();
-            let Some(spec) = has_events.then(|| stored_spec(archive, &id)).flatten() else {
-                continue;
-            };
-            let body = step.body.unwrap_or(BodyId::ZERO);
-            let is_ordered_here = |tx: &TxId| archive.place(tx).is_some_and(|at| at.index == index);
-            let tx = store.attachments(&body).into_iter().find(is_ordered_here);
-            let changes = effects.iter().filter_map(|effect| change(effect, &id, &spec, kind));
-            let ends = spec.devices.iter().filter(|_| is_settled).map(|pledge| {
-                let device = pledge.device.text(kind);
-                let summary = format!("end the grants of agreement {id} on device {device}");
-                DevicePayload { summary, device: Some(device), grants: Vec::new() }
-            });
-            events.extend(changes.chain(ends).map(|change| Self {
-                commit: index.0,
-                leaf: first,
-                time: step.time.as_millis(),
-                id: tx.unwrap_or(TxId::ZERO).to_string(),
-                body: body.to_string(),
-                issuer: spec.party(0).map(|party| party.text(kind)).unwrap_or_default(),
-                content: PayloadView::AgreementEffect(change),
-            }));
-        }
-        events.iter_mut().zip(first..).for_each(|(event, leaf)| event.leaf = leaf);
-        events
-    }
+    events.iter_mut().zip(first..).for_each(|(event, leaf)| event.leaf = leaf);
+    events
 }
 
 /// The transfers and Grants that took place in a step.

@@ -10,7 +10,7 @@ mod proofs;
 mod recovery;
 mod registry;
 
-pub(super) use self::event::DeviceEvent;
+pub(super) use self::event::{effect_events, posted_event};
 
 use super::table::Routes;
 use crate::api::context::ledger_state::LedgerState;

@@ -3,7 +3,7 @@
 use axum::{Json, extract::State, http::StatusCode};
 use serde::{Deserialize, Serialize};
 use weft_client::{
-    host::{codes, names::PublishedName},
+    host::{codes, devices::DeviceEvent, names::PublishedName},
     views::DeviceView,
 };
 use weft_core::{
@@ -13,7 +13,7 @@ use weft_core::{
     machine::{Archive, Table},
 };
 
-use super::{DeviceEvent, LedgerState};
+use super::{LedgerState, posted_event};
 use crate::api::{
     context::{SharedApi, ledger_state::IndexKey},
     http::{
@@ -176,7 +176,7 @@ async fn changes(
             &found,
             after,
             |(place, _)| behind(*place),
-            |(place, id)| DeviceEvent::stored(store, *place, id, kind),
+            |(place, id)| posted_event(store, *place, id, kind),
         );
         DeviceHistoryPage { changes, next }
     });

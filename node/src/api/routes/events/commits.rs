@@ -21,7 +21,7 @@ use crate::api::{
     http::ClientProtocol,
     routes::{
         agreements::{StepView, stored_spec},
-        devices::DeviceEvent,
+        devices::{effect_events, posted_event},
     },
     services::members::read_body,
 };
@@ -154,9 +154,9 @@ impl CommitEvents<'_> {
             if !filter.takes_all() && !read_body(store, &leaf.body).is_some_and(passes) {
                 return None;
             }
-            DeviceEvent::stored(store, Place { index, number }, &leaf.tx, network)
+            posted_event(store, Place { index, number }, &leaf.tx, network)
         });
-        let effects = DeviceEvent::of_steps(store, index, leaves.len().try_into().ok()?, network);
+        let effects = effect_events(store, index, leaves.len().try_into().ok()?, network);
         let effects = effects.into_iter().filter(|event| {
             event.leaf >= self.first
                 && filter.takes_all_payloads()

@@ -281,7 +281,7 @@ impl Subscriber {
         while let Some(reading) = readings.next() {
             let id = match reading.member.filter(|_| readings.peek().is_some()) {
                 Some(member) => Resume { cursor: before, members: member + 1, ..self.resume() },
-                None => Resume { cursor: reading.cursor, members: 0, ..self.resume() },
+                None => Resume { cursor: Cursor::of(position), members: 0, ..self.resume() },
             };
             let event = Event::default().event("attached").id(id.to_string()).json_data(reading);
             self.ready.extend(event.ok());

@@ -1,10 +1,11 @@
 //! JSON view of a history page.
 
 use serde::Serialize;
+use weft_client::host::BodyView;
 use weft_core::{address::NetworkKind, tx::Body};
 use weft_formats::history::{HistoryCommit, HistoryPage, HistoryPosition, HistoryTransaction};
 
-use crate::api::{http::ClientProtocol, views::PayloadView};
+use crate::api::{http::ClientProtocol, views::describe_payload};
 
 /// Consecutive part of the ledger.
 #[derive(Serialize)]
@@ -64,7 +65,7 @@ struct LedgerBody {
     /// Clock of the device, in ms since the Unix epoch; 0 if the device has no clock.
     time: u64,
     /// Payload of the body.
-    content: PayloadView,
+    content: BodyView,
 }
 
 impl LedgerPage {
@@ -89,7 +90,7 @@ impl LedgerCommit {
             issuer: body.issuer.text(kind),
             sequence: body.sequence.0,
             time: body.time.as_millis(),
-            content: PayloadView::of(body, kind),
+            content: describe_payload(body, kind),
         };
         let transaction = |leaf, member, one: &HistoryTransaction| LedgerTransaction {
             leaf,

@@ -6,16 +6,15 @@ use axum::{Extension, Json, extract::State};
 use data_encoding::HEXLOWER;
 use serde::{Deserialize, Serialize};
 use weft_client::host::{
-    OfferActivity, OfferTerms, ShopFacts,
+    DetailedOffer, ListedOffer,
     offer_search::{OfferSearch, words},
 };
 use weft_core::{
-    address::{Address, NetworkKind},
+    address::Address,
     digest::{BodyId, StreamId},
     machine::Archive,
     market::{details::OfferDetails, objects::Listing},
 };
-use weft_formats::offer::{self, Profile};
 
 use super::Now;
 use crate::api::{
@@ -30,10 +29,7 @@ use crate::api::{
         offer_index::{OfferKey, SEARCH_WORDS_MAX, traits},
         reader::Reader,
     },
-    views::{
-        market::{net_if, offer_terms},
-        text_or_hex,
-    },
+    views::market::{net_if, offer_terms},
 };
 
 pub(super) fn routes() -> Routes {
@@ -41,64 +37,6 @@ pub(super) fn routes() -> Routes {
         get "/v1/market/offers" => offers,
         get "/v1/market/offers/{id}" => offer,
         get "/v1/market/offers/{id}/seller" => seller,
-    }
-}
-
-/// Listed offer.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = OfferShown))]
-struct ListedOffer {
-    /// Offer id: the id of the body that made the offer.
-    id: String,
-    /// Address of the seller.
-    seller: String,
-    /// Deposit that is locked while the offer is listed, in base units.
-    bond: String,
-    /// Terms of the offer.
-    #[serde(flatten)]
-    offer: OfferTerms,
-    /// Number of updates of the offer.
-    revision: u32,
-    /// Description by the seller; empty if there is none, or if it is not valid UTF-8.
-    description: String,
-    /// The description in hexadecimal, if it is not valid UTF-8.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    description_data: Option<String>,
-    /// The seller's claims about the data, if the description has any. `description` omits them.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    profile: Option<Profile>,
-    /// Address of the account that has published the key of the profile's sensor as that of a
-    /// device which it has made. Every account can do that.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    manufacturer: Option<String>,
-    /// The newest batches, if the request asks for them, and the node shows one to this reader.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    activity: Option<OfferActivity>,
-    /// Seller, contact and real prices, if the operator of the node states any.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    shop: Option<ShopFacts>,
-    /// Commit of this state.
-    commit: u64,
-}
-
-impl ListedOffer {
-    fn of(listing: &Listing, details: &OfferDetails, kind: NetworkKind, now: Now) -> Self {
-        let (description, description_data) = text_or_hex(&details.description);
-        let (description, profile) = offer::split(description.as_deref().unwrap_or_default());
-        Self {
-            id: listing.id.to_string(),
-            seller: listing.seller.text(kind),
-            bond: listing.bond.to_string(),
-            offer: net_if(offer_terms(&listing.offer, kind), details.is_net),
-            revision: details.revision,
-            description: description.to_owned(),
-            description_data,
-            profile,
-            manufacturer: None,
-            activity: None,
-            shop: None,
-            commit: now.commit.0,
-        }
     }
 }
 
@@ -134,7 +72,7 @@ struct ActivityParam {
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 struct OfferPage {
     /// Offers, grouped by stream name.
-    offers: Vec<ListedOffer>,
+    offers: Vec<DetailedOffer>,
     /// Cursor of the next page.
     next: String,
 }
@@ -250,7 +188,7 @@ async fn show(
     reader: Option<&Reader>,
     offers: Vec<(Listing, OfferDetails)>,
     now: Now,
-) -> Vec<ListedOffer> {
+) -> Vec<DetailedOffer> {
     let is_read = |listing: &Listing| {
         let is_open = api.opens_offers && listing.offer.source == listing.seller;
         reader.is_some_and(|reader| is_open || reader.reads(listing.offer.stream.as_str()))
@@ -261,18 +199,26 @@ async fn show(
         .await;
     let currency = api.stated_currency();
     let show = |(listing, details): &(Listing, OfferDetails)| {
-        let listed = ListedOffer::of(listing, details, api.genesis.kind, now);
-        let activity = activities.remove(&listing.id);
-        let per_day = activity.and_then(|activity| activity.price_per_day);
-        let shop = currency.facts(&listed.seller, listing.offer.price.0, per_day);
-        ListedOffer { activity, shop, ..listed }
+        let kind = api.genesis.kind;
+        let listed = ListedOffer {
+            id: listing.id,
+            seller: listing.seller.text(kind),
+            bond: listing.bond.0,
+            offer: net_if(offer_terms(&listing.offer, kind), details.is_net),
+            commit: now.commit.0,
+        };
+        let mut shown = DetailedOffer::new(listed, details);
+        shown.activity = activities.remove(&listing.id);
+        let per_day = shown.activity.and_then(|activity| activity.price_per_day);
+        shown.shop = currency.facts(&shown.listed.seller, listing.offer.price.0, per_day);
+        shown
     };
     offers.iter().map(show).collect()
 }
 
 /// Adds the manufacturer that the ledger has for the sensor of each offer.
-async fn add_manufacturers(api: &SharedApi, offers: &mut [ListedOffer]) -> ApiResult<()> {
-    let sensor = |offer: &ListedOffer| offer.profile.as_ref()?.sensor.as_ref()?.account();
+async fn add_manufacturers(api: &SharedApi, offers: &mut [DetailedOffer]) -> ApiResult<()> {
+    let sensor = |offer: &DetailedOffer| offer.profile.as_ref()?.sensor.as_ref()?.account();
     let sensors = Vec::from_iter(offers.iter().map(sensor));
     if sensors.iter().all(Option::is_none) {
         return Ok(());
@@ -291,7 +237,7 @@ async fn add_manufacturers(api: &SharedApi, offers: &mut [ListedOffer]) -> ApiRe
 #[cfg_attr(test, utoipa::path(
     get, path = "/v1/market/offers/{id}", tag = "market", params(ActivityParam, ("id" = String,)),
     responses(
-        (status = 200, body = ListedOffer),
+        (status = 200, body = DetailedOffer),
         (status = 400, body = Problem),
         (status = 404, description = "Unknown, ended, expired or not final yet", body = Problem),
     )
@@ -301,7 +247,7 @@ async fn offer(
     Extension(reader): Extension<Reader>,
     Segment(id): Segment<BodyId>,
     Params(ActivityParam { activity }): Params<ActivityParam>,
-) -> ApiResult<Json<ListedOffer>> {
+) -> ApiResult<Json<DetailedOffer>> {
     let (listing, details, now) = listed(&api, id).await?;
     let mut shown = show(&api, activity.map(|_| &reader), vec![(listing, details)], now).await;
     add_manufacturers(&api, &mut shown).await?;

@@ -1,8 +1,7 @@
 //! Network configs of all epochs, with the handovers that prove them.
 
 use axum::{Json, extract::State, http::StatusCode};
-use serde::Serialize;
-use weft_client::host::network::ConfigInfo;
+use weft_client::host::network::EpochInfo;
 use weft_core::{
     epoch::Handover,
     machine::{Archive, Epoch},
@@ -14,31 +13,7 @@ use crate::api::{
         params::Segment,
         problem::{ApiResult, Problem},
     },
-    views::hex,
 };
-
-/// An epoch in the chain of epochs.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-pub(super) struct EpochInfo {
-    /// The config of the epoch.
-    config: ConfigInfo,
-    /// Ledger time of the start, in ms since the Unix epoch.
-    since: u64,
-    /// Index of the first commit.
-    first_commit: u64,
-    /// Number of the epoch before; missing in epoch 0.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    previous: Option<u32>,
-    /// Number of the next epoch, if the node knows one.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    next: Option<u32>,
-    /// Whether the epoch began with a recovery file, without signatures.
-    from_recovery_file: bool,
-    /// The handover that started the epoch, encoded in hexadecimal; missing in epoch 0.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    handover: Option<String>,
-}
 
 /// Returns the config of an epoch, and the handover that proves the config to a client that trusts
 /// the epoch before. Epoch 0 is the genesis. Numbers can have gaps: follow `next` or `previous`.
@@ -62,16 +37,10 @@ pub(super) async fn network_config(
         (handover, previous, archive.handovers_after(number).next())
     });
     let (handover, previous, next) = stored.await?;
-    let handover = handover.as_ref();
-    Ok(Json(EpochInfo {
-        config: ConfigInfo::new(&epoch.config, &api.genesis),
-        since: handover.map_or(api.genesis.created, |one| one.last.time).as_millis(),
-        first_commit: epoch.first_commit.0,
-        previous,
-        next: next.map(|next| next.config.number),
-        from_recovery_file: handover.is_some_and(|one| one.signers.is_empty()),
-        handover: handover.map(hex),
-    }))
+    let mut info = EpochInfo::new(&epoch.config, epoch.first_commit, handover, &api.genesis);
+    info.previous = previous;
+    info.next = next.map(|next| next.config.number);
+    Ok(Json(info))
 }
 
 /// The epoch that `handover` ends. A recovery can end an epoch without commits.

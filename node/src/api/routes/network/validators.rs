@@ -1,7 +1,6 @@
 //! State of the validators, from their checkpoints and reports.
 
-use serde::Serialize;
-use weft_client::host::network::CommitInfo;
+use weft_client::host::network::{CommitInfo, ValidatorInfo};
 use weft_core::{
     committee::Author,
     digest::NodeId,
@@ -10,62 +9,34 @@ use weft_core::{
     units::Round,
 };
 
-/// State of a validator.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-pub(super) struct ValidatorInfo {
-    /// Index in the committee.
-    place: u16,
-    /// Node id.
-    node: String,
-    /// Weight of its votes.
-    weight: u64,
-    /// `signing`, `syncing`, `no_signing_memory`, `waiting` (answers and does not sign) or
-    /// `silent`.
-    state: &'static str,
-    /// Newest protocol version that the validator supports, if known.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    newest_protocol: Option<u16>,
-    /// Whether the validator signals readiness for the pending config.
-    ready: bool,
-    /// The last commit of the validator, if the validator sent a recent report.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    commit: Option<CommitInfo>,
-    /// Estimated time until a validator without signing memory signs again, in seconds.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    signs_in_seconds: Option<u64>,
-}
-
-impl ValidatorInfo {
-    /// The committee counts as stopped after `pause_max` without a commit.
-    pub(super) fn all(status: &Status, pause_max: Span) -> Vec<Self> {
-        let committee = &status.epoch.current.config.committee;
-        // Without new rounds, the last checkpoint of a stopped validator stays recent.
-        let is_stopped = status.epoch.standstill >= pause_max;
-        let info = |((author, node), validator): ((Author, &NodeId), &ValidatorStatus)| {
-            let report = validator.report;
-            let state = match report {
-                Some(report) if report.is_syncing => "syncing",
-                Some(report) if report.lacks_memory => "no_signing_memory",
-                None if is_stopped && status.peers.iter().all(|peer| peer.id != *node) => "silent",
-                _ if validator.is_signing => "signing",
-                Some(_) => "waiting",
-                None => "silent",
-            };
-            let signs_from = report.and_then(|report| report.signs_from).filter(|_| !is_stopped);
-            Self {
-                place: author.0,
-                node: node.to_string(),
-                weight: committee.weight(author),
-                state,
-                newest_protocol: report.map(|report| report.protocol).or(validator.protocol),
-                ready: validator.is_ready,
-                commit: report.map(|report| CommitInfo::new(report.commit.index, report.commit.id)),
-                signs_in_seconds: signs_from.map(|round| seconds_until(round, status)),
-            }
+/// The committee counts as stopped after `pause_max` without a commit.
+pub(super) fn describe_validators(status: &Status, pause_max: Span) -> Vec<ValidatorInfo> {
+    let committee = &status.epoch.current.config.committee;
+    // Without new rounds, the last checkpoint of a stopped validator stays recent.
+    let is_stopped = status.epoch.standstill >= pause_max;
+    let info = |((author, node), validator): ((Author, &NodeId), &ValidatorStatus)| {
+        let report = validator.report;
+        let state = match report {
+            Some(report) if report.is_syncing => "syncing",
+            Some(report) if report.lacks_memory => "no_signing_memory",
+            None if is_stopped && status.peers.iter().all(|peer| peer.id != *node) => "silent",
+            _ if validator.is_signing => "signing",
+            Some(_) => "waiting",
+            None => "silent",
         };
-        committee.authors().zip(committee.nodes()).zip(&status.epoch.validators).map(info).collect()
-    }
+        let signs_from = report.and_then(|report| report.signs_from).filter(|_| !is_stopped);
+        ValidatorInfo {
+            place: author.0,
+            node: *node,
+            weight: committee.weight(author),
+            state: state.to_owned(),
+            newest_protocol: report.map(|report| report.protocol).or(validator.protocol),
+            ready: validator.is_ready,
+            commit: report.map(|report| CommitInfo::new(report.commit.index, report.commit.id)),
+            signs_in_seconds: signs_from.map(|round| seconds_until(round, status)),
+        }
+    };
+    committee.authors().zip(committee.nodes()).zip(&status.epoch.validators).map(info).collect()
 }
 
 /// Estimates the time until the committee reaches `round`, if the load does not change.

@@ -52,8 +52,9 @@ fn newest_batches(
     let rows = store.index.rows(series.as_slice(), &(RowOrder::default()..RowOrder::END), true);
     let mut batches = Vec::new();
     for row in rows.take(BATCHES) {
-        let reading = store.reading(&row?)?;
-        batches.extend(reading.and_then(|it| Some((it.committed(), it.decoded.sealed_batch()?))));
+        let Some(reading) = store.reading(&row?)? else { continue };
+        let committed = Time::from_millis(reading.committed);
+        batches.extend(reading.decoded.sealed_batch().map(|batch| (committed, batch)));
     }
     Ok(batches)
 }

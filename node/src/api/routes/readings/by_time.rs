@@ -1,6 +1,7 @@
 //! Query by time: one page of the final readings of a stream.
 
 use serde::Serialize;
+use weft_client::host::Resolution;
 use weft_core::tx::StreamName;
 use weft_storage::time_index::{LedgerPosition, RowOrder};
 
@@ -8,7 +9,6 @@ use super::{
     PAGE_BYTES, PageItem, ReadingPage,
     indexed::{IndexedStore, IssuerList},
     selection::{Selection, format_cursor},
-    sensor::Resolution,
     series::Limit,
     stream_rows::StreamRows,
 };

@@ -5,18 +5,14 @@ use std::{collections::HashMap, fmt::Display, sync::Arc, time::Duration};
 use axum::http::StatusCode;
 use serde::Serialize;
 use tokio::time::timeout;
-use weft_client::host::{
-    IssuerSummary, codes,
-    time_text::{self, TimeZone},
-};
+use weft_client::host::{BodyPosition, FinalReading, IssuerSummary, codes};
 use weft_core::{
     address::{Address, NetworkKind},
     digest::{StreamId, TxId},
     machine::{Archive, SubmitRefusal},
-    time::Time,
     units::{CommitIndex, Position},
 };
-use weft_formats::{BodyItems, CommitClock, Decoded, table::Origin};
+use weft_formats::{BodyItems, CommitClock, Decoded};
 use weft_storage::{
     Store,
     time_index::{IndexError, LedgerPosition, Row, RowOrder, Series, TimeIndex},
@@ -46,55 +42,18 @@ const RECENT: usize = 64;
 /// Maximum number of issuers that an answer lists per stream.
 const ISSUERS_LISTED: usize = 16;
 
-/// Decoded reading with its position in the ledger. Ledger time replaces a device time before the
-/// year 2000 or more than 1 h after the commit.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-pub(super) struct FinalReading {
-    #[serde(flatten)]
-    pub(super) decoded: Decoded,
-    #[serde(flatten)]
-    origin: ReadingOrigin,
-}
-
-impl FinalReading {
-    /// Ledger time of the commit.
-    pub(super) const fn committed(&self) -> Time {
-        Time::from_millis(self.origin.committed)
-    }
-
-    /// The cells that all CSV rows of the reading share.
-    pub(super) fn table_origin(&self) -> Origin<'_> {
-        let ReadingOrigin { stream, issuer, commit, leaf, committed, .. } = &self.origin;
-        let [time, committed] = [self.decoded.time, *committed]
-            .map(|ms| time_text::format(Time::from_millis(ms), &TimeZone::UTC));
-        Origin { time, committed, stream, issuer, commit: *commit, leaf: *leaf }
-    }
-}
-
-/// Transaction that contains a final reading. A member of a bundle has its own ids.
-#[derive(Clone, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+/// The fields that all rows of one item share.
+#[derive(Clone)]
 struct ReadingOrigin {
-    /// Stream name.
+    position: BodyPosition,
     stream: String,
-    /// Address of the issuer.
     issuer: String,
-    /// Transaction id.
-    id: String,
-    /// Body id.
-    body: String,
-    /// Cursor of the transaction at this node.
-    #[cfg_attr(test, schema(value_type = String))]
-    cursor: Cursor,
-    /// Sequence of the body.
-    sequence: u64,
-    /// Index of the commit.
-    commit: u64,
-    /// Index of the transaction in the commit.
-    leaf: u32,
-    /// Ledger time of the commit, in ms since the Unix epoch.
-    committed: u64,
+}
+
+impl ReadingOrigin {
+    fn into_reading(self, decoded: Decoded) -> FinalReading {
+        FinalReading::at(self.position, decoded, self.stream, self.issuer)
+    }
 }
 
 /// Accounts that post to a stream. For a grant token, none is listed and only the signers of
@@ -103,9 +62,9 @@ struct ReadingOrigin {
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct IssuerList {
     /// The first 16 issuers, in the order of their first posts.
-    issuers: Vec<IssuerSummary>,
+    pub(super) issuers: Vec<IssuerSummary>,
     /// Number of issuers; 0 for an unknown stream.
-    issuer_count: u64,
+    pub(super) issuer_count: u64,
 }
 
 impl IssuerList {
@@ -291,13 +250,13 @@ impl IndexedStore<'_> {
         if !self.packs.contains_key(&key) {
             let (origin, mut rows) = self.decode_item(row)?;
             if rows.len() == 1 {
-                return Some(FinalReading { decoded: rows.pop()?, origin });
+                return Some(origin.into_reading(rows.pop()?));
             }
             self.packs.insert(key, (origin, rows));
         }
         let (origin, rows) = self.packs.get(&key)?;
         let at = rows.binary_search_by_key(&part, |one| one.part).ok()?;
-        Some(FinalReading { decoded: rows.get(at)?.clone(), origin: origin.clone() })
+        Some(origin.clone().into_reading(rows.get(at)?.clone()))
     }
 
     /// Decodes the item of a row, and no other item of its transaction.
@@ -313,13 +272,15 @@ impl IndexedStore<'_> {
         let origin = ReadingOrigin {
             stream: reading.data.stream.to_string(),
             issuer: issuer.clone(),
-            id: entry.id.member(reading.member).to_string(),
-            body: entry.body.member(reading.member).to_string(),
-            cursor: Cursor::of(entry.position),
-            sequence: items.body().sequence.0,
-            commit: position.commit().0,
-            leaf: position.leaf(),
-            committed: record.time.as_millis(),
+            position: BodyPosition {
+                id: entry.id.member(reading.member),
+                body: entry.body.member(reading.member),
+                cursor: Cursor::of(entry.position).into(),
+                sequence: items.body().sequence.0,
+                commit: position.commit().0,
+                leaf: position.leaf(),
+                committed: record.time.as_millis(),
+            },
         };
         Some((origin, rows))
     }

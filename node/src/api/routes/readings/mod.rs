@@ -17,12 +17,12 @@ use axum::{
     extract::{Request, State},
 };
 use serde::{Deserialize, Serialize};
+use weft_client::host::FinalReading;
 
 #[cfg(test)]
 pub(in crate::api) use self::selection::{EVERY_MAX_MS, LAST_MAX};
 use self::{
     by_time::TimePageFields,
-    indexed::FinalReading,
     selection::{ReadingParams, Selection},
 };
 pub(crate) use self::{download::WIDE_DOWNLOADS_MAX, series::QUERIES_MAX as SERIES_QUERIES_MAX};

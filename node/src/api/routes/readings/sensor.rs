@@ -2,8 +2,7 @@
 
 use std::{iter, ops::Range};
 
-use serde::Serialize;
-use weft_client::host::StreamSigner;
+use weft_client::host::{Resolution, StreamSigner};
 use weft_core::{address::Address, machine::Archive, time::Time, units::CommitIndex};
 use weft_storage::time_index::{IndexError, Row, RowOrder, Series};
 
@@ -32,22 +31,6 @@ pub(super) struct SensorSeries {
     pub(super) end: Option<CommitIndex>,
 }
 
-/// The sensor that a stream name means.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-pub(super) struct Resolution {
-    #[cfg_attr(test, schema(inline))]
-    by: ResolvedBy,
-    /// Address of the owner; null unless a published name is selected.
-    owner: Option<String>,
-    /// Address of the device; null unless a published name is selected.
-    device: Option<String>,
-    /// The accounts whose readings count, the present signer first. Empty for all issuers.
-    signers: Vec<StreamSigner>,
-    /// Number of issuers of the stream whose readings are omitted; 0 for a grant token.
-    other_issuers: u64,
-}
-
 impl Sensor {
     pub(super) fn is_ambiguous(&self) -> bool {
         self.meaning.by == ResolvedBy::Ambiguous
@@ -64,7 +47,7 @@ impl Sensor {
         let signer =
             |signer: &Signer| StreamSigner::new(signer.account.text(store.kind), signer.until);
         Resolution {
-            by: *by,
+            by: by.name().to_owned(),
             owner: device.as_ref().map(|device| device.owner.text(store.kind)),
             device: device.as_ref().map(|device| device.account.address.text(store.kind)),
             signers: signers.iter().map(signer).collect(),

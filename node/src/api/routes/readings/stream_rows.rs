@@ -2,11 +2,12 @@
 
 use std::{ops::Range, sync::Arc};
 
+use weft_client::host::FinalReading;
 use weft_core::{digest::TxId, time::Time};
 use weft_storage::time_index::{IndexError, LedgerPosition, Row, RowOrder};
 
 use super::{
-    indexed::{FinalReading, IndexedStore},
+    indexed::IndexedStore,
     selection::Selection,
     sensor::SensorSeries,
     series::{Limit, Picked, Picker},
@@ -118,7 +119,8 @@ impl StreamRows {
             Entry::Indexed(row) => *row,
             Entry::Picked(picked) => self.find(store, picked)?,
         };
-        Ok(store.reading(&row)?.filter(|one| self.selection.owned_since < Some(one.committed())))
+        let since = self.selection.owned_since;
+        Ok(store.reading(&row)?.filter(|one| since < Some(Time::from_millis(one.committed))))
     }
 
     /// The row of the time index, which spares the search for the transaction in its commit.

@@ -1,14 +1,14 @@
 //! List of streams, each with its newest reading, its rate and its issuers.
 
 use axum::{Extension, Json, extract::State};
-use serde::{Deserialize, Serialize};
-use weft_client::host::{StreamPattern, omits_journal};
+use serde::Deserialize;
+use weft_client::host::{StreamPage, StreamPattern, StreamSummary, omits_journal};
 use weft_core::time::Time;
 use weft_storage::time_index::{Row, RowOrder};
 
 use super::{
-    indexed::{FinalReading, IndexedStore, IssuerList},
-    sensor::{Resolution, Sensor, SensorSeries},
+    indexed::{IndexedStore, IssuerList},
+    sensor::{Sensor, SensorSeries},
 };
 use crate::api::{
     context::SharedApi,
@@ -46,41 +46,6 @@ struct StreamsParams {
     owner: Option<String>,
     /// Up to four addresses, separated by commas, whose devices and readings take precedence.
     caller: Option<String>,
-}
-
-/// Page of streams.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-struct StreamPage {
-    /// Streams, sorted by name.
-    streams: Vec<StreamSummary>,
-    /// Cursor of the next page: the last listed name.
-    next: String,
-    /// Whether further streams can follow `next`.
-    more: bool,
-    /// Ledger time before which this node has no readings, in ms since the Unix epoch; null if the
-    /// node has all history.
-    pruned_before: Option<u64>,
-}
-
-/// Stream with the figures of the sensor that its name means.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-struct StreamSummary {
-    /// Stream name.
-    name: String,
-    /// Selected issuer; empty for an ambiguous name.
-    issuer: String,
-    /// The sensor that the name means.
-    resolution: Resolution,
-    /// Number of stored readings. For a grant token that opens only a part of them, at most 10,000.
-    readings: u64,
-    /// Rate of the newest 64 readings; null without two readings of different times.
-    per_minute: Option<f64>,
-    /// Newest reading; null if only other issuers have readings, or the node has just pruned it.
-    last: Option<FinalReading>,
-    #[serde(flatten)]
-    issuers: IssuerList,
 }
 
 /// Lists the streams that have final readings at this node. The default of `limit` is 1,000 here.
@@ -202,13 +167,12 @@ fn describe(
 ) -> ApiResult<StreamSummary> {
     let ends = rows.first().zip(rows.last());
     let span_ms = ends.map_or(0, |(new, old)| new.order.time.since(old.order.time).as_millis());
-    Ok(StreamSummary {
-        name: name.to_owned(),
-        issuer: sensor.issuer().map(|issuer| issuer.text(store.kind)).unwrap_or_default(),
-        resolution: sensor.resolution(store),
-        readings,
-        per_minute: (span_ms > 0).then(|| (rows.len() - 1) as f64 * 60_000.0 / span_ms as f64),
-        last: rows.first().map(|newest| store.reading(newest)).transpose()?.flatten(),
-        issuers,
-    })
+    let issuer = sensor.issuer().map(|issuer| issuer.text(store.kind)).unwrap_or_default();
+    let mut summary = StreamSummary::new(name.to_owned(), issuer, sensor.resolution(store));
+    summary.readings = readings;
+    summary.per_minute = (span_ms > 0).then(|| (rows.len() - 1) as f64 * 60_000.0 / span_ms as f64);
+    summary.last = rows.first().map(|newest| store.reading(newest)).transpose()?.flatten();
+    summary.issuers = issuers.issuers;
+    summary.issuer_count = issuers.issuer_count;
+    Ok(summary)
 }

@@ -9,17 +9,17 @@ use std::{
 };
 
 use csv::Writer;
-use weft_client::host::time_text::{self, TimeZone};
+use weft_client::host::{
+    FinalReading,
+    time_text::{self, TimeZone},
+};
 use weft_core::time::Time;
-use weft_formats::table::{CellStyle, FIELDS_MAX, LONG_COLUMNS, WIDE_COLUMNS};
+use weft_formats::table::{CellStyle, FIELDS_MAX, LONG_COLUMNS, Origin, WIDE_COLUMNS};
 
 use super::scan::{Scan, Scanned};
 use crate::api::{
     http::problem::{ApiResult, Problem},
-    routes::readings::{
-        indexed::{FinalReading, IndexedStore},
-        series::Picked,
-    },
+    routes::readings::{indexed::IndexedStore, series::Picked},
 };
 
 /// Size above which a page ends, in bytes.
@@ -121,8 +121,10 @@ impl CsvEncoder {
     }
 
     fn encode(&mut self, reading: &FinalReading, page: &mut Writer<Vec<u8>>) {
-        let decoded = &reading.decoded;
-        let origin = reading.table_origin();
+        let FinalReading { decoded, stream, issuer, commit, leaf, committed, .. } = reading;
+        let [time, committed] = [decoded.time, *committed]
+            .map(|ms| time_text::format(Time::from_millis(ms), &TimeZone::UTC));
+        let origin = Origin { time, committed, stream, issuer, commit: *commit, leaf: *leaf };
         let Layout::Wide(selected) = &self.layout else {
             return self.style.long_rows(decoded, &origin).iter().for_each(|row| write(page, row));
         };

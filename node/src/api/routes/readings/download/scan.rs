@@ -8,14 +8,14 @@ use std::{
     sync::Arc,
 };
 
-use weft_client::host::StreamFilter;
+use weft_client::host::{FinalReading, StreamFilter};
 use weft_core::time::Time;
 use weft_storage::time_index::RowOrder;
 
 use crate::api::{
     http::problem::{ApiResult, Problem},
     routes::readings::{
-        indexed::{FinalReading, IndexedStore},
+        indexed::IndexedStore,
         selection::{LAST_MAX, Selection},
         sensor::{Sensor, SensorSeries},
         series::{Limit, Picked},
