@@ -360,11 +360,7 @@ impl BuyerRecords {
         let counter = match (self.channels_of(offer)?.last(), settled) {
             (Some(newest), _) => self.counter(&newest.id)?,
             (None, Some((next, _))) => Counter::starting_at(next),
-            // An earlier program has settled the channels.
-            (None, None) => match self.paid(offer)?.iter().map(|range| range.end).max() {
-                Some(next) => Counter::starting_at(next),
-                None => return Ok(None),
-            },
+            (None, None) => return Ok(None),
         };
         let next = self.first_unbought(offer, counter.next)?;
         let lacking = if counter.unkeyed.is_empty() { next } else { counter.lacking() };
@@ -482,8 +478,7 @@ impl BuyerRecords {
         put_gap(&mut batch, offer, &settled.gap);
         let is_outdated =
             settled.is_outdated || self.settled_position(offer)? == Some((counter.next, true));
-        let position = [&counter.next.to_le_bytes()[..], &[is_outdated.into()]].concat();
-        batch.put(Table::Single, &position_key(offer), position);
+        put_position(&mut batch, offer, counter.next, is_outdated);
         let mut chunks = self.range_of(channel, &counter)?;
         let open = self.channels_of(offer)?;
         for (key, value) in self.records_below(Table::Spent, offer.as_bytes())? {
@@ -518,12 +513,9 @@ impl BuyerRecords {
 
     fn range_of(&self, channel: &StoredChannel, to: &Counter) -> Result<Range<u64>, StoreError> {
         let key = range_key(&channel.terms.offer, &channel.id);
-        Ok(match self.store().read(Table::Spent, &key)? {
-            Some(value) => decode_range(&value)?.start..to.next,
-            // An earlier program opened the channel.
-            None if to.paid > 0 => 0..to.next,
-            None => to.next..to.next,
-        })
+        let value = self.store().read(Table::Spent, &key)?;
+        let value = value.ok_or(StoreError::Damaged { what: "the chunks of a channel" })?;
+        Ok(decode_range(&value)?.start..to.next)
     }
 
     fn settled_position(&self, offer: &BodyId) -> Result<Option<(u64, bool)>, StoreError> {
@@ -552,12 +544,18 @@ pub(crate) fn put_released(batch: &mut WriteBatch, channel: &BodyId, index: u32)
     }
 }
 
+/// Writes the place at which `offer` continues once it has no channel.
+pub(super) fn put_position(batch: &mut WriteBatch, offer: &BodyId, next: u64, is_outdated: bool) {
+    let value = [&next.to_le_bytes()[..], &[is_outdated.into()]].concat();
+    batch.put(Table::Single, &position_key(offer), value);
+}
+
 /// Writes the first chunk of a new channel.
-fn start_range(batch: &mut WriteBatch, offer: &BodyId, channel: &BodyId, first: u64) {
+pub(super) fn start_range(batch: &mut WriteBatch, offer: &BodyId, channel: &BodyId, first: u64) {
     batch.put(Table::Spent, &range_key(offer, channel), encode_range(&(first..first)));
 }
 
-fn range_key(offer: &BodyId, channel: &BodyId) -> Vec<u8> {
+pub(super) fn range_key(offer: &BodyId, channel: &BodyId) -> Vec<u8> {
     [&offer.as_bytes()[..], channel.as_bytes()].concat()
 }
 
@@ -592,7 +590,7 @@ fn return_key(offer: &BodyId) -> Vec<u8> {
     [&b"return"[..], offer.as_bytes()].concat()
 }
 
-fn position_key(offer: &BodyId) -> Vec<u8> {
+pub(super) fn position_key(offer: &BodyId) -> Vec<u8> {
     [&b"position"[..], offer.as_bytes()].concat()
 }
 
@@ -600,7 +598,7 @@ fn encode_range(chunks: &Range<u64>) -> Vec<u8> {
     [chunks.start.to_le_bytes(), chunks.end.to_le_bytes()].concat()
 }
 
-fn decode_range(value: &Bytes) -> Result<Range<u64>, StoreError> {
+pub(super) fn decode_range(value: &Bytes) -> Result<Range<u64>, StoreError> {
     let mut reader = Reader::new(value);
     match (reader.u64(), reader.u64()) {
         (Ok(start), Ok(end)) => Ok(start..end),

@@ -10,7 +10,12 @@
 //! Invariant: the store changes no file in the directory before it holds the lock and has checked
 //! the format.
 
-use std::{fmt, ops::Range, path::Path, sync::OnceLock};
+use std::{
+    fmt,
+    ops::Range,
+    path::Path,
+    sync::{Arc, OnceLock},
+};
 
 use bytes::Bytes;
 use fjall::{Keyspace, KeyspaceCreateOptions, KvSeparationOptions, OwnedWriteBatch, Readable as _};
@@ -22,6 +27,7 @@ use super::{
     bill::{BillChange, BillRecords},
     bill_file::BillFile,
     disk_error::describe,
+    migrations,
 };
 use crate::{bill::Month, drive::clock};
 
@@ -83,7 +89,9 @@ impl FjallStore {
             store.write_records(store.database.batch(), &start.records)?;
         }
         store.writing = Mutex::new(Some(store.create_bill_file()?));
-        Ok(store)
+        let store = Arc::new(store);
+        migrations::run(&(store.clone() as Arc<dyn Store>))?;
+        Ok(Arc::into_inner(store).expect("no migration keeps the store"))
     }
 
     /// As [`Self::open`], for a store that has no payments.

@@ -9,6 +9,7 @@ mod bill_file;
 mod buyer;
 mod disk;
 mod disk_error;
+mod migrations;
 mod seller;
 mod seller_repeats;
 mod shared;

@@ -84,7 +84,7 @@ const CLOSING: &[u8] = b"closing";
 /// Prefix of the keys of claimed ticks.
 const CLAIMED: &[u8] = b"claimed";
 
-const LISTED: &[u8] = b"listed";
+pub(super) const LISTED: &[u8] = b"listed";
 
 /// A seller has no other use for this table of buyers.
 const PROOFS: Table = Table::Purchase;
@@ -464,17 +464,13 @@ impl SellerRecords {
         Self::new(Scope::of(stream).view(store))
     }
 
-    /// Reads the state of the last offer. A store of an older program has only its first expiry.
+    /// Reads the state of the last offer.
     #[doc(hidden)]
     pub fn listing_state(&self) -> Result<ListingState, StoreError> {
         Ok(match self.number(LISTED, "the state of the offer")? {
-            Some(0) => ListingState::Unlisted,
+            None | Some(0) => ListingState::Unlisted,
             Some(u64::MAX) => ListingState::Ended,
             Some(expiry_ms) => ListingState::Until(Time::from_millis(expiry_ms)),
-            None => {
-                let expiry = self.offer()?.and_then(|it| Some(it.body.payload.offer()?.expiry));
-                expiry.map_or(ListingState::Unlisted, ListingState::Until)
-            }
         })
     }
 

@@ -5,6 +5,7 @@ mod hellos;
 mod history;
 mod ledger;
 mod lost_chunks;
+mod migrations;
 mod outdated;
 mod sale;
 mod settlement;

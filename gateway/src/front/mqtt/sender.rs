@@ -192,7 +192,7 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> SenderSession<'_, Io> {
 
 /// Returns the command at `command/{path}`, or the result of a message that sends none.
 fn parse(path: &str, message: &Publish) -> Result<Command, Box<CommandReport>> {
-    let refuse = |refusal: CommandRefusal| Box::new(refusal.into());
+    let refuse = |refusal: CommandRefusal| Box::<CommandReport>::from(refusal);
     let invalid = |cause: &str| refuse(CommandRefusal::Invalid(cause.to_owned()));
     let (device, name) =
         path.split_once('/').ok_or_else(|| invalid("publish to command/DEVICE/NAME"))?;
