@@ -34,8 +34,7 @@ pub(super) struct KeptProofVerifier {
 
 /// Implements [`weft_market::drive::Ledger::batch_proof`].
 pub(super) async fn fetch(node: &NodeClient, body: BodyId) -> Result<Option<Vec<u8>>, LedgerError> {
-    let network = found_or_none(node.network().await)?;
-    let epoch = network.map_or(0, |network| network.config.decoded().number);
+    let epoch = node.network().await.map_err(ledger_error)?.config.decoded().number;
     match node.inclusion_proof(TxId(body.0), epoch).await {
         Ok(mut proof) => {
             // The committee vouches for the issuer, so a buyer needs neither part.
@@ -91,8 +90,6 @@ impl KeptProofVerifier {
         });
         match followed.await {
             Ok(()) => Ok(trust),
-            // A node of protocol 1 has no epochs.
-            Err(TrustError::Client(error)) if epoch == 0 && !error.is_transient() => Ok(trust),
             Err(TrustError::Client(error)) => Err(ledger_error(error)),
             Err(error) => Err(refused("untrusted_committee", &error.to_string())),
         }

@@ -380,11 +380,8 @@ impl Ledger for HttpLedger {
 
     fn deposit_min(&self) -> LedgerFuture<'_, Amount> {
         Box::pin(async move {
-            match found_or_none(self.node.network().await)? {
-                Some(network) => Ok(network.config.decoded().params.dust),
-                // A node of protocol 1 has no such route.
-                None => Ok(self.node.genesis().await.map_err(ledger_error)?.params.dust),
-            }
+            let network = self.node.network().await.map_err(ledger_error)?;
+            Ok(network.config.decoded().params.dust)
         })
     }
 

@@ -7,7 +7,7 @@
 
 use weft_core::{
     digest::BodyId,
-    epoch::{PROTOCOL_BUNDLES, PROTOCOL_GENESIS},
+    epoch::PROTOCOL_BUNDLES,
     market::{
         objects::Listing,
         terms::{DESCRIPTION_BYTES_MAX, Unit},
@@ -23,7 +23,7 @@ use weft_market::{
 };
 
 use super::{
-    HttpLedger, MarketError, NetPrice, SaleDetails, blocking, ledger::found_or_none, post,
+    HttpLedger, MarketError, NetPrice, SaleDetails, blocking, ledger::ledger_error, post,
     signers::join_statements,
 };
 use crate::host::{
@@ -42,11 +42,9 @@ pub(super) struct WantedOffer {
 
 /// The ledger time, if the protocol in force has updates of offers.
 pub(super) async fn time_of_updates(ledger: &HttpLedger) -> Result<Option<Time>, MarketError> {
-    // A node of protocol 1 has no such route.
-    let network = found_or_none(ledger.node().network().await)?;
-    let protocol = network.as_ref().map_or(PROTOCOL_GENESIS, |network| network.config.protocol);
-    let time = network.map(|network| Time::from_millis(network.last_commit.time));
-    Ok(time.filter(|_| protocol >= PROTOCOL_BUNDLES))
+    let network = ledger.node().network().await.map_err(ledger_error)?;
+    let time = Time::from_millis(network.last_commit.time);
+    Ok((network.config.protocol >= PROTOCOL_BUNDLES).then_some(time))
 }
 
 impl WantedOffer {
