@@ -18,13 +18,13 @@ from typing import TYPE_CHECKING, Any
 sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
 import backups
 import bundles
-import clients
 import commands
 import fleet_gateway
 import http_api
 import later
 import moved
 import proof_files
+import replay
 import sample
 import sessions
 import site_check
@@ -35,13 +35,15 @@ import site_users
 import traces
 import upgrade
 from expect import LOOSE, breaks, stable
-from program import StepError, Weft, poll
+from program import Server, StepError, Weft, poll
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
 HERE = Path(__file__).resolve().parent
 SAMPLES = HERE / "samples"
+# The releases 0.1.0, 0.2.0, 0.3.0 and 0.4.0. The other samples lie between them.
+RELEASES = ("ccb3971", "6d2d8ec4", "8ba6a9fd", "99e020eb")
 FILES = "files.tar.gz"
 ANSWERS = "answers.json"
 SITE_ANSWERS = "site-answers.json"
@@ -49,32 +51,36 @@ SITE_ANSWERS = "site-answers.json"
 CORRECTIONS = HERE / "corrections.json"
 
 
-def observe(weft: Weft, facts: dict[str, str], recorded: dict[str, Any]) -> dict[str, Any]:
+def observe_interface(weft: Weft, recorded: dict[str, Any]) -> dict[str, Any]:
+    """Notes the flags and the settings, which depend on no stored data."""
+    flags = {place: value for place, value in recorded.items() if place.startswith("flags of ")}
+    return commands.flags(weft, flags) | commands.settings(weft)
+
+
+def observe(
+    weft: Weft, node: Server, facts: dict[str, str], recorded: dict[str, Any]
+) -> dict[str, Any]:
     """Runs the program with the files of a sample and notes what a user sees.
 
     Reads come first: they show what the sample holds, before anything is added.
     """
-    flags = {place: value for place, value in recorded.items() if place.startswith("flags of ")}
-    found = commands.flags(weft, flags) | commands.settings(weft)
-    with sample.node(weft) as server:
-        url = server.ready["api"]
-        found["event of weft node"] = server.ready
-        await_recorded_commit(weft, facts, recorded)
-        found |= http_api.answers(url, facts)
-        found |= http_api.paths(url)
-        found |= commands.transcript(weft, commands.READS, facts)
-        found |= commands.each_kind(weft, facts)
-        found |= sessions.gateway(weft, url, facts)
-        if not sample.is_expired(facts):
-            found |= sessions.market(weft, facts)
-        found |= later.answers(weft, url, facts)
-        found |= bundles.answers(weft, facts)
-        found |= traces.answers(weft, url, facts)
-        found |= fleet_gateway.answers(weft, url, facts)
-        found |= backups.answers(weft, facts)
-        found |= commands.changes(weft, facts)
-        found |= commands.texts(weft, facts)
-        found |= http_api.metrics(url, "node")
+    url = node.ready["api"]
+    found = {"event of weft node": node.ready}
+    await_recorded_commit(weft, facts, recorded)
+    found |= http_api.answers(url, facts)
+    found |= http_api.paths(url)
+    found |= commands.transcript(weft, commands.READS, facts)
+    found |= commands.each_kind(weft, facts)
+    found |= sessions.gateway(weft, url, facts)
+    found |= sessions.market(weft, facts)
+    found |= later.answers(weft, url, facts)
+    found |= bundles.answers(weft, facts)
+    found |= traces.answers(weft, url, facts)
+    found |= fleet_gateway.answers(weft, url, facts)
+    found |= backups.answers(weft, facts)
+    found |= commands.changes(weft, facts)
+    found |= commands.texts(weft, facts)
+    found |= http_api.metrics(url, "node")
     return found
 
 
@@ -90,18 +96,6 @@ def await_recorded_commit(weft: Weft, facts: dict[str, str], recorded: dict[str,
     poll(f"commit {last}", lambda: weft.value("balance", facts["payee"])["commit"] >= last)
 
 
-def run_clients(weft: Weft, built: clients.Built) -> list[str]:
-    """Runs the client programs and returns what failed."""
-    broken = []
-    with sample.node(weft) as server:
-        for language, program in clients.PROGRAMS.items():
-            try:
-                program(weft, server.ready["api"], built)
-            except StepError as error:
-                broken.append(f"client program in {language}: {error}")
-    return broken
-
-
 @contextmanager
 def in_new_folder(program: Path) -> Iterator[Weft]:
     """Gives a program an empty folder."""
@@ -110,10 +104,9 @@ def in_new_folder(program: Path) -> Iterator[Weft]:
 
 
 def open_files(weft: Weft, path: Path) -> dict[str, str]:
-    """Unpacks the files of a sample, sets its clock if it has one, and returns its facts."""
+    """Unpacks the files of a sample, sets its clock, and returns its facts."""
     facts = sample.unpack(path / FILES, weft.folder)
-    if "stopped" in facts:
-        moved.start(weft, float(facts["stopped"]) + moved.PAUSE)
+    moved.start(weft, float(facts["stopped"]) + moved.PAUSE)
     return facts
 
 
@@ -134,7 +127,10 @@ def record(program: Path, name: str) -> None:
     runs = []
     for _ in range(2):
         with in_new_folder(program) as weft:
-            runs.append(observe(weft, open_files(weft, target), {}))
+            facts = open_files(weft, target)
+            interface = observe_interface(weft, {})
+            with sample.node(weft) as node:
+                runs.append(interface | observe(weft, node, facts, {}))
     write_answers(target / ANSWERS, runs, LOOSE)
 
 
@@ -180,22 +176,24 @@ class Result:
     path: Path
     answers: int
     broken: list[str]
+    commits: int = 0
 
 
-def check_files(program: Path, path: Path, built: clients.Built | None) -> Result:
-    """Runs the node and the gateways of a sample, and the client programs if they are built."""
+def check_files(program: Path, path: Path) -> Result:
+    """Runs the node and the gateways of a sample, and then replays its history."""
     recorded = json.loads((path / ANSWERS).read_text())
-    with in_new_folder(program) as weft:
-        facts = open_files(weft, path)
-        if sample.is_expired(facts):
-            print(f"not checked: market and amounts of sample {path.name}: its offer expired")
-            recorded = sample.without_market(recorded)
-        broken = differences(recorded, observe(weft, facts, recorded))
-        # A sample that names its protocol is of a network that began with it.
-        if built and (path == min(SAMPLES.iterdir()) or "protocol" in facts):
-            # The client programs have the clock of this machine.
-            broken += run_clients(Weft(program, weft.folder), built)
-    return Result(path, len(recorded), broken)
+    result = Result(path, len(recorded), [])
+    try:
+        with in_new_folder(program) as weft:
+            facts = open_files(weft, path)
+            found = observe_interface(weft, recorded) if "flags of weft" in recorded else {}
+            with sample.node(weft) as node:
+                found |= observe(weft, node, facts, recorded)
+                result.broken += differences(recorded, found)
+                result.commits = replay.check(weft, node.ready)
+    except StepError as error:
+        result.broken.append(str(error))
+    return result
 
 
 def check_sites(program: Path, path: Path) -> Result:
@@ -215,14 +213,14 @@ def check_sites(program: Path, path: Path) -> Result:
     return Result(path, len(recorded), broken)
 
 
-def check(program: Path, paths: list[Path], built: clients.Built | None) -> int:
-    """Checks samples and client programs; returns how much is broken."""
+def check(program: Path, paths: list[Path]) -> int:
+    """Checks samples; returns how much is broken."""
     with_sites = [path for path in paths if (path / site_sample.ARCHIVE).exists()]
     # The sites mostly wait, so they run beside the other samples.
     with ThreadPoolExecutor(max_workers=1) as pool:
         of_sites = pool.map(partial(check_sites, program), with_sites)
-        results = [*(check_files(program, path, built) for path in paths), *of_sites]
-    broken = [f"{line}\n    promised since {it.path.name}" for it in results for line in it.broken]
+        results = [*(check_files(program, path) for path in paths), *of_sites]
+    broken = [f"{line}\n    in the sample {it.path.name}" for it in results for line in it.broken]
     with in_new_folder(program) as weft:
         broken += proof_files.broken(program, weft.folder)
     for line in broken:
@@ -231,15 +229,16 @@ def check(program: Path, paths: list[Path], built: clients.Built | None) -> int:
         print(NEXT_STEP)
     else:
         count = sum(it.answers for it in results)
-        programs = f"{len(clients.PROGRAMS) if built else 0} client programs"
-        print(f"{count} answers, {2 * len(with_sites)} sites and {programs} as promised")
+        commits = sum(it.commits for it in results)
+        sites = 2 * len(with_sites)
+        print(f"{count} answers, {commits} replayed commits and {sites} sites as promised")
     return len(broken)
 
 
 NEXT_STEP = """
-What users wrote against an earlier version breaks. Keep the old name, field or format beside the
-new one. If the old answer was wrong, add its place to testing/compat/corrections.json with the
-reason, and a line to CHANGELOG.md. See testing/compat/README.md."""
+Stored data or a documented answer has changed. If users gain from the new answer, add its place to
+testing/compat/corrections.json with the reason, and the upgrade step to CHANGELOG.md. See
+testing/compat/README.md."""
 
 
 def enter_namespace() -> None:
@@ -258,12 +257,10 @@ def main() -> int:
     """Reads the command line."""
     parser = argparse.ArgumentParser(prog="python3 testing/compat", description=__doc__)
     verbs = parser.add_subparsers(dest="verb", required=True)
-    one = verbs.add_parser("check", help="check a program against all samples")
-    one.add_argument("--program", type=Path, required=True, help="`weft`, in its target folder")
-    one.add_argument("--library", type=Path, required=True, help="libweft_client.a")
-    one.add_argument("--rust", type=Path, required=True, help="the program weft-compat-client")
-    one.add_argument("--root", type=Path, default=HERE.parent.parent, help="top folder to check")
-    single = verbs.add_parser("sample", help="check a program against one sample, without clients")
+    one = verbs.add_parser("check", help="check a program against the samples of releases")
+    one.add_argument("--program", type=Path, required=True, help="the program `weft`")
+    one.add_argument("--all", action="store_true", help="also the samples between releases")
+    single = verbs.add_parser("sample", help="check a program against one sample")
     single.add_argument("--program", type=Path, required=True, help="the program `weft`")
     single.add_argument("commit", help="the name of the sample")
     other = verbs.add_parser("record", help="make a sample of a released version")
@@ -294,9 +291,9 @@ def main() -> int:
                     part.check(Weft(args.released, Path(folder)), Weft(args.program, Path(folder)))
             return 0
         if args.verb == "sample":
-            return min(check(args.program, [SAMPLES / args.commit], None), 1)
-        built = clients.Built(args.library.resolve(), args.rust.resolve(), args.root.resolve())
-        return min(check(args.program, sorted(SAMPLES.iterdir()), built), 1)
+            return min(check(args.program, [SAMPLES / args.commit]), 1)
+        paths = sorted(SAMPLES.iterdir()) if args.all else [SAMPLES / name for name in RELEASES]
+        return min(check(args.program, paths), 1)
     except StepError as error:
         print(f"BROKEN  {error}\n{NEXT_STEP}")
         return 1

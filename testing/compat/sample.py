@@ -18,7 +18,6 @@ import bundles
 import fleet_gateway
 import later
 import traces
-from expect import loosen
 from program import Server, StepError, Weft, ask, wait, wait_for_port
 
 # Where the seller of a sample listens: the address is part of its offer on the ledger.
@@ -121,7 +120,6 @@ def market(weft: Weft, facts: dict[str, str]) -> None:
     buyer, closed, withdrawn = "net/demo0.key", "next.key", "net/sensor.key"
     with sell(weft, readings=readings(0, 15)) as seller:
         facts["offer"] = offer = seller.ready["offer"]
-        facts["until"] = str(int(time.time()) + DAYS * 24 * 60 * 60)
         for _ in range(3):
             seller.next("published")
         for key in (buyer, closed, withdrawn):
@@ -273,20 +271,8 @@ def unpack(archive: Path, folder: Path) -> dict[str, str]:
     """Unpacks a sample and returns its facts."""
     subprocess.run(["tar", "--extract", "--file", str(archive), "-C", str(folder)], check=True)
     name_folder(folder, FOLDER, str(folder))
-    facts: dict[str, str] = json.loads((folder / "facts.json").read_text())
+    file = folder / "facts.json"
+    facts: dict[str, str] = json.loads(file.read_text())
+    # Samples before 0.4.0 do not state their end. This file was written after their last stop.
+    facts.setdefault("stopped", str(file.stat().st_mtime))
     return facts
-
-
-def is_expired(facts: dict[str, str]) -> bool:
-    """Tells whether the offer of a sample without a moved clock has expired, after a year."""
-    return "stopped" not in facts and time.time() > float(facts["until"])
-
-
-def without_market(recorded: dict[str, Any]) -> dict[str, Any]:
-    """Keeps what holds after the offer expired, when bonds and deposits went back."""
-    ended = ("market", "channel", "offer")
-    return {
-        place: loosen(answer)
-        for place, answer in recorded.items()
-        if not any(word in place for word in ended)
-    }
