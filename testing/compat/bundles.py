@@ -15,8 +15,6 @@ IMPORT = ("post", "hall/rows", "--lines", "rows.txt")
 ROWS = [str(row) for row in range(300)]
 # A gateway sends the first four readings of a second alone.
 STREAMS = "abcdefghi"
-# The content type of the last reading of a paid chunk.
-BLINDING = "65010"
 
 
 def upload(gateway: str, token: str, path: str, value: str) -> str:
@@ -89,27 +87,21 @@ def read_with_released(old: Weft, new: Weft) -> None:
             for place in places:
                 wait(url, place, {"Authorization": f"Bearer {token}"}, "final")
     await_bundle(new, "bundled/*", len(values))
-    # Patterns came with f9514399, and the export with 7eac6116.
-    has_patterns = b"pattern" in old.run("tail", "--help").out
-    names = STREAMS if has_patterns else STREAMS[-1]
-    followed = "bundled/*" if has_patterns else f"bundled/{names}"
-    expected = sorted([*(value for name, value in values if name in names), "end"])
-    commands: list[tuple[str, ...]] = [("tail", "--from", "0", "--limit", str(len(expected)))]
-    if old.run("export", "--help").code == 0:
-        commands.append(("export", "--jsonl", "--all-issuers"))
+    expected = sorted([*(value for _, value in values), "end"])
+    commands = [
+        ("tail", "--from", "0", "--limit", str(len(expected))),
+        ("export", "--jsonl", "--all-issuers"),
+    ]
     for command in commands:
-        if sorted(found := texts(old, *command, followed)) != expected:
+        if sorted(found := texts(old, *command, "bundled/*")) != expected:
             raise StepError(f"the released `weft {command[0]}` gets {found}")
     print("ok  the released program reads each member of a bundle once")
 
 
 def trade_with_released(old: Weft, new: Weft) -> None:
     """Lets the released program pay, and buy from a seller of each program."""
-    # Flag and blinding came with f9514399. An earlier buyer prints the blinding as a reading.
-    knows_blinding = b"--protocol" in old.run("init", "--help").out
+    expected = ["1", "2", "3"]
     for seller, name in [(old, "old"), (new, "new")]:
-        after_each = [] if seller is old or knows_blinding else [BLINDING]
-        expected = [part for text in "123" for part in (text, *after_each)]
         what = (f"sold/{name}", "-", "--price", "1", "--listen", "127.0.0.1:0")
         who = ("--key", "net/demo1.key", "--dir", f"{name}.market")
         with seller.serve("open", "market", "sell", *what, *who, stdin="1\n2\n3\n") as server:

@@ -234,11 +234,6 @@ def repeat_by_http(site: Site, visitor: str) -> Any:
     return None if code in ("stalled", "behind") else code or answer
 
 
-def is_first_with_sites(old: Weft) -> bool:
-    """Tells whether the released program is 0.3.0."""
-    return old.run("--version").ok().out.split()[1] == b"0.3.0"
-
-
 def check_released_ids(old: Weft, new: Weft) -> None:
     """An id of the released program pays once for other logins, also after its machine is lost."""
     with ExitStack() as stack:
@@ -256,20 +251,14 @@ def check_released_ids(old: Weft, new: Weft) -> None:
         site.new.run("restore", "released.backup").ok()
         site.start()
         answer = poll("a repeat after the restore", lambda: repeat_by_http(site, visitor))
-        # Version 0.3.0 kept its ids in the home, which no backup has.
-        if is_first_with_sites(old):
-            if answer != "unconfirmed":
-                raise StepError(f"the restored site does not ask about the released id: {answer}")
-        elif not isinstance(answer, dict) or not answer["repeat"]:
+        if not isinstance(answer, dict) or not answer["repeat"]:
             raise StepError(f"the restored site does not know the released id: {answer}")
         require_balance(site, visitor, AMOUNT)
     print("ok  a released id pays once after an upgrade, and after a restore on a new machine")
 
 
 def check(old: Weft, new: Weft) -> None:
-    """Runs all steps, if the released program has sites."""
-    if old.run("up", "--help").code != 0:
-        return
+    """Runs all steps."""
     old.run("key", "new", "visitor.key").ok()
     check_released_ids(old, new)
     with ExitStack() as stack, ThreadPoolExecutor() as pool:
@@ -281,9 +270,7 @@ def check(old: Weft, new: Weft) -> None:
         last_commit = max(site.commit() for site in sites.values() if site.server)
         try:
             upgrade_one_by_one(sites)
-            # Only its inviter knows a site of 0.3.0.
-            unknown = {"eshop"} if is_first_with_sites(old) else set()
-            require_members(sites, set(MEMBERS) - unknown)
+            require_members(sites, set(MEMBERS))
             add_validators(sites)
             pay_without_founder(sites)
         finally:

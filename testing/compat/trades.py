@@ -28,7 +28,6 @@ def trade(name: str, sales: list[Sale]) -> None:
     before = balance(sales[0].buyer)
     for number, sale in enumerate(sales):
         texts = [f"{number}.{index}" for index in range(READINGS_PER_SALE)]
-        # The defaults for the sample differ, which would list a new offer on an early protocol.
         terms = (f"--price={sale.price}", "--sample=10")
         sell = ("market", "sell", stream, "-", *terms, *place, *SELLER_KEY)
         order = ["--max=5000", "--from=0", f"--limit={len(texts)}", *folder]
@@ -53,9 +52,6 @@ def balance(weft: Weft) -> int:
 
 def continue_folders(old: Weft, new: Weft) -> None:
     """Upgrades seller and buyer in both orders, and then changes the price."""
-    # Files of bought readings, which span offers, came with the purchase of periods.
-    if b"--since" not in old.run("market", "buy", "--help").out:
-        return
     for name, mixed in [("seller-first", Sale(new, old, 2)), ("buyer-first", Sale(old, new, 2))]:
         trade(name, [Sale(old, old, 2), mixed, Sale(new, new, 2), Sale(new, new, 3)])
     print("ok  released buyers and sellers trade with new ones, and their folders continue")

@@ -1,7 +1,7 @@
 """Rolling upgrade: a network of a released program gets this program and a new committee.
 
 The released program stays the client throughout. Node 4 is a follower that is upgraded last.
-A release with agreements begins with its newest protocol and an active agreement.
+An agreement is active during the upgrade.
 """
 
 from __future__ import annotations
@@ -24,8 +24,6 @@ NEW_VALIDATOR = 5
 PORT = 28900
 FREE_PORTS = ("--api", "127.0.0.1:0", "--listen", "127.0.0.1:0")
 APPROVE = ("--yes", *(f"--key=net/node{number}/node.key" for number in range(3)))
-# Earlier releases must refuse the node store of this program.
-RELEASES_WITH_THIS_STORE = ("0.3.0", "0.4.0")
 
 
 class Network:
@@ -36,7 +34,6 @@ class Network:
         self.nodes: dict[int, Server] = {}
         self.args: dict[int, tuple[str, ...]] = {}
         self.posted: list[str] = []
-        self.has_agreements = old.run("agree", "templates").code == 0
 
     def start(self, weft: Weft, number: int, *args: str) -> None:
         """Starts a node, with the arguments of its first start."""
@@ -70,11 +67,7 @@ class Network:
 
     def upgrade(self, number: int) -> None:
         """Restarts a node with the new program. Posts one reading meanwhile, and one afterwards."""
-        if number == FOLLOWER:
-            # The released follower may have ended at the new protocol.
-            self.nodes[number].kill()
-        else:
-            self.nodes[number].stop()
+        self.nodes[number].stop()
         self.post(1 if number == 0 else 0)
         self.start(self.new, number)
         self.post(number)
@@ -83,9 +76,6 @@ class Network:
 def start_released(net: Network) -> None:
     """Starts four validators and a follower with the released program."""
     net.old.run("init", "--nodes", "4", "--out", "net", "--base-port", str(PORT)).ok()
-    # Later releases begin with their newest protocol.
-    if net.has_agreements and b"--protocol" not in net.old.run("init", "--help").out:
-        net.old.environment["WEFT_MACHINE__PROTOCOL_MAX"] = "6"
     for number in VALIDATORS:
         net.start(net.old, number, "--config", f"net/node{number}.toml")
     net.old.run("key", "new", "follower.key").ok()
@@ -132,23 +122,17 @@ def vote(weft: Weft, agreement: str, party: str) -> str:
 
 def upgrade_with_proofs(net: Network) -> None:
     """Upgrades between the creation and the verification of proofs, and between two votes."""
-    proofs, agreement, is_vote_void = ["old.proof"], "", False
-    if net.has_agreements:
-        net.old.run("network", "upgrade", *APPROVE).ok()
-        is_vote_void = net.get(0, "/v1/network")["config"]["protocol"] == 6
-        agreement = later.start_agreement(net.old)
-        vote(net.old, agreement, "buyer")
-        net.old.run("agree", "save", agreement, "old.agreement").ok()
-        proofs += ["old.agreement", "new.agreement"]
+    net.old.run("network", "upgrade", *APPROVE).ok()
+    agreement = later.start_agreement(net.old)
+    vote(net.old, agreement, "buyer")
+    net.old.run("agree", "save", agreement, "old.agreement").ok()
     net.old.run("proof", net.post(0), "--out", "old.proof").ok()
     upgrade_under_load(net)
-    if agreement:
-        votes = {"seller": "active", "buyer": "ended"} if is_vote_void else {"seller": "ended"}
-        states = {party: vote(net.old, agreement, party) for party in votes}
-        if states != votes:
-            raise StepError(f"the votes after the upgrade gave {states}")
-        net.new.run("agree", "save", agreement, "new.agreement").ok()
-        print(f"ok  the released program settles after the upgrade: {states}")
+    if (status := vote(net.old, agreement, "seller")) != "ended":
+        raise StepError(f"the agreement is {status} after both votes")
+    net.new.run("agree", "save", agreement, "new.agreement").ok()
+    print("ok  the released program settles after the upgrade")
+    proofs = ("old.proof", "old.agreement", "new.agreement")
     for proof in proofs:
         net.new.run("verify", proof, "--committee", "net/genesis.toml").ok()
     print(f"ok  {', '.join(proofs)} verified")
@@ -169,14 +153,11 @@ def upgrade_validators(net: Network) -> None:
     for number in range(3):
         net.upgrade(number)
     print("ok  the data of the released program opens")
-    if not net.has_agreements and net.new.run("network", "upgrade", *APPROVE).code == 0:
-        raise StepError("a proposal was taken while a released validator signs")
     # Without node 2, each certificate needs the released validator.
     net.upgrade(2)
     net.post(3)
     print("ok  three new validators run with a released one")
     net.upgrade(3)
-    poll("support of protocol 2", lambda: bool(net.get(0, "/v1/network")["accepts_proposals"]))
     epoch = net.new.run("--json", "network", "upgrade", *APPROVE).ok().lines()[-1]["epoch"]
     print(f"ok  epoch {epoch} has protocol {net.get(0, '/v1/network')['config']['protocol']}")
 
@@ -196,21 +177,6 @@ def replace_validator(net: Network) -> None:
     print("ok  the released `weft verify` accepts proofs made after one replacement")
 
 
-def downgrade(net: Network, number: int) -> None:
-    """Starts the released program on a store of this one. The store has compressed bundles."""
-    version = net.old.run("--version").ok().out.decode().split()[1]
-    if version in RELEASES_WITH_THIS_STORE:
-        net.start(net.old, number)
-        net.wait_for_readings(number)
-        net.nodes.pop(number).stop()
-        print("ok  the released program continues a store of this one")
-        return
-    refused = net.old.run("node", *net.args[number])
-    if refused.code == 0 or "weft-store 13" not in refused.err:
-        raise StepError(f"the released program does not name the store format: {refused.err}")
-    print("ok  the released program refuses a store of a later format")
-
-
 def check(old: Weft, new: Weft) -> None:
     """Runs all steps. Both programs use the same folder."""
     with ExitStack() as stack:
@@ -223,7 +189,6 @@ def check(old: Weft, new: Weft) -> None:
         bundles.trade_with_released(old, new)
         trades.continue_folders(old, new)
         replace_validator(net)
-        downgrade(net, 3)
         net.upgrade(FOLLOWER)
         print("ok  a released follower continues after its upgrade")
         for number in net.nodes:

@@ -207,7 +207,7 @@ def _check_earlier_modem(site: Machine, url: str, token: str) -> None:
 
 
 def released(program: Path) -> None:
-    """Sites, codes, logins, buyers and the authority of 0.3.0, with a supplied certificate too."""
+    """Sites, codes, logins, buyers and the authority of 0.4.0, with a supplied certificate too."""
     old = Path(os.environ["RELEASED"])
     if not old.exists():
         raise StepError(f"{old} is missing; run `cargo xtask upgrade`, or set RELEASED")
@@ -229,11 +229,11 @@ def released(program: Path) -> None:
 
     acme.up(*flags)
     authority = acme.authority.read_text()
-    log_in("a site of 0.3.0 with a supplied certificate", "acme.test")
+    log_in("a site of 0.4.0 with a supplied certificate", "acme.test")
     carrier.up(acme.ticket(carrier))
     _trade(acme, "192.0.2.50", carrier)
     _trade(carrier, "192.0.2.51", acme)
-    expect(True, "a new site joins one of 0.3.0, and they trade in both directions")
+    expect(True, "a new site joins one of 0.4.0, and they trade in both directions")
 
     early = Machine("early", program, "192.0.2.53")
     early_ticket = acme.ticket(early)
@@ -259,7 +259,7 @@ def released(program: Path) -> None:
     expect(early.up(early_ticket), "a ticket from before the upgrade works")
     grocer.up(acme.ticket(grocer))
     _trade(acme, "192.0.2.50", grocer, "truck")
-    expect(True, "a site of 0.3.0 joins with a new ticket, reads, buys and pays")
+    expect(True, "a site of 0.4.0 joins with a new ticket, reads, buys and pays")
     for site in acme, carrier, grocer, early:
         site.server.stop()
 

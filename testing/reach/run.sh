@@ -4,7 +4,7 @@
 #     sh testing/reach/run.sh [PART..]
 #
 # The parts are versions, sensors, browsers, proxies, plain, public, tunnel and released.
-# WEFT and RELEASED name the program and that of 0.3.0, and MBEDTLS3 a prefix with Mbed TLS 3.6.
+# WEFT and RELEASED name the program and that of 0.4.0, and MBEDTLS3 a prefix with Mbed TLS 3.6.
 # Each machine is a network namespace, so no packet leaves the test. Needs iproute2, openssl, a C
 # compiler, libmbedtls-dev 2.28, chromium, firefox-esr, nginx, caddy, curl, nftables,
 # wireguard-tools, wireguard-go, lego and pebble.
@@ -23,7 +23,7 @@ if [ "${1:-}" != inside ]; then
         micromamba create --quiet --yes --prefix "$MBEDTLS3" --channel conda-forge mbedtls=3.6.3.1
     fi
     # The step `upgrade` builds it.
-    export RELEASED="${RELEASED:-$root/target/released/weft-8ba6a9fd}"
+    export RELEASED="${RELEASED:-$root/target/released/weft-99e020eb}"
     exec unshare --map-root-user --net --mount --pid --fork --kill-child --mount-proc \
         sh "$0" inside "$(realpath "${WEFT:-$root/target/release/weft}")" "$@"
 fi
