@@ -36,8 +36,8 @@ PAGES = {
 def check_site(run: Run, program: Path, folder: Path) -> None:
     """Does the jobs of an owner, tries the guards, and stops the site under an open page."""
     site = Site(program, folder / "acme")
-    with site.start("--name", "acme", "--set=access.local=none") as server:
-        tab = Tab(run, server.ready["console"])
+    with site.start("--name", "acme", "--set=access.local=none"):
+        tab = Tab(run, site.ready["console"])
         tab.sees("Your site is running")
         for route, text in (("", "first sensor"), ("add", "Add a device"), ("site", "No partners")):
             tab.open(route)
@@ -68,7 +68,7 @@ def check_site(run: Run, program: Path, folder: Path) -> None:
             stamps.check_stamps(tab, site)
             check_pages_offline(tab)
         check_explorer(tab)
-        guards.check_logins(tab, site, server.ready["console"])
+        guards.check_logins(tab, site, site.ready["console"])
         roles.check_staff(tab, site)
         roles.check_shop(tab, site)
         if run.is_full:

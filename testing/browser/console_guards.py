@@ -52,7 +52,7 @@ def check_logins(tab: Tab, site: Site, used_link: str) -> None:
     # The site's further addresses are those of this machine's interfaces.
     for host in site.call("GET", "status")["hosts"][1:2]:
         answer = ask(f"http://{host}:{site.port}", "GET", "/console")
-        assert answer.headers["location"] == f"https://{host}:{site.port + 3}/console"
+        assert answer.headers["location"] == f"https://{host}:{site.ports['https']}/console"
 
 
 def check_other_origin(tab: Tab, site: Site) -> None:

@@ -125,7 +125,7 @@ def check_end_of_login(owner: Tab, site: Site) -> None:
         link = post(creator, "login-codes", name=name, role="owner")["links"][0]
         return str(post("", "logins", secret=link.split("#login=")[1])["token"])
 
-    carol = new_login((site.weft.folder / "site/local.token").read_text().strip(), "carol")
+    carol = new_login(site.login(), "carol")
     dave = new_login(carol, "dave")
     erin = new_login(dave, "erin")
     token = post(erin, "devices", name="barn")["token"]

@@ -15,8 +15,9 @@ from typing import Any, Literal
 from urllib.parse import quote, urlsplit
 
 import layout
+from local_site import LocalSite
 from playwright.sync_api import Browser, ConsoleMessage, Locator, Response, Route, expect
-from program import Answer, Server, Weft, ask, free_port
+from program import Answer, Weft
 
 PATIENCE_MS = 60_000
 CLICKS_MAX = 6
@@ -31,32 +32,21 @@ SCREENS: list[tuple[int, Literal["light", "dark"]]] = [
 ]
 
 
-class Site:
-    """The folder and the ports of one site."""
+class Site(LocalSite):
+    """A site with free ports, whose requests have JSON."""
 
     def __init__(self, program: Path, folder: Path) -> None:
-        folder.mkdir()
-        self.weft = Weft(program, folder)
+        super().__init__(Weft(program, folder), "--host=127.0.0.1")
         self.weft.environment["WEFT_SITE"] = str(folder / "site")
-        self.port = free_port()
-        self.url = f"http://127.0.0.1:{self.port}"
-
-    def start(self, *flags: str) -> Server:
-        """Runs `weft up`."""
-        names = ("mqtt", "mqtts", "coap", "buyers")
-        ports = [f"--set=ports.{name}={self.port + 5 + at}" for at, name in enumerate(names)]
-        own = ("--port", str(self.port), "--host", "127.0.0.1")
-        return self.weft.serve("ready", "up", *own, *ports, *flags)
 
     def ask(self, secret: str, method: str, path: str, body: Any = None) -> Answer:
         """Sends a request with a bearer token."""
-        content = None if body is None else json.dumps(body).encode()
-        return ask(self.url, method, path, {"Authorization": f"Bearer {secret}"}, content)
+        return self.request(secret, method, path, None if body is None else json.dumps(body))
 
     def call(self, method: str, path: str, body: Any = None) -> Any:
         """Returns the answer to a request of the owner, which must succeed."""
-        login = (self.weft.folder / "site/local.token").read_text().strip()
-        answer = self.ask(login, method, path if path[0] == "/" else f"/site/v1/{path}", body)
+        route = path if path[0] == "/" else f"/site/v1/{path}"
+        answer = self.ask(self.login(), method, route, body)
         assert answer.status < 300, answer
         return json.loads(answer.body or "null")
 

@@ -18,7 +18,8 @@ from itertools import count, cycle
 from threading import Event
 from typing import Any
 
-from program import PORT_NAMES, Ended, Server, StepError, Weft, ask, poll
+from local_site import LocalSite
+from program import Ended, StepError, Weft, ask, poll
 
 INVITERS = {
     "bolt": "acme",
@@ -38,53 +39,27 @@ AMOUNT = 10_000
 REDIAL_S = 20
 
 
-class Site:
-    """A site, and the commands of its owner in both programs."""
+class Site(LocalSite):
+    """A site, and the commands of its owner in both programs. It ends with `stack`."""
 
     def __init__(self, old: Weft, new: Weft, name: str, stack: ExitStack) -> None:
         folder = old.folder / name
-        folder.mkdir()
+        port = FIRST_PORT + 10 * ["acme", *INVITERS, "solo"].index(name)
+        super().__init__(Weft(old.program, folder), f"--name={name}", "--host=127.0.0.1", port=port)
         self.name = name
         self.old = Weft(old.program, folder)
         self.new = Weft(new.program, folder)
-        self.weft = self.old
-        self.port = FIRST_PORT + 10 * ["acme", *INVITERS, "solo"].index(name)
-        self.url = f"http://127.0.0.1:{self.port}"
-        self.stack = stack
-        self.server: Server | None = None
-
-    def create(self, *flags: str) -> None:
-        """Starts the site for the first time."""
-        ports = [f"--set=ports.{key}={port}" for port, key in enumerate(PORT_NAMES, self.port)]
-        self.start(f"--name={self.name}", "--host=127.0.0.1", *ports, *flags)
-
-    def start(self, *flags: str) -> None:
-        """Starts the site with its present program."""
-        self.server = self.stack.enter_context(self.weft.serve("ready", "up", *flags))
-
-    def stop(self) -> None:
-        """Ends the running site."""
-        assert self.server is not None
-        self.server.stop()
+        stack.enter_context(self)
 
     def upgrade(self) -> None:
         """Restarts the site with this program."""
         self.stop()
-        self.weft = self.new
-        self.start()
+        self.weft.program = self.new.program
+        self.resume()
 
     def commit(self) -> int:
         """Returns the index of the newest commit."""
         return int(self.get("/v1/status")["finality"]["committed"] or 0)
-
-    def login(self) -> dict[str, str]:
-        """Returns the header with the owner's login."""
-        token = (self.weft.folder / "home/.local/share/weft/site/local.token").read_text().strip()
-        return {"Authorization": f"Bearer {token}"}
-
-    def get(self, path: str) -> Any:
-        """Returns the JSON of a route."""
-        return ask(self.url, "GET", path, self.login()).value()["body"]
 
     def listed(self) -> set[str]:
         """Returns the names in `weft invite`."""
@@ -101,13 +76,13 @@ Sites = dict[str, Site]
 def join(sites: Sites, name: str) -> None:
     """Lets a site use a ticket of its inviter, and waits for its starting balance."""
     site = sites[name]
-    site.create("--join", sites[INVITERS[name]].weft.value("invite", name)["code"])
+    site.start("--join", sites[INVITERS[name]].weft.value("invite", name)["code"])
     poll(f"the balance of {name}", lambda: int(site.weft.value("balance")["balance"]))
 
 
 def start_released(sites: Sites) -> None:
     """Starts six released sites, and ends one partnership from each side."""
-    sites["acme"].create()
+    sites["acme"].start()
     for name in (*VALIDATORS[1:], *ENDED):
         join(sites, name)
     sites["acme"].old.run("invite", "former", "--end").ok()
@@ -164,7 +139,7 @@ def upgrade_one_by_one(sites: Sites) -> None:
     """Upgrades all sites but eshop, while two further ones join."""
     sites["bolt"].upgrade()
     join(sites, "eshop")
-    sites["farm"].weft = sites["farm"].new
+    sites["farm"].weft.program = sites["farm"].new.program
     join(sites, "farm")
     pay_inviters(sites, MEMBERS[1:])
     print("ok  a released site joins an upgraded one, and a new site joins a released one")
@@ -221,14 +196,14 @@ def pay_without_founder(sites: Sites) -> None:
     poll("eshop at farm", lambda: "eshop" in sites["farm"].listed())
     sites["farm"].pay("eshop")
     sites["eshop"].pay("cargo")
-    sites["acme"].start()
+    sites["acme"].resume()
     print("ok  the members pay each other by name while the founder is off")
 
 
 def repeat_by_http(site: Site, visitor: str) -> Any:
     """Repeats the first invoice as a caller that has no record of it. `None` while it must wait."""
     payment = json.dumps({"id": "0", "to": visitor, "amount": AMOUNT}).encode()
-    headers = site.login() | {"Content-Type": "application/json"}
+    headers = {"Authorization": f"Bearer {site.login()}", "Content-Type": "application/json"}
     answer = ask(site.url, "POST", "/site/v1/payments", headers, payment).value()["body"]
     code = answer.get("code")
     return None if code in ("stalled", "behind") else code or answer
@@ -238,7 +213,7 @@ def check_released_ids(old: Weft, new: Weft) -> None:
     """An id of the released program pays once for other logins, also after its machine is lost."""
     with ExitStack() as stack:
         site = Site(old, new, "solo", stack)
-        site.create()
+        site.start()
         visitor = site.old.value("address", "--key=../visitor.key")["address"]
         pay_visitor(site, visitor, 0).ok()
         site.old.run("backup", "site", "released.backup").ok()
@@ -249,7 +224,7 @@ def check_released_ids(old: Weft, new: Weft) -> None:
         site.stop()
         shutil.rmtree(site.new.folder / "home")
         site.new.run("restore", "released.backup").ok()
-        site.start()
+        site.resume()
         answer = poll("a repeat after the restore", lambda: repeat_by_http(site, visitor))
         if not isinstance(answer, dict) or not answer["repeat"]:
             raise StepError(f"the restored site does not know the released id: {answer}")
@@ -267,7 +242,7 @@ def check(old: Weft, new: Weft) -> None:
         visitor = sites["acme"].old.value("address", "--key=../visitor.key")["address"]
         stop = Event()
         payments = pool.submit(load, sites, visitor, stop)
-        last_commit = max(site.commit() for site in sites.values() if site.server)
+        last_commit = max(site.commit() for site in sites.values() if site.ready)
         try:
             upgrade_one_by_one(sites)
             require_members(sites, set(MEMBERS))

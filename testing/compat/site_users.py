@@ -15,7 +15,8 @@ from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any
 
 import bundles
-from program import PORT_NAMES, Answer, Server, StepError, Weft, ask, poll
+from local_site import PORT_NAMES, port_flags
+from program import Answer, Server, StepError, Weft, ask, poll
 from sample import FOLDER
 
 if TYPE_CHECKING:
@@ -84,7 +85,7 @@ def create(owner: Weft, *flags: str) -> Server:
     if subprocess.check_output(["ip", "-4", "address", "show", "scope", "global"]):
         raise StepError("a site stores the addresses of this machine; record as the README says")
     name = owner.folder.name
-    ports = [f"--set=ports.{key}={port}" for port, key in enumerate(PORT_NAMES, FIRST_PORTS[name])]
+    ports = port_flags(FIRST_PORTS[name])
     return start(owner, f"--name={name}", "--host=127.0.0.1", *ports, *flags)
 
 

@@ -13,13 +13,13 @@ import json
 import subprocess
 import sys
 import tempfile
-from collections.abc import Iterator
-from contextlib import AbstractContextManager, contextmanager
+from contextlib import AbstractContextManager
 from pathlib import Path
 from typing import Any
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
-from program import PATIENCE, Server, StepError, Weft, free_port, poll
+from local_site import LocalSite
+from program import PATIENCE, StepError, Weft, free_port, poll
 
 HOST = "127.0.0.1"
 PREFIX = "weft/home/"
@@ -62,16 +62,10 @@ class Home:
         self.weft = weft
         self.folder = weft.folder
         self.node_red = node_red
-        self.site_port = free_port()
-        self.broker_port = self.site_port + 4
+        self.site = LocalSite(weft, "--dir=site", f"--host={HOST}")
+        self.site_port = self.site.ports["mqtt"]
+        self.broker_port = free_port()
         self.device_token = ""
-
-    def start_site(self) -> Server:
-        """Starts the site, and waits until it is ready."""
-        tcp = enumerate(("mqtt", "mqtts", "http", "https"), self.site_port)
-        udp = enumerate(("coap", "peers", "readers"), self.site_port + 100)
-        ports = [f"--set=ports.{name}={port}" for port, name in (*tcp, *udp)]
-        return self.weft.serve("ready", "up", "--dir=site", f"--host={HOST}", *ports)
 
     def set_up(self, privacy: str) -> None:
         """Adds the device, and writes the settings of mosquitto and Node-RED."""
@@ -103,20 +97,9 @@ class Home:
         for name, content in files.items():
             (self.folder / name).write_text(json.dumps(content))
 
-    @contextmanager
-    def running(self, name: str, *command: str) -> Iterator[None]:
+    def running(self, name: str, *command: str) -> AbstractContextManager[None]:
         """Runs a program until the end of the block, with its output in `NAME.log`."""
-        with (self.folder / f"{name}.log").open("w") as log:
-            process = subprocess.Popen(
-                command, cwd=self.folder, env=self.weft.environment, stdout=log, stderr=log
-            )
-        try:
-            yield
-        except StepError as error:
-            raise StepError(f"{error}\n{name}: {self.log(name)[-1500:]}") from error
-        finally:
-            process.kill()
-            process.wait()
+        return self.weft.running(f"{name}.log", *command)
 
     def start_flows(self) -> AbstractContextManager[None]:
         """Starts Node-RED without its editor."""
@@ -167,7 +150,7 @@ def check_live(home: Home) -> None:
 
 def run(home: Home, privacy: str) -> None:
     """Runs the automation, and then restarts site and Node-RED without mosquitto."""
-    with home.start_site() as site:
+    with home.site.start() as site:
         home.set_up(privacy)
         with home.running("broker", "mosquitto", "-c", "mosquitto.conf"):
             poll("mosquitto", lambda: " running" in home.log("broker"))
@@ -176,7 +159,7 @@ def run(home: Home, privacy: str) -> None:
             with home.running("states", *home.subscriber("zigbee2mqtt/#"), "-v"):
                 poll("the states at mosquitto", lambda: "tilted" in home.log("states"))
         site.kill()
-    with home.start_site(), home.start_flows():
+    with home.site.start(), home.start_flows():
         home.seen("tilted")
         # A live message follows all retained ones.
         login = ("-p", str(home.site_port), "-u", "home", "-P", home.device_token)

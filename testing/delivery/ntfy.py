@@ -9,18 +9,16 @@ from __future__ import annotations
 
 import argparse
 import json
-import socket
-import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
-from program import Server, StepError, Weft, ask, free_port, poll
+from local_site import LocalSite
+from program import StepError, Weft, ask, free_port, is_listening, poll
 
 HOST = "127.0.0.1"
 TOPIC = "night"
@@ -41,34 +39,11 @@ class Shop:
 
     def __init__(self, weft: Weft) -> None:
         self.weft = weft
-        self.port = free_port()
-        self.ntfy_port = self.port + 4
+        self.site = LocalSite(weft, "--dir=site", "--name=shop", f"--host={HOST}")
+        self.ntfy_port = free_port()
         self.phone = weft.folder / "phone.jsonl"
         self.token = ""
         self.is_door_open = False
-
-    def start_site(self) -> Server:
-        """Starts the site, and waits until it is ready."""
-        tcp = enumerate(("mqtt", "mqtts", "http", "https"), self.port)
-        udp = enumerate(("coap", "peers", "readers"), self.port + 100)
-        ports = [f"--set=ports.{name}={port}" for port, name in (*tcp, *udp)]
-        return self.weft.serve("ready", "up", "--dir=site", "--name=shop", f"--host={HOST}", *ports)
-
-    @contextmanager
-    def running(self, output: Path, *command: str) -> Iterator[None]:
-        """Runs a program until the end of the block."""
-        with output.open("w") as file:
-            process = subprocess.Popen(command, env=self.weft.environment, stdout=file, stderr=file)
-        try:
-            yield
-        finally:
-            process.kill()
-            process.wait()
-
-    def is_ntfy_up(self) -> bool:
-        """Makes no request, which would count towards the limits."""
-        with socket.socket() as probe:
-            return probe.connect_ex((HOST, self.ntfy_port)) == 0
 
     def set_up(self) -> None:
         """Adds the bridge, the receiver and the rules."""
@@ -112,7 +87,7 @@ class Shop:
     def write(self, lines: str) -> None:
         """Sends readings in the line protocol."""
         login = {"Authorization": f"Bearer {self.token}"}
-        answer = ask(f"http://{HOST}:{self.port + 2}", "POST", "/write", login, lines.encode())
+        answer = ask(self.site.url, "POST", "/write", login, lines.encode())
         if answer.status != 204:
             raise StepError(f"POST /write: {answer.status} {answer.body!r}")
 
@@ -210,9 +185,10 @@ def main() -> None:
             "--no-buffer",
             f"http://{address}/{TOPIC}/json?since=all",
         )
-        with shop.running(Path(folder) / "ntfy.log", *serve):
-            poll("ntfy", shop.is_ntfy_up)
-            with shop.running(shop.phone, *subscribe), shop.start_site():
+        with shop.weft.running("ntfy.log", *serve):
+            # A request would count towards the limits.
+            poll("ntfy", lambda: is_listening(shop.ntfy_port))
+            with shop.weft.running(shop.phone.name, *subscribe), shop.site.start():
                 shop.set_up()
                 live_through_the_day(shop)
 

@@ -95,8 +95,7 @@ class Network:
 def start_nodes(weft: Weft, port: int, count: int) -> Iterator[None]:
     """Creates a network in the folder of `weft`, and runs it until the block ends."""
     weft.folder.mkdir()
-    weft.run(*f"init --nodes {count} --work-bits 4 --out net --base-port {port}".split()).ok()
-    weft.use(f"http://127.0.0.1:{port}")
+    weft.create_network(port, f"--nodes={count}", "--work-bits=4")
     with ExitStack() as running:
         for index in range(count):
             running.enter_context(weft.serve("ready", "node", "--config", f"net/node{index}.toml"))

@@ -17,8 +17,9 @@ from pathlib import Path
 
 from boards import require
 from figures import PORTABLE_STACK_BYTES_MAX
+from local_site import LocalSite
 from portable import XTENSA
-from program import PATIENCE, StepError, Weft, ask, free_port
+from program import PATIENCE, StepError, Weft, ask
 
 READINGS = 1_000
 READINGS_PER_SYNC = 40
@@ -150,13 +151,10 @@ class Hardware:
 
 def check_power_cuts(weft: Weft, firmware: Path) -> None:
     """Runs a site for the two checks below."""
-    port = free_port()
-    listeners = enumerate(("mqtt", "mqtts", "coap", "buyers"), port + 5)
-    ports = [f"--set=ports.{name}={number}" for number, name in listeners]
-    with weft.serve("ready", "up", f"--port={port}", "--host=127.0.0.1", *ports):
+    with LocalSite(weft, "--host=127.0.0.1").start() as running:
         token = weft.value("device", "new", "attic", "--public")["token"]
         network = bytes.fromhex(weft.value("status")["status"]["genesis"])[:4]
-        site = f"http://127.0.0.1:{port}"
+        site = running.url
         _check_delivery(weft, firmware, Hardware(site, token, network))
         _check_stored_seed(weft, firmware, Hardware(site, token, network))
 

@@ -21,9 +21,7 @@ RELAYED = 10
 
 def check_sensors(weft: Weft, port: int, sensors: dict[Board, Path]) -> None:
     """Each sensor's readings become final once and with their times, over faults and a kill."""
-    node = f"http://127.0.0.1:{port}"
-    weft.run(*f"init --nodes 1 --work-bits 4 --out net --base-port {port}".split()).ok()
-    weft.use(node)
+    node = weft.create_network(port, "--nodes=1", "--work-bits=4")
     with weft.serve("ready", "node", "--config", "net/node0.toml"):
         network = json.loads(ask(node, "GET", "/v1/tips").body)["network"]
         for board, firmware in sensors.items():

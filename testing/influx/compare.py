@@ -21,11 +21,10 @@ import generate
 import nested
 from influxdb import InfluxDBClient
 from influxdb.exceptions import InfluxDBClientError, InfluxDBServerError
+from local_site import LocalSite
 from program import Weft, free_port, poll
 
 QUERIES = 2000
-TCP_PORTS = ("http", "https", "mqtt", "mqtts")
-UDP_PORTS = ("coap", "peers", "readers")
 DASHBOARD = Path(__file__).parents[2] / "deploy/grafana/weft-series.json"
 
 
@@ -121,10 +120,7 @@ def fill_gateway(stack: ExitStack, weft: Weft, rounds: list[list[str]]) -> Targe
 
 def fill_site(stack: ExitStack, weft: Weft, rounds: list[list[str]]) -> Target:
     """A private stream with the default settings, one URL, and the device as database."""
-    port = free_port()
-    ports = [*enumerate(TCP_PORTS, port), *enumerate(UDP_PORTS, port + 100)]
-    flags = [f"--set=ports.{name}={number}" for number, name in ports]
-    stack.enter_context(weft.serve("ready", "up", "--name=acme", "--host=127.0.0.1", *flags))
+    port = stack.enter_context(LocalSite(weft, "--name=acme", "--host=127.0.0.1")).start().port
     writer = connect(port, weft.value("device", "new", "site")["token"])
     write_rounds(writer, rounds[:2])
     # The further versions wait in the queue at first.

@@ -14,8 +14,9 @@ from pathlib import Path
 from random import Random
 from typing import Any
 
-from compare import TCP_PORTS, UDP_PORTS, start_influx
-from program import Weft, free_port
+from compare import start_influx
+from local_site import LocalSite
+from program import Weft
 
 READINGS = 400
 PIECES = ["a", "=", ",", " ", '"', "\\", "\n", "#", "ä", "\t", "time", "'", ";", "\r"]
@@ -49,10 +50,7 @@ def message(random: Random, device: str, number: int) -> tuple[str, bytes]:
 def export(stack: ExitStack, folder: Path) -> Path:
     """Fills two devices of a site, and returns their export."""
     weft = Weft(Path(sys.argv[1]), folder)
-    port = free_port()
-    ports = [*enumerate(TCP_PORTS, port), *enumerate(UDP_PORTS, port + 100)]
-    flags = [f"--set=ports.{name}={number}" for number, name in ports]
-    stack.enter_context(weft.serve("ready", "up", "--name=acme", "--host=127.0.0.1", *flags))
+    port = stack.enter_context(LocalSite(weft, "--name=acme", "--host=127.0.0.1")).start().port
     tokens = {name: weft.value("device", "new", name)["token"] for name in ("shop", "van")}
     random = Random(1)
     for number in range(READINGS):

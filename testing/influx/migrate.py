@@ -24,6 +24,7 @@ from typing import TYPE_CHECKING, Any
 from urllib.parse import urlencode
 from urllib.request import Request, urlopen
 
+from local_site import port_flags
 from program import free_port, poll
 
 if TYPE_CHECKING:
@@ -40,8 +41,6 @@ VALUES_PER_DAY = 1_275
 # Two thermometers with two fields each, and a meter.
 VALUES_PER_ROUND = 5
 LINES_PER_REQUEST = 5_000
-TCP_PORTS = ("http", "https", "mqtt", "mqtts")
-UDP_PORTS = ("coap", "peers", "readers")
 TICKS = os.sysconf("SC_CLK_TCK")
 
 
@@ -144,9 +143,7 @@ class Site(Server):
     def __init__(self, stack: ExitStack, home: Path, program: str) -> None:
         home.mkdir()
         port = free_port()
-        ports = [*enumerate(TCP_PORTS, port), *enumerate(UDP_PORTS, port + 100)]
-        flags = [f"--set=ports.{name}={number}" for number, name in ports]
-        command = [program, "up", f"--name={home.name}", "--host=127.0.0.1", *flags]
+        command = [program, "up", f"--name={home.name}", "--host=127.0.0.1", *port_flags(port)]
         super().__init__(stack, home, command, port)
         self.program = program
         self.start()

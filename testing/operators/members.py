@@ -11,7 +11,8 @@ import sys
 import time
 from pathlib import Path
 
-from program import PORT_NAMES, StepError, Weft, ask
+from local_site import LocalSite
+from program import StepError, Weft
 
 SITES = 30
 # Each site invites that many others, so the last ones are three links from the founder.
@@ -27,31 +28,25 @@ DATAGRAM = struct.Struct("!HH4xB")
 LONG_HEADER = 0x80
 
 
-class Site:
+class Site(LocalSite):
     """A running site, with the commands of its owner."""
 
     def __init__(self, program: Path, top: Path, number: int, inviter: Site | None) -> None:
         self.name = f"site{number}"
-        self.port = FIRST_PORT + 10 * number
-        self.weft = Weft(program, top / self.name)
-        self.weft.folder.mkdir()
-        flags = [f"--set=ports.{key}={port}" for port, key in enumerate(PORT_NAMES, self.port)]
-        if inviter:
-            flags += ["--join", inviter.weft.value("invite", self.name)["code"]]
-        self.server = self.weft.serve("ready", "up", f"--name={self.name}", *flags)
+        super().__init__(Weft(program, top / self.name), port=FIRST_PORT + 10 * number)
+        ticket = ["--join", inviter.weft.value("invite", self.name)["code"]] if inviter else []
+        self.start(f"--name={self.name}", *ticket)
 
     def rename(self, name: str) -> None:
         """Restarts the site under another name."""
-        self.server.stop()
+        self.stop()
         self.name = name
-        self.server = self.weft.serve("ready", "up", f"--name={name}")
+        self.resume(f"--name={name}")
 
     def members(self) -> set[str]:
         """Returns the names in the cards of all members, with this site."""
-        token = (self.weft.folder / "home/.local/share/weft/site/local.token").read_text().strip()
-        headers = {"Authorization": f"Bearer {token}"}
-        answer = ask(f"http://127.0.0.1:{self.port}", "GET", "/site/v1/members", headers)
-        return {it["claimed_name"] or it["name"] for it in answer.value()["body"]} | {self.name}
+        cards = self.get("/site/v1/members")
+        return {it["claimed_name"] or it["name"] for it in cards} | {self.name}
 
 
 def await_agreement(sites: list[Site], change: str, start: float) -> None:
@@ -114,7 +109,7 @@ def main(program: Path, top: Path) -> None:
     sites[-1].weft.run("invite", removed.name, "--end", "--yes").ok()
     await_agreement(sites, "the end of a link", start)
     # A removed site keeps asking for its admission.
-    removed.server.stop()
+    removed.stop()
     await_silence()
 
 

@@ -15,7 +15,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from program import PORT_NAMES, Ended, StepError, Weft, ask, poll
+from local_site import LocalSite
+from program import Ended, StepError, Weft, poll
 
 IDS = 1_000
 LOGINS = 3
@@ -31,19 +32,12 @@ LOAD_S = 1_800
 PAUSE_S = 0.2
 
 
-class Site:
+class Site(LocalSite):
     """A running site, with the commands of its owner."""
 
     def __init__(self, program: Path, folder: Path, port: int, *flags: str) -> None:
-        self.url = f"http://127.0.0.1:{port}"
-        self.weft = Weft(program, folder, patience=200)
-        folder.mkdir()
-        ports = [f"--set=ports.{key}={number}" for number, key in enumerate(PORT_NAMES, port)]
-        self.start(f"--name={folder.name}", "--host=127.0.0.1", *ports, *flags)
-
-    def start(self, *flags: str) -> None:
-        """Returns once the site is ready."""
-        self.server = self.weft.serve("ready", "up", *flags)
+        super().__init__(Weft(program, folder, patience=200), port=port)
+        self.start(f"--name={folder.name}", "--host=127.0.0.1", *flags)
 
     def log_in(self, name: str) -> Weft:
         """Returns a user with a home and a login of its own."""
@@ -55,8 +49,7 @@ class Site:
     def send(self, path: str, token: str, text: str) -> bool:
         """Returns whether the site has taken the message of a sensor."""
         with suppress(StepError):
-            headers = {"Authorization": f"Bearer {token}"}
-            return ask(self.url, "POST", path, headers, text.encode()).status < 300
+            return self.request(token, "POST", path, text).status < 300
         return False
 
     def references(self, account: str) -> Counter[str]:
@@ -155,8 +148,8 @@ def check_load(site: Site, receiver: str) -> None:
         site.weft.run("market", "sell", "dock/#", "--price=2", "--site").ok()
         for kill in range(1, KILLS + 1):
             load.await_count(kill * IDS // (KILLS + 1))
-            site.server.kill()
-            site.start()
+            site.kill()
+            site.resume()
             seconds = time.monotonic() - start
             print(f"    kill {kill} after {len(load.bodies)} ids and {seconds:.0f} s", flush=True)
         site.weft.run("backup", "site", "under-load.backup", "--unencrypted").ok()
@@ -187,10 +180,10 @@ def check_restore(site: Site, receiver: str) -> None:
     pay(site.weft, receiver, "confirmed").ok()
     pay(site.weft, receiver, "lost").ok()
     poll("the partner's ledger", lambda: partner.references(receiver)["lost"])
-    site.server.kill()
+    site.kill()
     shutil.rmtree(site.weft.folder / "home")
     site.weft.run("restore", "site.backup").ok()
-    site.start()
+    site.resume()
 
     # The validator first waits for its partner, and then begins a new epoch.
     poll("a new commit", lambda: pay_error(site.weft, receiver, "lost") != "stalled")

@@ -44,10 +44,7 @@ class Network(ExitStack):
 
     def init(self, options: str) -> None:
         """Creates the files of a network in the folder net."""
-        port = free_port()
-        self.weft.run(*f"init --out net --base-port {port} {options}".split()).ok()
-        self.url = f"http://127.0.0.1:{port}"
-        self.weft.use(self.url)
+        self.url = self.weft.create_network(free_port(), *options.split())
 
     def client(self, key: str | None = None) -> Client:
         """A client of the first node."""

@@ -6,8 +6,8 @@ import asyncio
 import unittest
 
 import weft_client as weft
+from local_site import LocalSite
 from network import Network
-from program import free_port
 
 
 class SiteTest(unittest.TestCase):
@@ -15,13 +15,9 @@ class SiteTest(unittest.TestCase):
 
     def test_new_stream(self) -> None:
         """Only the first post to a stream needs `public`, also for a later client."""
-        with Network() as net:
-            port = free_port()
-            names = ("https", "mqtt", "mqtts", "coap", "peers", "readers")
-            ports = " ".join(f"--set=ports.{name}={free_port()}" for name in names)
-            net.serve("ready", f"up --dir site --host 127.0.0.1 --port {port} {ports}")
-            url, key = f"http://127.0.0.1:{port}", "site/owner.key"
-            token = (net.weft.folder / "site/local.token").read_text().strip()
+        with Network() as net, LocalSite(net.weft, "--dir=site", "--host=127.0.0.1") as site:
+            site.start()
+            url, key, token = site.url, "site/owner.key", site.login()
             client = weft.Client(url, key=key, token=token)
             later = weft.AsyncClient(url, key=key, token=token, timeout=60)
 

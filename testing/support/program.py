@@ -8,7 +8,7 @@ import os
 import socket
 import subprocess
 import time
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 from types import TracebackType
@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any
 from urllib.parse import urlsplit
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Iterator
     from typing import Self
 
 # Longest time for one command or one answer, in seconds.
@@ -25,7 +25,6 @@ PATIENCE = 60
 # The first blocks of src/ports.rs, which has the same locks.
 BASE_PORTS = [row + block for row in range(15_000, 19_800, 400) for block in range(0, 100, 10)]
 NODES_MAX = 9
-PORT_NAMES = ("http", "https", "mqtt", "mqtts", "coap", "peers", "readers", "buyers")
 
 
 class StepError(Exception):
@@ -92,6 +91,30 @@ class Weft:
     def serve(self, event: str, *args: str, stdin: str = "") -> Server:
         """Starts a command that runs until it is ended, and waits for its first event."""
         return Server(self, event, args, stdin)
+
+    def create_network(self, port: int, *flags: str) -> str:
+        """Writes the files of a network into `net`. Commands then use the returned first node."""
+        self.run("init", "--out=net", f"--base-port={port}", *flags).ok()
+        url = f"http://127.0.0.1:{port}"
+        self.use(url)
+        return url
+
+    @contextmanager
+    def running(self, log: str, *command: str) -> Iterator[None]:
+        """Runs another program until the block ends, with its output in the file `log`."""
+        path = self.folder / log
+        with path.open("w") as file:
+            process = subprocess.Popen(
+                command, cwd=self.folder, env=self.environment, stdout=file, stderr=file
+            )
+        try:
+            yield
+        except StepError as error:
+            said = path.read_text(errors="replace")[-1500:]
+            raise StepError(f"{error}\n{log}: {said}") from error
+        finally:
+            process.kill()
+            process.wait()
 
 
 class Server:
@@ -222,6 +245,12 @@ def wait(url: str, place: str, authorization: dict[str, str], state: str) -> Any
             return receipt
         time.sleep(0.1)
     raise StepError(f"{place} is not {state} after {PATIENCE} s: {receipt}")
+
+
+def is_listening(port: int) -> bool:
+    """Tells whether a server on this machine accepts connections. Sends no request."""
+    with socket.socket() as probe:
+        return probe.connect_ex(("127.0.0.1", port)) == 0
 
 
 def wait_for_port(address: str) -> None:

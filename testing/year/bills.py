@@ -135,7 +135,7 @@ def run(year: Year) -> str:
         trade.subscription.kill()
         trade.measure(2)
         trade.pass_time(2 * HOUR)
-        year.farm.service.kill()
+        year.farm.kill()
         year.farm.start()
         trade.subscribe()
         trade.receive(2, price=3)

@@ -8,15 +8,14 @@ from typing import TYPE_CHECKING, Any
 from authority import ECDSA, RSA, Authority
 from clock import MINUTE, Clock
 from plant import PATIENCE
-from ports import reserve_ports
-from program import StepError, ask, poll
+from program import StepError, ask, free_port, poll
 from sites import Site, user
 
 if TYPE_CHECKING:
     from collections.abc import Callable
     from pathlib import Path
 
-    from program import Weft
+    from program import Weft, free_port
 
 # One is private, and one is public.
 STREAMS = ("freezer/temp", "shelf/temp")
@@ -152,7 +151,7 @@ def forge(honest: Plant, audit: Audit, backup_time: float, plants: list[Plant]) 
     plant = roll_back("dropped", honest.clock.now())
     plant.weft.run("stamp", "now").ok()
     audit.refuse(plant, "a part of the period had no time stamp")
-    plant.site.service.kill()
+    plant.site.kill()
 
     plant = roll_back("repeated", backup_time)
     plant.record((COLD,) * len(AFTER))
@@ -163,7 +162,7 @@ def forge(honest: Plant, audit: Audit, backup_time: float, plants: list[Plant]) 
     audit.refuse(plant, "cover only the time up to")
     shutil.rmtree(stamps)
     audit.refuse(plant, "has no time stamp")
-    plant.site.service.kill()
+    plant.site.kill()
 
     # An authority of the same name, with the clock of the forger.
     plant = roll_back("backdated", backup_time)
@@ -177,7 +176,7 @@ def forge(honest: Plant, audit: Audit, backup_time: float, plants: list[Plant]) 
 
 def run(program: Path, folder: Path) -> None:
     """Records the thaw, and then tries to get rid of it."""
-    honest = Plant(program, folder / "honest", reserve_ports(), {})
+    honest = Plant(program, folder / "honest", free_port(), {})
     plants = [honest]
     authority = Authority(folder / "authority", RSA, 30, honest.clock.environment)
     url = authority.serve()
@@ -202,5 +201,5 @@ def run(program: Path, folder: Path) -> None:
         forge(honest, audit, backup_time, plants)
     finally:
         for plant in plants:
-            plant.site.service.kill()
+            plant.site.kill()
     print("the stamps passed: no forged report meets the requirement of two hours")

@@ -16,12 +16,11 @@ from checks import compare
 from clock import DAY, Clock
 from daily_backups import DailyBackups
 from incidents import Incidents
+from local_site import LocalSite
 from network import CLOCK_TOLERANCE
 from plant import PATIENCE
-from ports import reserve_ports
 from program import StepError, Weft, ask, poll
 from scheduled_reports import MonthlyReports
-from service import Service
 from stamps import HourlyStamps
 from top_ups import TopUps
 
@@ -35,8 +34,6 @@ TICKET_DAYS = 7
 SHARE_DAYS = 30
 TOKEN_DAYS = 90
 PRICE = 2
-TCP_PORTS = ("http", "https", "mqtt", "mqtts")
-UDP_PORTS = ("coap", "peers", "readers")
 # Exit code of a refused command.
 REFUSED = 4
 
@@ -49,31 +46,21 @@ def user(program: Path, folder: Path, clock: Clock) -> Weft:
     return weft
 
 
-class Site:
-    """A process of `weft up`, and the commands of its owner."""
+class Site(LocalSite):
+    """A site with the name of its owner."""
 
-    def __init__(self, weft: Weft, first_port: int) -> None:
-        self.weft = weft
-        self.service = Service(weft, "site")
-        self.url = f"http://127.0.0.1:{first_port}"
-        self.mqtt_port = first_port + TCP_PORTS.index("mqtt")
-        ports = [*enumerate(TCP_PORTS, first_port), *enumerate(UDP_PORTS, first_port)]
-        self.flags = [f"--set=ports.{name}={port}" for port, name in ports]
-        self.flags += ["--dir=site", "--host=127.0.0.1", f"--name={weft.folder.name}"]
-
-    def start(self, *more: str) -> None:
-        """Starts the site, and waits until it is ready."""
-        self.service.start_until("ready", "up", *self.flags, *more)
+    def __init__(self, weft: Weft, port: int | None = None) -> None:
+        flags = ("--dir=site", "--host=127.0.0.1", f"--name={weft.folder.name}")
+        super().__init__(weft, *flags, port=port)
 
     def call(self, method: str, path: str) -> Any:
         """Returns the JSON of an answer to the owner, which can be a problem."""
         self.service.require_running()
-        login = (self.weft.folder / "site/local.token").read_text().strip()
-        return json.loads(ask(self.url, method, path, {"Authorization": f"Bearer {login}"}).body)
+        return json.loads(self.request(self.login(), method, path).body)
 
     def mqtt(self, program: str, user_name: str, token: str, *args: str) -> str:
         """Runs a client of mosquitto, and returns its output."""
-        login = ("-h", "127.0.0.1", "-p", str(self.mqtt_port), "-u", user_name, "-P", token)
+        login = ("-h", "127.0.0.1", "-p", str(self.ports["mqtt"]), "-u", user_name, "-P", token)
         return subprocess.check_output([program, *login, *args], text=True, timeout=PATIENCE)
 
     def settle(self, clock: Clock) -> None:
@@ -106,11 +93,8 @@ class Year:
     def __init__(self, program: Path, folder: Path) -> None:
         self.clock = Clock(folder)
         self.started = self.clock.now()
-        base_port = reserve_ports()
-        self.farm = Site(user(program, folder / "farm", self.clock), base_port)
-        self.buyers_port = base_port + 2 * len(TCP_PORTS)
-        carrier = user(program, folder / "carrier", self.clock)
-        self.carrier = Site(carrier, base_port + len(TCP_PORTS))
+        self.farm = Site(user(program, folder / "farm", self.clock))
+        self.carrier = Site(user(program, folder / "carrier", self.clock))
         # The farmer's other machine, which reaches the site over HTTPS.
         self.laptop = user(program, folder / "laptop", self.clock)
         self.latecomer = user(program, folder / "latecomer", self.clock)
@@ -123,7 +107,7 @@ class Year:
     def set_up(self) -> Secrets:
         """Leaves both sites running."""
         owner = self.farm.weft
-        self.farm.start(f"--set=ports.buyers={self.buyers_port}", *bills.CURRENCY_FLAGS)
+        self.farm.start(*bills.CURRENCY_FLAGS)
         device_token = owner.value("device", "new", "freezer")["token"]
         for message in (("-m", "closed", "-r"), ("-m", "knock")):
             self.farm.mqtt(
@@ -303,5 +287,5 @@ def run(program: Path, folder: Path) -> None:
         print(bills.run(year), flush=True)
     finally:
         for site in sites:
-            site.service.kill()
+            site.kill()
     print(f"the year of two sites passed: {len(year.sent)} readings")

@@ -9,9 +9,8 @@ from clock import DAY, HOUR, MINUTE, Clock
 from daily_backups import receive
 from forgery import require
 from plant import PATIENCE
-from ports import reserve_ports
 from program import ask, poll
-from sites import REFUSED, TCP_PORTS, Site, user
+from sites import REFUSED, Site, user
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -24,12 +23,12 @@ ALL_TIME = ("--since=2020-01-01", "--until=2100-01-01")
 class Machine:
     """A site with a freezer. `clock` is the time of its machine, and `error` the lead of that."""
 
-    def __init__(self, program: Path, folder: Path, port: int) -> None:
+    def __init__(self, program: Path, folder: Path) -> None:
         folder.mkdir()
         self.clock = Clock(folder)
         self.clock.report(is_synchronised=False)
         self.weft = user(program, folder / folder.name, self.clock)
-        self.site = Site(self.weft, port)
+        self.site = Site(self.weft)
         self.error = 0.0
         self.token = ""
         self.sent: dict[str, float] = {}
@@ -41,7 +40,7 @@ class Machine:
 
     def restart(self, *, error: float = 0, halt: float = 0) -> None:
         """Kills the site, and starts it after the halt."""
-        self.site.service.kill()
+        self.site.kill()
         self.clock.advance(halt)
         self.set_error(error)
         self.site.start()
@@ -191,14 +190,14 @@ def start_with_a_member(farm: Farm, carrier: Machine) -> None:
     carrier.set_error(0)
     carrier.require_readings()
 
-    farm.site.service.kill()
+    farm.site.kill()
     carrier.restart(halt=7 * DAY)
     farm.restart(halt=7 * DAY)
     farm.require_readings()
     carrier.require_readings()
     # The farm would wait for its member at each further start.
     farm.weft.run("invite", "carrier", "--end", "--yes").ok()
-    carrier.site.service.kill()
+    carrier.site.kill()
 
 
 def start_20_hours_ahead(farm: Farm) -> None:
@@ -254,9 +253,8 @@ def run_for_a_day_in_doubt(farm: Farm) -> None:
 
 def run(program: Path, folder: Path) -> None:
     """Runs all cases on one site."""
-    port = reserve_ports()
-    farm = Farm(program, folder / "farm", port)
-    carrier = Machine(program, folder / "carrier", port + len(TCP_PORTS))
+    farm = Farm(program, folder / "farm")
+    carrier = Machine(program, folder / "carrier")
     try:
         farm.set_up()
         for case in (start_a_year_ahead, start_after_a_halt, start_20_hours_ahead):
@@ -265,6 +263,6 @@ def run(program: Path, folder: Path) -> None:
         start_with_a_member(farm, carrier)
         run_for_a_day_in_doubt(farm)
     finally:
-        farm.site.service.kill()
-        carrier.site.service.kill()
+        farm.site.kill()
+        carrier.site.kill()
     print("no wrong clock has destroyed anything")

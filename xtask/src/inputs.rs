@@ -31,8 +31,8 @@ const SHARED: &[&str] = &[
     ":(glob)xtask/src/*.rs",
 ];
 
-/// The module with which all suites in Python run the program.
-const RUNNER: &str = "testing/support/program.py";
+/// The modules with which all suites in Python run the program.
+const RUNNER: &str = "testing/support";
 
 /// For steps of a few seconds, whose result also depends on installed tools or on new advisories.
 pub(crate) const ALL: Inputs = paths(&["."]);

@@ -8,7 +8,6 @@ import json
 import os
 import random
 import shutil
-import socket
 import subprocess
 import sys
 import tempfile
@@ -19,7 +18,8 @@ from pathlib import Path
 from typing import Any
 
 sys.path.append(str(Path(__file__).resolve().parents[2] / "support"))
-from program import Weft, free_port, poll
+from local_site import LocalSite
+from program import Weft, free_port, is_listening, poll
 
 ROOT = Path(__file__).resolve().parents[3]
 WEFT = Path(os.environ.get("WEFT", ROOT / "target/debug/weft")).resolve()
@@ -38,12 +38,6 @@ def until(what: str, condition: Callable[[], Any]) -> Any:
 def until_above(what: str, count: Callable[[], int], limit: int) -> None:
     """Poll until `count` exceeds `limit`."""
     until(what, lambda: count() > limit)
-
-
-def is_listening(port: int) -> bool:
-    """Whether a server accepts connections."""
-    with socket.socket() as probe:
-        return probe.connect_ex(("127.0.0.1", port)) == 0
 
 
 def random_value(dice: random.Random, depth: int = 0) -> Any:
@@ -65,13 +59,7 @@ class NetworkTest(unittest.TestCase):
     @classmethod
     def setUpClass(cls) -> None:
         """Start the node."""
-        cls.folder, port = Path(tempfile.mkdtemp(prefix="weft-history-")), free_port()
-        cls.addClassCleanup(shutil.rmtree, cls.folder)
-        programs = cls.folder / "bin"
-        programs.mkdir()
-        # `weft` prefers a program beside its own file.
-        shutil.copy(WEFT, programs / "weft")
-        (programs / "weft-data").symlink_to(WEFT_DATA)
+        programs, port = cls.install(), free_port()
         cls.env = {
             "PATH": f"{programs}{os.pathsep}{os.environ['PATH']}",
             "HOME": str(cls.folder),
@@ -82,11 +70,32 @@ class NetworkTest(unittest.TestCase):
         cls.start_node()
 
     @classmethod
+    def install(cls) -> Path:
+        """Create the folder of the class. Return its folder with both programs."""
+        cls.folder = Path(tempfile.mkdtemp(prefix="weft-history-"))
+        cls.addClassCleanup(shutil.rmtree, cls.folder)
+        programs = cls.folder / "bin"
+        programs.mkdir()
+        # `weft` prefers a program beside its own file.
+        shutil.copy(WEFT, programs / "weft")
+        (programs / "weft-data").symlink_to(WEFT_DATA)
+        return programs
+
+    @classmethod
     def start_node(cls) -> None:
         """Start the node on its files."""
         command = "weft node --config net/node0.toml"
         cls.node = cls.spawn(*command.split())
         cls.read_line(cls.node)
+
+    @classmethod
+    def start_site(cls, program: Path) -> LocalSite:
+        """Start a site that ends with the class."""
+        owner = Weft(program, cls.folder, DEADLINE_S)
+        owner.environment = cls.env
+        site = LocalSite(owner, "--name=acme")
+        cls.addClassCleanup(site.kill)
+        return site.start()
 
     def replace_store(self, source: str, target: str) -> None:
         """Copy the store while the node is stopped."""

@@ -3,12 +3,9 @@
 from __future__ import annotations
 
 import json
-import shutil
-import tempfile
 import urllib.request
-from pathlib import Path
 
-from support import WEFT, WEFT_DATA, free_port, until
+from support import until
 from test_webhook import SIGNED, WebhookTest
 
 # 2024-01-01T00:00:00Z, in seconds.
@@ -23,24 +20,13 @@ class PrivateReadings(WebhookTest):
     @classmethod
     def setUpClass(cls) -> None:
         """Start the site."""
-        cls.folder = Path(tempfile.mkdtemp(prefix="weft-history-"))
-        cls.addClassCleanup(shutil.rmtree, cls.folder)
-        programs = cls.folder / "bin"
-        programs.mkdir()
-        shutil.copy(WEFT, programs / "weft")
-        (programs / "weft-data").symlink_to(WEFT_DATA)
+        programs = cls.install()
         cls.env = {
             "PATH": str(programs),
             "HOME": str(cls.folder),
             "WEFT_SITE": str(cls.folder / "site"),
         }
-        cls.port = free_port()
-        command = ["weft", "up", "--json", "--name", "acme", "--port", str(cls.port)]
-        for name in ("https", "mqtt", "mqtts", "coap", "peers", "readers"):
-            command += ["--set", f"ports.{name}={free_port()}"]
-        cls.node = cls.spawn(*command)
-        while '"ready"' not in cls.read_line(cls.node):
-            pass
+        cls.port = cls.start_site(programs / "weft").port
 
     def add_device(self, name: str) -> None:
         """Create the private device to which `write` sends."""
