@@ -278,7 +278,7 @@ async fn trade(ticks: u32) -> TradeResult {
         BuyerSession::new(wanted, resumed, Arc::new(issuer(0)), ledger, dial, writer.clone());
     let begun = Instant::now();
     let serve = async {
-        let guest = endpoint.guests.next().await.expect("a buyer");
+        let guest = endpoint.guests.accept().await.expect("a buyer");
         let quic = guest.connection.clone();
         seller.serve(guest.connection.clone(), Box::new(guest)).await.expect("an open seller");
         quic
@@ -328,7 +328,7 @@ async fn transfer_frames(ticks: u32, taken: &TradeResult) -> Duration {
     let caller = BuyerEndpoint::open().await.expect("a free port");
     let begun = Instant::now();
     let serve = async {
-        let guest = endpoint.guests.next().await.expect("a buyer");
+        let guest = endpoint.guests.accept().await.expect("a buyer");
         let (mut to, mut from) = guest.connection.accept_bi().await.expect("a stream");
         let mut left = ticks as usize;
         for _ in 0..AHEAD.min(left) {

@@ -77,7 +77,3 @@ pub use attach::Attacher;
 pub use attach_point::AttachPoint;
 #[cfg(feature = "alloc")]
 pub use draft::{Builder, Draft, DraftError};
-
-// Earlier names, which programs may still use.
-#[doc(hidden)]
-pub use attach_point::AttachPoint as Place;

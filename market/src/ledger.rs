@@ -14,10 +14,6 @@ pub struct OpenChannel {
     pub payer_key: PublicKey,
 }
 
-// Name of earlier versions.
-#[doc(hidden)]
-pub use self::OpenChannel as Found;
-
 /// Value of the first `index` ticks, without regard to the deposit. Saturates instead of
 /// overflowing.
 pub(crate) const fn worth(channel: &Channel, index: u32) -> Amount {

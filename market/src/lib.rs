@@ -52,16 +52,3 @@ pub use frame::ALPN;
 pub use paid_chunk::PaidChunk;
 #[cfg(not(target_family = "wasm"))]
 pub use weft_sealed::access;
-
-// Names of earlier versions.
-#[doc(hidden)]
-pub use paid_chunk::PaidChunk as Paid;
-#[cfg(not(target_family = "wasm"))]
-#[doc(hidden)]
-pub mod shelf {
-    pub use crate::store::{
-        BuyerRecords as BuyerBook, FjallStore as FjallShelf, MemoryStore as MemoryShelf, Purchase,
-        SellerRecords as SellerBook, Store as Shelf, StoreError as ShelfError, StoredChunk, Table,
-        WriteBatch as Batch,
-    };
-}

@@ -53,12 +53,6 @@ impl AlpnListener {
     pub async fn accept(&mut self) -> Option<AlpnConnection> {
         self.0.recv().await
     }
-
-    /// The previous name of [`Self::accept`], which programs reach through `weft-client`.
-    #[doc(hidden)]
-    pub async fn next(&mut self) -> Option<AlpnConnection> {
-        self.accept().await
-    }
 }
 
 /// Queue of established connections that have not been accepted yet.

@@ -69,34 +69,3 @@ pub use net::{Net, NetError};
 #[doc(hidden)]
 pub use quinn::Connection;
 pub use status::{FixedPeer, LinkLimit, LinkLoad, LinkUsage, PeerInfo};
-
-/// Earlier name of [`AlpnEndpoint`].
-#[deprecated(note = "use `AlpnEndpoint`")]
-pub type Door = AlpnEndpoint;
-/// Earlier name of [`CloseFrame`].
-#[deprecated(note = "use `CloseFrame`")]
-pub type Farewell = CloseFrame;
-/// Earlier name of [`AlpnConnection`].
-#[deprecated(note = "use `AlpnConnection`")]
-pub type Guest = AlpnConnection;
-/// Earlier name of [`AlpnListener`].
-#[deprecated(note = "use `AlpnListener`")]
-pub type Guests = AlpnListener;
-/// Earlier name of [`ALPN_CONNECTIONS_MAX`].
-#[deprecated(note = "use `ALPN_CONNECTIONS_MAX`")]
-pub const GUESTS_MAX: usize = ALPN_CONNECTIONS_MAX;
-
-impl Net {
-    /// Earlier name of [`Self::accept_alpn`].
-    #[deprecated(note = "use `accept_alpn`")]
-    pub fn host(&self, alpn: &'static [u8]) -> Result<AlpnListener, NetError> {
-        self.accept_alpn(alpn)
-    }
-}
-
-impl NetError {
-    /// Earlier name of [`Self::AlpnInUse`], as a value. A pattern needs the new name.
-    #[deprecated(note = "use `AlpnInUse`")]
-    #[expect(non_upper_case_globals, reason = "was a variant")]
-    pub const Hosted: Self = Self::AlpnInUse;
-}

@@ -6,7 +6,7 @@ use std::{
 };
 
 use weft_client::host::{Attach, DEFAULT_NODES, NodeClient, Poster};
-use weft_core::{address::NetworkKind, keys::HostKey};
+use weft_core::address::NetworkKind;
 use weft_keys::Key;
 use weft_sdk::{
     Client, Error, Notes, Settings, account, addresses::remembered_kind, advertise::PROBE_TIME,
@@ -49,15 +49,6 @@ impl Account {
     /// The key, for tasks that sign later.
     pub fn signer(&self) -> Arc<Key> {
         self.0.signer()
-    }
-
-    /// The key of a key file or a credential.
-    ///
-    /// # Panics
-    /// If an agent or a token keeps the key, or its scheme is Dilithium2.
-    #[deprecated(note = "use `signer`, which also supports agents and tokens")]
-    pub fn shared_key(&self) -> Arc<HostKey> {
-        self.0.key().host_key().expect("the key is in a file")
     }
 
     /// Returns a poster for this account at `node`.

@@ -144,17 +144,3 @@ pub use self::{
     counts::CountPage,
     market_answers::ChannelPage,
 };
-
-// Earlier names, which programs may still use.
-#[doc(hidden)]
-pub use self::{
-    answers::TxDetails as Described,
-    body_view::{BodyView as Said, ReadingView as Content, TransferOutput as Output},
-    events::{EventFilter as Filter, EventKinds as Kinds, NodeEvent as Followed},
-    final_answers::{
-        HistoryEntry as Done, IncomingTransfer as Received, SequenceGap as Gap, TxOutcome as Told,
-        TxState as State, TxStatus as Fate,
-    },
-    market_answers::OfferTerms as OfferSaid,
-    poster::FinalOutcome as Final,
-};

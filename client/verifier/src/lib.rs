@@ -30,6 +30,4 @@ mod trace;
 #[cfg(any(feature = "ledger", feature = "report", feature = "trace"))]
 mod verdict;
 
-#[doc(hidden)]
-pub use check::check_proof as judge;
 pub use check::{BYTES_MAX, check_proof, read_trust};

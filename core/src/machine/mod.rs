@@ -81,10 +81,6 @@ pub use self::{
     witness::{AbandonedHistory, HistoryEvidence},
 };
 
-/// Earlier name of [`RoundLimits`].
-#[deprecated(note = "use `RoundLimits`")]
-pub type PaceLimits = RoundLimits;
-
 /// The protocol of one node.
 pub struct Machine {
     shared: Shared,

@@ -26,10 +26,6 @@ use crate::{
     tx::Attachment,
 };
 
-#[doc(hidden)]
-pub use self::StreamKind as Lane;
-#[doc(hidden)]
-pub use self::requests::GetAncestors as GetCone;
 pub use self::requests::{End, GetAncestors, GetCheckpoints, GetCommits, GetObjects};
 
 /// A message from one node to another.

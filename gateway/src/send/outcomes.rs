@@ -16,7 +16,7 @@ use tokio::{
     sync::{oneshot, watch},
     time::{sleep, timeout},
 };
-use weft_client::host::{Filter, Followed, Kinds, NodeClient, TxOutcome};
+use weft_client::host::{EventFilter, EventKinds, NodeClient, NodeEvent, TxOutcome};
 use weft_core::digest::BodyId;
 use weft_tls::wait_until_set;
 
@@ -71,19 +71,19 @@ impl OutcomeTracker {
 
     /// Follows the events of the node until the future is dropped.
     pub(super) async fn follow(self: Arc<Self>, node: NodeClient) {
-        let kinds = Kinds { attached: false, committed: true, certified: false };
+        let kinds = EventKinds { attached: false, committed: true, certified: false };
         loop {
-            let mut events = pin!(node.events(Filter { kinds, ..Filter::default() }));
+            let mut events = pin!(node.events(EventFilter { kinds, ..EventFilter::default() }));
             while let Some(followed) = events.next().await {
                 let is_refused = followed.as_ref().is_err_and(|error| !error.is_transient());
                 self.is_refused
                     .send_if_modified(|flag| mem::replace(flag, is_refused) != is_refused);
                 match followed {
-                    Ok(Followed::Committed(committed)) if committed.outcome.is_settled() => {
+                    Ok(NodeEvent::Committed(committed)) if committed.outcome.is_settled() => {
                         self.resolve(&committed.body, (committed.outcome, committed.commit));
                     }
                     // The node that has the bodies may hang, so their subscribers ask another one.
-                    Ok(Followed::Cut { .. }) if node.can_fail_over() => self.lock().clear(),
+                    Ok(NodeEvent::Cut { .. }) if node.can_fail_over() => self.lock().clear(),
                     Ok(_) => {}
                     Err(error) => {
                         tracing::debug!(%error, "event stream failed; outcomes are polled")

@@ -56,14 +56,6 @@ pub use self::{
     terms_request::{TermsRequest, TermsResponse},
 };
 
-// Names of earlier versions.
-#[doc(hidden)]
-pub use self::{
-    out::EndReason as End,
-    settings::PurchaseOptions as Wanted,
-    terms_request::{TermsRequest as Enquiry, TermsResponse as Answer},
-};
-
 /// State machine that buys one stream through one payment channel.
 pub struct Buyer {
     settings: Settings,

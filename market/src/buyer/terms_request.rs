@@ -102,19 +102,3 @@ impl TermsRequest {
         Ok(quote)
     }
 }
-
-/// Methods under their names of earlier versions.
-#[doc(hidden)]
-impl TermsRequest {
-    pub fn said(&mut self, frame: ToBuyer) -> Result<TermsResponse, EndReason> {
-        self.handle_frame(frame)
-    }
-
-    pub fn found(
-        &mut self,
-        body: BodyId,
-        found: Option<&SealedBatch>,
-    ) -> Result<Option<(u64, Chunk)>, EndReason> {
-        self.handle_batch(body, found)
-    }
-}

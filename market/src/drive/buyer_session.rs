@@ -84,7 +84,7 @@ pub enum BuyerSessionEvent {
 pub enum BuyerSessionError {
     /// The market store failed.
     #[error(transparent)]
-    Shelf(#[from] StoreError),
+    Store(#[from] StoreError),
     /// The ledger refused a request.
     #[error(transparent)]
     Ledger(#[from] LedgerError),

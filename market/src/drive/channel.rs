@@ -79,7 +79,7 @@ pub struct BuyerChannel {
 pub enum OpenError {
     /// The market store failed.
     #[error(transparent)]
-    Shelf(#[from] StoreError),
+    Store(#[from] StoreError),
     /// The ledger rejected the channel.
     #[error("cannot open a channel: {0}")]
     Ledger(#[from] LedgerError),

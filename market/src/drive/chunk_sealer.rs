@@ -59,7 +59,7 @@ const LIVE_AGE_MAX: Span = Span::from_secs(60);
 pub enum ChunkSealerError {
     /// The market store failed.
     #[error(transparent)]
-    Shelf(#[from] StoreError),
+    Store(#[from] StoreError),
     /// The ledger rejected a batch.
     #[error("the ledger rejected a batch: {0}")]
     Ledger(#[from] LedgerError),

@@ -75,24 +75,3 @@ pub use self::{
 
 #[doc(hidden)]
 pub use self::inquirer::Inquirer;
-
-// Names of earlier versions.
-#[doc(hidden)]
-pub use self::{
-    buyer_session::{
-        BuyerSession as Stall, BuyerSessionError as StallError, BuyerSessionEvent as Told,
-    },
-    channel::{BuyerChannel as Resumed, ChannelSettings as Opening, open_channel as open},
-    channel_survey::{PurchaseHistory as Past, resume_channel as resume},
-    chunk_sealer::ChunkSealerError as PressError,
-    dial::DialFuture as Dialled,
-    group_commit::GroupCommitWriter as Scribe,
-    ledger::LedgerFuture as Answer,
-    seller_service::{
-        SellerService as Shop, SellerServiceError as ShopError, SellerServiceEvent as ShopEvent,
-        SellerServiceSettings as ShopSettings,
-    },
-    terms_request::{
-        SellerTerms as Sampled, TermsRequestError as EnquireError, request_terms as enquire,
-    },
-};

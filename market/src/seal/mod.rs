@@ -13,10 +13,3 @@ pub(crate) use weft_sealed::seal::{blind, blind_with_signatures, random};
 
 pub(crate) use self::check::check_price;
 pub use self::check::{BatchMismatch, check_chunk, check_ciphertext, ticks};
-
-// Names of earlier versions.
-#[doc(hidden)]
-pub use self::check::BatchMismatch as NotAsSealed;
-#[cfg(not(target_family = "wasm"))]
-#[doc(hidden)]
-pub use self::{ChunkLimits as Cut, Chunker as Cutter, ChunkerError as CutterError};

@@ -69,14 +69,6 @@ pub use self::{
     settings::{Limits, Settings},
 };
 
-// Names of earlier versions.
-#[doc(hidden)]
-pub use self::{
-    input::ListedChunk as Listed,
-    out::{LedgerRequest as Ask, OutboundFrame as Send},
-    records::ChannelLeaves as Opened,
-};
-
 /// Retry delay in a refusal that reports a reached limit.
 pub(crate) const RETRY: Span = Span::from_secs(5);
 

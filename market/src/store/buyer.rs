@@ -119,12 +119,6 @@ impl BuyerRecords {
         &self.store
     }
 
-    /// The underlying store, under the name of earlier versions.
-    #[doc(hidden)]
-    pub fn shelf(&self) -> &Arc<dyn Store> {
-        &self.store
-    }
-
     /// Writes a channel before it is opened.
     pub fn put(&self, purchase: &Purchase, counter: &Counter) -> Result<(), StoreError> {
         let channel = purchase.channel();

@@ -179,12 +179,6 @@ impl SellerRecords {
         &self.store
     }
 
-    /// The underlying store, under the name of earlier versions.
-    #[doc(hidden)]
-    pub fn shelf(&self) -> &Arc<dyn Store> {
-        &self.store
-    }
-
     /// Returns the secret of `stream`, or stores `fresh` as its secret in an empty store. Rejects a
     /// store that contains another stream.
     pub fn open(&self, stream: &StreamName, fresh: [u8; 32]) -> Result<StreamSecret, StoreError> {

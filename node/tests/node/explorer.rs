@@ -148,7 +148,7 @@ async fn a_browser_can_check_a_proof_with_the_served_verifier() {
     api.until_certified(done.json["commit"].as_u64().unwrap()).await;
     let proof = api.get(&format!("/v1/proofs/{}", done.text("id"))).await.expect(200);
     let judge = |genesis: &[u8], proof: &[u8]| -> Value {
-        serde_json::from_str(&weft_verifier::judge(genesis, proof)).unwrap()
+        serde_json::from_str(&weft_verifier::check_proof(genesis, proof)).unwrap()
     };
     let verdict = judge(&genesis.bytes, &proof.bytes);
     let proven = &verdict["proven"];

@@ -8,7 +8,7 @@ use tokio::{
 };
 use weft_client::host::{
     Attach, NodeClient, Poster,
-    market::{Counter, HttpLedger, Sale, Selling},
+    market::{HttpLedger, SaleSettings, SellerEndpoint, StreamSale},
 };
 use weft_core::{
     digest::BodyId,
@@ -45,15 +45,17 @@ async fn ledger(node: &Node, number: u8) -> HttpLedger {
 }
 
 /// Starts a seller at `node` with `readings`, each in a batch of its own.
-async fn shop(world: &World, node: &Node, readings: u8) -> (Selling, Vec<BodyId>) {
+async fn shop(world: &World, node: &Node, readings: u8) -> (StreamSale, Vec<BodyId>) {
     // The ledger time follows the clocks from the second commit on.
     let first = Account::new(&world.genesis, FIRST);
     Api::of(node).settle(&first.reading("s", "1")).await.expect(201);
-    let counter = Counter::open(ANY, Vec::new(), [7; 32]).await.unwrap();
-    let sale =
-        Sale { sample: Sample { readings: 5, delay_s: 0 }, ..Sale::per_reading("hall/temp", 3) };
+    let counter = SellerEndpoint::open(ANY, Vec::new(), [7; 32]).await.unwrap();
+    let sale = SaleSettings {
+        sample: Sample { readings: 5, delay_s: 0 },
+        ..SaleSettings::per_reading("hall/temp", 3)
+    };
     let ledger = Arc::new(ledger(node, SELLER).await);
-    let selling = Selling::open(sale, &world.data_dir("shop"), counter, ledger).await.unwrap();
+    let selling = StreamSale::open(sale, &world.data_dir("shop"), counter, ledger).await.unwrap();
     let mut events = selling.events();
     publish(&selling, 0..readings).await;
     let mut batches = Vec::new();
@@ -65,7 +67,7 @@ async fn shop(world: &World, node: &Node, readings: u8) -> (Selling, Vec<BodyId>
     (selling, batches)
 }
 
-async fn publish(selling: &Selling, numbers: std::ops::Range<u8>) {
+async fn publish(selling: &StreamSale, numbers: std::ops::Range<u8>) {
     for number in numbers {
         let (time, bytes) = (Time::from_millis(number.into()), vec![b'0' + number]);
         let reading = Reading { time, content_type: ContentType::TEXT, bytes };

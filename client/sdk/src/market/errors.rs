@@ -33,31 +33,31 @@ impl From<MarketError> for Error {
             MarketError::Post(error) => error.into(),
             MarketError::Ledger(error)
             | MarketError::Open(OpenError::Ledger(error))
-            | MarketError::Stall(BuyerSessionError::Ledger(error))
-            | MarketError::Enquire(TermsRequestError::Ledger(error)) => from_ledger(&error),
-            MarketError::Shelf(error)
-            | MarketError::Shop(SellerServiceError::Shelf(error))
-            | MarketError::Open(OpenError::Shelf(error))
-            | MarketError::Stall(BuyerSessionError::Shelf(error)) => from_store(&error),
+            | MarketError::Buyer(BuyerSessionError::Ledger(error))
+            | MarketError::TermsRequest(TermsRequestError::Ledger(error)) => from_ledger(&error),
+            MarketError::Store(error)
+            | MarketError::Seller(SellerServiceError::Store(error))
+            | MarketError::Open(OpenError::Store(error))
+            | MarketError::Buyer(BuyerSessionError::Store(error)) => from_store(&error),
             MarketError::Ended(reason)
-            | MarketError::Enquire(TermsRequestError::Refused(reason)) => from_end(&reason),
+            | MarketError::TermsRequest(TermsRequestError::Refused(reason)) => from_end(&reason),
             MarketError::Open(OpenError::TooSmall { price, .. }) => Self::usage(cause)
                 .next(format!("raise {MAX_SPEND} by at least {price}, the price of one unit")),
             MarketError::NoOffer => Self::new(ErrorKind::NotFound, cause)
                 .next("list all offers with `weft market list`"),
-            MarketError::Enquire(TermsRequestError::Outdated) => {
+            MarketError::TermsRequest(TermsRequestError::Outdated) => {
                 Self::new(ErrorKind::Refused, cause)
                     .with_code("outdated_seller")
                     .next("ask its operator to upgrade it, or choose another offer")
             }
-            MarketError::Enquire(_) => Self::new(ErrorKind::Unreachable, cause)
+            MarketError::TermsRequest(_) => Self::new(ErrorKind::Unreachable, cause)
                 .next("the seller may be offline: retry later, or choose another offer"),
             MarketError::Net(_) => {
                 Self::failed(cause).next(format!("choose another address with {LISTEN:#}"))
             }
             MarketError::Terms { .. } => Self::usage(cause),
             MarketError::Open(_)
-            | MarketError::Shop(_)
+            | MarketError::Seller(_)
             | MarketError::Identity(_)
             | MarketError::NoRandomness => Self::failed(cause),
         }

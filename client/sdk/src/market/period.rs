@@ -90,7 +90,7 @@ impl OfferBuyer {
             self.warn_of_unsigned().await?;
         }
         self.holding_buyer().quote(self.offer, times).await.map_err(|error| match error {
-            MarketError::NoOffer | MarketError::Enquire(_) => self.name_export(error.into()),
+            MarketError::NoOffer | MarketError::TermsRequest(_) => self.name_export(error.into()),
             error => error.into(),
         })
     }

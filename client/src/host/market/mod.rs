@@ -81,17 +81,6 @@ pub use self::lost_chunks::{EndSearch, LostChunks};
 #[doc(hidden)]
 pub use self::purchase_driver::{find_held, locate_gap};
 
-// Earlier names, which programs may still use.
-#[doc(hidden)]
-pub use self::{
-    budget::{PurchaseEvent as Progress, PurchasedReading as Bought},
-    buy::StreamPurchase as Buying,
-    claims::ClaimResult as Claimed,
-    endpoint::{BuyerEndpoint as Caller, SellerEndpoint as Counter},
-    sale_settings::SaleSettings as Sale,
-    sell::StreamSale as Selling,
-};
-
 /// Error of a sale or a purchase.
 #[derive(Debug, thiserror::Error)]
 pub enum MarketError {
@@ -106,19 +95,19 @@ pub enum MarketError {
     Ledger(#[from] LedgerError),
     /// The store in the directory cannot be used.
     #[error(transparent)]
-    Shelf(#[from] StoreError),
+    Store(#[from] StoreError),
     /// The seller stopped.
     #[error(transparent)]
-    Shop(#[from] SellerServiceError),
+    Seller(#[from] SellerServiceError),
     /// The buyer stopped.
     #[error(transparent)]
-    Stall(#[from] BuyerSessionError),
+    Buyer(#[from] BuyerSessionError),
     /// No channel could be opened.
     #[error(transparent)]
     Open(#[from] OpenError),
     /// The seller sent no terms.
     #[error(transparent)]
-    Enquire(#[from] TermsRequestError),
+    TermsRequest(#[from] TermsRequestError),
     /// The purchase ended early.
     #[error(transparent)]
     Ended(#[from] EndReason),

@@ -228,7 +228,7 @@ impl PurchaseDriver {
             }
             // This step precedes each session on a stored channel, which outlasts an absent seller.
             Step::Extend(id) => match self.refuse_outdated_seller(RELEASE_TIME).await {
-                Err(error @ MarketError::Enquire(TermsRequestError::Outdated)) => Err(error),
+                Err(error @ MarketError::TermsRequest(TermsRequestError::Outdated)) => Err(error),
                 _ => self.extend(id).await.map(Answer::Whether),
             },
             Step::Close(id) => {
@@ -366,15 +366,15 @@ fn is_transient(error: &MarketError) -> bool {
     match error {
         MarketError::Ledger(error)
         | MarketError::Open(OpenError::Ledger(error))
-        | MarketError::Enquire(TermsRequestError::Ledger(error)) => {
+        | MarketError::TermsRequest(TermsRequestError::Ledger(error)) => {
             let may_pass =
                 [Outcome::SeqUsed, Outcome::NoChannel, Outcome::NoOffer, Outcome::NotMember];
             error.is_passing() || error.has_outcome(&may_pass)
         }
-        MarketError::Enquire(TermsRequestError::Refused(EndReason::Refused(refusal))) => {
+        MarketError::TermsRequest(TermsRequestError::Refused(EndReason::Refused(refusal))) => {
             matches!(refusal.code, Code::Busy | Code::Stopping | Code::NoSuchOffer)
         }
-        MarketError::Enquire(error) => {
+        MarketError::TermsRequest(error) => {
             !matches!(error, TermsRequestError::Refused(_) | TermsRequestError::Outdated)
         }
         _ => false,

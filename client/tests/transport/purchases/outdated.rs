@@ -56,7 +56,7 @@ async fn an_outdated_seller_is_refused_with_and_without_a_stored_channel() {
         }
         replace_seller(&sale).await;
         let refused = sale.buy(FROM_START).await.err();
-        assert_matches!(refused, Some(MarketError::Enquire(TermsRequestError::Outdated)));
+        assert_matches!(refused, Some(MarketError::TermsRequest(TermsRequestError::Outdated)));
         assert_eq!(sale.ledger.state().opened, channels);
     }
 }

@@ -91,13 +91,6 @@ pub enum Table {
     Timers = 29,
 }
 
-impl Table {
-    /// Earlier name of [`Self::State`].
-    #[deprecated(note = "use `State`")]
-    #[expect(non_upper_case_globals, reason = "was a variant")]
-    pub const Standing: Self = Self::State;
-}
-
 /// Pending writes, and deletions of public keys. `None` deletes a record.
 #[derive(Clone, Debug, Default)]
 pub struct Records(BTreeMap<Table, PendingTable>, BTreeSet<KeyId>);

@@ -22,7 +22,7 @@ use self::item::{MissingItem, SOURCES_MAX};
 use self::open_request::{OpenRequest, RequestOutcome, USELESS_ANSWERS_MAX};
 use crate::digest::{NodeId, TxId};
 use crate::machine::interface::{Limits, Outbox, RequestId, Source};
-use crate::message::{End, GetCone, Message};
+use crate::message::{End, GetAncestors, Message};
 use crate::params::WANTS_MAX;
 use crate::time::{Span, Time};
 
@@ -313,7 +313,7 @@ impl RequestManager {
 
     fn send_ancestor_request(&mut self, request: OpenRequest, out: &mut Outbox) {
         let want = request.items.iter().filter_map(Item::transaction).collect();
-        let message = GetCone { want, have: request.have.clone(), from: request.from };
+        let message = GetAncestors { want, have: request.have.clone(), from: request.from };
         self.send(request, Message::GetCone(message), out);
     }
 

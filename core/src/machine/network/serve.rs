@@ -21,7 +21,7 @@ use crate::{
         dag::Tangle,
         interface::{Attached, Limits, LogEntry, StateKey, Table, View, checkpoint_key},
     },
-    message::{End, GetCheckpoints, GetCone, Message},
+    message::{End, GetAncestors, GetCheckpoints, Message},
     params::PART_BYTES_MAX,
     tx::Attachment,
     units::{Position, Round},
@@ -53,7 +53,7 @@ impl Server<'_> {
     /// on.
     pub(crate) fn ancestors(
         &self,
-        request: &GetCone,
+        request: &GetAncestors,
         spend: &mut dyn FnMut(u64) -> bool,
     ) -> Vec<Message> {
         let highest_known = self.highest(&request.have);
@@ -103,7 +103,7 @@ impl Server<'_> {
     fn log(
         &self,
         start: Position,
-        request: &GetCone,
+        request: &GetAncestors,
         spend: &mut dyn FnMut(u64) -> bool,
     ) -> Vec<Message> {
         let mut answer = AnswerBuilder::new(self.limits.ancestors_bytes, request.from, spend);

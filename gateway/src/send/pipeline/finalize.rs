@@ -22,7 +22,7 @@ use tokio::{
     task::spawn_blocking,
     time::{sleep, timeout},
 };
-use weft_client::host::{ClientError, Final, Finding, Posted, Resumption, TxStatus};
+use weft_client::host::{ClientError, FinalOutcome, Finding, Posted, Resumption, TxStatus};
 use weft_core::{
     codec::Encode as _,
     digest::TxId,
@@ -136,7 +136,7 @@ impl DeliveryPipeline {
     }
 
     async fn poll_verdict(&self, body: &InFlightBody) -> Result<Finding, ClientError> {
-        if let Final::Outcome(status) = self.poster.finish(body.id, OUTCOME_TIMEOUT).await? {
+        if let FinalOutcome::Outcome(status) = self.poster.finish(body.id, OUTCOME_TIMEOUT).await? {
             let outcome = status.typed().settled();
             // Only the version under the key in force can decide, which `resume_refused` signs.
             let is_kept =

@@ -8,7 +8,9 @@
 use std::{collections::BTreeSet, future::pending, mem, sync::Arc, time::Duration};
 
 use tokio::{task::spawn_blocking, time::timeout};
-use weft_client::host::{ClientError, Final, codes, devices::DeviceEvent, names::PublishedName};
+use weft_client::host::{
+    ClientError, FinalOutcome, codes, devices::DeviceEvent, names::PublishedName,
+};
 use weft_core::{
     digest::BodyId,
     time::Backoff,
@@ -194,8 +196,8 @@ impl DeliveryPipeline {
             let sealed = sealed.await.map_err(SealFailure::of)??;
             let posted = self.poster.send(&sealed).await?;
             let is_applied = match self.poster.finish(posted.body, OUTCOME_TIME).await? {
-                Final::Outcome(status) => status.outcome.is_some_and(|it| it.is_applied()),
-                Final::Expired => false,
+                FinalOutcome::Outcome(status) => status.outcome.is_some_and(|it| it.is_applied()),
+                FinalOutcome::Expired => false,
             };
             if !is_applied {
                 return Err(ConfirmError::NoEffect);

@@ -147,7 +147,7 @@ pub enum SellerServiceEvent {
 pub enum SellerServiceError {
     /// The market store failed.
     #[error(transparent)]
-    Shelf(#[from] StoreError),
+    Store(#[from] StoreError),
     /// The limits of a chunk are invalid.
     #[error(transparent)]
     Cut(#[from] ChunkerError),

@@ -24,7 +24,7 @@ use data_encoding::HEXLOWER;
 use futures_util::{Stream, stream};
 use serde::Serialize;
 use tokio::sync::{OwnedSemaphorePermit, broadcast};
-use weft_client::host::market::Bought;
+use weft_client::host::market::PurchasedReading;
 use weft_core::{
     digest::BodyId,
     machine::Archive,
@@ -164,8 +164,8 @@ struct LiveReading {
 }
 
 impl LiveReading {
-    fn of(bought: &Bought) -> Self {
-        let Bought { chunk, place, batch, ticks, reading, is_proved: _ } = bought;
+    fn of(bought: &PurchasedReading) -> Self {
+        let PurchasedReading { chunk, place, batch, ticks, reading, is_proved: _ } = bought;
         let text = std::str::from_utf8(&reading.bytes).ok().map(str::to_owned);
         Self {
             chunk: *chunk,
@@ -268,7 +268,7 @@ fn events(
     Sse::new(events).keep_alive(KeepAlive::new().interval(HEARTBEAT).text("alive"))
 }
 
-fn reading(bought: &Bought) -> Event {
+fn reading(bought: &PurchasedReading) -> Event {
     let shown = LiveReading::of(bought);
     let id = format!("{}.{}", shown.chunk, shown.place);
     let data = serde_json::to_string(&shown).expect("texts and numbers are JSON");

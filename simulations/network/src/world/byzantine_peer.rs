@@ -9,7 +9,7 @@ use weft_core::{
     digest::{NodeId, TxId},
     keys::Sign as _,
     machine::{Ticket, ToNet},
-    message::{End, GetCone, Message, PeerAddress},
+    message::{End, GetAncestors, Message, PeerAddress},
     params::{IDS_MAX, PAYLOAD_BYTES_MAX},
     time::{Span, Time},
     tx::{Attachment, CommitRef, NetworkId, SealedBody, Transaction},
@@ -185,7 +185,7 @@ impl ByzantinePeer {
             Answers::Silence => return,
             Answers::Endless | Answers::Unsolid => {
                 let from = match message {
-                    Message::GetCone(GetCone { from, .. }) => from,
+                    Message::GetCone(GetAncestors { from, .. }) => from,
                     _ => Position::ZERO,
                 };
                 let known = self.heard.front().map(|tx| Message::Transaction(bytes_of(tx)));
@@ -247,7 +247,7 @@ impl ByzantinePeer {
     }
 
     fn ask(&mut self, to: NodeId, want: Vec<TxId>, from: Position) {
-        let message = Message::GetCone(GetCone { want, have: Vec::new(), from });
+        let message = Message::GetCone(GetAncestors { want, have: Vec::new(), from });
         let ticket = Ticket(self.next_ticket);
         self.next_ticket += 1;
         self.outgoing.push(ToNet::Ask { to, ticket, message });

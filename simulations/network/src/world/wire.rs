@@ -4,7 +4,7 @@
 
 use weft_core::{
     machine::{Fault, Input, LinkWindow, Source, Ticket, ToNet, WindowBudget},
-    message::{Lane, Message, PeerAddress},
+    message::{Message, PeerAddress, StreamKind},
     params::FRAME_BYTES_MAX,
     time::Span,
 };
@@ -24,12 +24,12 @@ const DIAL_TIME: Span = Span::from_secs(2);
 const REQUESTS_MAX: usize = 16;
 
 impl Stream {
-    const fn message_lane(self) -> Lane {
+    const fn message_lane(self) -> StreamKind {
         match self {
-            Self::Control => Lane::Control,
-            Self::Gossip => Lane::Gossip,
-            Self::Request(_) => Lane::Request,
-            Self::Answer(_) => Lane::Answer,
+            Self::Control => StreamKind::Control,
+            Self::Gossip => StreamKind::Gossip,
+            Self::Request(_) => StreamKind::Request,
+            Self::Answer(_) => StreamKind::Answer,
         }
     }
 }
@@ -40,7 +40,7 @@ impl World {
         match message {
             ToNet::Send { to, message } => {
                 let Some(conn) = self.conn(from, &to) else { return };
-                let control = message.belongs_on(Lane::Control);
+                let control = message.belongs_on(StreamKind::Control);
                 self.send_message(
                     from,
                     conn,

@@ -513,7 +513,7 @@ impl From<MarketError> for TaskError {
             }
             // Each further purchase could lose another chunk to this seller.
             MarketError::Ended(EndReason::Cheated { .. } | EndReason::Silent { .. })
-            | MarketError::Shelf(_) => Self::Fatal(error.into()),
+            | MarketError::Store(_) => Self::Fatal(error.into()),
             error => Error::from(error).into(),
         }
     }

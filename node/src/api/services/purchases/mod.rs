@@ -22,7 +22,7 @@ use parking_lot::Mutex;
 use tokio::{sync::broadcast, task::spawn_blocking, time::sleep};
 use weft_client::host::{
     Attach, NodeClient, Obstacle, Poster,
-    market::{Bought, Budget, Buying, HttpLedger, MarketError, Progress},
+    market::{self, Budget, HttpLedger, MarketError, PurchasedReading, StreamPurchase},
 };
 use weft_core::{
     digest::BodyId,
@@ -47,7 +47,7 @@ const KEY_CHECK_PERIOD: Duration = Duration::from_secs(5);
 #[derive(Clone, Debug)]
 pub(crate) enum PurchaseEvent {
     /// A new reading.
-    Reading(Arc<Bought>),
+    Reading(Arc<PurchasedReading>),
     /// A message for the application.
     Note(Arc<str>),
     /// The purchase ended, with the cause.
@@ -213,7 +213,7 @@ impl Purchases {
         Ok(receiver)
     }
 
-    async fn begin(&self, offer: BodyId) -> Result<Buying, PurchaseError> {
+    async fn begin(&self, offer: BodyId) -> Result<StreamPurchase, PurchaseError> {
         let key = self.key()?;
         let node = self.node()?;
         let poster = Poster::open(node.clone(), key.clone(), Attach::Here).await;
@@ -221,7 +221,7 @@ impl Purchases {
         let ledger = HttpLedger::open(node, poster).await.map_err(MarketError::from)?;
         let budget = Budget::of(self.config.max);
         let dir = self.dir(offer);
-        Ok(Buying::open(offer, budget, &dir, key, Arc::new(ledger)).await?)
+        Ok(StreamPurchase::open(offer, budget, &dir, key, Arc::new(ledger)).await?)
     }
 
     fn node(&self) -> Result<NodeClient, MarketError> {
@@ -242,7 +242,7 @@ impl Purchases {
     async fn run(
         self: Arc<Self>,
         offer: BodyId,
-        mut buying: Buying,
+        mut buying: StreamPurchase,
         sender: broadcast::Sender<PurchaseEvent>,
     ) {
         let mut stop = self.stop.clone();
@@ -259,10 +259,14 @@ impl Purchases {
             let event = match progress {
                 None => break "the purchase ended".to_owned(),
                 Some(Err(error)) => break error.to_string(),
-                Some(Ok(Progress::Ended(end))) => break end.to_string(),
-                Some(Ok(Progress::Reading(bought))) => PurchaseEvent::Reading(Arc::new(*bought)),
-                Some(Ok(Progress::Waiting(cause))) => PurchaseEvent::Note(cause.into()),
-                Some(Ok(Progress::Gap { from, to })) => {
+                Some(Ok(market::PurchaseEvent::Ended(end))) => break end.to_string(),
+                Some(Ok(market::PurchaseEvent::Reading(bought))) => {
+                    PurchaseEvent::Reading(Arc::new(*bought))
+                }
+                Some(Ok(market::PurchaseEvent::Waiting(cause))) => {
+                    PurchaseEvent::Note(cause.into())
+                }
+                Some(Ok(market::PurchaseEvent::Gap { from, to })) => {
                     let last = to.saturating_sub(1);
                     PurchaseEvent::Note(format!("gap: chunks {from} to {last} are missing").into())
                 }
