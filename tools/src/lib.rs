@@ -34,8 +34,6 @@ pub mod target;
 pub mod time;
 mod webhook;
 
-#[cfg(all(unix, feature = "embed"))]
-pub use weft_embed as embed;
 #[doc(hidden)]
 pub use weft_import::fuzz::rows_are_json;
 

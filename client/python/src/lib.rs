@@ -1,5 +1,9 @@
 //! The library that the Python package loads with `ctypes`: the functions of `weft-ffi` for
-//! `Device`, and one entry point for `Client`, whose calls are in `weft-embed`.
+//! `Device`, and one entry point for `Client`, whose calls are in `calls`.
+
+/// cbindgen:ignore
+#[cfg(all(unix, feature = "client"))]
+mod calls;
 
 // Links the functions.
 use weft_ffi as _;
@@ -14,5 +18,5 @@ use weft_ffi as _;
 #[expect(unsafe_code, reason = "Python finds the function by its name")]
 #[unsafe(no_mangle)]
 pub extern "C" fn weft_serve(socket: std::os::fd::OwnedFd) -> bool {
-    weft_embed::serve(socket.into()).is_ok()
+    calls::serve(socket.into()).is_ok()
 }

@@ -1,7 +1,7 @@
 """Calls of the Rust library: one socket pair each, with one JSON value per line.
 
 Python waits only on its own socket, so Ctrl-C and the cancellation of a task end each call.
-`client/embed` has the other end.
+`client/python/src/calls` has the other end.
 """
 
 from __future__ import annotations

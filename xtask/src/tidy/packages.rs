@@ -79,11 +79,12 @@ const ALLOWED: &[(&str, &[&str])] = &[
         ],
     ),
     (
-        "client/embed",
+        "client/python",
         &[
             "weft-core",
             "weft-client",
             "weft-durable",
+            "weft-ffi",
             "weft-keys",
             "weft-sdk",
             "weft-text",
@@ -96,7 +97,6 @@ const ALLOWED: &[(&str, &[&str])] = &[
         "client/import",
         &["weft-core", "weft-client", "weft-influxql", "weft-sdk", "weft-series", "weft-text"],
     ),
-    ("client/python", &["weft-embed", "weft-ffi"]),
     ("client/ffi", &["weft-core", "weft-client", "weft-signer"]),
     ("client/signer", &["weft-core"]),
     (

@@ -1,4 +1,4 @@
-//! Embedded client: runs `weft-sdk` for a program in another language.
+//! The calls of Python's `Client`, which run `weft-sdk`.
 //!
 //! A call is one local socket with one JSON value per line, and one thread. The program waits on
 //! its end of the socket, so its signals and its event loop work without callbacks.
@@ -13,8 +13,6 @@
 //! that moves money is unanswered until the program has confirmed its item.
 //!
 //! Both ends ship in one package, so these lines are no released interface.
-
-#![cfg(unix)]
 
 mod agreements;
 mod buy;
@@ -104,7 +102,7 @@ impl Call {
 }
 
 /// Starts to serve one call on `socket`, and returns at once.
-pub fn serve(socket: UnixStream) -> io::Result<()> {
+pub(crate) fn serve(socket: UnixStream) -> io::Result<()> {
     static RUNTIME: LazyLock<io::Result<Runtime>> = LazyLock::new(Runtime::new);
     let runtime = RUNTIME.as_ref().map_err(io::Error::other)?;
     let _context = runtime.enter();

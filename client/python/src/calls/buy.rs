@@ -10,7 +10,7 @@ use weft_sdk::{
 };
 use weft_text::parse::{parse_amount, parse_level};
 
-use crate::caller::{Caller, parse_some};
+use super::caller::{Caller, parse_some};
 
 #[derive(Deserialize)]
 pub(crate) struct Args {

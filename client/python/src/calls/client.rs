@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use parking_lot::Mutex;
 use weft_sdk::{Client, Error, Settings};
 
-use crate::caller::NOTES;
+use super::caller::NOTES;
 
 /// Clients that stay open between calls. The least recently used one is closed.
 const CLIENTS_MAX: usize = 256;

@@ -11,7 +11,7 @@ use weft_core::{
 use weft_sdk::{Client, Error, ErrorKind, RangeCheck, files::committee_file};
 use weft_text::format::hex;
 
-use crate::{
+use super::{
     caller::{Caller, HexBytes},
     read,
 };

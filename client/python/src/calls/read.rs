@@ -5,7 +5,7 @@ use std::{mem, num::NonZeroU32};
 use serde::Deserialize;
 use weft_sdk::{Client, Error, FollowOptions, ReadOptions, Readings, SeriesSelector, Tags};
 
-use crate::{
+use super::{
     caller::{Caller, parse_some},
     columns::Columns,
 };

@@ -5,7 +5,7 @@ use serde_json::json;
 use weft_sdk::{Client, Error, Measurement, Posted};
 use weft_text::parse::parse_content_type;
 
-use crate::caller::{Caller, HexBytes};
+use super::caller::{Caller, HexBytes};
 
 #[derive(Deserialize)]
 pub(crate) struct Args {

@@ -12,7 +12,7 @@ use weft_sdk::{
     internal::sales::SaleTerms,
 };
 
-use crate::{
+use super::{
     caller::{Caller, parse_some},
     post::GivenReading,
 };
