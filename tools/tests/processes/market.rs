@@ -269,7 +269,7 @@ async fn repeated_kills_cause_no_double_payment_or_loss() {
 #[ignore = "long"]
 async fn spending_limit_holds_over_repeated_runs() {
     let market = Market::open();
-    let mut seller = market.sell(&["--count", "9"]);
+    let mut seller = market.sell(&["--count", "9", "--every", "3600"]);
     let offer = event(&seller, "open")["offer"].as_str().unwrap().to_owned();
     (0..396).for_each(|number| seller.write(&number.to_string()));
     event(&seller, "published");
