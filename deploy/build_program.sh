@@ -9,7 +9,8 @@
 #     --symbols              keeps the symbols, for a profiler
 #
 # The build has three steps: an instrumented program, a training run that records a profile, and
-# the program that is optimised with that profile and thin LTO (docs/decisions/build.md).
+# the program that is optimised with that profile and thin LTO (docs/decisions/build.md). A build
+# that was stopped continues at the package or the training that it had reached.
 set -eu
 
 say() {
@@ -108,14 +109,21 @@ build() {
 say "step 1 of 3: building the instrumented program"
 build instrumented weft weft-bench
 
-say "step 2 of 3: training"
-rm -rf "$work/training"
-mkdir "$work/training"
-# The benchmarks kill their processes, so the counters live in a mapped file (%c). All processes of
-# a program share one (%m).
-LLVM_PROFILE_FILE=$work/training/%m%c.profraw \
-    sh deploy/train.sh "$work/instrumented/$system/release" "$work/training"
-"$profdata" merge --output "$work/weft.profdata" "$work"/training/*.profraw
+# A new profile would make cargo build step 3 again from its start.
+instrumented=$work/instrumented/$system/release
+if newer=$(find "$instrumented/weft" "$instrumented/weft-bench" deploy/train.sh \
+    -newer "$work/weft.profdata" 2>/dev/null) && [ -z "$newer" ]; then
+    say "step 2 of 3: keeping the profile of the last training"
+else
+    say "step 2 of 3: training"
+    rm -rf "$work/training"
+    mkdir "$work/training"
+    # The benchmarks kill their processes, so the counters live in a mapped file (%c). All processes
+    # of a program share one (%m).
+    LLVM_PROFILE_FILE=$work/training/%m%c.profraw sh deploy/train.sh "$instrumented" "$work/training"
+    "$profdata" merge --output "$work/training/merged" "$work"/training/*.profraw
+    mv "$work/training/merged" "$work/weft.profdata"
+fi
 
 say "step 3 of 3: building the program with the profile"
 # Unquoted: several words.
