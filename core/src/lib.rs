@@ -16,6 +16,8 @@
 #![no_std]
 #![forbid(unsafe_code)]
 #![warn(clippy::std_instead_of_core, clippy::std_instead_of_alloc, clippy::alloc_instead_of_core)]
+// Machines round floats differently, and the rules return values instead of printing them.
+#![cfg_attr(not(test), warn(clippy::float_arithmetic, clippy::print_stdout, clippy::print_stderr))]
 
 #[cfg(feature = "alloc")]
 extern crate alloc;

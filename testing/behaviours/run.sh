@@ -6,7 +6,7 @@
 #     WEFT_MATRIX=plain sh testing/behaviours/run.sh    its calls without ids; `ids` runs the others
 #     sh testing/behaviours/run.sh NAME...              any names that unittest accepts
 #
-# Needs the build of `cargo xtask behaviours`. WEFT_BUILD names another folder with such a build,
+# Needs the build of `cargo xtask clients`. WEFT_BUILD names another folder with such a build,
 # and WEFT_ARCHIVE a finished npm archive.
 set -eu
 here=$(cd "$(dirname "$0")" && pwd)

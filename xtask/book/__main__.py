@@ -23,7 +23,7 @@ def main() -> int:
         print(f"the book lacks {', '.join(omitted)}; link each page in {CONTENTS}")
         return 1
     if not shutil.which("mdbook"):
-        print("cannot find mdbook; install it, or run `cargo xtask book`")
+        print("cannot find mdbook; install it, or run `cargo xtask docs`")
         return 1
     url = subprocess.check_output(["sh", ROOT / "deploy/origin.sh", "url"], text=True).strip()
     shutil.rmtree(FOLDER, ignore_errors=True)

@@ -23,6 +23,14 @@ pub(crate) fn programs(shell: &Shell) -> Result<Passed> {
     Ok(Passed::default())
 }
 
+/// Builds the programs that users get, and installs the tools of the suites that run them.
+pub(crate) fn release_programs(shell: &Shell) -> Result<Passed> {
+    shell.run(&Command::new("sh xtask/setup.sh release"))?;
+    let packages = "--package weft --package weft-bench --package weft-simulations";
+    shell.run(&Command::new(&format!("cargo build --release --locked {packages}")))?;
+    Ok(Passed::default())
+}
+
 /// Builds the tiny client for this machine.
 pub(crate) fn c_library(shell: &Shell) -> Result<Passed> {
     shell.run(&Command::new(tiny::BUILD))?;

@@ -7,11 +7,13 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, anyhow, bail};
 
-use crate::inputs::Changes;
+use crate::progress::{Progress, WHOLE};
 use crate::report::tail;
 use crate::schedule::Schedule;
 use crate::shell::Shell;
 use crate::steps::{Passed, STEPS, Step, Tier, with_artefacts};
+
+const PASSED_EARLIER: &str = "passed with these inputs; delete target/check/passed to repeat";
 
 /// Extent of a check. Each scope includes the commit tier.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -20,11 +22,9 @@ pub(crate) enum Scope<'a> {
     Commit,
     /// The steps of the submission tier whose inputs differ from this commit.
     Since(&'a str),
-    /// The whole submission tier, with the step `data`.
-    Data,
-    /// The whole submission tier, and the step `sql`.
+    /// The whole submission tier.
     All,
-    /// Every step. The run takes hours.
+    /// Every step that has not passed with its present inputs. From the start, that takes hours.
     Release,
 }
 
@@ -36,17 +36,29 @@ pub(crate) fn run(scope: Scope<'_>) -> Result<()> {
     for step in STEPS.iter().filter(|step| !step.is_artefact()) {
         match omission(step, scope)? {
             Some(reason) => summary.omit(step, reason),
+            None if scope == Scope::Release => match progress(step)?.passed(WHOLE) {
+                Some(unchecked) => {
+                    summary.omit(step, PASSED_EARLIER);
+                    summary.unchecked.extend(unchecked.lines().map(str::to_owned));
+                }
+                None => selected.push(step),
+            },
             None => selected.push(step),
         }
     }
+    println!("To run: {}.", Vec::from_iter(selected.iter().map(|step| step.name)).join(", "));
     let mut schedule = Schedule::new(with_artefacts(&selected));
     println!("Each step gets its line when it ends. The output is in target/check.");
-    println!("{:<11} {:<6} {:>8} {:>8} {:>8}", "step", "result", "start", "time", "CPU");
+    println!("{:<13} {:<6} {:>8} {:>8} {:>8}", "step", "result", "start", "time", "CPU");
     let (sender, ended) = sync_channel(STEPS.len());
     thread::scope(|threads| {
         loop {
             while let Some(step) = schedule.next_start() {
-                let shell = Shell::logging(step.name, step.load)?;
+                let progress = progress(step)?;
+                if scope != Scope::Release {
+                    progress.forget()?;
+                }
+                let shell = Shell::logging(step.name, step.load)?.recording(progress);
                 let sender = sender.clone();
                 threads.spawn(move || sender.send((step, StepRun::of(step, shell))).is_ok());
             }
@@ -71,7 +83,9 @@ pub(crate) fn run(scope: Scope<'_>) -> Result<()> {
 /// Runs one step after its artefacts, with the output on the terminal.
 pub(crate) fn one(step: &Step) -> Result<()> {
     for step in with_artefacts(&[step]) {
-        let passed = (step.run)(&Shell::streaming()?)?;
+        let progress = progress(step)?;
+        progress.forget()?;
+        let passed = run_and_record(step, &Shell::streaming()?.recording(progress))?;
         println!("{}: ok {}", step.name, passed.note);
         if let Some(unchecked) = passed.unchecked {
             println!("{unchecked}");
@@ -80,17 +94,25 @@ pub(crate) fn one(step: &Step) -> Result<()> {
     Ok(())
 }
 
-/// Reason why `scope` omits `step`; `None` if the step runs.
+fn progress(step: &Step) -> Result<Progress> {
+    Progress::open(Shell::streaming()?.root(), step.name, step.inputs)
+}
+
+fn run_and_record(step: &Step, shell: &Shell) -> Result<Passed> {
+    let passed = step.run(shell)?;
+    shell.record(WHOLE, passed.unchecked.as_deref().unwrap_or_default())?;
+    Ok(passed)
+}
+
+/// Reason why `scope` omits `step`; `None` if the step belongs to it.
 fn omission(step: &Step, scope: Scope<'_>) -> Result<Option<&'static str>> {
     Ok(match (step.tier, scope) {
-        (Tier::Submission(_), Scope::Commit) => Some("only with --since COMMIT or --all"),
-        (Tier::Submission(inputs), Scope::Since(base)) => {
-            let is_changed = Changes::since(&Shell::streaming()?, base)?.touch(inputs)?;
-            (!is_changed).then_some("inputs unchanged")
+        (Tier::Submission, Scope::Commit) => Some("only with --since COMMIT or --all"),
+        (Tier::Submission, Scope::Since(base)) => {
+            let sources = step.inputs.resolve(Shell::streaming()?.root())?;
+            if sources.differ_from(base)? { None } else { Some("inputs unchanged") }
         }
-        (Tier::Artefact | Tier::Commit | Tier::Submission(_), _)
-        | (Tier::Release, Scope::Release) => None,
-        (Tier::Release, Scope::All) if step.name == "sql" => None,
+        (Tier::Artefact | Tier::Commit | Tier::Submission, _) | (_, Scope::Release) => None,
         (Tier::Release, _) => Some("only with --release"),
     })
 }
@@ -107,7 +129,7 @@ impl StepRun {
     fn of(step: &Step, shell: Shell) -> Self {
         let start = Instant::now();
         // Without a result, the check would wait for ever.
-        let result = catch_unwind(|| (step.run)(&shell));
+        let result = catch_unwind(|| run_and_record(step, &shell));
         let result = result.unwrap_or_else(|_| Err(anyhow!("the step panicked")));
         Self { result, start, time: start.elapsed(), shell }
     }
@@ -170,7 +192,7 @@ impl Summary {
 fn row(name: &str, has_passed: bool, times: [Duration; 3]) -> String {
     let verdict = if has_passed { "ok" } else { "FAILED" };
     let times = times.map(|time| format!("{:>6} s", time.as_secs())).join(" ");
-    format!("{name:<11} {verdict:<6} {times}")
+    format!("{name:<13} {verdict:<6} {times}")
 }
 
 #[cfg(test)]
@@ -184,11 +206,11 @@ mod tests {
 
     #[test]
     fn each_scope_extends_the_one_before() {
-        let scopes = [Scope::Commit, Scope::Data, Scope::All, Scope::Release].map(selected);
-        for (pair, added) in scopes.windows(2).zip(["slow", "sql", "mutants"]) {
+        let scopes = [Scope::Commit, Scope::All, Scope::Release].map(selected);
+        for (pair, added) in scopes.windows(2).zip(["slow", "mutants"]) {
             assert!(pair[0].iter().all(|name| pair[1].contains(name)), "{pair:?}");
             assert!(pair[1].contains(&added) && !pair[0].contains(&added), "{added}");
         }
-        assert_eq!(scopes[3].len(), STEPS.len());
+        assert_eq!(scopes[2].len(), STEPS.len());
     }
 }

@@ -15,15 +15,10 @@ const MANIFEST: &str = "--manifest-path tools/data/Cargo.toml --target-dir targe
 pub(crate) const BUILD_SQL: &str =
     "cargo build --locked --manifest-path tools/data/Cargo.toml --target-dir target --features sql";
 
-/// Builds and lints the program without SQL, and runs its unit tests.
-pub(crate) fn build(shell: &Shell) -> Result<Passed> {
+/// Builds and lints the program without SQL, runs its unit tests, and tests it with real nodes.
+pub(crate) fn step(shell: &Shell) -> Result<Passed> {
     shell.run(&with_lints("build"))?;
     shell.run(&with_lints("test"))?;
-    Ok(Passed::default())
-}
-
-/// Tests that program with real nodes.
-pub(crate) fn step(shell: &Shell) -> Result<Passed> {
     process_tests(shell, "test_tables test_fleet test_webhook test_restore test_site")?;
     Ok(Passed::default())
 }
@@ -38,7 +33,7 @@ fn with_lints(verb: &str) -> Command {
 pub(crate) fn sql_step(shell: &Shell) -> Result<Passed> {
     lints::lint(shell, &format!("--locked {MANIFEST} --features sql"))?;
     shell.run(&Command::new(BUILD_SQL))?;
-    process_tests(shell, "test_sql")?;
+    shell.part("sql", || process_tests(shell, "test_sql"))?;
     Ok(Passed::default())
 }
 

@@ -1,6 +1,6 @@
 //! Test of the guides: `testing/guides` runs the commands of the manual.
 //!
-//! The step `guides` runs the short pages with the program of step `test`. The step `all-guides`
+//! The step `docs` runs the short pages with the program of step `test`. The step `all-guides`
 //! runs all pages with the release programs.
 
 use anyhow::Result;
@@ -12,7 +12,7 @@ use crate::{data, js, python, suites};
 
 const TEST: &str = "python3 -m unittest discover --start-directory testing/guides";
 
-/// Pages of the step `guides`: about 80 s together on two cores.
+/// Pages of the step `docs`: about 80 s together on two cores.
 const SHORT_PAGES: &[&str] = &[
     "quick-start",
     "run-a-site",
@@ -48,13 +48,10 @@ pub(crate) fn step(shell: &Shell) -> Result<Passed> {
 
 /// Runs all pages. The pages on tables need `weft-data`, Prometheus and the query engines.
 pub(crate) fn all_step(shell: &Shell) -> Result<Passed> {
-    let installs = ["sh xtask/setup.sh release", "sh testing/history/install.sh"];
-    for command in
-        installs.into_iter().chain([suites::BUILD, python::WHEEL, js::ARCHIVE, data::BUILD_SQL])
-    {
+    let engines = "sh testing/history/install.sh";
+    for command in [engines, python::WHEEL, js::ARCHIVE, data::BUILD_SQL, python::DOWNLOAD] {
         shell.run(&Command::new(command))?;
     }
-    shell.run(&Command::new(python::DOWNLOAD))?;
     let folders = [suites::data_folder(shell), shell.root().join(ENGINES)];
     let pages = Command::new("python3 testing/guides target/release/weft --one-network");
     shell.run(&pages.find_in(shell, &folders)?)?;

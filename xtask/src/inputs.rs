@@ -1,14 +1,17 @@
-//! Inputs of the steps that a submission runs only after a change.
+//! Inputs of the steps. A submission skips a step whose inputs have not changed since a commit, and
+//! a release skips one that has passed with the same inputs.
 //!
 //! A step names its packages, and Cargo knows what those depend on. Inputs may contain too much,
 //! which costs time. They must not lack a source of their step.
 
 use std::collections::BTreeSet;
-use std::path::Path;
+use std::fs;
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
+use std::path::{Path, PathBuf};
 
 use anyhow::{Result, ensure};
 
-use crate::shell::{Command, Shell};
+use crate::shell::Command;
 
 /// Files that a step depends on, in addition to [`SHARED`].
 #[derive(Clone, Copy)]
@@ -31,32 +34,21 @@ const SHARED: &[&str] = &[
     ":(glob)xtask/src/*.rs",
 ];
 
-/// The modules with which all suites in Python run the program.
-const RUNNER: &str = "testing/support";
-
-/// For steps of a few seconds, whose result also depends on installed tools or on new advisories.
 pub(crate) const ALL: Inputs = paths(&["."]);
-pub(crate) const RUST: Inputs = paths(&["*.rs", "*/Cargo.toml", "modules/README.md"]);
 /// Tests also read data files, so only docs are no input.
 pub(crate) const TESTED: Inputs = paths(&[".", ":!*.md"]);
-pub(crate) const CORE: Inputs = Inputs { packages: &["weft-core"], paths: &[] };
-pub(crate) const SIMULATOR: Inputs = Inputs { packages: &["weft-simulations"], paths: &[] };
-pub(crate) const CLIENT: Inputs = Inputs { packages: &["weft-ffi"], paths: &["xtask/src/header"] };
+pub(crate) const TINY: Inputs = Inputs { packages: &["weft-ffi"], paths: &[] };
 pub(crate) const WASM: Inputs =
     Inputs { packages: &["weft-js", "weft-templates", "weft-verifier"], paths: &["node/explorer"] };
 
-// The folder of `weft-client` also has the packages for Python and TypeScript, and the folder of
-// `weft` has `weft-data`.
-pub(crate) const GUIDES: Inputs = program_and(&["docs/guide", "testing/guides"]);
-pub(crate) const JS: Inputs = program_and(&["testing/js", "deploy/*.sh"]);
-pub(crate) const PYTHON: Inputs = program_and(&["testing/python", RUNNER]);
-pub(crate) const BEHAVIOURS: Inputs =
-    program_and(&["testing/behaviours", "testing/python", RUNNER]);
-pub(crate) const CONSOLE: Inputs = program_and(&["testing/browser", RUNNER]);
-pub(crate) const YEAR: Inputs = program_and(&["testing/year", RUNNER]);
-pub(crate) const STORIES: Inputs =
-    program_and(&["testing/stories", "testing/year", "client/c", RUNNER]);
-pub(crate) const DATA: Inputs = program_and(&["testing/history", "testing/compat/files", RUNNER]);
+// The folder of `weft-client` also has the packages for C, Python and TypeScript, and the folder of
+// `weft` has `weft-data`. Its tests depend on `testing/support`, which has the launchers.
+pub(crate) const CLIENTS: Inputs =
+    program_and(&["testing/behaviours", "testing/js", "testing/python", "deploy/*.sh"]);
+pub(crate) const CONSOLE: Inputs = program_and(&["testing/browser"]);
+pub(crate) const YEAR: Inputs = program_and(&["testing/year"]);
+pub(crate) const STORIES: Inputs = program_and(&["testing/stories", "testing/year"]);
+pub(crate) const DATA: Inputs = program_and(&["testing/history", "testing/compat/files"]);
 
 const fn paths(paths: &'static [&'static str]) -> Inputs {
     Inputs { packages: &[], paths }
@@ -67,8 +59,9 @@ const fn program_and(paths: &'static [&'static str]) -> Inputs {
 }
 
 impl Inputs {
-    fn pathspecs(self, root: &Path) -> Result<BTreeSet<String>> {
-        let mut pathspecs = BTreeSet::from_iter(self.paths.iter().map(|path| (*path).to_owned()));
+    /// Asks Cargo for the folders of the packages.
+    pub(crate) fn resolve(self, root: &Path) -> Result<Sources> {
+        let mut own = BTreeSet::from_iter(self.paths.iter().map(|path| (*path).to_owned()));
         let local = format!("({}/", root.display());
         for package in self.packages {
             let tree = format!("cargo tree --all-features --prefix none --package {package}");
@@ -77,46 +70,60 @@ impl Inputs {
                 tree.lines().filter_map(|line| line.split_once(&local)?.1.split_once(')'));
             let folders = Vec::from_iter(folders.map(|(folder, _)| folder.to_owned()));
             ensure!(!folders.is_empty(), "cargo tree names no folder of {package}");
-            pathspecs.extend(folders);
+            own.extend(folders);
         }
-        Ok(pathspecs)
+        let pathspecs = [SHARED.join(" "), Vec::from_iter(own).join(" ")];
+        Ok(Sources { root: root.to_owned(), pathspecs })
     }
 }
 
-/// Changes of the working tree against a commit.
-pub(crate) struct Changes<'a> {
-    root: &'a Path,
-    base: &'a str,
+/// The inputs of a step in one working tree.
+pub(crate) struct Sources {
+    root: PathBuf,
+    /// Two lists, because an exclusion holds for a whole list.
+    pathspecs: [String; 2],
 }
 
-impl<'a> Changes<'a> {
-    /// Fails if `base` names no commit.
-    pub(crate) fn since(shell: &'a Shell, base: &'a str) -> Result<Self> {
-        let changes = Self { root: shell.root(), base };
+impl Sources {
+    /// Whether an input was changed, added, moved or removed since the commit `base`.
+    pub(crate) fn differ_from(&self, base: &str) -> Result<bool> {
         let commit = format!("rev-parse --verify --end-of-options {base}^{{commit}}");
-        let next = "name a commit that passed, such as origin/main";
-        ensure!(changes.git(&commit).is_ok(), "`{base}` is no commit of this repository; {next}");
-        Ok(changes)
-    }
-
-    /// Whether an input was changed, added, moved or removed.
-    pub(crate) fn touch(&self, inputs: Inputs) -> Result<bool> {
-        // Separately, because an exclusion holds for a whole list.
-        let own = Vec::from_iter(inputs.pathspecs(self.root)?);
-        for paths in [SHARED.join(" "), own.join(" ")] {
-            let changed = self.git(&format!("diff --name-only {} -- {paths}", self.base))?;
-            let untracked =
-                self.git(&format!("ls-files --others --exclude-standard -- {paths}"))?;
-            if !changed.is_empty() || !untracked.is_empty() {
+        ensure!(
+            git(&self.root, &commit).is_ok(),
+            "`{base}` is no commit of this repository; name one that passed, such as origin/main"
+        );
+        for paths in &self.pathspecs {
+            let changed = git(&self.root, &format!("diff --name-only {base} -- {paths}"))?;
+            if !changed.is_empty() || !self.untracked(paths)?.is_empty() {
                 return Ok(true);
             }
         }
         Ok(false)
     }
 
-    fn git(&self, arguments: &str) -> Result<String> {
-        read(self.root, &format!("git -c safe.directory=* {arguments}"))
+    /// A value that changes with the compiler and with each input, committed or not.
+    pub(crate) fn digest(&self) -> Result<String> {
+        let mut hasher = DefaultHasher::new();
+        read(&self.root, "rustc --version")?.hash(&mut hasher);
+        for paths in &self.pathspecs {
+            git(&self.root, &format!("ls-files --stage -- {paths}"))?.hash(&mut hasher);
+            let edited = git(&self.root, &format!("ls-files -z --modified -- {paths}"))?;
+            for path in (edited + &self.untracked(paths)?).split_terminator('\0') {
+                (path, fs::read(self.root.join(path)).ok()).hash(&mut hasher);
+            }
+        }
+        Ok(format!("{:016x}", hasher.finish()))
     }
+
+    /// Each name ends with a zero byte.
+    fn untracked(&self, paths: &str) -> Result<String> {
+        git(&self.root, &format!("ls-files -z --others --exclude-standard -- {paths}"))
+    }
+}
+
+/// Runs git in `root`, whose owner may be another user.
+pub(crate) fn git(root: &Path, arguments: &str) -> Result<String> {
+    read(root, &format!("git -c safe.directory=* {arguments}"))
 }
 
 fn read(root: &Path, line: &str) -> Result<String> {
@@ -127,58 +134,58 @@ fn read(root: &Path, line: &str) -> Result<String> {
 
 #[cfg(test)]
 mod tests {
-    use std::fs;
-
     use super::*;
-    use crate::steps::{STEPS, Tier};
+    use crate::shell::Shell;
+    use crate::steps::STEPS;
 
     #[test]
     fn each_input_matches_a_file() -> Result<()> {
         let shell = Shell::streaming()?;
-        let changes = Changes::since(&shell, "HEAD")?;
-        for step in STEPS {
-            let Tier::Submission(inputs) = step.tier else { continue };
-            for input in inputs.paths.iter().chain(SHARED) {
-                let files = changes.git(&format!("ls-files -- {input}"))?;
-                assert!(!files.is_empty(), "{}: no file matches {input}", step.name);
-            }
+        let inputs = STEPS.iter().flat_map(|step| step.inputs.paths).chain(SHARED);
+        for input in BTreeSet::from_iter(inputs) {
+            let files = git(shell.root(), &format!("ls-files -- {input}"))?;
+            assert!(!files.is_empty(), "no file matches {input}");
         }
-        assert!(Changes::since(&shell, "no-such-commit").is_err());
+        assert!(ALL.resolve(shell.root())?.differ_from("no-such-commit").is_err());
         Ok(())
     }
 
     #[test]
     fn the_inputs_of_a_package_include_its_dependencies_and_not_its_users() -> Result<()> {
-        let folders = SIMULATOR.pathspecs(Shell::streaming()?.root())?;
-        let has = ["simulations", "core", "modules/vm", "gateway"].map(|it| folders.contains(it));
-        assert_eq!(has, [true, true, true, false], "{folders:?}");
+        let shell = Shell::streaming()?;
+        let has = |inputs: Inputs, folder: &str| {
+            let [_, own] = inputs.resolve(shell.root()).unwrap().pathspecs;
+            own.split(' ').any(|path| path == folder)
+        };
+        assert!(has(TINY, "client/ffi") && has(TINY, "core") && !has(TINY, "gateway"));
+        assert!(has(YEAR, "testing/support") && has(YEAR, "client"));
         Ok(())
     }
 
     #[test]
     fn each_kind_of_change_selects_its_steps_only() -> Result<()> {
         let folder = tempfile::tempdir()?;
-        let changes = Changes { root: folder.path(), base: "HEAD" };
-        let write = |path: &str, text: &str| fs::write(folder.path().join(path), text);
+        let root = folder.path();
+        let write = |path: &str, text: &str| fs::write(root.join(path), text);
         let touched = || {
             [paths(&["core"]), paths(&["deploy"]), TESTED]
-                .map(|inputs| changes.touch(inputs).unwrap())
+                .map(|inputs| inputs.resolve(root).unwrap().differ_from("HEAD").unwrap())
         };
-        fs::create_dir(folder.path().join("core"))?;
+        fs::create_dir(root.join("core"))?;
         write("core/a.rs", "a")?;
         let commit = "-c user.name=a -c user.email=a -c commit.gpgsign=false commit -m a";
         for command in ["init", "add .", commit] {
-            changes.git(command)?;
+            git(root, command)?;
         }
         write("README.md", "a")?;
         assert_eq!(touched(), [false; 3]);
         for edit in ["", "mv core/a.rs a.rs", "rm --force core/a.rs"] {
             match edit {
                 "" => write("core/a.rs", "b")?,
-                command => drop(changes.git(command)?),
+                command => drop(git(root, command)?),
             }
             assert_eq!(touched(), [true, false, true], "{edit}");
-            changes.git("reset --hard")?;
+            git(root, "reset --hard")?;
         }
         write("core/untracked.rs", "a")?;
         assert_eq!(touched(), [true, false, true]);

@@ -5,7 +5,7 @@ use anyhow::Result;
 use crate::shell::{Command, Shell};
 use crate::steps::Passed;
 
-/// Sets of features that devices build, and that `--all-features` hides. The step `bare` lints
+/// Sets of features that devices build, and that `--all-features` hides. [`crate::bare`] lints
 /// `weft-core` with `alloc` and with `machine`.
 const FEATURE_SETS: &[&str] = &[
     "--package weft-core --no-default-features",
@@ -52,8 +52,7 @@ pub(crate) fn doc(shell: &Shell) -> Result<Passed> {
     let doc = "cargo doc --workspace --all-features --no-deps --document-private-items";
     // With an example, dependencies have the features that they had for `clippy`, which checked
     // them. Without one, cargo checks some fifty packages again.
-    let targets =
-        "--lib --bin counts --bin weft --bin weft-bench --bin xtask --example weft-compat-client";
+    let targets = "--lib --bin counts --bin weft --bin weft-bench --bin xtask --example pay";
     let doc = Command::new(&format!("{doc} {targets}")).env("RUSTDOCFLAGS", "-D warnings");
     let rustdoc = shell.root().join("xtask/rustdoc.sh").display().to_string();
     shell.run(&through_clippy(doc.env("RUSTDOC", &rustdoc)))?;

@@ -8,8 +8,6 @@
 use std::env;
 use std::process::ExitCode;
 
-use anyhow::{Context as _, Result};
-
 use crate::check::Scope;
 use crate::shell::Shell;
 
@@ -27,16 +25,17 @@ mod guides;
 mod header;
 mod inputs;
 mod js;
+mod links;
 mod lints;
 mod lock;
 mod mutants;
 mod nextest;
+mod progress;
 mod python;
 mod reference;
 mod report;
 mod schedule;
 mod scripts;
-mod semver;
 mod setup;
 mod shell;
 mod steps;
@@ -56,10 +55,9 @@ usage: cargo xtask <command>
   check          run the steps of the commit tier, and start no step after a failure
   check --since <commit>
                  also the steps of the submission tier whose inputs differ from that commit
-  check --data   also the whole submission tier, which includes weft-data
-  check --all    as --data, and weft-data with SQL
+  check --all    also the whole submission tier
   check --release
-                 run every step (hours)
+                 run each step that has not passed with its present inputs (hours)
   check --list   name the steps
   test <package> [name..]
                  run the tests of one package that are not slow, in the build of the checks
@@ -69,10 +67,7 @@ usage: cargo xtask <command>
   mutants --seeds [name,name..]
                  search for them with the simulator's campaign
   counts --bless write the present instruction counts as the baseline
-  tidy --lower   lower the limits in style.toml to the old places that are left
   reference      write the OpenAPI document and the generated pages of docs/reference
-  reference --check
-                 fail if one of them is outdated
   guides <program> [page..]
                  run the commands of docs/guide with this build of weft (minutes)
   <step>         run one step after the builds that it needs, with the output on the terminal
@@ -84,7 +79,6 @@ fn main() -> ExitCode {
     let result = match args.as_slice() {
         ["check"] => check::run(Scope::Commit),
         ["check", "--since", base] => check::run(Scope::Since(base)),
-        ["check", "--data"] => check::run(Scope::Data),
         ["check", "--all"] => check::run(Scope::All),
         ["check", "--release"] => check::run(Scope::Release),
         ["check", "--list"] => {
@@ -93,10 +87,8 @@ fn main() -> ExitCode {
         }
         ["test", package, names @ ..] => nextest::run_package(package, names),
         ["setup"] => setup::all(),
-        ["tidy", "--lower"] => Shell::streaming().and_then(|shell| tidy::lower(&shell)),
         ["counts", "--bless"] => counts::bless(),
         ["reference"] => reference::write(),
-        ["reference", "--check"] => one("reference"),
         ["guides", program, pages @ ..] => {
             Shell::streaming().and_then(|shell| guides::run(&shell, program, pages))
         }
@@ -105,7 +97,7 @@ fn main() -> ExitCode {
         ["mutants", name] => {
             Shell::streaming().and_then(|shell| mutants::run(&shell, name).map(drop))
         }
-        [name] if steps::find(name).is_some() => one(name),
+        [name] if let Some(step) = steps::find(name) => check::one(step),
         _ => {
             eprint!("{HELP}\n{}", steps::list());
             return ExitCode::from(2);
@@ -118,8 +110,4 @@ fn main() -> ExitCode {
             ExitCode::FAILURE
         }
     }
-}
-
-fn one(name: &str) -> Result<()> {
-    check::one(steps::find(name).with_context(|| format!("no step is called {name}"))?)
 }

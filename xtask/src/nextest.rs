@@ -4,7 +4,8 @@
 //! program. The name of a slow test begins with `slow_`. `.config/nextest.toml` has the classes and
 //! their time limits. All selections share one build.
 //!
-//! Invariant: the steps `test`, `workspace`, `long`, `slow` and `campaigns` run each test once.
+//! Invariant: the steps `test`, `long` and `slow` run each test once, apart from the simulator's
+//! campaigns, which belong to `seeds`.
 
 use std::fs;
 
@@ -42,16 +43,13 @@ pub(crate) fn step(shell: &Shell) -> Result<Passed> {
     Ok(passed(shell))
 }
 
-/// Runs the tests of the packages that `cargo test` leaves out.
-pub(crate) fn workspace_step(shell: &Shell) -> Result<Passed> {
-    let members = Vec::from_iter(default_members(shell)?.iter().map(|it| format!("package({it})")));
-    shell.run(&selection(shell, &format!("--filterset !({})", members.join("+")))?)?;
-    Ok(passed(shell))
-}
-
-/// Runs the tests that `cargo test` ignores, unless they are slow.
+/// Runs the tests that `cargo test` ignores, unless they are slow, and those of the packages that it
+/// leaves out.
 pub(crate) fn long_step(shell: &Shell) -> Result<Passed> {
-    shell.run(&selection(shell, "--profile long --run-ignored only")?)?;
+    let members = Vec::from_iter(default_members(shell)?.iter().map(|it| format!("package({it})")));
+    let long = shell.run(&selection(shell, "--profile long --run-ignored only")?);
+    let others = shell.run(&selection(shell, &format!("--filterset !({})", members.join("+")))?);
+    long.and(others)?;
     Ok(passed(shell))
 }
 
@@ -61,19 +59,15 @@ pub(crate) fn slow_step(shell: &Shell) -> Result<Passed> {
     Ok(passed(shell))
 }
 
-/// Runs the slow tests of the simulator.
-pub(crate) fn campaigns_step(shell: &Shell) -> Result<Passed> {
-    let arguments = format!("--profile campaigns --run-ignored all -E {CAMPAIGNS}");
-    shell.run(&selection(shell, &arguments)?)?;
-    Ok(passed(shell))
-}
-
-/// Runs all tests with random inputs that follow from the commit id.
+/// Runs the slow tests of the simulator, and then all tests with random inputs that follow from the
+/// commit id.
 pub(crate) fn seeds_step(shell: &Shell) -> Result<Passed> {
+    let campaigns = format!("--profile campaigns --run-ignored all -E {CAMPAIGNS}");
+    shell.run_part(&selection(shell, &campaigns)?)?;
     let seed = fresh_seed(shell).to_string();
     for profile in ["default", "slow"] {
         let tests = selection(shell, &format!("--profile {profile} --run-ignored all"))?;
-        shell.run(&tests.env("WEFT_SEED", &seed).env("PROPTEST_RNG_SEED", &seed))?;
+        shell.run_part(&tests.env("WEFT_SEED", &seed).env("PROPTEST_RNG_SEED", &seed))?;
     }
     Ok(Passed { note: format!("{}, seeds from {seed}", passed(shell).note), unchecked: None })
 }

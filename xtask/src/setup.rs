@@ -18,7 +18,6 @@ pub(crate) struct Tool {
 
 pub(crate) const DENY: Tool = Tool { name: "cargo-deny", version: "0.19.0" };
 pub(crate) const NEXTEST: Tool = Tool { name: "cargo-nextest", version: "0.9.143" };
-pub(crate) const SEMVER: Tool = Tool { name: "cargo-semver-checks", version: "0.52.0" };
 
 const BUILD: &str = "target/tools/build";
 

@@ -11,8 +11,10 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail};
 
-use crate::report::cpu_time;
+use crate::progress::Progress;
+use crate::report::{cpu_time, skipped};
 use crate::schedule::Load;
+use crate::steps::Passed;
 
 /// Folders of the servers that `setup.sh` unpacks from Debian packages, without their services.
 const UNPACKED: [&str; 2] = ["target/tools/debian/usr/bin", "target/tools/debian/usr/sbin"];
@@ -86,12 +88,13 @@ pub(crate) struct Shell {
     root: PathBuf,
     log: Option<PathBuf>,
     load: Load,
+    progress: Option<Progress>,
 }
 
 impl Shell {
     /// Prints the output to the terminal.
     pub(crate) fn streaming() -> Result<Self> {
-        Ok(Self { root: root()?, log: None, load: Load::ALL })
+        Ok(Self { root: root()?, log: None, load: Load::ALL, progress: None })
     }
 
     /// Writes the output to `target/check/<name>.log`.
@@ -103,7 +106,12 @@ impl Shell {
         for path in [&log, &log.with_extension("times")] {
             File::create(path).with_context(|| format!("cannot write {path:?}"))?;
         }
-        Ok(Self { root, log: Some(log), load })
+        Ok(Self { root, log: Some(log), load, progress: None })
+    }
+
+    /// Records each part that passes, and skips those that `progress` has.
+    pub(crate) fn recording(self, progress: Progress) -> Self {
+        Self { progress: Some(progress), ..self }
     }
 
     /// The top folder of the repository.
@@ -148,6 +156,36 @@ impl Shell {
             bail!("this failed ({status}): {command}");
         }
         Ok(())
+    }
+
+    /// Runs `check`, unless the part of that name has passed with the present inputs. A part takes
+    /// at most half an hour on two cores.
+    pub(crate) fn part(&self, name: &str, check: impl FnOnce() -> Result<()>) -> Result<()> {
+        if let Some(omitted) = self.progress.as_ref().and_then(|progress| progress.passed(name)) {
+            return self.say(format!("passed earlier: {name}\n{omitted}").trim_end());
+        }
+        let before = self.transcript().len();
+        check()?;
+        let omitted = skipped(self.transcript().get(before..).unwrap_or_default());
+        self.record(name, &omitted.unwrap_or_default())
+    }
+
+    /// Runs `command` as a [part](Self::part), which its arguments name.
+    pub(crate) fn run_part(&self, command: &Command) -> Result<()> {
+        self.part(&command.args.join(" "), || self.run(command))
+    }
+
+    /// Records that a part has passed, with the lines that name its omitted checks.
+    pub(crate) fn record(&self, part: &str, omitted: &str) -> Result<()> {
+        match &self.progress {
+            Some(progress) => progress.record(part, omitted),
+            None => Ok(()),
+        }
+    }
+
+    /// The result of suites that name their skipped tests in their output.
+    pub(crate) fn passed(&self) -> Passed {
+        Passed { note: String::new(), unchecked: skipped(&self.transcript()) }
     }
 
     /// Runs `commands` at the same time; an error if one fails.

@@ -6,7 +6,6 @@ use anyhow::Result;
 
 use crate::shell::{Command, Shell};
 use crate::steps::Passed;
-use crate::suites;
 
 const RUN: &str = "sh testing/stories/run.sh";
 
@@ -34,8 +33,7 @@ pub(crate) fn step(shell: &Shell) -> Result<Passed> {
 pub(crate) fn search_step(shell: &Shell) -> Result<Passed> {
     let minutes = env::var("STORY_MINUTES").unwrap_or_else(|_| MINUTES_DEFAULT.to_owned());
     let faults = env::var("STORY_FAULTS").unwrap_or_else(|_| FAULTS_DEFAULT.to_owned());
-    shell.run(&Command::new(suites::BUILD))?;
-    shell.run(&Command::new(&format!("{RUN} target/release/weft --minutes {minutes}")))?;
-    shell.run(&Command::new(&format!("{RUN} target/release/weft --faults {faults}")))?;
+    shell.run_part(&Command::new(&format!("{RUN} target/release/weft --minutes {minutes}")))?;
+    shell.run_part(&Command::new(&format!("{RUN} target/release/weft --faults {faults}")))?;
     Ok(Passed::default())
 }

@@ -4,17 +4,12 @@ use std::path::PathBuf;
 
 use anyhow::Result;
 
-use crate::report::skipped;
 use crate::shell::{Command, Shell};
 use crate::steps::Passed;
 
-/// Builds the programs that users get.
-pub(crate) const BUILD: &str =
-    "cargo build --release --locked --package weft --package weft-bench --package weft-simulations";
-
-pub(crate) fn browser(shell: &Shell) -> Result<Passed> {
-    run(shell, "browser")
-}
+/// Stages of `testing/package/run.sh`.
+const PACKAGE_STAGES: [&str; 7] =
+    ["sources", "build", "installed", "wheel", "arm64", "armhf", "install"];
 
 /// The short part of `browser`, with the build of step `programs`.
 pub(crate) fn console(shell: &Shell) -> Result<Passed> {
@@ -29,77 +24,60 @@ pub(crate) fn console(shell: &Shell) -> Result<Passed> {
     Ok(Passed::default())
 }
 
+pub(crate) fn browser(shell: &Shell) -> Result<Passed> {
+    run(shell, &["browser/run.sh"])
+}
+
 pub(crate) fn delivery(shell: &Shell) -> Result<Passed> {
-    run(shell, "delivery")
+    run(shell, &["delivery/run.sh"])
 }
 
-pub(crate) fn engines(shell: &Shell) -> Result<Passed> {
-    run(shell, "engines")
-}
-
-pub(crate) fn firmware(shell: &Shell) -> Result<Passed> {
-    run(shell, "firmware")
+pub(crate) fn devices(shell: &Shell) -> Result<Passed> {
+    run(shell, &["firmware/run.sh", "mdns/run.sh"])
 }
 
 pub(crate) fn fuzz(shell: &Shell) -> Result<Passed> {
-    shell.run(&Command::new("sh testing/fuzz/run.sh").env("FUZZ_SECONDS", "60"))?;
     shell.run(&Command::new(
         "cargo clippy --manifest-path testing/fuzz/Cargo.toml --target-dir target -- -D warnings",
     ))?;
-    Ok(Passed { note: String::new(), unchecked: None })
+    shell.run_part(&Command::new("sh testing/fuzz/run.sh").env("FUZZ_SECONDS", "60"))?;
+    run(shell, &["engines/run.sh"])
 }
 
 pub(crate) fn history(shell: &Shell) -> Result<Passed> {
     shell.run(&Command::new(crate::data::BUILD_SQL))?;
-    run(shell, "history")
+    run(shell, &["history/run.sh", "influx/run.sh"])
 }
 
-pub(crate) fn hsm(shell: &Shell) -> Result<Passed> {
-    run(shell, "hsm")
-}
-
-pub(crate) fn influx(shell: &Shell) -> Result<Passed> {
-    run(shell, "influx")
-}
-
-pub(crate) fn js(shell: &Shell) -> Result<Passed> {
-    run(shell, "js")
-}
-
-pub(crate) fn mdns(shell: &Shell) -> Result<Passed> {
-    run(shell, "mdns")
+pub(crate) fn libraries(shell: &Shell) -> Result<Passed> {
+    run(shell, &["python/run.sh", "js/run.sh"])
 }
 
 pub(crate) fn openapi(shell: &Shell) -> Result<Passed> {
-    run(shell, "openapi")
+    run(shell, &["openapi/run.sh"])
 }
 
 pub(crate) fn operators(shell: &Shell) -> Result<Passed> {
-    run(shell, "operators")?;
-    let weft = shell.root().join("target/release/weft").display().to_string();
-    shell.run(&Command::new("sh testing/operators/partners.sh").env("WEFT", &weft))?;
-    shell.run(&Command::new("sh testing/operators/members.sh").env("WEFT", &weft))?;
-    shell.run(&Command::new("sh testing/operators/payments.sh").env("WEFT", &weft))?;
-    Ok(Passed { note: String::new(), unchecked: skipped(&shell.transcript()) })
+    run(shell, &["operators/run.sh", "operators/partners.sh", "operators/members.sh"])?;
+    run(shell, &["operators/payments.sh", "hsm/run.sh"])
 }
 
 /// The suite builds its own programs, so that no package gets the unoptimised `weft-data`.
 pub(crate) fn package(shell: &Shell) -> Result<Passed> {
     shell.run(&Command::new("sh xtask/setup.sh release"))?;
-    shell.run(&Command::new("sh testing/package/run.sh").find_in(shell, &[])?)?;
-    Ok(Passed { note: String::new(), unchecked: skipped(&shell.transcript()) })
-}
-
-pub(crate) fn python(shell: &Shell) -> Result<Passed> {
-    run(shell, "python")
+    for stage in PACKAGE_STAGES {
+        let suite = Command::new(&format!("sh testing/package/run.sh {stage}"));
+        shell.run_part(&suite.find_in(shell, &[])?)?;
+    }
+    Ok(shell.passed())
 }
 
 pub(crate) fn reach(shell: &Shell) -> Result<Passed> {
-    run(shell, "reach")
+    run(shell, &["reach/run.sh"])
 }
 
 pub(crate) fn upgrade(shell: &Shell) -> Result<Passed> {
-    run(shell, "compat")
+    run(shell, &["compat/run.sh"])
 }
 
 /// Folder of `weft-data` after [`crate::data::BUILD_SQL`].
@@ -107,12 +85,13 @@ pub(crate) fn data_folder(shell: &Shell) -> PathBuf {
     shell.root().join("target/debug")
 }
 
-fn run(shell: &Shell, folder: &str) -> Result<Passed> {
-    shell.run(&Command::new("sh xtask/setup.sh release"))?;
-    shell.run(&Command::new(BUILD))?;
+/// Runs these scripts of `testing/`, each as a part.
+fn run(shell: &Shell, scripts: &[&str]) -> Result<Passed> {
     let programs = [shell.root().join("target/release/weft"), data_folder(shell).join("weft-data")];
     let [weft, data] = programs.map(|path| path.display().to_string());
-    let suite = Command::new(&format!("sh testing/{folder}/run.sh"));
-    shell.run(&suite.env("WEFT", &weft).env("WEFT_DATA", &data).find_in(shell, &[])?)?;
-    Ok(Passed { note: String::new(), unchecked: skipped(&shell.transcript()) })
+    for script in scripts {
+        let suite = Command::new(&format!("sh testing/{script}"));
+        shell.run_part(&suite.env("WEFT", &weft).env("WEFT_DATA", &data).find_in(shell, &[])?)?;
+    }
+    Ok(shell.passed())
 }

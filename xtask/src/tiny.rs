@@ -32,7 +32,7 @@ const LIBRARY: &str = if cfg!(target_os = "macos") {
 };
 /// Sources of the test of payments.
 const PAYMENTS: &str = "client/c/tests/payments.c client/c/examples/sensor/ram_flash.c";
-/// Inputs on which the portable client is compared. The step `firmware` has 10,000.
+/// Inputs on which the portable client is compared. The step `devices` has 10,000.
 const SIGNATURES: usize = 200;
 /// Functions that a firmware calls to start, register and sign.
 const SEALS: &str = "-u weft_device_init -u weft_device_register -u weft_device_seal";

@@ -4,27 +4,25 @@ use anyhow::Result;
 
 use crate::shell::{Command, Shell};
 use crate::steps::Passed;
-use crate::suites;
 
-/// Runs the table of changes, the year with one validator, the year of two sites, the forged
-/// reports and the wrong clocks, with the program of step `test`.
+/// Runs the year of two sites, the forged reports and the wrong clocks, with the program of step
+/// `test`.
 pub(crate) fn step(shell: &Shell) -> Result<Passed> {
     if !shell.has("python3") || !shell.has("npm") {
         let line = "not checked: the test of a year; install python3 and npm first";
         return Ok(Passed { note: "not run".to_owned(), unchecked: Some(line.to_owned()) });
     }
     let part = |flag| Command::new(&format!("sh testing/year/run.sh target/debug/weft {flag}"));
-    let parts = ["--changes", "--short", "--sites", "--forgery", "--clocks"];
-    shell.run_side_by_side(&parts.map(part))?;
+    shell.run_side_by_side(&["--sites", "--forgery", "--clocks"].map(part))?;
     Ok(Passed::default())
 }
 
-/// Runs the year with four validators and the release program, in three orders.
+/// Runs the table of changes, the year with one validator, and the year with four validators in
+/// three orders, with the release program.
 pub(crate) fn full_step(shell: &Shell) -> Result<Passed> {
-    shell.run(&Command::new(suites::BUILD))?;
-    for seed in 1..=3 {
-        let suite = format!("sh testing/year/run.sh target/release/weft --seed {seed}");
-        shell.run(&Command::new(&suite))?;
+    for part in ["--changes", "--short", "--seed 1", "--seed 2", "--seed 3"] {
+        let suite = format!("sh testing/year/run.sh target/release/weft {part}");
+        shell.run_part(&Command::new(&suite))?;
     }
     Ok(Passed::default())
 }

@@ -1,7 +1,7 @@
 //! Build test: a program without std that links only `weft-core`.
 //!
 //! The program is never run. Its panic handler conflicts with that of std, so the compiler rejects
-//! any dependency of `weft-core` that links std. `cargo xtask bare` builds the program, and
+//! any dependency of `weft-core` that links std. `cargo xtask clippy` builds the program, and
 //! verifies with the feature `std-on-purpose` that the conflict is detected.
 
 #![no_std]

@@ -39,6 +39,7 @@ use std::{
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
 
 use self::change::Change;
+use crate::inputs::git;
 use crate::nextest;
 use crate::shell::{Command, Shell};
 use crate::steps::Passed;
@@ -137,6 +138,9 @@ fn all() -> impl Iterator<Item = &'static Mutant> {
 
 /// Runs all mutants.
 pub(crate) fn step(shell: &Shell) -> Result<Passed> {
+    // The result is recorded for the working tree, and the mutants are made in the last commit.
+    let edits = git(shell.root(), "status --porcelain -- . :!*.md")?;
+    ensure!(edits.is_empty(), "mutants are made in the last commit; commit these first:\n{edits}");
     Ok(Passed { note: format!("{} killed", run(shell, "")?), unchecked: None })
 }
 
@@ -147,16 +151,16 @@ pub(crate) fn run(shell: &Shell, only: &str) -> Result<usize> {
     let mut survivors = Vec::new();
     each(shell, only, |mutant, grounds| {
         let Mutant { name, invariant, .. } = mutant;
-        let killed = grounds.fails_tests(mutant);
         count += 1;
-        if !matches!(killed, Ok(true)) {
+        let killed = shell.part(name, || {
+            ensure!(grounds.fails_tests(mutant)?, "SURVIVED {name}: {invariant}");
+            shell.say(&format!("killed   {name}: {invariant}"))
+        });
+        if let Err(error) = killed {
             survivors.push(*name);
+            shell.say(&format!("{error:#}"))?;
         }
-        shell.say(&match killed {
-            Ok(true) => format!("killed   {name}: {invariant}"),
-            Ok(false) => format!("SURVIVED {name}: {invariant}"),
-            Err(error) => format!("{error:#}"),
-        })
+        Ok(())
     })?;
     ensure!(survivors.is_empty(), "no test noticed: {}", survivors.join(", "));
     Ok(count)

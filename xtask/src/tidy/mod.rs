@@ -1,4 +1,4 @@
-//! Rules that no compiler checks: sizes, language, layers, links, dead files, commit messages.
+//! Rules that no compiler checks: sizes, layers, paths, dead files, commit messages.
 //!
 //! Each rule is a function from the repository's texts to findings, so its test needs a few lines
 //! in memory. A lexer (`source`) separates code, strings and comments; the rules need no parser.
@@ -8,17 +8,14 @@ use std::fmt;
 use std::fs;
 use std::path::Path;
 
-use anyhow::{Error, Result, bail};
+use anyhow::{Result, bail};
 
 use crate::shell::{Command, Shell};
 use crate::steps::Passed;
 
 mod commits;
 mod hidden;
-mod language;
 mod layers;
-mod limits;
-mod links;
 mod modules;
 mod packages;
 mod pages;
@@ -35,9 +32,7 @@ type Rule = fn(&Repo) -> Vec<Finding>;
 
 const RULES: &[Rule] = &[
     sizes::files,
-    sizes::functions,
     sizes::lines,
-    words::banned,
     words::owners,
     words::machine_paths,
     layers::machine,
@@ -50,11 +45,7 @@ const RULES: &[Rule] = &[
     modules::dead_files,
     modules::docs_first,
     pages::files,
-    links::dead,
     paths::missing,
-    language::openings,
-    language::phrases,
-    language::names,
 ];
 
 /// The texts of a repository, by path from its top folder.
@@ -102,15 +93,6 @@ pub(crate) fn step(shell: &Shell) -> Result<Passed> {
     }
     let note = format!("{} rules over {} files", RULES.len(), repo.texts.len());
     Ok(Passed { note, unchecked })
-}
-
-/// Lowers the limits in `style.toml` to the present counts.
-pub(crate) fn lower(shell: &Shell) -> Result<()> {
-    let repo = Repo::load(shell)?;
-    let style = language::lower(&repo).map_err(Error::msg)?;
-    let old = repo.texts.get(limits::FILE).map_or("", String::as_str);
-    fs::write(shell.root().join(limits::FILE), style.text(old))?;
-    Ok(())
 }
 
 impl Repo {

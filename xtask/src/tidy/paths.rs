@@ -2,12 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use super::links::{places, prose};
 use super::source::{is_word, numbered};
 use super::{Finding, Repo};
 
 /// Files of released versions, which never change.
-const FROZEN: &[&str] = &["testing/compat/samples/", "testing/compat/clients/"];
+const FROZEN: &[&str] = &["testing/compat/samples/"];
 
 /// Finds missing paths: any in the inline code of Markdown, and those of pages in comments.
 pub(super) fn missing(repo: &Repo) -> Vec<Finding> {
@@ -27,6 +26,31 @@ pub(super) fn missing(repo: &Repo) -> Vec<Finding> {
         }
     }
     findings
+}
+
+/// All files and all folders that hold one.
+fn places(repo: &Repo) -> BTreeSet<&str> {
+    let mut places = BTreeSet::new();
+    for path in repo.texts.keys().chain(&repo.binaries) {
+        places.insert(path.as_str());
+        places.extend(path.match_indices('/').filter_map(|(at, _)| path.get(..at)));
+    }
+    places.insert("");
+    places
+}
+
+/// Lines outside of fenced blocks.
+fn prose(text: &str) -> Vec<(usize, &str)> {
+    let mut fenced = false;
+    let mut lines = Vec::new();
+    for (line, text) in numbered(text) {
+        if text.trim_start().starts_with("```") {
+            fenced = !fenced;
+        } else if !fenced {
+            lines.push((line, text));
+        }
+    }
+    lines
 }
 
 fn pages(text: &str) -> Vec<(usize, &str)> {

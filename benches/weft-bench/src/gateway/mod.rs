@@ -93,7 +93,7 @@ pub(crate) struct Args {
     #[arg(long, value_name = "BITS", default_value_t = WORK_BITS)]
     #[arg(value_parser = value_parser!(u8).range(..=16))]
     work_bits: u8,
-    /// Send the load to a running broker instead, at mqtt://IP:PORT or nats://IP:PORT
+    /// Send the load to a running broker instead, at `mqtt://IP:PORT` or `nats://IP:PORT`
     #[arg(long, value_name = "URL")]
     #[arg(conflicts_with_all = ["set", "dir", "one_by_one", "work_bits"])]
     broker: Option<Broker>,

@@ -7,6 +7,8 @@
 //! Invariant: nothing depends on the order inside, since the map cannot be iterated. Data that
 //! needs an order is kept in a `BTreeMap`.
 
+#![expect(clippy::disallowed_types, reason = "this wrapper hides the order")]
+
 use core::hash::{BuildHasher, Hash};
 
 use hashbrown::HashMap;
