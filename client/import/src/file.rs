@@ -16,7 +16,7 @@ use super::{
     lines::{self, Shapes},
     options::FormatOptions,
     table::{self, Table},
-    text::{Text, TextFile},
+    text::{Text, TextFile, detect},
 };
 
 /// The format of a file.
@@ -123,25 +123,29 @@ impl ReadingFile {
     }
 }
 
-/// Readings of an input without a known end; each is returned as soon as it arrives.
+/// Readings that are returned as soon as they arrive.
+pub type LiveItems = Box<dyn Iterator<Item = Result<Item, Error>> + Send>;
+
+/// Readings of an input without a known end, and a note if its encoding is a guess. The first
+/// bytes that arrive decide the encoding.
 pub fn live(
     input: impl std::io::Read + Send + 'static,
     form: Form,
     options: &FormatOptions,
-) -> Result<Box<dyn Iterator<Item = Result<Item, Error>> + Send>, Error> {
+) -> Result<(LiveItems, Option<String>), Error> {
     let mut input = BufReader::new(input);
-    let encoding = match options.encoding {
-        Some(encoding) => encoding,
+    let (encoding, note) = match options.encoding {
+        Some(encoding) => (encoding, None),
         None => {
             let head = std::io::BufRead::fill_buf(&mut input);
             let head = head.map_err(|error| Error::failed(format!("standard input: {error}")))?;
-            encoding_rs::Encoding::for_bom(head).map_or(encoding_rs::UTF_8, |(found, _)| found)
+            detect(|| Ok(head), false)?
         }
     };
     let text = BufReader::new(Text::new(input, encoding));
     let clock = timestamp_reader(options);
-    match form {
-        Form::Table => Ok(Box::new(timed(table::live(text, options)?, clock))),
+    let items: LiveItems = match form {
+        Form::Table => Box::new(timed(table::live(text, options)?, clock)),
         Form::Lines(declared) => {
             let mut shapes = Shapes::default();
             let entries = lines::entries(text, options.time.clone()).map(move |entry| {
@@ -149,9 +153,10 @@ pub fn live(
                 shapes.add(entry.line, &entry.bytes, declared)?;
                 Ok(entry)
             });
-            Ok(Box::new(timed(entries, clock)))
+            Box::new(timed(entries, clock))
         }
-    }
+    };
+    Ok((items, note))
 }
 
 fn timestamp_reader(options: &FormatOptions) -> TimestampReader {

@@ -143,7 +143,7 @@ fn units_reach_their_numbers() {
         assert_eq!(column(text, name), expected, "{text:?}");
     }
     let pipe = file::live("t,v\n,°F\n7:00,40\n".as_bytes(), Form::Table, &FormatOptions::default());
-    let rows: Vec<_> = pipe.unwrap().map(|item| item.unwrap().bytes).collect();
+    let rows: Vec<_> = pipe.unwrap().0.map(|item| item.unwrap().bytes).collect();
     assert_eq!(rows, [r#"{"t":"7:00","v":40,"v_unit":"°F"}"#.as_bytes()]);
 }
 

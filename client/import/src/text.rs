@@ -1,16 +1,18 @@
-//! Text decoding: converts files of any encoding to UTF-8 with `\n` line ends.
+//! Text decoding: converts files and pipes of any encoding to UTF-8 with `\n` line ends.
 //!
 //! Invariant: bytes that are invalid in the encoding are an error, never a replacement character.
 
 use std::{
+    collections::BTreeSet,
     fs::File,
     io::{self, BufRead as _, BufReader, ErrorKind, Read, Seek as _, SeekFrom, Take},
     mem,
+    ops::RangeInclusive,
     path::Path,
 };
 
 use chardetng::{EncodingDetector, Iso2022JpDetection, Utf8Detection};
-use encoding_rs::{Decoder, DecoderResult, Encoding, UTF_8, UTF_16BE, UTF_16LE, WINDOWS_1252};
+use encoding_rs::{Decoder, DecoderResult, Encoding, UTF_8, WINDOWS_1252};
 use weft_sdk::Error;
 
 use super::line_limit::{LimitedLines, LineLength};
@@ -18,8 +20,14 @@ use super::line_limit::{LimitedLines, LineLength};
 /// Size of a read.
 const CHUNK_BYTES: usize = 64 * 1024;
 
-/// Measurement symbols in Windows-1252: `°±²³µ·¼½¾×`. Other encodings have letters at these codes.
-const SIGNS: &[u8] = b"\xb0\xb1\xb2\xb3\xb5\xb7\xbc\xbd\xbe\xd7";
+/// Bytes at the start of a text that show its byte-order mark, or that it is binary.
+const HEAD_BYTES: u64 = 4096;
+
+/// `°±²³´µ¶·` in Windows-1252. The detector scores words, so it takes `µg/m³` for Slovak.
+const UNIT_SIGNS: RangeInclusive<u8> = 0xb0..=0xb7;
+
+const WESTERN_NOTE: &str =
+    "the text is not UTF-8; reading it as Windows-1252 (change it with --encoding)";
 
 /// First bytes of common binary files, with their name and the next step.
 const BINARY: [(&[u8], &str, &str); 3] = [
@@ -45,27 +53,15 @@ impl TextFile {
         mut file: File,
         declared: Option<&'static Encoding>,
     ) -> Result<(Self, Option<String>), Error> {
-        let unreadable = |error: io::Error| Error::usage(format!("cannot read it: {error}"));
         let start = file.stream_position().map_err(unreadable)?;
         let length = file.metadata().map_err(unreadable)?.len().saturating_sub(start);
         let mut opened = Self { file, start, length, encoding: declared.unwrap_or(UTF_8) };
         if declared.is_some() {
             return Ok((opened, None));
         }
-        let mut head = Vec::new();
-        opened
-            .bytes()
-            .map_err(unreadable)?
-            .take(4096)
-            .read_to_end(&mut head)
-            .map_err(unreadable)?;
-        if let Some(encoding) = marked(&head)? {
-            opened.encoding = encoding;
-        } else if !is_utf8(opened.bytes().map_err(unreadable)?).map_err(unreadable)? {
-            opened.encoding = guess(opened.bytes().map_err(unreadable)?).map_err(unreadable)?;
-            return opened.western();
-        }
-        Ok((opened, None))
+        let (encoding, note) = detect(|| opened.bytes(), true)?;
+        opened.encoding = encoding;
+        Ok((opened, note))
     }
 
     /// The text, from its beginning.
@@ -91,49 +87,59 @@ impl TextFile {
         file.seek(SeekFrom::Start(self.start))?;
         Ok(LimitedLines(file.take(self.length), LineLength::default()))
     }
-
-    /// Accepts a guess of Windows-1252 and refuses others: a wrong guess changes names and values.
-    fn western(self) -> Result<(Self, Option<String>), Error> {
-        if self.encoding == WINDOWS_1252 {
-            let note =
-                "the file is not UTF-8; reading it as Windows-1252 (change it with --encoding)";
-            return Ok((self, Some(note.to_owned())));
-        }
-        let name = self.encoding.name();
-        let cause =
-            format!("the file is not UTF-8, and its encoding is uncertain (perhaps {name})");
-        let next = format!("set the encoding, such as --encoding {name} or windows-1252");
-        Err(Error::usage(cause).next(next))
-    }
 }
 
-/// The encoding that a byte-order mark declares, or UTF-16 if every second byte is zero.
-pub fn marked(head: &[u8]) -> Result<Option<&'static Encoding>, Error> {
+/// Finds the encoding of a file or a pipe: by its byte-order mark, as valid UTF-8, or by a guess.
+/// `open` reads the bytes from their start, and `is_whole` is false if more can follow them.
+///
+/// Returns a note for the user with a guess. Only Windows-1252 is accepted as one, because a wrong
+/// guess changes names and values for good.
+pub fn detect<R: Read>(
+    open: impl Fn() -> io::Result<R>,
+    is_whole: bool,
+) -> Result<(&'static Encoding, Option<String>), Error> {
+    let mut head = Vec::new();
+    open().and_then(|bytes| bytes.take(HEAD_BYTES).read_to_end(&mut head)).map_err(unreadable)?;
     if let Some((_, what, next)) = BINARY.iter().find(|(magic, ..)| head.starts_with(magic)) {
         return Err(Error::usage(format!("the file is {what}, not text")).next(next));
     }
-    if let Some((encoding, _)) = Encoding::for_bom(head) {
-        return Ok(Some(encoding));
+    if let Some((encoding, _)) = Encoding::for_bom(&head) {
+        return Ok((encoding, None));
     }
-    let (pairs, _) = head.as_chunks::<2>();
-    let zeros = |at: fn(&[u8; 2]) -> u8| pairs.iter().filter(|pair| at(pair) == 0).count();
-    let first = zeros(|pair| pair[0]);
-    let second = zeros(|pair| pair[1]);
-    Ok(match (first * 2 > pairs.len(), second * 2 > pairs.len()) {
-        (false, true) if first == 0 => Some(UTF_16LE),
-        (true, false) if second == 0 => Some(UTF_16BE),
-        _ => None,
-    })
+    // UTF-16 without its mark would pass as UTF-8.
+    if head.windows(4).any(|bytes| matches!(bytes, [1..=255, 0, 1..=255, 0])) {
+        return Err(Error::usage(
+            "the text has zero bytes, as UTF-16 without a byte-order mark has",
+        )
+        .next("set the encoding, such as --encoding utf-16le"));
+    }
+    if open().and_then(|bytes| is_utf8(bytes, is_whole)).map_err(unreadable)? {
+        return Ok((UTF_8, None));
+    }
+    let guessed = open().and_then(|bytes| guess(bytes, is_whole)).map_err(unreadable)?;
+    if guessed == WINDOWS_1252 {
+        return Ok((guessed, Some(WESTERN_NOTE.to_owned())));
+    }
+    let name = guessed.name();
+    let cause = format!("the text is not UTF-8, and its encoding is uncertain (perhaps {name})");
+    let next = format!("set the encoding, such as --encoding {name} or windows-1252");
+    Err(Error::usage(cause).next(next))
 }
 
-fn is_utf8(mut bytes: impl Read) -> io::Result<bool> {
+fn unreadable(error: io::Error) -> Error {
+    Error::usage(format!("cannot read it: {error}"))
+}
+
+fn is_utf8(mut bytes: impl Read, is_whole: bool) -> io::Result<bool> {
     let mut kept = Vec::new();
     loop {
         let length = (&mut bytes).take(CHUNK_BYTES as u64).read_to_end(&mut kept)?;
         let valid = match str::from_utf8(&kept) {
             Ok(text) => text.len(),
             // A character that continues in the next chunk.
-            Err(error) if error.error_len().is_none() && length > 0 => error.valid_up_to(),
+            Err(error) if error.error_len().is_none() && (length > 0 || !is_whole) => {
+                error.valid_up_to()
+            }
             Err(_) => return Ok(false),
         };
         if length == 0 {
@@ -143,36 +149,25 @@ fn is_utf8(mut bytes: impl Read) -> io::Result<bool> {
     }
 }
 
-/// Guesses the encoding of a text that is not UTF-8.
-fn guess(mut bytes: impl Read) -> io::Result<&'static Encoding> {
-    let new = || EncodingDetector::new(Iso2022JpDetection::Deny);
-    let mut all = new();
-    let mut letters = new();
+/// Guesses the encoding of a text that is not UTF-8. A guess that reads the same letters as
+/// Windows-1252 counts as that encoding.
+///
+/// The detector gets no top-level domain: with a Western one, Polish and Turkish pass as Western.
+fn guess(mut bytes: impl Read, is_whole: bool) -> io::Result<&'static Encoding> {
+    let mut detector = EncodingDetector::new(Iso2022JpDetection::Deny);
+    let mut letters = BTreeSet::<u8>::new();
     let mut is_over = false;
     while !is_over {
         let mut chunk = Vec::new();
-        let length = (&mut bytes).take(CHUNK_BYTES as u64).read_to_end(&mut chunk)?;
-        is_over = length < CHUNK_BYTES;
-        all.feed(&chunk, is_over);
-        letters.feed(&without_signs(&chunk), is_over);
+        is_over = (&mut bytes).take(CHUNK_BYTES as u64).read_to_end(&mut chunk)? < CHUNK_BYTES;
+        detector.feed(&chunk, is_over && is_whole);
+        letters.extend(chunk.iter().filter(|byte| !byte.is_ascii() && !UNIT_SIGNS.contains(*byte)));
     }
-    let [all, letters] = [all, letters].map(|one| one.guess(None, Utf8Detection::Deny));
-    // Multi-byte encodings contain no single-byte symbols.
-    Ok(if all.is_single_byte() && letters == WINDOWS_1252 { letters } else { all })
-}
-
-/// Replaces measurement symbols beside a word, not inside it: the detector would take the symbols
-/// in `µg/m³` for letters.
-fn without_signs(bytes: &[u8]) -> Vec<u8> {
-    let is_letter = |at: Option<usize>| {
-        let byte = at.and_then(|at| bytes.get(at));
-        byte.is_some_and(|byte| byte.is_ascii_alphabetic() || *byte >= 0xc0)
-    };
-    let replaced = |(at, byte): (usize, &u8)| {
-        let in_word = is_letter(at.checked_sub(1)) && is_letter(at.checked_add(1));
-        if SIGNS.contains(byte) && !in_word { b' ' } else { *byte }
-    };
-    bytes.iter().enumerate().map(replaced).collect()
+    let guessed = detector.guess(None, Utf8Detection::Deny);
+    let letters = Vec::from_iter(letters);
+    let [own, western] =
+        [guessed, WINDOWS_1252].map(|encoding| encoding.decode_without_bom_handling(&letters).0);
+    Ok(if own == western { WINDOWS_1252 } else { guessed })
 }
 
 /// Decodes an input to UTF-8.
@@ -280,7 +275,7 @@ pub fn lines(file: &Path) -> Result<impl Iterator<Item = Result<String, Error>>,
 mod tests {
     use std::io::Write as _;
 
-    use encoding_rs::{SHIFT_JIS, WINDOWS_1251};
+    use encoding_rs::{SHIFT_JIS, WINDOWS_1250, WINDOWS_1251, WINDOWS_1254};
 
     use super::*;
 
@@ -307,8 +302,6 @@ mod tests {
             [b"\xef\xbb\xbf", text.as_bytes()].concat(),
             utf16(&format!("\u{feff}{text}"), u16::to_le_bytes),
             utf16(&format!("\u{feff}{text}"), u16::to_be_bytes),
-            utf16(text, u16::to_le_bytes),
-            utf16(text, u16::to_be_bytes),
         ] {
             assert_eq!(opened(&bytes).unwrap(), (text.to_owned(), None));
         }
@@ -319,14 +312,33 @@ mod tests {
 
     #[test]
     fn refuses_an_uncertain_encoding_and_names_it() {
-        for (encoding, text) in
-            [(WINDOWS_1251, "время;температура\n1;кухня\n"), (SHIFT_JIS, "時刻,温度\n1,台所\n")]
-        {
+        for (encoding, text) in [
+            (WINDOWS_1251, "время;температура\n1;кухня\n"),
+            (SHIFT_JIS, "時刻,温度\n1,台所\n"),
+            (WINDOWS_1250, "čas;teplota °C;kuchyně;měření\n"),
+            (WINDOWS_1254, "zaman;sıcaklık;basınç;yağış\n"),
+        ] {
             let failure = opened(&encoding.encode(text).0).unwrap_err();
             assert!(failure.next_step().unwrap().contains(encoding.name()), "{failure:?}");
         }
+        for order in [u16::to_le_bytes, u16::to_be_bytes] {
+            let unmarked = opened(&utf16("Время;t\n1;2\n", order)).unwrap_err();
+            assert!(unmarked.next_step().unwrap().contains("--encoding utf-16"));
+        }
         let workbook = opened(b"PK\x03\x04\x14\0").unwrap_err();
         assert!(workbook.next_step().unwrap().contains("as CSV"));
+    }
+
+    #[test]
+    fn units_alone_are_western_and_the_start_of_a_pipe_may_end_within_a_character() {
+        let encoding = |bytes: &[u8], is_whole| detect(|| Ok(bytes), is_whole).unwrap().0;
+        for text in ["t,°C\n", "t,µg/m³\n", "t;µS/cm;°F\n", "t;±0,5 °C\n", "t;m³\n", "t,café"]
+        {
+            assert_eq!(encoding(&WINDOWS_1252.encode(text).0, true), WINDOWS_1252, "{text}");
+        }
+        assert_eq!(encoding(b"t,\xb0C\n1,", false), WINDOWS_1252);
+        assert_eq!(encoding(b"t,\xc2", false), UTF_8);
+        assert_eq!(encoding(b"1,2\0\n\n\0\0\0", true), UTF_8, "a logger pads its file");
     }
 
     #[test]

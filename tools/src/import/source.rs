@@ -74,10 +74,10 @@ pub(crate) fn whole_file(
     Ok(one(&name, bytes))
 }
 
-/// Decodes UTF-8 or UTF-16 that begins as a JSON object or array, without its byte-order mark.
+/// Decodes UTF-8, or the encoding of a byte-order mark, if the text begins as a JSON object or
+/// array.
 fn json_text(bytes: &[u8]) -> Option<String> {
-    let (text, is_invalid) =
-        text::marked(bytes).ok()?.unwrap_or(UTF_8).decode_with_bom_removal(bytes);
+    let (text, _, is_invalid) = UTF_8.decode(bytes);
     (!is_invalid && text.trim_start().starts_with(['{', '['])).then(|| text.into_owned())
 }
 
@@ -127,7 +127,10 @@ pub(crate) fn readings(
     };
     let file = file.map_err(|error| unreadable(path, &error))?;
     if !platform::is_regular(&file).map_err(|error| unreadable(path, &error))? {
-        let items = file::live(file, form, options)?;
+        let (items, note) = file::live(file, form, options)?;
+        if let Some(note) = note {
+            output.note(&format!("{}: {note}", path.display()));
+        }
         return Ok(Source::Stream(read_ahead(items).boxed()));
     }
     let name = path.display();
@@ -143,7 +146,7 @@ pub(crate) fn readings(
     Ok(Source::File(Box::new(file)))
 }
 
-/// The lines of standard input, with unchanged bytes.
+/// The lines of standard input. Their bytes stay unchanged, unless a byte-order mark declares text.
 pub(crate) fn standard_input() -> Items {
     read_ahead(lines(BufReader::new(io::stdin()))).boxed()
 }
@@ -198,19 +201,12 @@ fn lines(input: impl BufRead + Send + 'static) -> impl Iterator<Item = Result<It
     })
 }
 
-/// Skips a byte-order mark, decodes UTF-16, and detects the line ends.
+/// The input, decoded if it has a byte-order mark, and the byte that ends its lines.
 fn begin(mut input: impl BufRead + Send + 'static) -> io::Result<(Box<dyn BufRead + Send>, u8)> {
     let head = input.fill_buf()?;
-    match Encoding::for_bom(head) {
-        Some((encoding, length)) if encoding == UTF_8 => input.consume(length),
-        // UTF-16 text has a zero byte in its first characters; raw bytes with the same start
-        // usually do not.
-        Some((encoding, _)) if head.get(2..4).is_some_and(|pair| pair.contains(&0)) => {
-            return Ok((Box::new(BufReader::new(Text::new(input, encoding))), b'\n'));
-        }
-        _ => {}
+    if let Some((encoding, _)) = Encoding::for_bom(head) {
+        return Ok((Box::new(BufReader::new(Text::new(input, encoding))), b'\n'));
     }
-    let head = input.fill_buf()?;
     let is_old = head.windows(2).any(|pair| pair.first() == Some(&b'\r')) && !head.contains(&b'\n');
     Ok((Box::new(input), if is_old { b'\r' } else { b'\n' }))
 }
@@ -238,8 +234,8 @@ mod tests {
     fn skips_the_byte_order_mark() {
         assert_eq!(texts(b"\xef\xbb\xbf{}\n1\n"), ["{}", "1"]);
         assert_eq!(texts(b"\xff\xfe2\x001\x00\n\x003\x00"), ["21", "3"]);
-        let raw: Vec<_> = lines(&b"\xff\xfe\x01\x02\n"[..]).map(Result::unwrap).collect();
-        assert_eq!(raw[0].bytes, b"\xff\xfe\x01\x02");
+        let raw: Vec<_> = lines(&b"\xff\x00\xb0\n"[..]).map(Result::unwrap).collect();
+        assert_eq!(raw[0].bytes, b"\xff\x00\xb0");
     }
 
     #[test]

@@ -6,7 +6,7 @@ use std::{
     path::Path,
 };
 
-use encoding_rs::{Encoding, UTF_8};
+use encoding_rs::Encoding;
 use weft_import::text::{self, TextFile};
 use weft_trace::Record;
 
@@ -33,8 +33,14 @@ impl Input {
         if bytes.len() as u64 > FILE_BYTES_MAX {
             return Err(Failure::usage("the file is larger than 128 MiB").next("split the file"));
         }
-        let marked = text::marked(bytes.get(..4096).unwrap_or(&bytes))?;
-        let (text, encoding, is_malformed) = declared.or(marked).unwrap_or(UTF_8).decode(&bytes);
+        let (encoding, note) = match declared {
+            Some(encoding) => (encoding, None),
+            None => text::detect(|| Ok(bytes.as_slice()), true)?,
+        };
+        if let Some(note) = note {
+            output.note(&format!("{}: {note}", path.display()));
+        }
+        let (text, used, is_malformed) = encoding.decode(&bytes);
         let first = text.chars().find(|one| !one.is_whitespace() && *one != '[');
         let is_json = first == Some('{')
             || path.extension().is_some_and(|end| end == "json" || end == "jsonld");
@@ -43,16 +49,15 @@ impl Input {
             Some('<') => Err(Failure::usage("the file is XML or HTML")
                 .next("export the events as EPCIS 2.0 JSON or as CSV")),
             Some(_) if is_json && is_malformed => {
-                Err(Failure::usage(format!("the text is not valid {}", encoding.name()))
+                Err(Failure::usage(format!("the text is not valid {}", used.name()))
                     .next("set the encoding, such as --encoding windows-1252"))
             }
             Some(_) if is_json => weft_trace::parse_document(text.as_bytes())
                 .map(Self::Document)
                 .map_err(Failure::usage),
             Some(_) => {
-                let (file, note) =
-                    TextFile::open(copy(&bytes).map_err(Failure::failed)?, declared)?;
-                note.iter().for_each(|note| output.note(&format!("{}: {note}", path.display())));
+                let copy = copy(&bytes).map_err(Failure::failed)?;
+                let (file, _) = TextFile::open(copy, Some(encoding))?;
                 Ok(Self::Table(file))
             }
         }
