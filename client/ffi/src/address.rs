@@ -11,7 +11,7 @@ use crate::{
     sizes::WEFT_ADDRESS_TEXT_BYTES,
 };
 
-/// Writes the 32 bytes of the address in `text`.
+/// Writes the bytes of an address such as `weft1...` or `tweft1...`.
 ///
 /// # Safety
 ///
@@ -37,7 +37,8 @@ pub unsafe extern "C" fn weft_address_parse(
     WEFT_OK
 }
 
-/// Writes the text of an address, and a zero byte.
+/// Writes an address as `weft1...`, or for a test network such as that of `weft dev` as
+/// `tweft1...`.
 ///
 /// # Safety
 ///

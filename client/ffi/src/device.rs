@@ -16,19 +16,19 @@ use crate::{
     signer::{Key, WeftSigner},
 };
 
-/// Device; opaque to C.
+/// A device, in `weft_device_size()` bytes of the caller's memory.
 pub struct WeftDevice(Device<Key, WeftPlatform, WeftPlatform>);
 
-/// Description of a sealed body, with the layout of the header.
+/// Description of a sealed body.
 #[repr(C)]
 pub struct WeftSealed {
-    /// Length of the sealed body, in bytes.
+    /// Length of the sealed body.
     pub bytes: usize,
-    /// Length of the reading with its stream name, in bytes.
+    /// Length of the reading with its stream name. The work depends on it.
     pub content_bytes: usize,
-    /// Sequence of the body.
+    /// Sequence of the body; 0 registers the device.
     pub sequence: u64,
-    /// Body id.
+    /// Body id, which receipts contain.
     pub body: [u8; 32],
 }
 
@@ -52,15 +52,15 @@ impl WeftSealed {
     }
 }
 
-/// Returns the size of the memory for `weft_device_init`, in bytes.
+/// Returns the size of the memory for a device.
 // SAFETY: no other symbol of this name exists: the prefix is this library's.
 #[unsafe(no_mangle)]
 pub extern "C" fn weft_device_size() -> usize {
     size_of::<WeftDevice>()
 }
 
-/// Starts a device in the memory at `device`. The contexts of `signer` and `platform` must outlive
-/// it.
+/// Starts a device. `network`: the first 4 bytes of the genesis id. All arguments are copied, but
+/// the contexts of signer and platform must outlive the device.
 ///
 /// # Safety
 ///
@@ -101,7 +101,9 @@ pub unsafe extern "C" fn weft_device_init(
     }
 }
 
-/// Lets a started device sign for an existing account, from sequence `next` on at the earliest.
+/// After `weft_device_init`: signs for an existing account whose key was replaced by that of the
+/// signer, as after a sale. Such a device does not register, and each sealed reading is 32 bytes
+/// longer. `next`: above all sequences that the account has used, or 0 if the flash has kept them.
 ///
 /// # Safety
 ///
@@ -121,7 +123,7 @@ pub unsafe extern "C" fn weft_device_sign_for(
     WEFT_OK
 }
 
-/// Writes the 32 bytes of the device's address to `address`.
+/// Writes the address of the device, which is the id of its first key.
 ///
 /// # Safety
 ///
@@ -141,7 +143,7 @@ pub unsafe extern "C" fn weft_device_address(
     WEFT_OK
 }
 
-/// Writes the registration to `out`, with the same bytes each time.
+/// Writes the registration, with the same bytes each time. Send it until it is final.
 ///
 /// # Safety
 ///
@@ -164,7 +166,7 @@ pub unsafe extern "C" fn weft_device_register(
     status(device.0.register(out), sealed)
 }
 
-/// Seals one reading into `out`.
+/// Seals a reading. Keep the bytes until they are delivered: they cannot be produced again.
 ///
 /// # Safety
 ///
@@ -202,7 +204,9 @@ pub unsafe extern "C" fn weft_device_seal(
     status(device.0.seal(&reading, out), sealed)
 }
 
-/// Seals one reading into `out`, as an event of `agreement`.
+/// As `weft_device_seal`, for a reading that is also an event of the agreement with this id. The
+/// body is `WEFT_REPORT_BYTES` longer. `fuel`: at most 1,000,000, or 0 for the estimate of a
+/// gateway.
 ///
 /// # Safety
 ///

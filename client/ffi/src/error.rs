@@ -5,13 +5,13 @@ use core::ffi::{CStr, c_char, c_int};
 use weft_client::tiny::{FlashError, SealError};
 use weft_core::keys::KeyError;
 
-/// Success.
+/// Success. Error codes are negative, and a code never changes its meaning.
 pub const WEFT_OK: c_int = 0;
 /// The work or the sync needs another step.
 pub const WEFT_AGAIN: c_int = 1;
 /// A pointer is null.
 pub const WEFT_NULL: c_int = -1;
-/// The memory is too small or not aligned.
+/// The memory is too small, or not aligned to 8.
 pub const WEFT_MEMORY: c_int = -2;
 /// The buffer is too small.
 pub const WEFT_ROOM: c_int = -3;
@@ -25,7 +25,7 @@ pub const WEFT_FLASH: c_int = -6;
 pub const WEFT_DAMAGED: c_int = -7;
 /// All sequences are used.
 pub const WEFT_USED: c_int = -8;
-/// The random source failed.
+/// The random source is missing, failed or stuck.
 pub const WEFT_RANDOM: c_int = -9;
 /// The text is no address.
 pub const WEFT_ADDRESS: c_int = -10;
@@ -51,8 +51,7 @@ pub(crate) fn of_key(_: &KeyError) -> c_int {
     WEFT_KEY
 }
 
-/// Returns the meaning and the next step of an error code. The text is static: never null, never to
-/// be freed.
+/// Returns the meaning and next step of an error code. Static text: never NULL, never to be freed.
 // SAFETY: no other symbol of this name exists: the prefix is this library's.
 #[unsafe(no_mangle)]
 pub extern "C" fn weft_error_text(error: c_int) -> *const c_char {

@@ -10,10 +10,10 @@ use crate::{
     sizes::{WEFT_KEY_BYTES, WEFT_PUBLIC_KEY_BYTES, WEFT_SEED_BYTES, WEFT_SIGNATURE_BYTES},
 };
 
-/// Derived key; opaque to C.
+/// A derived key, in `WEFT_KEY_BYTES` of the caller's memory.
 pub struct WeftKey(SigningKey);
 
-/// Derives the key of `seed` into the memory at `key`.
+/// Derives the key of the seed into `WEFT_KEY_BYTES` of memory. The key is as secret as the seed.
 ///
 /// # Safety
 ///
@@ -41,7 +41,7 @@ pub unsafe extern "C" fn weft_key_init(
     WEFT_OK
 }
 
-/// Writes the public key: the function `public_key` of a signer whose context is a key.
+/// Writes the public key. Use as `public_key` of a `weft_signer`.
 ///
 /// # Safety
 ///
@@ -60,7 +60,7 @@ pub unsafe extern "C" fn weft_key_public_key(
     status(key.0.public_key().map(|public_key| *out = *public_key))
 }
 
-/// Signs: the function `sign` of a signer whose context is a key.
+/// Signs with the key. Use as `sign` of a `weft_signer`. `signature` holds secrets during the call.
 ///
 /// # Safety
 ///
@@ -82,7 +82,7 @@ pub unsafe extern "C" fn weft_key_sign(
     status(key.0.sign(message, out))
 }
 
-/// Overwrites the key with zeros.
+/// Overwrites the key with zeros. Signing then fails with `WEFT_KEY`.
 ///
 /// # Safety
 ///

@@ -1,8 +1,8 @@
 //! C interface of the tiny client: a device that seals readings in memory of the caller.
 //!
-//! `client/c` makes a static library of it, and `client/python` a shared one. The headers in
-//! `client/c/include` are written by hand. `cargo xtask tiny` compares their functions, structures
-//! and constants with these sources.
+//! `client/c` makes a static library of it, and `client/python` a shared one. `client/c/headers.sh`
+//! generates the headers in `client/c/include` from these sources. The doc comments of public items
+//! become the comments there, without their sections on safety, so write them for C programmers.
 //!
 //! Invariant: no function panics. No function keeps a pointer after it returned, except for the
 //! contexts of signer, platform and flash, the batch proof of a pairing, and the manifest in
@@ -15,19 +15,29 @@
 
 #![no_std]
 
-mod address;
-mod device;
+// `weft_client.h` has these modules in this order. The empty lines keep rustfmt from sorting them.
 mod error;
-mod journal;
-mod key;
-mod pairing;
-mod payment;
 mod platform;
 mod signer;
 mod sizes;
+
+mod key;
+
+mod device;
+
+mod address;
+mod work;
+
+// Each of these modules has a header of its own.
+/// cbindgen:ignore
+mod journal;
+/// cbindgen:ignore
+mod pairing;
+/// cbindgen:ignore
+mod payment;
+/// cbindgen:ignore
 #[cfg(feature = "verify")]
 mod verify;
-mod work;
 
 #[cfg(feature = "verify")]
 pub use verify::ArenaAllocator;

@@ -7,13 +7,13 @@ use weft_core::time::Time;
 
 use crate::sizes::WEFT_RECORD_BYTES;
 
-/// Functions of the firmware. Each of them receives `context` unchanged.
+/// Functions of the firmware. They return 0 on success.
 #[repr(C)]
 #[derive(Clone, Copy)]
 pub struct WeftPlatform {
-    /// Any pointer, or null.
+    /// Passed to each function unchanged.
     pub context: *mut c_void,
-    /// Reads the record in slot 0 or 1 into 16 bytes; returns 0 on success.
+    /// Reads the record in slot 0 or 1. One never written reads as all 0x00 or 0xff.
     pub flash_read: Option<
         unsafe extern "C" fn(
             context: *mut c_void,
@@ -21,7 +21,7 @@ pub struct WeftPlatform {
             record: *mut [u8; WEFT_RECORD_BYTES],
         ) -> c_int,
     >,
-    /// Erases and writes the record durably; returns 0 on success.
+    /// Erases and writes the record. Returns once it survives a power cut. One page per record.
     pub flash_write: Option<
         unsafe extern "C" fn(
             context: *mut c_void,
@@ -29,9 +29,9 @@ pub struct WeftPlatform {
             record: *const [u8; WEFT_RECORD_BYTES],
         ) -> c_int,
     >,
-    /// Returns milliseconds since 1970, or 0 if the time is unknown. Null: no clock.
+    /// Milliseconds since 1970, or 0 while the time is not known. May be NULL.
     pub clock_ms: Option<unsafe extern "C" fn(context: *mut c_void) -> u64>,
-    /// Fills `count` bytes; returns 0 on success. Null: no random source.
+    /// Fills `count` unpredictable bytes. May be NULL: only `weft_seed_new` needs it.
     pub random:
         Option<unsafe extern "C" fn(context: *mut c_void, bytes: *mut u8, count: usize) -> c_int>,
 }

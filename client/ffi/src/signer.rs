@@ -26,20 +26,23 @@ use crate::{
 /// Signature scheme of this interface.
 pub(crate) const SCHEME: Scheme = Scheme::MlDsa44;
 
-/// Signing key. Each function receives `context` unchanged.
+/// Signer: `weft_key_public_key` and `weft_key_sign` with a key as the context,
+/// `weft_seed_public_key` and `weft_seed_sign` with a seed, or functions for a secure element. They
+/// return 0 on success.
 #[repr(C)]
 #[derive(Clone, Copy)]
 pub struct WeftSigner {
-    /// Any pointer, or null.
+    /// Passed to each function unchanged.
     pub context: *mut c_void,
-    /// Writes the public key; returns 0 on success.
+    /// Writes the public key, the same each time. Called when a device starts or registers.
     pub public_key: Option<
         unsafe extern "C" fn(
             context: *mut c_void,
             public_key: *mut [u8; WEFT_PUBLIC_KEY_BYTES],
         ) -> c_int,
     >,
-    /// Signs; returns 0 on success.
+    /// Signs with an empty context string, in the deterministic variant, so that a registration has
+    /// the same bytes each time. The message is a body id. The signature is not verified here.
     pub sign: Option<
         unsafe extern "C" fn(
             context: *mut c_void,
@@ -104,7 +107,7 @@ impl Signer for Key {
     }
 }
 
-/// Creates a new seed with the random source of `platform`.
+/// Creates a new seed. The seed is the private key: store it durably and keep it secret.
 ///
 /// # Safety
 ///
@@ -131,7 +134,7 @@ pub unsafe extern "C" fn weft_seed_new(
     if is_drawn { WEFT_OK } else { WEFT_RANDOM }
 }
 
-/// Writes the public key of a seed: the function `public_key` of a signer whose context is a seed.
+/// Writes the public key of the seed. Use as `public_key` of a `weft_signer`.
 ///
 /// # Safety
 ///
@@ -151,7 +154,8 @@ pub unsafe extern "C" fn weft_seed_public_key(
     status(key.public_key().map(|public_key| *out = *public_key))
 }
 
-/// Signs with a seed: the function `sign` of a signer whose context is a seed.
+/// Signs with the seed, and derives the key on the stack each time. Use as `sign` of a
+/// `weft_signer`.
 ///
 /// # Safety
 ///

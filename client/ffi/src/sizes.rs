@@ -1,5 +1,5 @@
-//! Constants that the header repeats. Invariant: they match the protocol, or this file does not
-//! compile. `cargo xtask tiny` compares them with the header.
+//! Constants of the header, as literals that cbindgen can read. Invariant: they match the protocol,
+//! or this file does not compile.
 
 use weft_client::tiny::{RECORD_BYTES, REGISTRATION_STREAM, REPORT_BYTES, sealed_bytes};
 use weft_core::{
@@ -9,20 +9,20 @@ use weft_core::{
 
 use crate::signer::SCHEME;
 
-/// Text.
+/// Content type of text. The content types of readings are the content formats of CoAP.
 pub const WEFT_TEXT: u16 = 0;
-/// Arbitrary bytes.
+/// Content type of arbitrary bytes.
 pub const WEFT_RAW: u16 = 42;
-/// JSON.
+/// Content type of JSON.
 pub const WEFT_JSON: u16 = 50;
-/// CBOR.
+/// Content type of CBOR.
 pub const WEFT_CBOR: u16 = 60;
-/// SenML in JSON.
+/// Content type of SenML in JSON.
 pub const WEFT_SENML_JSON: u16 = 110;
-/// SenML in CBOR.
+/// Content type of SenML in CBOR.
 pub const WEFT_SENML_CBOR: u16 = 112;
 
-/// Length of a sealed reading, without stream name and content.
+/// Length of a sealed reading without stream name and content. See `WEFT_SEALED_BYTES`.
 pub const WEFT_SEALED_BASE_BYTES: usize = 2523;
 /// Length of a registration.
 pub const WEFT_REGISTRATION_BYTES: usize = 3841;
@@ -32,11 +32,11 @@ pub const WEFT_REPORT_BYTES: usize = 36;
 pub const WEFT_ATTACHMENT_BYTES: usize = 104;
 /// Length of a record in flash.
 pub const WEFT_RECORD_BYTES: usize = 16;
-/// Length of a seed.
+/// Length of a seed of ML-DSA-44 (FIPS 204).
 pub const WEFT_SEED_BYTES: usize = 32;
-/// Length of a public key.
+/// Length of a public key of ML-DSA-44.
 pub const WEFT_PUBLIC_KEY_BYTES: usize = 1312;
-/// Length of a signature.
+/// Length of a signature of ML-DSA-44.
 pub const WEFT_SIGNATURE_BYTES: usize = 2420;
 /// Size of the memory for a derived key.
 pub const WEFT_KEY_BYTES: usize = 4520;

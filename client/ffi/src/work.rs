@@ -14,20 +14,21 @@ use crate::{
     error::{WEFT_AGAIN, WEFT_MEMORY, WEFT_NULL, WEFT_OK, WEFT_ROOM},
 };
 
-/// Search for a nonce; opaque to C.
+/// A search for a nonce, in `weft_work_size()` bytes of the caller's memory.
 pub struct WeftWork {
     work: Work,
     found: Option<Attachment>,
 }
 
-/// Returns the size of the memory for `weft_work_init`, in bytes.
+/// Returns the size of the memory for a search. Only devices that talk to nodes directly need one.
 // SAFETY: no other symbol of this name exists: the prefix is this library's.
 #[unsafe(no_mangle)]
 pub extern "C" fn weft_work_size() -> usize {
     size_of::<WeftWork>()
 }
 
-/// Starts the search for `sealed` with two parents, from the nonce `start`.
+/// Starts the search at the nonce `start`. `GET /v1/tips` of a node returns `parents`, `anchor` and
+/// `work_bits`.
 ///
 /// # Safety
 ///
@@ -62,7 +63,7 @@ pub unsafe extern "C" fn weft_work_init(
     WEFT_OK
 }
 
-/// Tries the next `tries` nonces. Returns 0 once a nonce is found, 1 before.
+/// Tries the next nonces. Returns `WEFT_OK` once one is found, `WEFT_AGAIN` before.
 ///
 /// # Safety
 ///
@@ -80,7 +81,7 @@ pub unsafe extern "C" fn weft_work_step(work: *mut WeftWork, tries: u32) -> c_in
     if work.found.is_some() { WEFT_OK } else { WEFT_AGAIN }
 }
 
-/// Writes the 104 bytes of the attachment. Followed by the sealed body, they form the transaction.
+/// Writes the attachment. Followed by the sealed body, it forms the transaction.
 ///
 /// # Safety
 ///

@@ -6,47 +6,47 @@ use weft_client::tiny::journal::{JournalError, Refusal, SyncError};
 
 use crate::error::{WEFT_FLASH, of_seal};
 
-/// All readings are delivered.
+/// No error: all readings are delivered.
 pub const WEFT_JOURNAL_EMPTY: c_int = 60;
-/// The gateway has the message, and no outcome yet.
+/// No error: the gateway has the message, and no outcome yet.
 pub const WEFT_JOURNAL_PENDING: c_int = 61;
-/// The receipt belongs to another message.
+/// No error: the receipt belongs to another message.
 pub const WEFT_JOURNAL_UNRELATED: c_int = 62;
-/// The journal has no room.
+/// The journal has no room until messages are delivered.
 pub const WEFT_JOURNAL_FULL: c_int = -60;
 /// The sizes of the flash are not supported.
 pub const WEFT_JOURNAL_GEOMETRY: c_int = -61;
 /// The flash contains a journal with other sizes, or of a later version.
 pub const WEFT_JOURNAL_FORMAT: c_int = -62;
-/// The reading is too long, or has a content type of Weft.
+/// The reading is too long, or its content type is 65000 or above.
 pub const WEFT_JOURNAL_READING: c_int = -63;
 /// A time is outside of its range.
 pub const WEFT_JOURNAL_TIME: c_int = -64;
 /// The answer is no delivery receipt.
 pub const WEFT_JOURNAL_ANSWER: c_int = -65;
-/// Another body has used the sequence of the message.
+/// Refusal: another body has used the sequence.
 pub const WEFT_JOURNAL_SEQUENCE_USED: c_int = -66;
-/// The key is not in force.
+/// Refusal: the device is disabled, or has another key.
 pub const WEFT_JOURNAL_BAD_KEY: c_int = -67;
-/// The account is no member of the network.
+/// Refusal: the account is no member of the network.
 pub const WEFT_JOURNAL_NOT_MEMBER: c_int = -68;
-/// The message took no effect for another cause.
+/// Refusal: the node lacked account or key, or got damaged bytes.
 pub const WEFT_JOURNAL_REJECTED: c_int = -69;
-/// The module of an agreement needs more fuel.
+/// Refusal: the module of an agreement needs more fuel.
 pub const WEFT_JOURNAL_FUEL: c_int = -70;
-/// The link has returned no response.
+/// From `weft_journal_sync`: the link has returned no response.
 pub const WEFT_JOURNAL_NO_RESPONSE: c_int = -71;
-/// Wrong name or token, or the device is disabled.
+/// From `weft_journal_sync`: wrong name or token, or the device is disabled.
 pub const WEFT_JOURNAL_LOGIN: c_int = -72;
-/// Wrong network.
+/// From `weft_journal_sync`: wrong network.
 pub const WEFT_JOURNAL_DENIED: c_int = -73;
-/// The gateway is unavailable, or the quota is used.
+/// From `weft_journal_sync`: the gateway is unavailable, or the quota is used.
 pub const WEFT_JOURNAL_BUSY: c_int = -74;
-/// The message is still pending after 20 answers.
+/// From `weft_journal_sync`: the message is still pending after 20 answers.
 pub const WEFT_JOURNAL_TIMEOUT: c_int = -75;
-/// The response to the request for the time has none.
+/// From `weft_journal_sync`: the response to the request for the time has none.
 pub const WEFT_JOURNAL_NO_TIME: c_int = -76;
-/// The device name or the wait of the link is invalid.
+/// From `weft_journal_sync`: the device name or the wait of the link is invalid.
 pub const WEFT_JOURNAL_LINK: c_int = -77;
 
 pub(super) fn of_sync(error: &SyncError) -> c_int {

@@ -4,13 +4,15 @@ use core::ffi::{c_int, c_void};
 
 use weft_client::tiny::journal::{Geometry, JournalError, JournalFlash};
 
-/// NOR flash. Each function receives `context` unchanged, and returns 0 on success.
+/// NOR flash that belongs to the journal alone. Offsets count from its first page, and buffers are
+/// aligned to 4. The functions return 0 on success. No byte is written twice between two erasures.
 #[repr(C)]
 #[derive(Clone, Copy)]
 pub struct WeftJournalFlash {
-    /// Any pointer, or null.
+    /// Passed to each function unchanged.
     pub context: *mut c_void,
-    /// Reads `count` bytes.
+    /// Reads 16 bytes at a multiple of 16. A word that fails the error correction of the hardware
+    /// may return an error or any bytes. Only its own content is lost.
     pub read: Option<
         unsafe extern "C" fn(
             context: *mut c_void,
@@ -19,7 +21,8 @@ pub struct WeftJournalFlash {
             count: usize,
         ) -> c_int,
     >,
-    /// Writes `count` erased bytes durably.
+    /// Writes 16 bytes at a multiple of 16, or 32 at a multiple of 32 if `write_bytes` is 32.
+    /// Returns once the bytes survive a power cut.
     pub write: Option<
         unsafe extern "C" fn(
             context: *mut c_void,
@@ -28,13 +31,13 @@ pub struct WeftJournalFlash {
             count: usize,
         ) -> c_int,
     >,
-    /// Erases the page that begins at `offset`.
+    /// Sets all bytes of the page that begins at `offset` to 0xff.
     pub erase: Option<unsafe extern "C" fn(context: *mut c_void, offset: u32) -> c_int>,
-    /// Number of pages.
+    /// Number of pages: 4 to 65,535, with less than 4 GiB in total.
     pub pages: u32,
-    /// Unit of erasing, in bytes.
+    /// Unit of erasing: a multiple of 32, from 256 bytes to 512 KiB.
     pub page_bytes: u32,
-    /// Unit of writing, in bytes.
+    /// Unit of writing: 1, 2, 4, 8, 16 or 32.
     pub write_bytes: u32,
 }
 

@@ -2,7 +2,6 @@
 
 pub(crate) mod error;
 mod flash;
-mod report;
 mod sync;
 
 use core::ffi::{c_char, c_int, c_void};
@@ -10,7 +9,7 @@ use core::ffi::{c_char, c_int, c_void};
 use weft_client::tiny::journal::{self, Journal, JournalError, Progress, Sender};
 use weft_core::{
     address::Address,
-    digest::KeyId,
+    digest::{BodyId, KeyId},
     time::{Span, Time},
     tx::{ContentType, NetworkId, Reading},
 };
@@ -31,7 +30,7 @@ use crate::{
 
 /// Memory that suffices for a journal on each processor, in bytes.
 pub const WEFT_JOURNAL_BYTES: usize = 512;
-/// Longest content of a reading, in bytes.
+/// Longest content of a reading. Pages below 2 KiB allow less.
 pub const WEFT_JOURNAL_READING_BYTES_MAX: usize = 1024;
 /// Length of a message without its readings, with the longest stream name and a replaced key.
 pub const WEFT_JOURNAL_BASE_BYTES: usize = 2621;
@@ -49,31 +48,33 @@ const _: () = assert!(
 const _: () =
     assert!(size_of::<WeftJournal>() <= if usize::BITS == 32 { 320 } else { WEFT_JOURNAL_BYTES });
 
-/// Journal; opaque to C.
+/// A journal, in `weft_journal_size()` bytes of the caller's memory.
 pub struct WeftJournal {
     pub(crate) journal: Journal<WeftJournalFlash>,
     pub(crate) sender: Option<Sender<Key>>,
 }
 
-/// Fill level of a journal, with the layout of the header.
+/// Fill level of a journal.
 #[repr(C)]
 pub struct WeftJournalUsage {
     /// Readings that are not delivered.
     pub readings: usize,
-    /// Flash for further readings, in bytes.
+    /// Flash for further readings; one of up to 4 bytes takes 16.
     pub free_bytes: usize,
-    /// Unreadable flash among the undelivered readings, in bytes.
+    /// Unreadable flash among the readings, after a power cut or damage.
     pub damaged_bytes: usize,
 }
 
-/// Returns the size of the memory for `weft_journal_init`, in bytes.
+/// Returns the size of the memory for a journal.
 // SAFETY: no other symbol of this name exists: the prefix is this library's.
 #[unsafe(no_mangle)]
 pub extern "C" fn weft_journal_size() -> usize {
     size_of::<WeftJournal>()
 }
 
-/// Opens a journal in the memory at `journal`. The context of `flash` must outlive it.
+/// Opens the journal, and writes nothing. A flash without a journal counts as empty, and its
+/// content is erased page by page. The structure is copied, but its context must outlive the
+/// journal.
 ///
 /// # Safety
 ///
@@ -98,7 +99,8 @@ pub unsafe extern "C" fn weft_journal_init(
     }))
 }
 
-/// Stores a reading.
+/// Stores a reading, which survives a power cut once the call has returned. `time_ms`: ms since
+/// 1970, or the ms of a counter that keeps running during sleep, or 0 for the time of the delivery.
 ///
 /// # Safety
 ///
@@ -126,7 +128,47 @@ pub unsafe extern "C" fn weft_journal_record(
     code(journal.record(&reading, Time::from_millis(time_ms)).map(|()| WEFT_OK))
 }
 
-/// Dates the readings that were recorded with a counter.
+/// As `weft_journal_record`, for a reading that is also an event of the agreement with this id. The
+/// journal estimates the fuel. A report without a time has a message of its own.
+///
+/// # Safety
+///
+/// As `weft_journal_record`; `agreement` is readable for 32 bytes, or null.
+// SAFETY: no other symbol of this name exists: the prefix is this library's.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn weft_journal_report(
+    journal: *mut WeftJournal,
+    agreement: *const [u8; 32],
+    stream: *const c_char,
+    stream_bytes: usize,
+    content_type: u16,
+    reading: *const c_void,
+    reading_bytes: usize,
+    time_ms: u64,
+) -> c_int {
+    // SAFETY: null, or the caller promises.
+    let (Some(WeftJournal { journal, .. }), Some(agreement), Some(stream), Some(bytes)) = (unsafe {
+        (
+            journal.as_mut(),
+            agreement.as_ref(),
+            slice(stream.cast(), stream_bytes),
+            slice(reading.cast(), reading_bytes),
+        )
+    }) else {
+        return WEFT_NULL;
+    };
+    let Ok(stream) = core::str::from_utf8(stream) else { return WEFT_READING };
+    let reading = Reading { stream, content_type: ContentType(content_type), bytes };
+    code(
+        journal.report(&BodyId(*agreement), &reading, Time::from_millis(time_ms)).map(|()| WEFT_OK),
+    )
+}
+
+/// Dates the readings of a counter, which shows `counter_ms` at the time `now_ms` and may wrap at
+/// 32 bits. Times between two calls are interpolated, and a call also dates later readings until
+/// the counter restarts. Call it before `weft_journal_next_message`, because a message never
+/// changes. Returns `WEFT_JOURNAL_FULL` while the readings of three datings are undelivered; a call
+/// makes one, and more after a restart or a wrap. `weft_journal_sync` makes this call by itself.
 ///
 /// # Safety
 ///
@@ -144,7 +186,7 @@ pub unsafe extern "C" fn weft_journal_set_time(
     code(result.map(|()| WEFT_OK))
 }
 
-/// Writes the fill level to `usage`.
+/// Writes the fill level. The call reads all undelivered readings.
 ///
 /// # Safety
 ///
@@ -167,7 +209,8 @@ pub unsafe extern "C" fn weft_journal_status(
     }))
 }
 
-/// Writes the number of worn pages to `pages`.
+/// Counts the pages that were skipped or have lost a header at their last use. A power cut can add
+/// one until its page is used again; a count that stays shows wear.
 ///
 /// # Safety
 ///
@@ -190,7 +233,9 @@ pub unsafe extern "C" fn weft_journal_worn_pages(
     }))
 }
 
-/// Sets the network, key and account of messages. The context of `signer` must outlive the journal.
+/// Sets the identity that signs. Without one, the functions for the address, the sync, messages and
+/// answers return `WEFT_NULL`. The context of the signer must outlive the journal. `address`: NULL,
+/// or the account whose key was replaced by that of the signer.
 ///
 /// # Safety
 ///
@@ -219,7 +264,7 @@ pub unsafe extern "C" fn weft_journal_set_sender(
     WEFT_OK
 }
 
-/// Writes the 32 bytes of the sender's address to `address`.
+/// Writes the address of the sender.
 ///
 /// # Safety
 ///
@@ -240,7 +285,12 @@ pub unsafe extern "C" fn weft_journal_address(
     WEFT_OK
 }
 
-/// Writes the next message to `out`.
+/// Writes the next message, or returns `WEFT_JOURNAL_EMPTY`. The first message registers the
+/// device. Each other one has the oldest readings of one stream, as many as fit. The message stays
+/// the same until its final receipt is handled, so later buffers must not be shorter.
+///
+/// This function and `weft_journal_handle_answer` replace `weft_journal_sync` on a link without
+/// requests, such as MQTT.
 ///
 /// # Safety
 ///
@@ -267,7 +317,11 @@ pub unsafe extern "C" fn weft_journal_next_message(
     }))
 }
 
-/// Takes a delivery receipt. Writes the number of a pending message to `number`.
+/// Takes the JSON of a delivery receipt, which the response with the HTTP status 409 is too.
+/// `WEFT_OK`: the message is applied, and its readings are freed. `WEFT_JOURNAL_PENDING`: `number`,
+/// unless it is NULL, names the receipt to fetch later, as 16 hexadecimal digits in
+/// `GET /receipts/DEVICE/NUMBER`. Receipts are not signed, so the link must authenticate the
+/// gateway.
 ///
 /// # Safety
 ///

@@ -25,45 +25,58 @@ const _: () = assert!(WEFT_DATE_BYTES == DATE_BYTES);
 /// Longest device name, in bytes. The search for its end stops there, and needs no `strlen`.
 const DEVICE_BYTES_MAX: usize = 64;
 
-/// A request, with room for its response.
+/// A request to the gateway, over HTTP or CoAP. Its pointers are valid during the callback.
 #[repr(C)]
 pub struct WeftLinkRequest {
     /// `GET` or `POST`.
     pub method: *const c_char,
-    /// Path and query.
+    /// The path with its query, as in `/up/attic/sealed?wait_final=3`.
     pub path: *const c_char,
-    /// Null for `GET`.
+    /// The body, of the type `application/vnd.weft.body`. NULL for `GET`.
     pub body: *const u8,
     /// Length of the body.
     pub body_bytes: usize,
-    /// Room for the body of the response.
+    /// Room for the body of the response; cut a longer one.
     pub answer: *mut c_char,
     /// Length of that room.
     pub answer_room: usize,
-    /// Used bytes of that room.
+    /// Used bytes of that room, set by the callback.
     pub answer_bytes: usize,
-    /// Room for the value of the header Date.
+    /// `WEFT_DATE_BYTES` of room for the value of the header Date, if any.
     pub date: *mut c_char,
 }
 
-/// Link to a gateway. Each function receives `context` unchanged.
+/// Link to a gateway.
 #[repr(C)]
 #[derive(Clone, Copy)]
 pub struct WeftLink {
-    /// Any pointer, or null.
+    /// Passed to each function unchanged.
     pub context: *mut c_void,
-    /// Makes a request, and returns the status of its response, or 0 or less.
+    /// Sends the request with the device token, and stores the response, whatever its status.
+    /// Returns that status, such as 201, or 401 for 4.01 of CoAP. Returns 0 or less without a
+    /// response. Must not call a function of this journal.
     pub request:
         Option<unsafe extern "C" fn(context: *mut c_void, request: *mut WeftLinkRequest) -> c_int>,
-    /// Reads the counter. Null for a device with a clock.
+    /// The counter whose values the firmware records. NULL if the firmware records real times.
     pub counter_ms: Option<unsafe extern "C" fn(context: *mut c_void) -> u64>,
     /// Name of the device at the gateway.
     pub device: *const c_char,
-    /// Longest wait of the gateway for a final receipt.
+    /// Longest wait of the gateway for a final receipt: 0 to 60.
     pub wait_seconds: u32,
 }
 
-/// Takes one step of the delivery.
+/// Takes one step of the delivery, with at most one signature and one request: learns the time,
+/// registers the device, posts a batch or fetches a receipt. Call it until the result is not
+/// positive, which takes a bounded number of steps per message. The firmware may record, sleep or
+/// restart between two steps.
+///
+/// - `WEFT_OK`: all readings are delivered.
+/// - `WEFT_AGAIN`: call again.
+/// - `WEFT_JOURNAL_PENDING`: call again after about 200 ms.
+/// - An error: the readings stay in flash; call again in the next period.
+///
+/// `buffer`: `WEFT_JOURNAL_BUFFER_BYTES`, as for `weft_journal_next_message`. It is free between
+/// calls.
 ///
 /// # Safety
 ///

@@ -18,14 +18,14 @@ use crate::{
 pub const WEFT_PAIRING_CLAIM: c_int = 0;
 /// The topic `presence`.
 pub const WEFT_PAIRING_PRESENCE: c_int = 1;
-/// The topic is unknown, or the request has another length than the topic needs.
+/// Error: the topic is unknown, or the request has another length than the topic needs.
 pub const WEFT_PAIRING_REQUEST: c_int = -100;
-/// Length of the longest answer, without a batch proof.
+/// Length of a buffer for each answer, to which the length of a batch proof is added.
 pub const WEFT_PAIRING_ANSWER_BYTES: usize = 3767;
 
 const _: () = assert!(WEFT_PAIRING_ANSWER_BYTES == answer_bytes(SCHEME));
 
-/// Pairing; opaque to C.
+/// A pairing, in `weft_pairing_size()` bytes of the caller's memory.
 pub struct WeftPairing {
     pairing: Pairing<'static>,
     key: Key,
@@ -36,14 +36,16 @@ pub(crate) fn error_text(error: c_int) -> Option<&'static CStr> {
     (error == WEFT_PAIRING_REQUEST).then_some(c"invalid pairing request: send no answer")
 }
 
-/// Returns the size of the memory for `weft_pairing_init`, in bytes.
+/// Returns the size of the memory for a pairing.
 // SAFETY: no other symbol of this name exists: the prefix is this library's.
 #[unsafe(no_mangle)]
 pub extern "C" fn weft_pairing_size() -> usize {
     size_of::<WeftPairing>()
 }
 
-/// Creates a pairing at `pairing`. `batch` and the context of `signer` must outlive it.
+/// Creates a pairing that is not in pairing mode. `address`: NULL, or the account whose key was
+/// replaced by that of the signer. `batch`: NULL, or the encoded batch proof of the manufacturer.
+/// The batch proof and the context of the signer must outlive the pairing.
 ///
 /// # Safety
 ///
@@ -79,7 +81,9 @@ pub unsafe extern "C" fn weft_pairing_init(
     WEFT_OK
 }
 
-/// Starts the pairing mode.
+/// Starts the pairing mode, which lasts 2 minutes and signs one request. Only an action of a person
+/// at the device, such as the press of a button, may call this function. `now_ms` may count from
+/// the start of the device, but must not wrap: extend a counter of 32 bits.
 ///
 /// # Safety
 ///
@@ -93,7 +97,7 @@ pub unsafe extern "C" fn weft_pairing_start(pairing: *mut WeftPairing, now_ms: u
     WEFT_OK
 }
 
-/// Writes the answer to a request to `out`, and its length to `written`.
+/// Writes the answer to a request. An answer of one byte means "not in pairing mode".
 ///
 /// # Safety
 ///

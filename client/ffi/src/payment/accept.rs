@@ -33,23 +33,23 @@ const _: () = assert!(
         && handover_bytes(1) == 2 * (WEFT_COMMITTEE_BASE_BYTES + WEFT_COMMITTEE_VALIDATOR_BYTES)
 );
 
-/// Trust anchor, account, memory and source of proofs, with the layout of the header.
+/// All that a device needs to verify payments. It needs no key.
 #[repr(C)]
 #[derive(Clone, Copy)]
 pub struct WeftPaymentVerifier {
-    /// The encoded trusted committee.
+    /// The file of `weft firmware provision`; further bytes may follow.
     pub committee: *const u8,
     /// Length of the committee or of its flash, in bytes.
     pub committee_bytes: usize,
     /// The account that is paid.
     pub account: [u8; 32],
-    /// Memory for handovers, or null.
+    /// `WEFT_HANDOVER_BYTES` of memory, apart from `committee`. NULL: no handovers.
     pub memory: *mut c_void,
     /// Length of the memory, in bytes.
     pub memory_bytes: usize,
-    /// Any pointer, or null.
+    /// Passed to `read` unchanged.
     pub context: *mut c_void,
-    /// Reads `count` bytes of the proof; returns 0 on success.
+    /// Reads bytes of the proof, each once and in order. Returns 0 on success. May wait.
     pub read: Option<
         unsafe extern "C" fn(
             context: *mut c_void,
@@ -60,22 +60,22 @@ pub struct WeftPaymentVerifier {
     >,
 }
 
-/// A verified payment, with the layout of the header.
+/// A transfer to the account that the ledger has applied.
 #[repr(C)]
 pub struct WeftPayment {
     /// The account that has paid.
     pub payer: [u8; 32],
-    /// The id of the transfer.
+    /// Id of the transfer.
     pub body: [u8; 32],
-    /// The sum of the outputs to the account.
+    /// Sum of the outputs to the account.
     pub amount: u64,
-    /// The ledger time of the transfer, in ms since 1970.
+    /// Ledger time of the transfer, in ms since 1970.
     pub time_ms: u64,
     /// The reference.
     pub reference: [u8; WEFT_PAYMENT_REFERENCE_BYTES_MAX],
     /// Length of the reference, in bytes.
     pub reference_bytes: usize,
-    /// A later committee in the memory of the verifier, or null.
+    /// NULL, or a later committee in the memory: store and use a copy.
     pub committee: *const u8,
     /// Length of that committee, in bytes.
     pub committee_bytes: usize,
@@ -110,7 +110,7 @@ impl WeftPaymentVerifier {
     }
 }
 
-/// Checks the trusted committee, and writes its epoch.
+/// Checks the trusted committee, and writes its epoch, for the parameter `trust` of a request.
 ///
 /// # Safety
 ///
@@ -129,7 +129,9 @@ pub unsafe extern "C" fn weft_payment_epoch(
     unsafe { verifier.open() }.map(|opened| *epoch = opened.epoch()).err().unwrap_or(WEFT_OK)
 }
 
-/// Verifies a proof of `proof_bytes`, writes its payment, and accepts that payment once.
+/// Verifies a proof, and stores in the journal that its payment is accepted. `WEFT_OK` is returned
+/// at most once per payment. The firmware then checks amount and reference, and acts. `payment` is
+/// also written with `WEFT_PAYMENT_REPEATED`. The call needs up to 13 kB of stack.
 ///
 /// # Safety
 ///

@@ -10,37 +10,37 @@ use weft_client::tiny::{
 
 use crate::journal::error::of_journal;
 
-/// The payment, or a later one, is accepted already.
+/// No service: this payment or a later one is accepted already.
 pub const WEFT_PAYMENT_REPEATED: c_int = -80;
-/// The ledger has refused the transfer.
+/// No service: the ledger has refused the transfer.
 pub const WEFT_PAYMENT_REFUSED: c_int = -81;
-/// The transfer pays another account.
+/// No service: the transfer pays another account.
 pub const WEFT_PAYMENT_FOREIGN: c_int = -82;
-/// The transfer names another network.
+/// Not proven: the transfer names another network.
 pub const WEFT_PAYMENT_NETWORK: c_int = -83;
-/// The proof is damaged or forged, or is not that of a transfer.
+/// Not proven: the proof is damaged or forged, or has no transfer.
 pub const WEFT_PAYMENT_INVALID: c_int = -84;
-/// The trusted committee did not sign the proof.
+/// Not proven: the trusted committee did not sign the proof.
 pub const WEFT_PAYMENT_UNTRUSTED: c_int = -85;
-/// The next committee does not fit into the memory.
+/// Not proven: the next committee does not fit into the memory.
 pub const WEFT_PAYMENT_HANDOVER: c_int = -86;
-/// The trusted committee is damaged.
+/// Not proven: the trusted committee is damaged.
 pub const WEFT_PAYMENT_COMMITTEE: c_int = -87;
-/// The function that reads the proof has failed.
+/// Not proven: the function `read` has failed.
 pub const WEFT_PAYMENT_READ: c_int = -88;
-/// The amount is zero, or the reference is too long.
+/// Not sealed: the amount is 0, or the reference is too long.
 pub const WEFT_PAYMENT_ORDER: c_int = -90;
-/// The number of the order is zero, or lower than the last one.
+/// Not sealed: the number is 0, or lower than the last one.
 pub const WEFT_PAYMENT_NUMBER: c_int = -91;
-/// The registration is not delivered.
+/// Not sealed: the device is not registered. Deliver the next message of the journal first.
 pub const WEFT_PAYMENT_UNREGISTERED: c_int = -92;
-/// The balance is too low.
+/// Not paid: the balance is too low.
 pub const WEFT_PAYMENT_INSUFFICIENT: c_int = -93;
-/// The receiver cannot take the amount.
+/// Not paid: the receiver is retired, or is new and gets too little.
 pub const WEFT_PAYMENT_RECEIVER: c_int = -94;
-/// The order has expired.
+/// Not paid: the order has expired.
 pub const WEFT_PAYMENT_EXPIRED: c_int = -95;
-/// The sequence is used, perhaps by this order.
+/// The sequence is used, perhaps by this order. Only the history of the account tells.
 pub const WEFT_PAYMENT_UNKNOWN: c_int = -96;
 
 pub(super) const fn of_proof(error: PaymentError) -> c_int {

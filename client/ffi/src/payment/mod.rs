@@ -1,7 +1,9 @@
 //! Payment functions of the C interface. The journal has their state.
 
-mod accept;
+// In the order of the header.
 mod error;
 mod order;
+
+mod accept;
 
 pub(crate) use self::error::error_text;

@@ -21,20 +21,20 @@ pub const WEFT_PAYMENT_SEALED_BYTES: usize = 2658;
 
 const _: () = assert!(WEFT_PAYMENT_SEALED_BYTES == sealed_bytes(SCHEME, 2 + 40 + 64, false) + 32);
 
-/// A payment that the device makes, with the layout of the header.
+/// A payment that the device makes.
 #[repr(C)]
 pub struct WeftPaymentOrder {
-    /// Number of the order.
+    /// Ascends from 1. Each number pays at most once.
     pub number: u64,
-    /// The receiving account.
+    /// The receiving account; see `weft_address_parse`.
     pub to: [u8; 32],
-    /// The amount, in base units.
+    /// The amount in base units, above 0.
     pub amount: u64,
-    /// The reference, or null.
+    /// The reference, whose meaning payer and receiver agree on. May be NULL.
     pub reference: *const c_void,
-    /// Length of the reference, in bytes.
+    /// Length of the reference: at most `WEFT_PAYMENT_REFERENCE_BYTES_MAX`.
     pub reference_bytes: usize,
-    /// Ledger time from which the order cannot take effect, or 0.
+    /// Ledger time from which the order cannot take effect; 0 = never.
     pub expires_ms: u64,
 }
 
@@ -54,7 +54,9 @@ unsafe fn order_at<'a>(order: *const WeftPaymentOrder) -> Option<PaymentOrder<'a
     Some(order)
 }
 
-/// Writes the transfer of `order` to `out`.
+/// Writes the transfer of an order, which is posted like a message of the journal. The same order
+/// gives the same bytes, also after a restart, until an order with a higher number is sealed. Of
+/// different orders with one number, at most one takes effect. Needs `weft_journal_set_sender`.
 ///
 /// # Safety
 ///
@@ -86,7 +88,9 @@ pub unsafe extern "C" fn weft_payment_seal(
     }
 }
 
-/// Takes a delivery receipt for `order`. Writes the number of a pending message to `number`.
+/// As `weft_journal_handle_answer`, for the last sealed order. `WEFT_OK`: the order has paid. After
+/// each result with the prefix `WEFT_JOURNAL_`, the order can still take effect: send it again
+/// later.
 ///
 /// # Safety
 ///
@@ -124,7 +128,8 @@ pub unsafe extern "C" fn weft_payment_handle_answer(
     }
 }
 
-/// Writes the number of the last sealed order, and the commit of the last accepted payment.
+/// Writes the number of the last sealed order, and the commit of the last accepted payment. Each is
+/// 0 before the first one, and each pointer may be NULL.
 ///
 /// # Safety
 ///

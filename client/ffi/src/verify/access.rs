@@ -18,40 +18,41 @@ use super::{
 };
 use crate::{device::slice, error::WEFT_NULL};
 
-/// Read a stream.
+/// Action on a device: read a stream.
 pub const WEFT_ACTION_READ: u16 = 1;
-/// Send a command.
+/// Action on a device: send a command.
 pub const WEFT_ACTION_COMMAND: u16 = 2;
-/// Disable the device.
+/// Action on a device: disable it.
 pub const WEFT_ACTION_DISABLE: u16 = 4;
-/// Enable the device, or replace its key.
+/// Action on a device: enable it, or replace its key.
 pub const WEFT_ACTION_MANAGE: u16 = 8;
 
-/// An action that an account requests on a device, with the layout of the header.
+/// An action that an account requests on a device.
 #[repr(C)]
 pub struct WeftRequest {
     /// Address of the device.
     pub device: [u8; 32],
     /// Address of the requester.
     pub requester: [u8; 32],
-    /// Id of the last Grant of the chain; zero for none.
+    /// Id of the last Grant of the chain; zero for the owner.
     pub grant: [u8; 32],
-    /// The action.
+    /// One of the constants `WEFT_ACTION_*`.
     pub action: u16,
-    /// Name of the stream or command.
+    /// Name of the stream or command; ends with a zero byte.
     pub scope: *const c_char,
 }
 
-/// An allowed request, with the layout of the header.
+/// An allowed request.
 #[repr(C)]
 pub struct WeftAccess {
     /// Ledger time of the proven state, in ms since 1970.
     pub time_ms: u64,
-    /// Id of the key of the requester; zero if unknown.
+    /// Id of the key that authenticates the requester; zero if the proof lacks its Device.
     pub requester_key: [u8; 32],
 }
 
-/// Checks that a state proof allows a request.
+/// Checks that a state proof allows the request. The caller authenticates the requester. The proof
+/// is the answer to `GET /v1/proofs/objects/grant/ID?device=ADDRESS`.
 ///
 /// # Safety
 ///

@@ -10,13 +10,13 @@ pub const WEFT_BUSY: c_int = -20;
 pub const WEFT_ARGUMENT: c_int = -21;
 /// The trusted committee did not sign the input.
 pub const WEFT_INVALID: c_int = -22;
-/// The proof is too old.
+/// The proof is older than `age_max_ms`, or `now_ms` is before 2024.
 pub const WEFT_STALE: c_int = -23;
-/// The proof lacks a Device.
+/// The proof lacks the Device of the target or of a receiver.
 pub const WEFT_WITHHELD: c_int = -24;
-/// The Grant is not in force.
+/// The Grant or release is missing, expired, or of an earlier owner.
 pub const WEFT_VOID: c_int = -25;
-/// The Grant does not cover the request.
+/// The Grant is for another device, account, action or scope.
 pub const WEFT_NOT_COVERED: c_int = -26;
 /// The device or the requester is disabled.
 pub const WEFT_DISABLED: c_int = -27;
@@ -24,9 +24,9 @@ pub const WEFT_DISABLED: c_int = -27;
 pub const WEFT_MANUFACTURER: c_int = -28;
 /// The release is for another model.
 pub const WEFT_MODEL: c_int = -29;
-/// The release is no upgrade.
+/// The version is not higher than the installed one.
 pub const WEFT_NOT_NEWER: c_int = -30;
-/// A part differs from the release.
+/// The part is not the next one of the release.
 pub const WEFT_PART: c_int = -31;
 
 pub(super) fn of_offline(error: impl Into<OfflineError>) -> c_int {

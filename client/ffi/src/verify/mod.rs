@@ -1,11 +1,13 @@
 //! Offline verification for C (feature `verify`): access checks, handovers and firmware updates.
 //!
-//! The checks are those of `weft_client::offline`, whose decoders allocate. [`arena`] serves these
+//! The checks are those of `weft_client::offline`, whose decoders allocate. `arena` serves these
 //! allocations from memory of the caller, so the firmware needs no heap.
+
+// In the order of the header.
+mod error;
 
 mod access;
 mod arena;
-mod error;
 mod update;
 
 use core::ffi::{CStr, c_char, c_int, c_void};
@@ -26,7 +28,7 @@ use crate::{
     error::{WEFT_MEMORY, WEFT_NULL, WEFT_OK, WEFT_ROOM},
 };
 
-/// Memory for the allocations whose size does not depend on the input, in bytes.
+/// The part of `WEFT_VERIFY_BYTES` that does not depend on the input.
 pub const WEFT_VERIFY_BASE_BYTES: usize = 16384;
 /// Memory per byte of the committee: its keys, and the lists around them.
 const COMMITTEE_FACTOR: usize = 2;
@@ -36,20 +38,21 @@ const INPUT_FACTOR: usize = 4;
 /// Maximum length of a text argument, which bounds the memory for its copies.
 const TEXT_BYTES_MAX: usize = 128;
 
-/// Trust anchor, clock and memory of a check, with the layout of the header.
+/// Trust anchor, clock and memory of a check.
 #[repr(C)]
 pub struct WeftVerifier {
-    /// Memory for the allocations of a check.
+    /// `WEFT_VERIFY_BYTES` of memory, aligned to 8. Free for other uses between calls.
     pub memory: *mut c_void,
     /// Length of the memory, in bytes.
     pub memory_bytes: usize,
-    /// The encoded trusted committee.
+    /// The trusted committee, from `weft firmware provision` or `weft_committee_advance`.
     pub committee: *const u8,
     /// Length of the committee, in bytes.
     pub committee_bytes: usize,
-    /// The current time, in ms since 1970.
+    /// Milliseconds since 1970. Without a clock: a timer, plus `time_ms` of the newest result or at
+    /// first the time of the firmware's build.
     pub now_ms: u64,
-    /// Maximum age of a proof, in ms.
+    /// Maximum age of a proof: the longest time for which a revocation may stay unknown.
     pub age_max_ms: u64,
 }
 
@@ -91,7 +94,8 @@ impl WeftVerifier {
     }
 }
 
-/// Verifies a handover, and writes the committee that it leads to.
+/// Verifies a handover, and writes the committee of its epoch to `out`, which must not overlap an
+/// input. `GET /v1/network/configs/EPOCH` has the handover. An old handover changes nothing.
 ///
 /// # Safety
 ///

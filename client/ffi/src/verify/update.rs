@@ -15,17 +15,18 @@ use crate::{
     error::{WEFT_AGAIN, WEFT_MEMORY, WEFT_NULL, WEFT_OK},
 };
 
-/// Length of each part of an image but the last.
+/// Length of each part of a firmware image but the last.
 pub const WEFT_PART_BYTES: usize = 65536;
 
 const _: () = assert!(WEFT_PART_BYTES == PART_BYTES);
 // An update outlives the memory of its check, so it must own no allocation.
 const _: () = assert!(!core::mem::needs_drop::<WeftUpdate>());
 
-/// Check of an image; opaque to C. Borrows the manifest of the caller. `None` after a failed start.
+/// The check of a firmware image, in `weft_update_size()` bytes of the caller's memory.
+// Borrows the manifest of the caller. `None` after a failed start.
 pub struct WeftUpdate(Option<ImageCheck<'static>>);
 
-/// An accepted release, with the layout of the header.
+/// A release that the device may install if each part matches.
 #[repr(C)]
 pub struct WeftRelease {
     /// Ledger time of the proven state, in ms since 1970.
@@ -36,14 +37,16 @@ pub struct WeftRelease {
     pub parts: usize,
 }
 
-/// Returns the size of the memory for `weft_update_init`, in bytes.
+/// Returns the size of the memory for an update.
 // SAFETY: no other symbol of this name exists: the prefix is this library's.
 #[unsafe(no_mangle)]
 pub extern "C" fn weft_update_size() -> usize {
     size_of::<WeftUpdate>()
 }
 
-/// Checks the release of a manifest, and starts the check of its image.
+/// Checks the release in a file of `weft firmware manifest`. `manufacturer` is an address as text,
+/// and `installed` is `MODEL/MAJOR.MINOR.PATCH`. The manifest must stay unchanged until the update
+/// ends.
 ///
 /// # Safety
 ///
@@ -95,7 +98,8 @@ pub unsafe extern "C" fn weft_update_init(
     unsafe { verifier.run(input, check) }
 }
 
-/// Checks the next part. Returns 0 after the last part, 1 before.
+/// Checks the next part of the image. Returns `WEFT_AGAIN` while parts remain, and `WEFT_OK` after
+/// the last one: only then activate the image. After `WEFT_PART`, fetch the same part again.
 ///
 /// # Safety
 ///
