@@ -22,7 +22,6 @@ mod counts;
 mod data;
 mod deny;
 mod guides;
-mod header;
 mod inputs;
 mod js;
 mod links;

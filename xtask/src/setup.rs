@@ -16,6 +16,7 @@ pub(crate) struct Tool {
     version: &'static str,
 }
 
+pub(crate) const CBINDGEN: Tool = Tool { name: "cbindgen", version: "0.29.4" };
 pub(crate) const DENY: Tool = Tool { name: "cargo-deny", version: "0.19.0" };
 pub(crate) const NEXTEST: Tool = Tool { name: "cargo-nextest", version: "0.9.143" };
 
@@ -25,7 +26,7 @@ const BUILD: &str = "target/tools/build";
 pub(crate) fn all() -> Result<()> {
     let shell = Shell::streaming()?;
     shell.run(&Command::new("sh xtask/setup.sh check"))?;
-    for tool in [NEXTEST, DENY] {
+    for tool in [NEXTEST, DENY, CBINDGEN] {
         println!("setup: ok, {} is {}", tool.name, tool.path(&shell)?.display());
     }
     Ok(())
@@ -48,7 +49,8 @@ impl Tool {
         Ok(Command::new(&format!("{} {arguments}", self.name)).at(&self.path(shell)?))
     }
 
-    fn path(&self, shell: &Shell) -> Result<PathBuf> {
+    /// Installs the program if necessary.
+    pub(crate) fn path(&self, shell: &Shell) -> Result<PathBuf> {
         let Self { name, version } = self;
         let own = shell.root().join("target/tools/bin").join(name);
         for program in [PathBuf::from(name), own.clone()] {

@@ -1,7 +1,7 @@
 //! Build, header check and size of the tiny client for C.
 //!
 //! `client/c` has neither `std` nor an allocator, so a dependency that needs one breaks the build.
-//! The header is compared with the sources ([`header`]). All C examples are compiled with all
+//! The headers must be those that cbindgen generates. All C examples are compiled with all
 //! warnings. The one that measures runs here, with a seed and with an external signer. The tests of
 //! `weft-gateway` run the examples that post. The feature `verify` is built too, and must pass the
 //! shared vectors of offline verification.
@@ -14,9 +14,9 @@
 
 use anyhow::{Context as _, Result, bail};
 
-use crate::header;
 use crate::lints;
 use crate::lock;
+use crate::setup::CBINDGEN;
 use crate::shell::{Command, Shell};
 use crate::steps::Passed;
 
@@ -46,7 +46,7 @@ const VERIFIES: &str =
 
 /// Lints, builds, compares, compiles and measures.
 pub(crate) fn step(shell: &Shell) -> Result<Passed> {
-    let items = header::check(shell)?;
+    check_headers(shell)?;
     lock::take_over(shell, "client/c")?;
     for features in ["", "--features verify"] {
         lints::lint(shell, &format!("{} {features}", BUILD.trim_start_matches("cargo build")))?;
@@ -84,9 +84,22 @@ pub(crate) fn step(shell: &Shell) -> Result<Passed> {
     );
     let figures = figures.trim();
     shell.say(&format!("{figures}\n{code}\n{verified}"))?;
-    let note =
-        format!("{items} items as in the headers; {figures} (this machine); {code}; {verified}");
+    let note = format!("{figures} (this machine); {code}; {verified}");
     Ok(Passed { note, unchecked })
+}
+
+/// Fails unless the committed headers are those that the sources generate.
+fn check_headers(shell: &Shell) -> Result<()> {
+    let cbindgen = CBINDGEN.path(shell)?.display().to_string();
+    let generate = Command::new("sh client/c/headers.sh target/tiny/include");
+    shell.run(&generate.env("CBINDGEN", &cbindgen))?;
+    let compare = Command::new("diff -ru client/c/include target/tiny/include");
+    let (is_same, difference) = shell.output(&compare)?;
+    if !is_same {
+        shell.say(&difference)?;
+        bail!("the C headers are out of date; run `CBINDGEN={cbindgen} sh client/c/headers.sh`");
+    }
+    Ok(())
 }
 
 /// Generates the portable client. Built for 32-bit x86, it must sign as the library does, and pass
