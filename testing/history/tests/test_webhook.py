@@ -181,3 +181,14 @@ class Series(WebhookTest):
             self.received.clear()
             self.weft(f"forward {self.url} --once --streams {stream} {flags}", **SIGNED)
             self.assertCountEqual([message["value"] for message in self.received], values)
+
+    def test_each_omitted_stream_gets_a_note(self) -> None:
+        self.listen()
+        streams = [f"shared/{number}" for number in range(17)]
+        for stream in streams:
+            for number in (1, 2):
+                self.weft(f"post {stream} --data {number} --key net/demo{number}.key")
+        command = f"forward {self.url} --once --streams shared/* --cursor notes"
+        notes = self.notes(command, **SIGNED)
+        for stream in streams:
+            self.assertEqual(notes.count(f'several accounts post to "{stream}"'), 1, notes)

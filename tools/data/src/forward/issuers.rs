@@ -27,7 +27,7 @@ const STREAMS_MAX: usize = 1 << 16;
 /// Time for which an answer admits readings. Each stream costs one request in that time.
 const ADMITS_FOR: Duration = Duration::from_secs(600);
 
-/// Maximum number of notes on omitted readings.
+/// Maximum number of accounts that get a note on their omitted readings.
 const NOTES_MAX: usize = 16;
 
 pub(super) struct IssuerFilter {
@@ -79,6 +79,13 @@ impl IssuerFilter {
             None => {
                 let answer = self.look_up(message).await?;
                 let verdict = answer.admits(issuer, *committed);
+                // Each such stream gets a note, because the user's own readings can be among them.
+                if answer.admits_nobody() && !self.is_omitted(stream) {
+                    self.output.note(&format!(
+                        "note: several accounts post to {stream:?}, so its readings are omitted; \
+                         --all-issuers sends them, and a new --cursor also the earlier ones"
+                    ));
+                }
                 if self.answers.len() >= STREAMS_MAX {
                     self.answers.clear();
                 }
@@ -86,25 +93,25 @@ impl IssuerFilter {
                 verdict
             }
         };
-        if !is_admitted {
-            self.report_omission(stream, issuer);
+        if !is_admitted && !self.is_omitted(stream) {
+            self.report_other_sensor(stream, issuer);
         }
         Ok(is_admitted)
     }
 
-    fn report_omission(&mut self, stream: &str, issuer: &str) {
-        let is_ambiguous = self.answers.get(stream).is_some_and(|it| it.signers.is_empty());
-        let subject = if is_ambiguous { stream } else { issuer };
-        if self.reported.len() >= NOTES_MAX || self.reported.iter().any(|one| one == subject) {
+    fn report_other_sensor(&mut self, stream: &str, issuer: &str) {
+        if self.reported.len() >= NOTES_MAX || self.reported.iter().any(|one| one == issuer) {
             return;
         }
-        self.reported.push(subject.to_owned());
-        let cause = if is_ambiguous {
-            format!("several accounts post to {stream:?}, so its readings are omitted")
-        } else {
-            format!("{stream:?} means another sensor, so the readings of {issuer} are omitted")
-        };
-        self.output.note(&format!("note: {cause}; --all-issuers sends them"));
+        self.reported.push(issuer.to_owned());
+        self.output.note(&format!(
+            "note: {stream:?} means another sensor, so the readings of {issuer} are omitted; \
+             --all-issuers sends them"
+        ));
+    }
+
+    fn is_omitted(&self, stream: &str) -> bool {
+        self.answers.get(stream).is_some_and(Answer::admits_nobody)
     }
 
     async fn look_up(&self, message: &Message) -> Result<Answer, Failure> {
@@ -138,6 +145,10 @@ impl IssuerFilter {
 }
 
 impl Answer {
+    const fn admits_nobody(&self) -> bool {
+        self.is_ambiguous && self.signers.is_empty()
+    }
+
     fn admits(&self, issuer: &str, committed: u64) -> bool {
         let has_signed = |signer: &StreamSigner| {
             signer.issuer == issuer && signer.until.is_none_or(|end| committed <= end)
