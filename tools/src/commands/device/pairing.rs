@@ -412,6 +412,7 @@ pub(super) async fn login(args: LoginArgs, output: Output) -> Result<(), Failure
     let login = client.login_at((trust, account), pinned, (device, &*key), &seed).await;
     let login = login.map_err(|error| match error {
         LoginError::Client(error) => gateway_failure(&args.gateway.gateway, error),
+        LoginError::Handshake(PeerError::Key(error)) => Failure::from(error),
         LoginError::Handshake(refusal @ PeerError::Refused(_)) => {
             Failure::new(Exit::Refused, refusal)
                 .next("check the device with `weft device show`, and devices.owners of the gateway")
