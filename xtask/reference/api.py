@@ -11,6 +11,7 @@ import markdown
 METHODS = ("get", "post", "put", "delete")
 REFERENCE = re.compile(r"#/components/schemas/(\w+)")
 SHARED = "objects"
+FIELD_COLUMNS = ("Field", "Type", "Meaning")
 # The titles of the pages, in the order of the index, by the tags of the operations.
 TITLES = {
     "submit": "Submit",
@@ -129,14 +130,42 @@ def about(described: dict[str, Any]) -> str:
 def component(name: str, schema: dict[str, Any]) -> list[str]:
     """Describes one object with its fields."""
     lines = [f"### {name}", "", *paragraphs(about(schema))]
+    options = schema.get("oneOf", [])
+    if options and all("title" in option for option in options):
+        return lines + variants(options)
     if "properties" not in schema:
         return [*lines, f"Values: {kind(schema)}.", ""]
+    return lines + markdown.table(FIELD_COLUMNS, fields(schema))
+
+
+def variants(options: list[dict[str, Any]]) -> list[str]:
+    """Describes the variants of a tagged object. Variants with the same fields share their rows."""
+    meanings = []
+    groups: dict[tuple[tuple[str, str, str], ...], list[str]] = {}
+    tag = ""
+    for option in options:
+        title = markdown.code(option["title"])
+        meanings.append((title, about(option)))
+        own = dict(option["properties"])
+        tag = next(field for field, of in own.items() if of.get("enum") == [option["title"]])
+        del own[tag]
+        groups.setdefault(tuple(fields({**option, "properties": own})), []).append(title)
+    rows = []
+    for shared, titles in groups.items():
+        for index, row in enumerate(shared):
+            rows.append(("" if index else ", ".join(titles), *row))
+    lines = markdown.table((markdown.code(tag), "Meaning"), meanings)
+    return lines + markdown.table((markdown.code(tag), *FIELD_COLUMNS), rows)
+
+
+def fields(schema: dict[str, Any]) -> list[tuple[str, str, str]]:
+    """Makes one row for each field of an object."""
     required = schema.get("required", [])
     rows = []
     for field, of in schema["properties"].items():
         mark = "" if field in required else " (optional)"
         rows.append((markdown.code(field) + mark, kind(of), about(of)))
-    return lines + markdown.table(("Field", "Type", "Meaning"), rows)
+    return rows
 
 
 def kind(schema: dict[str, Any]) -> str:

@@ -72,6 +72,36 @@ class Pages(unittest.TestCase):
             self.assertEqual([name for name, text in made.items() if heading in text], [home])
         self.assertIn("[Id](objects.md#id)", made["api/market.md"])
 
+    def test_variants(self) -> None:
+        """A tagged object lists its variants, and the fields that they have beside the tag."""
+
+        def variant(title: str, **own: object) -> dict[str, object]:
+            properties = {"kind": {"enum": [title]}, **own}
+            about = {"title": title, "description": f"A {title}."}
+            return {**about, "properties": properties, "required": ["kind", "to"]}
+
+        to = {"type": "string", "description": "Receiver."}
+        memo = {"type": "string", "description": "Reference."}
+        options = [variant("gift", to=to, memo=memo), variant("halt")]
+        options.append(variant("loan", to=to, memo=memo))
+        expected = """\
+### Said
+
+| `kind` | Meaning |
+|---|---|
+| `gift` | A gift. |
+| `halt` | A halt. |
+| `loan` | A loan. |
+
+| `kind` | Field | Type | Meaning |
+|---|---|---|---|
+| `gift`, `loan` | `to` | string | Receiver. |
+|  | `memo` (optional) | string | Reference. |
+"""
+        self.assertEqual("\n".join(api.component("Said", {"oneOf": options})), expected)
+        untagged = api.component("Id", {"oneOf": [{"type": "string"}, {"type": "integer"}]})
+        self.assertIn("Values: string or integer.", untagged)
+
     def test_settings(self) -> None:
         """Doc comments of fields, with the default in a column of its own."""
         code = "pub struct A {\n    /// Port. Default `1`: free.\n    #[a]\n    pub port: u16,\n}\n"
