@@ -28,12 +28,7 @@ mod stop;
 mod supervise;
 
 #[doc(hidden)]
-pub use api::routes::explorer::report_verifier;
-/// Serves the files of a page, for the console of a site.
-#[doc(hidden)]
-pub mod assets {
-    pub use crate::api::routes::explorer::{Asset, HTML, SCRIPT, STYLES, routes_of};
-}
+pub use api::routes::explorer::{asset_routes, report_verifier};
 pub use api::services::market::FaucetRequest;
 pub use clock::{Clock, ClockDoubt, is_clock_synchronised};
 #[doc(hidden)]

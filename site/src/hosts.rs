@@ -168,9 +168,8 @@ fn is_name(text: &str) -> bool {
 
 /// The name of this machine, without its domain.
 pub(crate) fn machine_name() -> Option<String> {
-    let stored = weft_durable::read_text("/etc/hostname").ok();
-    let name = stored.or_else(|| std::env::var("COMPUTERNAME").ok())?;
-    Some(name.trim().split('.').next()?.to_ascii_lowercase()).filter(|name| !name.is_empty())
+    let name = gethostname::gethostname().into_string().ok()?;
+    Some(name.split('.').next()?.to_ascii_lowercase()).filter(|name| !name.is_empty())
 }
 
 #[cfg(test)]

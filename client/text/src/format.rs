@@ -2,6 +2,8 @@
 
 use std::ops::Range;
 
+use jiff::{Timestamp, tz::Offset};
+use unicode_width::UnicodeWidthStr as _;
 use weft_client::host::{
     content::{Decoded, NamedValue, foreign},
     locks::LockKind,
@@ -142,17 +144,23 @@ pub fn clock(time_ms: u64) -> String {
 
 /// Date and time of day, such as `2026-11-26 09:02:03.045 UTC`.
 pub fn date(time_ms: u64) -> String {
-    // Howard Hinnant's `civil_from_days`: years begin in March, so the leap day comes last.
-    let days = time_ms / 86_400_000 + 719_468;
-    let era = days / 146_097;
-    let day_of_era = days % 146_097;
-    let year = (day_of_era - day_of_era / 1_460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
-    let day_of_year = day_of_era - (365 * year + year / 4 - year / 100);
-    let from_march = (5 * day_of_year + 2) / 153;
-    let day = day_of_year - (153 * from_march + 2) / 5 + 1;
-    let month = if from_march < 10 { from_march + 3 } else { from_march - 9 };
-    let year = year + era * 400 + u64::from(month <= 2);
-    format!("{year:04}-{month:02}-{day:02} {} UTC", clock(time_ms))
+    match i64::try_from(time_ms).ok().and_then(|ms| Timestamp::from_millisecond(ms).ok()) {
+        Some(instant) => {
+            format!("{} {} UTC", Offset::UTC.to_datetime(instant).date(), clock(time_ms))
+        }
+        // The calendar ends with the year 9999, but anybody can state a later time.
+        None => format!("{time_ms} ms after 1970-01-01 00:00:00 UTC"),
+    }
+}
+
+/// The columns that `text` takes in a terminal.
+pub fn columns(text: &str) -> usize {
+    text.width()
+}
+
+/// `text` with spaces up to `width` columns. The padding of `format!` counts characters instead.
+pub fn padded(text: &str, width: usize) -> String {
+    format!("{text}{}", " ".repeat(width.saturating_sub(columns(text))))
 }
 
 /// Writes `word` as one argument of a shell.
@@ -219,6 +227,7 @@ mod tests {
 
     #[test]
     fn date_matches_the_gregorian_calendar() {
+        assert_eq!(date(u64::MAX), "18446744073709551615 ms after 1970-01-01 00:00:00 UTC");
         assert_eq!(date(0), "1970-01-01 00:00:00.000 UTC");
         assert_eq!(date(951_782_400_000), "2000-02-29 00:00:00.000 UTC");
         assert_eq!(date(1_794_819_723_045), "2026-11-16 09:02:03.045 UTC");

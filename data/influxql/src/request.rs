@@ -1,6 +1,6 @@
 //! Request: the parameters and the token of `/query`, as the clients of InfluxDB send them.
 
-use base64::{Engine as _, engine::general_purpose::STANDARD};
+use data_encoding::BASE64;
 
 use crate::{
     error::Result,
@@ -80,7 +80,7 @@ pub fn token(authorization: Option<&str>, query: &str) -> Option<String> {
         let token = match scheme.to_ascii_lowercase().as_str() {
             "bearer" | "token" => value.trim().to_owned(),
             "basic" => {
-                let pair = String::from_utf8(STANDARD.decode(value.trim()).ok()?).ok()?;
+                let pair = String::from_utf8(BASE64.decode(value.trim().as_bytes()).ok()?).ok()?;
                 pair.split_once(':')?.1.to_owned()
             }
             _ => return None,

@@ -2,7 +2,7 @@
 
 use std::{fs, sync::Arc};
 
-use base64::{Engine as _, engine::general_purpose::STANDARD};
+use data_encoding::BASE64;
 use rustls::{
     ClientConfig, NamedGroup, RootCertStore,
     crypto::{
@@ -46,7 +46,7 @@ pub(crate) async fn read<const N: usize>(io: &mut (impl AsyncRead + Unpin)) -> [
 
 /// Encodes a PEM file (RFC 7468) with a single line.
 fn pem(label: &str, der: &[u8]) -> String {
-    format!("-----BEGIN {label}-----\n{}\n-----END {label}-----\n", STANDARD.encode(der))
+    format!("-----BEGIN {label}-----\n{}\n-----END {label}-----\n", BASE64.encode(der))
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -275,7 +275,7 @@ impl ResolvesServerCert for Certificate {
 mod tests {
     use std::fs;
 
-    use base64::{Engine as _, engine::general_purpose::STANDARD};
+    use data_encoding::BASE64;
 
     use super::*;
 
@@ -299,7 +299,7 @@ mod tests {
     }
 
     fn pem(label: &str, der: &[u8]) -> String {
-        format!("-----BEGIN {label}-----\n{}\n-----END {label}-----\n", STANDARD.encode(der))
+        format!("-----BEGIN {label}-----\n{}\n-----END {label}-----\n", BASE64.encode(der))
     }
 
     #[test]

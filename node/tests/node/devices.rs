@@ -2,7 +2,7 @@
 
 use std::pin::pin;
 
-use base64::{Engine as _, prelude::BASE64_URL_SAFE_NO_PAD};
+use data_encoding::BASE64URL_NOPAD;
 use futures_util::TryStreamExt as _;
 use serde_json::{Value, json};
 use tokio::time::timeout;
@@ -407,7 +407,7 @@ async fn the_did_document_follows_owner_key_and_state() {
         let document = fleet.api.get(&path).await.expect(200).json;
         assert!(document["id"] == did(&fleet.sensor) && document["controller"] == did(owner));
         let method = &document["verificationMethod"][0];
-        let bytes = key.map(|key| BASE64_URL_SAFE_NO_PAD.encode(key.public_key().as_bytes()));
+        let bytes = key.map(|key| BASE64URL_NOPAD.encode(key.public_key().as_bytes()));
         let jwk = bytes.map(|bytes| json!({ "kty": "AKP", "alg": "ML-DSA-44", "pub": bytes }));
         assert_eq!(method["publicKeyJwk"], json!(jwk));
         assert_eq!(document["authentication"][0], method["id"]);

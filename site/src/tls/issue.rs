@@ -11,6 +11,7 @@ use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
     KeyUsagePurpose, SanType, SerialNumber,
 };
+use rustls::pki_types::{CertificateDer, PrivatePkcs8KeyDer, pem::PemObject as _};
 use weft_sdk::{Error, site::code::is_host};
 use yasna::{Tag, models::ObjectIdentifier, parse_der};
 
@@ -221,7 +222,8 @@ pub(super) fn create_key(path: &Path) -> Result<KeyPair, Error> {
 
 fn read_key(path: &Path) -> Result<Option<KeyPair>, Error> {
     let Some(text) = read_optional(path)? else { return Ok(None) };
-    let key = from_pem("PRIVATE KEY", &text).and_then(|der| KeyPair::try_from(der).ok());
+    let der = PrivatePkcs8KeyDer::from_pem_slice(text.as_bytes()).ok();
+    let key = der.and_then(|der| KeyPair::try_from(&der).ok());
     key.map(Some).ok_or_else(|| {
         Error::usage(format!("{} has no key", path.display()))
             .next("remove the folder tls; each login from another machine must then be repeated")
@@ -230,13 +232,8 @@ fn read_key(path: &Path) -> Result<Option<KeyPair>, Error> {
 
 /// The first certificate of a PEM file, if the file has one.
 fn read_der(path: &Path) -> Result<Option<Vec<u8>>, Error> {
-    Ok(read_optional(path)?.and_then(|text| from_pem("CERTIFICATE", &text)))
-}
-
-fn from_pem(label: &str, text: &str) -> Option<Vec<u8>> {
-    let (_, rest) = text.split_once(&format!("-----BEGIN {label}-----"))?;
-    let (digits, _) = rest.split_once("-----END")?;
-    BASE64.decode(String::from_iter(digits.split_whitespace()).as_bytes()).ok()
+    let Some(text) = read_optional(path)? else { return Ok(None) };
+    Ok(CertificateDer::from_pem_slice(text.as_bytes()).ok().map(|der| der.to_vec()))
 }
 
 pub(super) fn to_pem(label: &str, der: &[u8]) -> String {

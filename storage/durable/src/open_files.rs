@@ -172,32 +172,16 @@ fn open_some_files() -> Option<i32> {
 /// Raises the soft limit as far as the system allows, and returns the limit in force.
 #[cfg(unix)]
 fn raise_limit() -> usize {
-    use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
-    let ceiling = if cfg!(target_os = "macos") { macos_ceiling() } else { LIMIT_MAX };
-    let capped = |limit: Option<u64>| {
-        limit.and_then(|limit| usize::try_from(limit).ok()).map_or(ceiling, |it| it.min(ceiling))
-    };
-    let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
-    let soft = capped(current);
-    let hard = capped(maximum);
-    let raised = Rlimit { current: Some(hard as u64), maximum };
-    if soft < hard && setrlimit(Resource::Nofile, raised).is_ok() { hard } else { soft }
+    // A sandbox can forbid the change.
+    let limit = rlimit::increase_nofile_limit(LIMIT_MAX as u64)
+        .or_else(|_| rlimit::Resource::NOFILE.get_soft())
+        .expect("a process can read its own limits");
+    usize::try_from(limit).map_or(LIMIT_MAX, |limit| limit.min(LIMIT_MAX))
 }
 
 #[cfg(not(unix))]
 const fn raise_limit() -> usize {
     LIMIT_MAX
-}
-
-/// macOS reports an unlimited hard limit, and enforces `kern.maxfilesperproc`.
-#[cfg(unix)]
-fn macos_ceiling() -> usize {
-    /// OPEN_MAX, which each version allows.
-    const FALLBACK: usize = 10_240;
-    let mut sysctl = std::process::Command::new("/usr/sbin/sysctl");
-    let output = sysctl.args(["-n", "kern.maxfilesperproc"]).output().ok();
-    let value = output.and_then(|it| str::from_utf8(&it.stdout).ok()?.trim().parse().ok());
-    value.unwrap_or(FALLBACK).min(LIMIT_MAX)
 }
 
 #[cfg(test)]

@@ -12,6 +12,7 @@ use weft_node::{
     Config, Node, Setting,
     config::{ConfigError, InForce},
 };
+use weft_text::format::{columns, padded};
 
 use crate::{
     args::{environment, parse_setting},
@@ -99,7 +100,7 @@ fn print(settings: &[InForce], output: Output) -> Result<(), Failure> {
 /// TOML with the source of each value in a comment.
 fn text(settings: &[InForce]) -> String {
     let line = |setting: &InForce| format!("{} = {}", setting.name, setting.value);
-    let wide = settings.iter().map(|setting| line(setting).chars().count()).max().unwrap_or(0);
+    let wide = settings.iter().map(|setting| columns(&line(setting))).max().unwrap_or(0);
     let wide = wide.min(56);
     let mut text = String::new();
     let mut current = "";
@@ -110,7 +111,7 @@ fn text(settings: &[InForce]) -> String {
             current = &setting.section;
         }
         let origin = setting.origin.as_deref().unwrap_or("default");
-        text.push_str(&format!("{:<wide$}  # {origin}\n", line(setting)));
+        text.push_str(&format!("{}  # {origin}\n", padded(&line(setting), wide)));
     }
     text
 }

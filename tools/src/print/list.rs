@@ -4,6 +4,7 @@ use std::mem;
 
 use serde::Serialize;
 use weft_client::host::content::foreign;
+use weft_text::format::{columns, padded};
 
 use crate::{failure::Failure, output::Output};
 
@@ -59,7 +60,7 @@ impl<const N: usize> List<N> {
 fn align<const N: usize>(header: Option<[&str; N]>, mut rows: Vec<[String; N]>) -> String {
     let cell = |row: &[String; N], column: usize| row.get(column).cloned().unwrap_or_default();
     let widths = Vec::from_iter((0..N).map(|column| {
-        let widths = rows.iter().map(|row| cell(row, column).chars().count());
+        let widths = rows.iter().map(|row| columns(&cell(row, column)));
         let short = widths.clone().filter(|width| (1..=WIDTH_MAX).contains(width)).max();
         short.or(widths.max()).unwrap_or_default()
     }));
@@ -69,7 +70,7 @@ fn align<const N: usize>(header: Option<[&str; N]>, mut rows: Vec<[String; N]>) 
     for (column, width) in widths.into_iter().enumerate().filter(|(_, width)| *width > 0) {
         let width = header.as_ref().map_or(width, |names| width.max(cell(names, column).len()));
         for (line, row) in lines.iter_mut().zip(&rows) {
-            line.push_str(&format!("{:width$}  ", cell(row, column)));
+            line.push_str(&format!("{}  ", padded(&cell(row, column), width)));
         }
     }
     Vec::from_iter(lines.iter().map(|line| line.trim_end())).join("\n")
@@ -80,11 +81,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn aligns_the_used_columns_by_characters() {
+    fn aligns_the_used_columns_by_their_width() {
         let rows = [["Küche", "", "on"], ["a", "", "off"]].map(|row| row.map(str::to_owned));
         let header = Some(["NAME", "UNUSED", "STATE"]);
         assert_eq!(align(header, rows.to_vec()), "NAME   STATE\nKüche  on\na      off");
         assert_eq!(align(None, rows.to_vec()), "Küche  on\na      off");
+        let wide = [["台所", "on"], ["a", "off"]].map(|row| row.map(str::to_owned));
+        assert_eq!(align(None, wide.to_vec()), "台所  on\na     off");
     }
 
     #[test]

@@ -4,6 +4,7 @@
 
 use jiff::{Timestamp, tz::TimeZone};
 use weft_client::host::content::foreign;
+use weft_text::format::{columns, padded};
 use weft_trace::{
     Assessment, Balance, Direction, Id, Shipment, ShipmentKind, Stay, Trace, TracedEvent,
 };
@@ -95,7 +96,7 @@ impl TraceText<'_> {
     fn events(&self, direction: Direction) -> impl Iterator<Item = String> {
         let events = &self.trace.events;
         let width = |text: fn(&TracedEvent) -> &str| {
-            let longest = events.iter().map(|event| text(event).chars().count()).max();
+            let longest = events.iter().map(|event| columns(text(event))).max();
             longest.unwrap_or(0).min(COLUMN_CHARS_MAX)
         };
         let names = width(|event| &event.company.name);
@@ -104,7 +105,8 @@ impl TraceText<'_> {
         selected.map(move |(index, event)| {
             let TracedEvent { company, step, summary, id, .. } = event;
             let time = self.time(event.time);
-            let mut line = format!("{time}  {:names$}  {step:steps$}  {summary}", company.name);
+            let (name, step) = (padded(&company.name, names), padded(step, steps));
+            let mut line = format!("{time}  {name}  {step}  {summary}");
             line.extend(event.corrected.then_some(" (corrected)"));
             line.extend((!event.proved).then_some(" (not proved)"));
             // A time shows whole minutes, and must not claim an earlier one than the proof.

@@ -9,7 +9,7 @@ use weft_core::{
 };
 use weft_templates::{Needs, UnknownTime};
 use weft_text::{
-    format::{grouped, minute, span},
+    format::{columns, grouped, minute, padded, span},
     labels::labelled,
 };
 
@@ -323,12 +323,12 @@ pub(super) fn key_holder(source: &DefinedSource, device: Option<&Device>) -> Add
 /// Aligns the lines of a module below a title. The indentation marks them as the module's.
 pub fn table(title: &str, rows: &[Vec<String>]) -> String {
     let first_width = |row: &Vec<String>| match row.as_slice() {
-        [first, _] => first.chars().count(),
+        [first, _] => columns(first),
         _ => 0,
     };
     let width = rows.iter().map(first_width).max().unwrap_or(0).min(60);
     let lines = rows.iter().map(|row| match row.as_slice() {
-        [first, second] => format!("  {first:<width$}  {second}\n"),
+        [first, second] => format!("  {}  {second}\n", padded(first, width)),
         other => format!("  {}\n", other.concat()),
     });
     if rows.is_empty() { String::new() } else { format!("{title}\n{}", String::from_iter(lines)) }

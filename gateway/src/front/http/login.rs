@@ -8,7 +8,7 @@ use axum::http::{
     HeaderMap,
     header::{AUTHORIZATION, ORIGIN, REFERER},
 };
-use base64::{Engine as _, engine::general_purpose::STANDARD};
+use data_encoding::BASE64;
 use weft_formats::form;
 
 use crate::ingest::secrets::is_credential;
@@ -42,7 +42,7 @@ pub(super) fn authorization(headers: &HeaderMap) -> Option<Authorization<'_>> {
     if is("bearer") || is("token") {
         return Some(Authorization::Token(credentials));
     }
-    let bytes = STANDARD.decode(credentials).ok().filter(|_| is("basic"))?;
+    let bytes = BASE64.decode(credentials.as_bytes()).ok().filter(|_| is("basic"))?;
     String::from_utf8(bytes).ok().map(Authorization::Basic)
 }
 

@@ -19,8 +19,7 @@ use axum::{
         sse::{Event, KeepAlive},
     },
 };
-use base64::{Engine as _, engine::general_purpose::STANDARD};
-use data_encoding::HEXLOWER;
+use data_encoding::{BASE64, HEXLOWER};
 use futures_util::{Stream, stream};
 use serde::Serialize;
 use tokio::sync::{OwnedSemaphorePermit, broadcast};
@@ -319,7 +318,7 @@ fn required(api: &SharedApi, listing: &Listing, unit: &'static str, cause: &str)
     let mut response = (StatusCode::PAYMENT_REQUIRED, json.clone()).into_response();
     let headers = response.headers_mut();
     headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("application/problem+json"));
-    if let Ok(value) = HeaderValue::from_str(&STANDARD.encode(&json)) {
+    if let Ok(value) = HeaderValue::from_str(&BASE64.encode(&json)) {
         headers.insert(PAYMENT_REQUIRED, value);
     }
     response

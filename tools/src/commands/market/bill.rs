@@ -5,6 +5,7 @@ use std::{io, path::PathBuf};
 use serde_json::json;
 use weft_client::host::{Currency, content::foreign};
 use weft_sdk::{Bill, BillOptions, BillRow, BillSide};
+use weft_text::format::{columns, padded};
 
 use crate::{
     failure::Failure, files::destination::Destination, output::Output,
@@ -95,9 +96,10 @@ fn row_lines(rows: &[BillRow]) -> Vec<String> {
             row.amount.to_string(),
         ]);
     }
-    let width = table.iter().map(|[stream, ..]| stream.chars().count()).max().unwrap_or(0);
+    let width = table.iter().map(|[stream, ..]| columns(stream)).max().unwrap_or(0);
     let line = |[stream, quantity, unit, price, amount]: [String; 5]| {
-        format!("{stream:<width$}  {quantity:>9}  {unit:<11}  {price:>7}  {amount:>11}")
+        let stream = padded(&stream, width);
+        format!("{stream}  {quantity:>9}  {unit:<11}  {price:>7}  {amount:>11}")
     };
     table.into_iter().map(line).collect()
 }

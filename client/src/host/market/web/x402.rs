@@ -7,8 +7,7 @@ use axum::{
     http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header::CONTENT_TYPE},
     response::{IntoResponse as _, Response},
 };
-use base64::{Engine as _, engine::general_purpose::STANDARD};
-use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
+use data_encoding::{BASE64, HEXLOWER, HEXLOWER_PERMISSIVE};
 use serde::{Deserialize, Deserializer, de::Error as _};
 use serde_json::{Value, json};
 use weft_core::{address::NetworkKind, digest::BodyId, market::objects::Listing, tx::NetworkId};
@@ -73,7 +72,8 @@ impl Payment {
     /// The payment in the headers of a request, or the cause of a 402.
     pub(super) fn read(headers: &HeaderMap) -> Result<Self, String> {
         let header = headers.get(SIGNATURE).ok_or("the header PAYMENT-SIGNATURE is required")?;
-        let json = STANDARD.decode(header).map_err(|_| "PAYMENT-SIGNATURE is not base64")?;
+        let json =
+            BASE64.decode(header.as_bytes()).map_err(|_| "PAYMENT-SIGNATURE is not base64")?;
         match serde_json::from_slice(&json) {
             Ok(Signature { accepted: Some(accepted), .. }) if accepted.scheme != SCHEME => {
                 Err(format!("the accepted scheme is not {SCHEME}"))
@@ -158,5 +158,5 @@ pub(super) fn settlement(
 }
 
 fn encode(value: &Value) -> HeaderValue {
-    HeaderValue::try_from(STANDARD.encode(value.to_string())).expect("base64 is ASCII")
+    HeaderValue::try_from(BASE64.encode(value.to_string().as_bytes())).expect("base64 is ASCII")
 }

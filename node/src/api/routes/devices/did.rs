@@ -8,7 +8,7 @@ use axum::{
     http::header,
     response::{IntoResponse as _, Response},
 };
-use base64::{Engine as _, prelude::BASE64_URL_SAFE_NO_PAD};
+use data_encoding::BASE64URL_NOPAD;
 use serde_json::{Value, json};
 use weft_core::{
     address::Address,
@@ -100,6 +100,6 @@ fn json_web_key(key: &PublicKey) -> Option<Value> {
         Scheme::MlDsa65 => "ML-DSA-65",
         Scheme::Dilithium2 => return None,
     };
-    let bytes = BASE64_URL_SAFE_NO_PAD.encode(key.as_bytes());
+    let bytes = BASE64URL_NOPAD.encode(key.as_bytes());
     Some(json!({ "kty": "AKP", "alg": algorithm, "pub": bytes }))
 }
