@@ -14,13 +14,14 @@ use std::{
     collections::BTreeMap,
     net::Ipv4Addr,
     path::Path,
-    sync::{Arc, Mutex},
+    sync::Arc,
     time::{Duration, Instant},
 };
 
+use parking_lot::Mutex;
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
-use weft_benches::{issuer, lock};
+use weft_benches::issuer;
 use weft_client::host::market::{BuyerEndpoint, SellerEndpoint};
 use weft_core::{
     address::Address,
@@ -116,7 +117,7 @@ struct AcceptingLedger {
 
 impl AcceptingLedger {
     fn body(&self, id: BodyId) -> Option<SealedBody> {
-        let bodies = lock(&self.bodies);
+        let bodies = self.bodies.lock();
         bodies.get(&id).cloned()
     }
 }
@@ -131,7 +132,7 @@ impl Ledger for AcceptingLedger {
     }
 
     fn seal(&self, payload: Payload) -> LedgerFuture<'_, SealedBody> {
-        let mut bodies = lock(&self.bodies);
+        let mut bodies = self.bodies.lock();
         let sealed = sealed(bodies.len() as u64, payload);
         bodies.insert(sealed.body.id(), sealed.clone());
         Box::pin(async { Ok(sealed) })

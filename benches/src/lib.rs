@@ -9,10 +9,7 @@
 
 pub mod cpu;
 
-use std::{
-    collections::HashMap,
-    sync::{Mutex, MutexGuard, PoisonError},
-};
+use std::collections::HashMap;
 
 use bytes::Bytes;
 use rayon::prelude::*;
@@ -32,11 +29,6 @@ use weft_core::{
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
-
-/// Locks a mutex. Its data stays usable after a panic of another thread, which fails the run.
-pub fn lock<T: ?Sized>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
 
 /// Number of transactions that approve only transactions of the wave before, so that a wave can be
 /// created in parallel.

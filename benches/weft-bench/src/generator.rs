@@ -8,20 +8,15 @@
 //! network gets no better results. Latencies include only bodies that were sent to other nodes than
 //! the observed one; the counts include all.
 
-use std::{
-    collections::HashMap,
-    mem,
-    pin::pin,
-    sync::{Arc, Mutex},
-};
+use std::{collections::HashMap, mem, pin::pin, sync::Arc};
 
 use futures_util::StreamExt as _;
+use parking_lot::Mutex;
 use tokio::{
     sync::watch,
     task::JoinHandle,
     time::{Duration, Instant, sleep, sleep_until, timeout},
 };
-use weft_benches::lock;
 use weft_cli::failure::Failure;
 use weft_client::host::{
     ClientError, Committed, Cursor, EventFilter, EventKinds, NodeClient, NodeEvent, Tips,
@@ -187,7 +182,7 @@ pub(super) async fn send_load(
         Ok(ended) => ended.map_err(Failure::failed)??,
         Err(_) => watching.abort(),
     }
-    let mut watch = lock(&watch);
+    let mut watch = watch.lock();
     watch.give_up();
     let latencies = mem::take(&mut watch.latencies);
     let finals = mem::take(&mut watch.finals);
@@ -284,7 +279,7 @@ async fn follow(
     let mut events =
         pin!(node.events(EventFilter { after: Some(after), kinds, ..EventFilter::default() }));
     while let Some(followed) = events.next().await {
-        let mut watch = lock(&watch);
+        let mut watch = watch.lock();
         if let NodeEvent::Committed(committed) = followed? {
             watch.committed(&committed);
         }

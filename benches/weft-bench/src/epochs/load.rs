@@ -6,16 +6,16 @@ use std::{
     collections::{BTreeMap, HashMap, VecDeque},
     fmt, mem,
     pin::pin,
-    sync::{Arc, Mutex},
+    sync::Arc,
 };
 
 use futures_util::{StreamExt as _, future::try_join_all};
+use parking_lot::Mutex;
 use serde_json::{Value, json};
 use tokio::{
     task::{JoinHandle, JoinSet},
     time::{Duration, Instant, interval},
 };
-use weft_benches::lock;
 use weft_cli::failure::Failure;
 use weft_client::host::{
     ClientError, EventFilter, EventKinds, NodeClient, NodeEvent, SubmittedBodies,
@@ -104,15 +104,15 @@ impl Load {
 
     /// Returns the finality since the last call.
     pub(super) fn take_finality(&self) -> Finality {
-        mem::take(&mut lock(&self.tally).finality)
+        mem::take(&mut self.tally.lock().finality)
     }
 
     /// Ends the load, and counts each acknowledged reading in the commits of node 0.
     pub(super) async fn finish(self, net: &Testnet) -> Result<Readings, Failure> {
-        lock(&self.tally).is_ending = true;
+        self.tally.lock().is_ending = true;
         self.posting.await.map_err(Failure::failed)??;
         self.following.abort();
-        let Tally { acknowledged, readings, .. } = mem::take(&mut *lock(&self.tally));
+        let Tally { acknowledged, readings, .. } = mem::take(&mut *self.tally.lock());
         let mut applied: HashMap<BodyId, u32> = acknowledged.iter().map(|id| (*id, 0)).collect();
         let mut next = 1;
         let until = Instant::now() + DRAIN_TIME;
@@ -151,7 +151,7 @@ async fn post(
     let mut ticks = interval(Duration::from_millis(BATCH_MS));
     let mut requests = JoinSet::new();
     let due_until = |turn: u64| turn * rate * BATCH_MS / 1_000;
-    for turn in (0..).take_while(|_| !lock(&tally).is_ending) {
+    for turn in (0..).take_while(|_| !tally.lock().is_ending) {
         let due = ticks.tick().await;
         let count = due_until(turn + 1) - due_until(turn);
         let Some(entry) = entries.front_mut().filter(|_| count > 0) else { continue };
@@ -162,7 +162,7 @@ async fn post(
         let seal = |number| entry.sender.seal(entry.sequence + number, READING_BYTES);
         let bodies = (0..count).map(seal).collect::<Result<Vec<_>, _>>()?;
         entry.sequence += count;
-        lock(&tally).open.extend(bodies.iter().map(|sealed| (sealed.body.id(), due)));
+        tally.lock().open.extend(bodies.iter().map(|sealed| (sealed.body.id(), due)));
         let request = submit(entry.client.clone(), Attacher::new(&genesis), bodies);
         requests.spawn(count_answer(request, tally.clone()));
         entries.rotate_left(1);
@@ -187,7 +187,7 @@ async fn count_answer(
     tally: Arc<Mutex<Tally>>,
 ) {
     let answer = request.await;
-    let mut tally = lock(&tally);
+    let mut tally = tally.lock();
     let failure = match answer {
         Ok(SubmittedBodies { submitted, refused }) => {
             tally.acknowledged.extend(submitted.iter().map(|one| one.body));
@@ -206,7 +206,7 @@ async fn follow(node: NodeClient, tally: Arc<Mutex<Tally>>) {
     while let Some(Ok(event)) = events.next().await {
         let NodeEvent::Committed(committed) = event else { continue };
         let now = Instant::now();
-        let mut tally = lock(&tally);
+        let mut tally = tally.lock();
         let Some(due) = tally.open.remove(&committed.body) else { continue };
         let pause = now - tally.last_final.replace(now).unwrap_or(now);
         tally.finality.pauses.entry(committed.commit).or_insert(pause);

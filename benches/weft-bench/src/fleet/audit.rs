@@ -7,13 +7,13 @@
 use std::{
     fmt::Display,
     pin::pin,
-    sync::{Arc, Mutex},
+    sync::Arc,
     time::{Duration, Instant},
 };
 
 use futures_util::StreamExt as _;
+use parking_lot::Mutex;
 use tokio::{task::JoinSet, time::sleep};
-use weft_benches::lock;
 use weft_cli::failure::Failure;
 use weft_client::host::{EventFilter, EventKinds, FinalReading, NodeClient, NodeEvent, TimeQuery};
 use weft_core::{codec::Encode as _, epoch::Trust, keys::HostVerifier, outcome::Outcome};
@@ -48,7 +48,7 @@ impl Certificates {
             let mut events = pin!(events);
             while let Some(Ok(event)) = events.next().await {
                 if let NodeEvent::Certified(index) = event {
-                    lock(&noted).push((index, Instant::now()));
+                    noted.lock().push((index, Instant::now()));
                 }
             }
         });
@@ -62,7 +62,7 @@ impl Certificates {
         logs: &[DeviceLog],
         commits: &[Vec<u64>],
     ) -> Result<Latencies, Failure> {
-        let arrivals = lock(&self.arrivals);
+        let arrivals = self.arrivals.lock();
         let mut latencies = Latencies::default();
         for (log, commits) in logs.iter().zip(commits) {
             for (number, commit) in (0..log.published.count()).rev().zip(commits.iter().rev()) {

@@ -6,13 +6,12 @@
 use std::{
     collections::VecDeque,
     pin::pin,
-    sync::Mutex,
     time::{Duration, Instant},
 };
 
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
+use parking_lot::Mutex;
 use tokio::time::sleep;
-use weft_benches::lock;
 use weft_cli::failure::Failure;
 use weft_client::host::{EventFilter, EventKinds, NodeClient, NodeEvent};
 use weft_core::{digest::TxId, epoch::Trust, genesis::Genesis, keys::HostVerifier, tx::Body};
@@ -73,7 +72,7 @@ impl<'a> Finality<'a> {
                     }
                 }
                 Some(Ok(NodeEvent::Certified(index))) => {
-                    let mut bodies = lock(&self.bodies);
+                    let mut bodies = self.bodies.lock();
                     let certified = Instant::now();
                     while let Some((_, tx)) = uncertified.pop_front_if(|(of, _)| *of <= index) {
                         // The first body is the registration of the gateway.
@@ -95,14 +94,14 @@ impl<'a> Finality<'a> {
         let cause = format!("the gateway did not register in {} s", patience.as_secs());
         let late = Failure::failed(cause).next("check its log, or raise --patience");
         let wait = Wait::new(patience, POLL_INTERVAL);
-        wait.try_until_async(late, async || Ok(!lock(&self.bodies).is_empty())).await
+        wait.try_until_async(late, async || Ok(!self.bodies.lock().is_empty())).await
     }
 
     /// Waits until no body has become provable for [`QUIET_TIME`], or until `deadline`.
     pub(super) async fn wait_until_quiet(&self, deadline: Instant) {
         let start = Instant::now();
         loop {
-            let last = lock(&self.bodies).last().map_or(start, |body| body.certified.max(start));
+            let last = self.bodies.lock().last().map_or(start, |body| body.certified.max(start));
             if last.elapsed() >= QUIET_TIME || Instant::now() > deadline {
                 return;
             }
@@ -112,7 +111,7 @@ impl<'a> Finality<'a> {
 
     /// Returns the provable bodies in ledger order, without the first `skipped` ones.
     pub(super) fn bodies(&self, skipped: usize) -> Vec<ProvableBody> {
-        lock(&self.bodies).iter().skip(skipped).copied().collect()
+        self.bodies.lock().iter().skip(skipped).copied().collect()
     }
 
     /// Fetches the proof of `tx`, verifies it with the genesis, and returns the proven body.
@@ -135,7 +134,7 @@ impl<'a> Finality<'a> {
 
     async fn sample(&self, index: usize, tx: TxId) -> Result<(), Failure> {
         self.prove(tx).await?;
-        if let Some(body) = lock(&self.bodies).get_mut(index) {
+        if let Some(body) = self.bodies.lock().get_mut(index) {
             body.verified = Some(Instant::now());
         }
         Ok(())

@@ -9,21 +9,16 @@
 
 mod tally;
 
-use std::{
-    collections::HashMap,
-    path::PathBuf,
-    pin::pin,
-    sync::{Arc, Mutex},
-};
+use std::{collections::HashMap, path::PathBuf, pin::pin, sync::Arc};
 
 use clap::value_parser;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use parking_lot::Mutex;
 use tokio::{
     sync::OnceCell,
     task::JoinSet,
     time::{Duration, Instant},
 };
-use weft_benches::lock;
 use weft_client::host::{
     Attach, NodeClient,
     market::{BuyerEndpoint, HttpLedger, MarketError},
@@ -211,7 +206,7 @@ impl Purchase {
             }
         }
         buyers.shutdown().await;
-        let mut tally = lock(&tally).clone();
+        let mut tally = tally.lock().clone();
         tally.writes = writer.counts();
         Ok(tally)
     }
@@ -239,7 +234,7 @@ type Batch = OnceCell<(Address, Data)>;
 impl CachedLedger {
     async fn batch(&self, body: BodyId) -> Result<Option<(Address, Data)>, LedgerError> {
         let cell = {
-            let mut batches = lock(&self.batches);
+            let mut batches = self.batches.lock();
             batches.entry(body).or_default().clone()
         };
         // A missing batch is requested again the next time.

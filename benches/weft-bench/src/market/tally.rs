@@ -2,13 +2,13 @@
 
 use std::{
     hash::{DefaultHasher, Hash as _, Hasher as _},
-    sync::{Arc, Mutex},
+    sync::Arc,
     time::Duration,
 };
 
+use parking_lot::Mutex;
 use serde_json::{Value, json};
 use tokio::time::Instant;
-use weft_benches::lock;
 use weft_market::{
     buyer::{EndReason, Event},
     drive::{BuyerSession, BuyerSessionEvent},
@@ -167,7 +167,7 @@ impl Tally {
 /// Runs buyer `number` until its end.
 pub(super) async fn take(number: usize, mut session: BuyerSession, tally: Arc<Mutex<Tally>>) {
     while let Some(event) = session.next().await {
-        let mut tally = lock(&tally);
+        let mut tally = tally.lock();
         match event {
             Ok(event) => tally.add(number, event),
             Err(error) => {

@@ -3,16 +3,13 @@
 use std::{
     collections::VecDeque,
     pin::pin,
-    sync::{
-        Mutex,
-        atomic::{AtomicU64, Ordering},
-    },
+    sync::atomic::{AtomicU64, Ordering},
 };
 
 use bytes::Bytes;
 use futures_util::StreamExt as _;
+use parking_lot::Mutex;
 use tokio::time::{Duration, Instant, sleep, sleep_until, timeout};
-use weft_benches::lock;
 use weft_client::host::{EventFilter, NodeClient, NodeEvent};
 use weft_core::{
     digest::{BodyId, TxId},
@@ -82,7 +79,7 @@ async fn listen(
     let mut events = pin!(node.events(EventFilter::default()));
     while let Some(event) = events.next().await {
         if let NodeEvent::Reading(reading) = event? {
-            let mut bodies = lock(bodies);
+            let mut bodies = bodies.lock();
             if bodies.len() == BODIES {
                 bodies.pop_front();
             }
@@ -108,7 +105,7 @@ async fn attach(
         while count < due {
             count += 1;
             let next = {
-                let bodies = lock(bodies);
+                let bodies = bodies.lock();
                 bodies.get(count % bodies.len().max(1)).copied()
             };
             let Some((body, content)) = next else { continue };

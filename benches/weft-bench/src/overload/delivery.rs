@@ -7,15 +7,15 @@ use std::{
     collections::{BTreeMap, HashMap, VecDeque},
     mem,
     pin::pin,
-    sync::{Arc, Mutex},
+    sync::Arc,
 };
 
 use futures_util::StreamExt as _;
+use parking_lot::Mutex;
 use tokio::{
     task::JoinSet,
     time::{Duration, Instant, sleep},
 };
-use weft_benches::lock;
 use weft_cli::failure::Failure;
 use weft_client::host::{ClientError, Cursor, EventFilter, EventKinds, NodeClient, NodeEvent};
 use weft_core::{codec::Encode as _, digest::BodyId, genesis::Genesis, tx::SealedBody};
@@ -71,7 +71,7 @@ impl Delivery {
     /// Queues a body that was due at `due`.
     pub(super) fn push(&self, sealed: SealedBody, due: Instant) -> BodyId {
         let id = sealed.body.id();
-        let mut state = lock(&self.state);
+        let mut state = self.state.lock();
         state.open.insert(id, (sealed, due));
         state.queue.push_back(id);
         id
@@ -89,7 +89,7 @@ impl Delivery {
 
     /// Waits for all outcomes. Fails unless each is `applied`.
     pub(super) async fn finish(&self) -> Result<Delivered, Failure> {
-        let count = || lock(&self.state).open.len();
+        let count = || self.state.lock().open.len();
         let mut open = count();
         let mut progressed = Instant::now();
         while open > 0 && progressed.elapsed() < STALL_MAX {
@@ -98,7 +98,7 @@ impl Delivery {
                 progressed = Instant::now();
             }
         }
-        let mut state = lock(&self.state);
+        let mut state = self.state.lock();
         let delivered = mem::take(&mut state.delivered);
         let error = state.last_error.take();
         if open == 0 && delivered.refused.is_empty() {
@@ -119,7 +119,7 @@ async fn post(node: NodeClient, genesis: Genesis, state: Arc<Mutex<State>>) {
     let mut attacher = Attacher::new(&genesis);
     loop {
         let batch: Vec<SealedBody> = {
-            let State { open, queue, .. } = &mut *lock(&state);
+            let State { open, queue, .. } = &mut *state.lock();
             let ids = queue.drain(..queue.len().min(BATCH_MAX));
             ids.filter_map(|id| open.get(&id).map(|(sealed, _)| sealed.clone())).collect()
         };
@@ -128,7 +128,7 @@ async fn post(node: NodeClient, genesis: Genesis, state: Arc<Mutex<State>>) {
             Err(error) => (0, Some(error.to_string())),
         };
         {
-            let mut state = lock(&state);
+            let mut state = state.lock();
             batch.iter().skip(count).rev().for_each(|one| state.queue.push_front(one.body.id()));
             state.last_error = error.or(state.last_error.take());
         }
@@ -159,7 +159,7 @@ async fn follow(node: NodeClient, after: Cursor, state: Arc<Mutex<State>>) {
     let filter = EventFilter { after: Some(after), kinds, ..EventFilter::default() };
     let mut events = pin!(node.events(filter));
     while let Some(event) = events.next().await {
-        let State { open, queue, delivered, last_error } = &mut *lock(&state);
+        let State { open, queue, delivered, last_error } = &mut *state.lock();
         match event {
             Ok(NodeEvent::Committed(one)) if !one.outcome.is_settled() => {
                 let own = open.contains_key(&one.body).then_some(one.body);

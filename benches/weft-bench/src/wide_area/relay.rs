@@ -8,9 +8,10 @@ use std::{
     collections::BTreeMap,
     io,
     net::{Ipv4Addr, SocketAddr},
-    sync::{Arc, Mutex},
+    sync::Arc,
 };
 
+use parking_lot::Mutex;
 use socket2::SockRef;
 use tokio::{
     net::UdpSocket,
@@ -18,7 +19,6 @@ use tokio::{
     sync::mpsc,
     time::{Duration, Instant, sleep_until},
 };
-use weft_benches::lock;
 
 use super::links::{Conditions, LinkModel, Traffic};
 use crate::stats::Latencies;
@@ -116,11 +116,11 @@ impl Relay {
 
     /// Applies `conditions` to all links, and resets the counts.
     pub(super) fn impair(&self, conditions: Conditions, seed: u64) {
-        *lock(&self.shared) = Shared::new(conditions, seed);
+        *self.shared.lock() = Shared::new(conditions, seed);
     }
 
     pub(super) fn counts(&self) -> RelayCounts {
-        let shared = lock(&self.shared);
+        let shared = self.shared.lock();
         RelayCounts {
             traffic: shared.model.traffic(),
             link_use: shared.model.link_use(shared.start.elapsed()),
@@ -137,7 +137,7 @@ impl Relay {
             while let Ok(place) = queue.reserve().await {
                 buffer.clear();
                 if let Ok(bytes) = entry.recv_buf(&mut buffer).await
-                    && let Some(arrival) = lock(&shared).send(route, bytes)
+                    && let Some(arrival) = shared.lock().send(route, bytes)
                 {
                     place.send((arrival + delay, buffer.clone()));
                 }
@@ -148,7 +148,7 @@ impl Relay {
             while let Some((due, datagram)) = queued.recv().await {
                 sleep_until(due).await;
                 let _ = exit.send(&datagram).await;
-                lock(&shared).lateness.record(due.elapsed());
+                shared.lock().lateness.record(due.elapsed());
             }
         });
     }

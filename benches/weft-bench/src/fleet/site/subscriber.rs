@@ -4,14 +4,14 @@
 
 use std::{
     collections::HashMap,
-    sync::{Arc, Mutex},
+    sync::Arc,
     time::{Duration, Instant},
 };
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use rumqttc::{AsyncClient, Event, EventLoop, MqttOptions, Packet, QoS, SubscribeReasonCode};
 use tokio::{task::JoinSet, time::sleep};
-use weft_benches::lock;
 use weft_cli::failure::Failure;
 use weft_node::tokens::{ReaderToken, Scope, TokenStore};
 
@@ -55,7 +55,7 @@ impl Subscriber {
             while let Ok(event) = events.poll().await {
                 if let Event::Incoming(Packet::Publish(message)) = event {
                     let arrival = (message.payload, Instant::now());
-                    lock(&noted).entry(message.topic).or_default().push(arrival);
+                    noted.lock().entry(message.topic).or_default().push(arrival);
                 }
             }
         });
@@ -92,7 +92,7 @@ impl Subscriber {
     }
 
     fn arrivals_of(&self, sensor: u32) -> Vec<(Bytes, Instant)> {
-        lock(&self.arrivals).get(&format!("weft/{}", stream(sensor))).cloned().unwrap_or_default()
+        self.arrivals.lock().get(&format!("weft/{}", stream(sensor))).cloned().unwrap_or_default()
     }
 }
 
