@@ -15,7 +15,7 @@ use std::{
     },
 };
 
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard};
 use quinn::{Connection, SendStream};
 use rustls::pki_types::CertificateDer;
 use tokio::{
@@ -285,6 +285,6 @@ async fn write_control(peer: Arc<Peer>, mut stream: SendStream) -> Result<(), St
 /// Locks the pending answers of a peer. Hold the lock for a few lines only.
 pub(crate) fn pending_answers(
     peer: &Peer,
-) -> std::sync::MutexGuard<'_, HashMap<Ticket, oneshot::Sender<Vec<Message>>>> {
+) -> MutexGuard<'_, HashMap<Ticket, oneshot::Sender<Vec<Message>>>> {
     peer.answers.lock()
 }

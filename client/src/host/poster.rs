@@ -136,7 +136,7 @@ pub struct Poster {
     restart: Option<SequenceRestart>,
     kind: NetworkKind,
     genesis: GenesisId,
-    count: parking_lot::Mutex<Count>,
+    count: sync::Mutex<Count>,
     /// Unused tips of the last response, with its time of arrival. Each tip is used once, because
     /// many transactions on the same parents widen the Tangle, which costs all nodes.
     tips: Mutex<Option<(Instant, Tips)>>,
@@ -186,10 +186,7 @@ impl Poster {
             builder: Builder::new(tips.network, issuer).signed_by(key.public_key().id()),
             kind: tips.kind,
             genesis: tips.genesis,
-            count: parking_lot::Mutex::new(Count {
-                next: Sequence(account.next),
-                registration: None,
-            }),
+            count: sync::Mutex::new(Count { next: Sequence(account.next), registration: None }),
             tips: Mutex::new(Some((Instant::now(), tips))),
             root: Mutex::new(None),
             sent: submit::SentBodies::default(),
