@@ -182,6 +182,39 @@ class Series(WebhookTest):
             self.weft(f"forward {self.url} --once --streams {stream} {flags}", **SIGNED)
             self.assertCountEqual([message["value"] for message in self.received], values)
 
+    def test_a_restart_keeps_the_sensor_of_a_stream(self) -> None:
+        self.listen()
+        command = f"forward {self.url} --once --streams kept/* --cursor kept"
+        self.weft("post kept/room --data 1 --key net/demo1.key")
+        self.weft(command, **SIGNED)
+        for value in (2, 3):
+            self.weft("post kept/room --data 55 --key net/demo2.key")
+            self.weft(f"post kept/room --data {value} --key net/demo1.key")
+            self.assertIn("means another sensor", self.notes(command, **SIGNED))
+        self.assertEqual([message["value"] for message in self.received], [1, 2, 3])
+
+    def test_a_cursor_of_all_issuers_stops_until_the_user_decides(self) -> None:
+        """A file of 0.4.0 has no `selects_sensors`. A run without omissions decides nothing."""
+        self.listen()
+        command = f"forward {self.url} --once --from-now --streams fleet/* --cursor"
+        self.weft(f"{command} fleet", **SIGNED)
+        cursor = json.loads((self.folder / "fleet").read_text())
+        del cursor["selects_sensors"]
+        for file in ("collector", "single"):
+            (self.folder / file).write_text(json.dumps(cursor))
+        self.weft(f"{command} collector", **SIGNED)
+        for number in (1, 2):
+            self.weft(f"post fleet/fuel --data {number} --key net/demo{number}.key")
+        for _ in range(2):
+            errors = self.weft(f"{command} collector", code=2, **SIGNED)
+            self.assertIn("--all-issuers", errors)
+            self.assertIn("fleet/fuel", errors)
+        self.weft(f"{command} collector --all-issuers", **SIGNED)
+        self.weft(f"{command} single --adopt-cursor", **SIGNED)
+        self.weft("post fleet/fuel --data 3 --key net/demo1.key")
+        self.weft(f"{command} single", **SIGNED)
+        self.assertCountEqual([message["value"] for message in self.received], [1, 2])
+
     def test_each_omitted_stream_gets_a_note(self) -> None:
         self.listen()
         streams = [f"shared/{number}" for number in range(17)]

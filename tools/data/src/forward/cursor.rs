@@ -1,7 +1,7 @@
 //! Cursor file of a connector: the last position whose messages the target has acknowledged.
 
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     fs::TryLockError,
     path::Path,
     time::{Duration, Instant},
@@ -9,6 +9,7 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 use serde_json::json;
+use weft_client::host::StreamSigner;
 use weft_formats::{Rules, series::Tags};
 use weft_job::{CommitMark, CursorFile};
 
@@ -20,6 +21,10 @@ use crate::{
 
 /// Interval at which the cursor passes records without messages.
 const IDLE_INTERVAL: Duration = Duration::from_secs(10);
+
+/// Maximum number of streams with a stored sensor, since each delivery rewrites the file. None is
+/// ever dropped, because any account could force that with new streams.
+const SENSORS_MAX: usize = 10_000;
 
 const JOB_CHOICES: &str = "select another file with --cursor FILE to send all stored readings, or \
                            pass --adopt-cursor to continue at this position";
@@ -50,6 +55,12 @@ struct State {
     partitioner: Partitioner,
     /// Version of the decoding rules; 1 if missing.
     rules: Option<u16>,
+    /// Whether the target gets one sensor per name. Up to 0.4.0, it got all issuers.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    selects_sensors: bool,
+    /// The sensor that the node has last named for each stream.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    sensors: BTreeMap<String, Vec<StreamSigner>>,
 }
 
 /// The arguments that select messages, in any order.
@@ -106,6 +117,8 @@ impl Cursor {
             commit: None,
             partitioner: Partitioner::Murmur2,
             rules: Some(Rules::LATEST.number()),
+            selects_sensors: !job.all_issuers,
+            sensors: BTreeMap::new(),
         };
         if let Some(found) = file.load::<State>().map_err(|error| unusable(&error))? {
             let State { target: name, feed, genesis, position, commit, partitioner, rules, .. } =
@@ -120,6 +133,8 @@ impl Cursor {
             state.commit = *commit;
             state.partitioner = *partitioner;
             state.rules = *rules;
+            state.selects_sensors &= found.selects_sensors || job.adopt_cursor;
+            state.sensors = found.sensors;
         }
         let rules = state.rules.map_or(Some(Rules::V1), Rules::from_number);
         let rules =
@@ -141,6 +156,22 @@ impl Cursor {
 
     pub(super) const fn partitioner(&self) -> Partitioner {
         self.state.partitioner
+    }
+
+    pub(super) const fn selects_sensors(&self) -> bool {
+        self.state.selects_sensors
+    }
+
+    pub(super) fn sensor(&self, stream: &str) -> Option<&Vec<StreamSigner>> {
+        self.state.sensors.get(stream)
+    }
+
+    /// The file gets the sensor with the next position, so before the cursor passes its reading.
+    pub(super) fn set_sensor(&mut self, stream: &str, signers: &[StreamSigner]) {
+        let sensors = &mut self.state.sensors;
+        if sensors.len() < SENSORS_MAX || sensors.contains_key(stream) {
+            sensors.insert(stream.to_owned(), signers.to_vec());
+        }
     }
 
     pub(super) fn is_stale(&self) -> bool {
@@ -176,5 +207,13 @@ mod tests {
         assert_eq!(json!(state), serde_json::from_str::<Value>(text).unwrap());
         let target = TargetAddress::parse(&format!("{}/billing?site=1", state.target)).unwrap();
         assert_eq!(state.receiver, Some(target.private_digest()));
+        assert!(!state.selects_sensors);
+    }
+
+    #[test]
+    fn the_sample_with_sensors_opens_whole() {
+        let text = include_str!("../../../../testing/compat/files/forward-sensors.cursor");
+        let state: State = serde_json::from_str(text).unwrap();
+        assert_eq!(json!(state), serde_json::from_str::<Value>(text).unwrap());
     }
 }

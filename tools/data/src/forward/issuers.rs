@@ -4,7 +4,8 @@
 //!
 //! Invariant: the cursor passes an omitted reading for good, so a connector stops at an ambiguous
 //! name that the user has written. A pattern omits such a stream instead, because any two accounts
-//! could otherwise stop each connector.
+//! could otherwise stop each connector. A cursor that has sent all issuers stops before each
+//! omission, until the user decides.
 
 use std::{
     collections::HashMap,
@@ -14,7 +15,7 @@ use std::{
 use weft_client::host::{NameScope, NodeClient, StreamFilter, StreamSigner, TimeQuery};
 use weft_core::{address::Address, digest::KeyId, time::Time};
 
-use super::message::Message;
+use super::{cursor::Cursor, message::Message};
 use crate::{
     failure::Failure,
     output::Output,
@@ -71,20 +72,21 @@ impl IssuerFilter {
     }
 
     /// Whether to send a message. Can ask the node.
-    pub(super) async fn admit(&mut self, message: &Message) -> Result<bool, Failure> {
+    pub(super) async fn admit(
+        &mut self,
+        message: &Message,
+        cursor: &mut Cursor,
+    ) -> Result<bool, Failure> {
         let Message { stream, issuer, committed, .. } = message;
+        let was_omitted = self.is_omitted(stream);
         let cached = self.answers.get(stream).and_then(|it| it.verdict(issuer, *committed));
         let is_admitted = match cached {
             Some(verdict) => verdict,
             None => {
-                let answer = self.look_up(message).await?;
+                let answer = self.look_up(message, cursor).await?;
                 let verdict = answer.admits(issuer, *committed);
-                // Each such stream gets a note, because the user's own readings can be among them.
-                if answer.admits_nobody() && !self.is_omitted(stream) {
-                    self.output.note(&format!(
-                        "note: several accounts post to {stream:?}, so its readings are omitted; \
-                         --all-issuers sends them, and a new --cursor also the earlier ones"
-                    ));
+                if !answer.signers.is_empty() {
+                    cursor.set_sensor(stream, &answer.signers);
                 }
                 if self.answers.len() >= STREAMS_MAX {
                     self.answers.clear();
@@ -93,10 +95,29 @@ impl IssuerFilter {
                 verdict
             }
         };
-        if !is_admitted && !self.is_omitted(stream) {
-            self.report_other_sensor(stream, issuer);
+        if is_admitted {
+            return Ok(true);
         }
-        Ok(is_admitted)
+        if !cursor.selects_sensors() {
+            let cause = format!(
+                "this cursor has sent the readings of all accounts, and would now omit those of \
+                 {issuer} in {stream:?}"
+            );
+            return Err(Failure::usage(cause).next(
+                "pass --all-issuers to keep sending them, or --adopt-cursor once to send only the \
+                 sensor that each name means",
+            ));
+        }
+        if !self.is_omitted(stream) {
+            self.report_other_sensor(stream, issuer);
+        } else if !was_omitted {
+            // Each such stream gets a note, because the user's own readings can be among them.
+            self.output.note(&format!(
+                "note: several accounts post to {stream:?}, so its readings are omitted; \
+                 --all-issuers sends them, and a new --cursor also the earlier ones"
+            ));
+        }
+        Ok(false)
     }
 
     fn report_other_sensor(&mut self, stream: &str, issuer: &str) {
@@ -114,7 +135,7 @@ impl IssuerFilter {
         self.answers.get(stream).is_some_and(Answer::admits_nobody)
     }
 
-    async fn look_up(&self, message: &Message) -> Result<Answer, Failure> {
+    async fn look_up(&self, message: &Message, cursor: &Cursor) -> Result<Answer, Failure> {
         let Message { stream, issuer, committed, .. } = message;
         let mut commit_time = *committed;
         // One answer then refuses the whole backlog of that account.
@@ -125,9 +146,10 @@ impl IssuerFilter {
         let request = || self.node.readings_in(&self.scope, stream, &none);
         let page = ask_node(self.output, request).await?;
         let is_ambiguous = page.is_ambiguous();
-        let signers = match self.answers.get(stream) {
+        let cached = self.answers.get(stream).map(|it| &it.signers);
+        let signers = match cursor.sensor(stream).or(cached) {
             // No stranger interrupts a sensor by making its name ambiguous.
-            Some(earlier) if is_ambiguous => earlier.signers.clone(),
+            Some(earlier) if is_ambiguous => earlier.clone(),
             _ => page.resolution.map(|it| it.signers).unwrap_or_default(),
         };
         if is_ambiguous && signers.is_empty() && self.named.contains(stream) {

@@ -228,7 +228,7 @@ impl Sender<'_, '_> {
                 continue;
             }
             if let Some(issuers) = &mut self.issuers
-                && !issuers.admit(&message).await?
+                && !issuers.admit(&message, self.cursor).await?
             {
                 self.target.totals.skipped += 1;
                 continue;
