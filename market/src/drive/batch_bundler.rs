@@ -21,7 +21,7 @@ use weft_core::{
 
 use super::{
     batch_publisher::BatchPublisher, chunk_sealer::ChunkSealerError, clock, ledger::LedgerError,
-    retry::retry_transient,
+    retry::retry_transient, shared_store::KeyFailure,
 };
 use crate::{
     seal::random,
@@ -72,6 +72,7 @@ type Callers = Vec<Caller>;
 /// Publishes the batches of one store.
 #[derive(Clone)]
 pub(super) struct BatchBundler {
+    pub(super) key_failure: KeyFailure,
     pub(super) publisher: BatchPublisher,
     pub(super) records: SharedRecords,
 }
@@ -146,7 +147,12 @@ impl BatchBundler {
             Err(all) => Payload::Bundle(Bundle::new(random(), all).expect("the members fit")),
         };
         let BatchPublisher { ledger, writer, .. } = &self.publisher;
-        let body = retry_transient(|| ledger.seal(payload.clone())).await?;
+        let body = retry_transient(|| ledger.seal(payload.clone())).await;
+        if let Err(LedgerError::Key(error)) = &body {
+            // The callers must find the cause when they learn of the end.
+            self.key_failure.get_or_init(|| error.clone());
+        }
+        let body = body?;
         SharedRecords::put_body(&mut writes, &body, None);
         writer.write(writes).await?;
         Ok((body, callers))

@@ -131,7 +131,7 @@ impl ChunkSealer {
     pub(super) async fn run(
         mut self,
         unfinished: Vec<StoredChunk>,
-        mut inputs: mpsc::Receiver<SealerInput>,
+        inputs: &mut mpsc::Receiver<SealerInput>,
         out: mpsc::Sender<SealerEvent>,
     ) -> Result<(), ChunkSealerError> {
         let mut in_flight: FuturesOrdered<_> =

@@ -1,13 +1,16 @@
 //! Shared store: the chunks and payments of many streams, with one writer and one bundler.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, OnceLock},
+};
 
 use parking_lot::Mutex;
 use tokio::{
     sync::{mpsc, watch},
     task::JoinHandle,
 };
-use weft_core::tx::StreamName;
+use weft_core::{keys::KeyError, tx::StreamName};
 
 use super::{
     batch_bundler::{BatchBundler, BatchRequest, BundlerQueue, QUEUE_MAX},
@@ -19,6 +22,9 @@ use super::{
 };
 use crate::store::{SellerRecords, SharedRecords, Store};
 
+/// The failure of the key that has ended a task, which sets it before it closes its queue.
+pub(super) type KeyFailure = Arc<OnceLock<KeyError>>;
+
 /// A store for many streams of one account. Dropping it ends the publishing of their batches.
 pub struct SharedStore {
     pub(super) writer: GroupCommitWriter,
@@ -29,6 +35,7 @@ pub struct SharedStore {
     pub(super) permits: LedgerPermits,
     records: SharedRecords,
     trouble: watch::Receiver<String>,
+    pub(super) key_failure: KeyFailure,
     task: JoinHandle<()>,
 }
 
@@ -51,7 +58,9 @@ impl SharedStore {
         let report_wait =
             Arc::new(move |cause| report_wait(format!("new chunks wait on disk: {cause}")));
         let publisher = BatchPublisher { ledger, writer: writer.clone(), report_wait };
-        let bundler = BatchBundler { publisher, records: records.clone() };
+        let key_failure = KeyFailure::default();
+        let bundler =
+            BatchBundler { key_failure: key_failure.clone(), publisher, records: records.clone() };
         for cause in bundler.recover().await? {
             report(format!("chunks of the last run are deleted: {cause}"));
         }
@@ -69,6 +78,7 @@ impl SharedStore {
             permits,
             records,
             trouble,
+            key_failure,
             task,
         })
     }
@@ -87,6 +97,11 @@ impl SharedStore {
     #[doc(hidden)]
     pub fn has_stopped(&self) -> bool {
         self.bundler.is_closed()
+    }
+
+    /// The failure of the key, if that has ended the publishing.
+    pub fn key_failure(&self) -> Option<&KeyError> {
+        self.key_failure.get()
     }
 
     /// Waits until the batches of a stopped sale have their outcomes on disk. Before that, the

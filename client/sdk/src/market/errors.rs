@@ -35,6 +35,7 @@ impl From<MarketError> for Error {
             | MarketError::Open(OpenError::Ledger(error))
             | MarketError::Buyer(BuyerSessionError::Ledger(error))
             | MarketError::TermsRequest(TermsRequestError::Ledger(error)) => from_ledger(&error),
+            MarketError::Seller(SellerServiceError::Key(error)) => error.into(),
             MarketError::Store(error)
             | MarketError::Seller(SellerServiceError::Store(error))
             | MarketError::Open(OpenError::Store(error))

@@ -196,7 +196,10 @@ impl Seller {
     #[doc(hidden)]
     pub async fn check(&self) -> Result<(), Error> {
         if let Some(store) = self.parts.store.as_ref().filter(|store| store.has_stopped()) {
-            return Err(Error::failed(&*store.trouble().borrow()).next("check the disk"));
+            return Err(match store.key_failure() {
+                Some(error) => error.clone().into(),
+                None => Error::failed(&*store.trouble().borrow()).next("check the disk"),
+            });
         }
         match self.parts.ledger.require_key().await {
             Err(error) if !error.is_passing() => Err(MarketError::from(error).into()),

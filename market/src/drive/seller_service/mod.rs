@@ -30,7 +30,7 @@ use tokio::{
 };
 use weft_core::{
     digest::BodyId,
-    keys::Verify,
+    keys::{KeyError, Verify},
     market::{
         batch::{Reading, SealLevel},
         objects::Listing,
@@ -46,12 +46,12 @@ use self::{
 };
 use super::{
     chunk_eraser::ChunkEraser,
-    chunk_sealer::{ChunkSealer, SealerEvent, SealerInput},
+    chunk_sealer::{ChunkSealer, ChunkSealerError, SealerEvent, SealerInput},
     clock,
     group_commit::GroupCommitWriter,
-    ledger::Ledger,
+    ledger::{Ledger, LedgerError},
     retention::Retention,
-    shared_store::SharedStore,
+    shared_store::{KeyFailure, SharedStore},
 };
 use crate::{
     seal::{ChunkLimits, Chunker, ChunkerError, StreamSecret},
@@ -151,6 +151,9 @@ pub enum SellerServiceError {
     /// The limits of a chunk are invalid.
     #[error(transparent)]
     Cut(#[from] ChunkerError),
+    /// Publishing has stopped, because the key gave no signature.
+    #[error(transparent)]
+    Key(KeyError),
     /// The service has stopped.
     #[error("the seller service has stopped")]
     Closed,
@@ -175,6 +178,7 @@ pub struct SellerService {
     port: SellerPort,
     commands: mpsc::Sender<ServiceCommand>,
     sealer: mpsc::Sender<SealerInput>,
+    key_failure: KeyFailure,
     events: broadcast::Sender<SellerServiceEvent>,
     writer: GroupCommitWriter,
     /// All chunks below this one are final.
@@ -205,25 +209,21 @@ impl SellerService {
 
     /// Queues a reading for sale. Waits while the queue is full.
     pub async fn publish(&self, reading: Reading) -> Result<(), SellerServiceError> {
-        self.sealer
-            .send(SealerInput::Reading(reading))
-            .await
-            .map_err(|_| SellerServiceError::Closed)
+        self.send_to_sealer(SealerInput::Reading(reading)).await
     }
 
     /// Queues the readings of a message for one chunk, which carries the signature in its blinding.
     /// The offer must be net, and its chunks blinded.
     #[doc(hidden)]
     pub async fn publish_signed(&self, message: Message) -> Result<(), SellerServiceError> {
-        let input = SealerInput::Signed(message.into());
-        self.sealer.send(input).await.map_err(|_| SellerServiceError::Closed)
+        self.send_to_sealer(SealerInput::Signed(message.into())).await
     }
 
     /// Queues the deletion of each chunk with a reading in `spans`, which are all erased spans of
     /// the stream. It applies to all readings that were published before.
     #[doc(hidden)]
     pub async fn erase(&self, spans: Vec<Range<Time>>) -> Result<(), SellerServiceError> {
-        self.sealer.send(SealerInput::Erased(spans)).await.map_err(|_| SellerServiceError::Closed)
+        self.send_to_sealer(SealerInput::Erased(spans)).await
     }
 
     /// Tells buyers that the source ends after `readings`, which count from the start of the
@@ -296,6 +296,13 @@ impl SellerService {
         let end = *self.final_end.borrow();
         self.port.proofs.finish(&self.writer, end).await;
         Ok(())
+    }
+
+    async fn send_to_sealer(&self, input: SealerInput) -> Result<(), SellerServiceError> {
+        self.sealer.send(input).await.map_err(|_| match self.key_failure.get() {
+            Some(error) => SellerServiceError::Key(error.clone()),
+            None => SellerServiceError::Closed,
+        })
     }
 
     async fn send(&self, command: ServiceCommand) -> Result<(), SellerServiceError> {
@@ -404,7 +411,8 @@ impl SellerService {
         let limits = settings.limits;
         let settings = seller::Settings { network, listing, secret, limits };
         let (seller, unfinished, out) = state.restore(settings, verify, pricing);
-        let (inputs, sealer_events, sealer) = start_sealer(sealer, unfinished, task_sender.clone());
+        let (inputs, sealer_events, sealer, key_failure) =
+            start_sealer(sealer, unfinished, shared, task_sender.clone());
         let final_end = published.subscribe();
         let actor = SellerActor {
             seller,
@@ -425,7 +433,7 @@ impl SellerService {
             stopping: None,
         };
         let actor = tokio::spawn(actor.run(out, command_queue, task_events, sealer_events, sealer));
-        Ok(Self { port, commands, sealer: inputs, events, writer, final_end, actor })
+        Ok(Self { port, commands, sealer: inputs, key_failure, events, writer, final_end, actor })
     }
 }
 
@@ -547,20 +555,33 @@ fn start_keeper(
     sender
 }
 
-/// Starts the chunk sealer. Returns the queue for its inputs, the sealer's events and its task.
+/// Starts the chunk sealer. Returns the queue for its inputs, its events, its task, and the
+/// place for a failure of its key.
 fn start_sealer(
     sealer: ChunkSealer,
     unfinished: Vec<StoredChunk>,
+    shared: Option<&SharedStore>,
     task_events: mpsc::Sender<TaskEvent>,
-) -> (mpsc::Sender<SealerInput>, mpsc::Receiver<SealerEvent>, JoinHandle<()>) {
-    let (inputs, input_queue) = mpsc::channel(READINGS_MAX);
+) -> (mpsc::Sender<SealerInput>, mpsc::Receiver<SealerEvent>, JoinHandle<()>, KeyFailure) {
+    let (inputs, mut input_queue) = mpsc::channel(READINGS_MAX);
     let (sender, events) = mpsc::channel(SEALER_EVENTS_MAX);
+    let key_failure = KeyFailure::default();
+    let of_sealer = key_failure.clone();
+    let of_bundler = shared.map(|shared| shared.key_failure.clone()).unwrap_or_default();
     let task = tokio::spawn(async move {
-        if let Err(error) = sealer.run(unfinished, input_queue, sender).await {
+        if let Err(error) = sealer.run(unfinished, &mut input_queue, sender).await {
+            let cause = match &error {
+                ChunkSealerError::Ledger(LedgerError::Key(cause)) => Some(cause),
+                _ => of_bundler.get(),
+            };
+            if let Some(cause) = cause {
+                of_sealer.get_or_init(|| cause.clone());
+            }
+            drop(input_queue);
             let trouble = format!("publishing has stopped: {error}");
             // The receiver may be closed during shutdown.
             let _ = task_events.send(TaskEvent::Trouble(trouble)).await;
         }
     });
-    (inputs, events, task)
+    (inputs, events, task, key_failure)
 }
