@@ -46,8 +46,8 @@ pub(crate) struct Args {
     /// File with the position of the last acknowledged message; one file per target and selection
     #[arg(long, value_name = "FILE", default_value = "weft-forward.cursor")]
     cursor: PathBuf,
-    /// Continue at the cursor although the URL of the target or the selection has changed; earlier
-    /// readings are not sent again
+    /// Continue at the cursor although the URL of the target or the selection has changed, or
+    /// although it has sent all issuers so far; earlier readings are not sent again
     #[arg(long)]
     adopt_cursor: bool,
     /// Without a cursor file, begin with new readings [default: with the oldest stored reading]
