@@ -189,8 +189,8 @@ def check_files(program: Path, path: Path) -> Result:
             found = observe_interface(weft, recorded) if "flags of weft" in recorded else {}
             with sample.node(weft) as node:
                 found |= observe(weft, node, facts, recorded)
-                result.broken += differences(recorded, found)
-                result.commits = replay.check(weft, node.ready)
+            result.broken += differences(recorded, found)
+            result.commits = replay.check(weft)
     except StepError as error:
         result.broken.append(str(error))
     return result

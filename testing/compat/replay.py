@@ -16,16 +16,25 @@ PROTOCOL = 8
 GOVERNOR = ("--key=net/node0/node.key", "--yes")
 
 
-def check(weft: Weft, validator: Any) -> int:
-    """`validator` is the event `ready` of the sample's node. Returns the number of commits."""
-    url = validator["api"]
+def check(weft: Weft) -> int:
+    """Starts the node of the sample, and returns the number of replayed commits."""
+    # The settings of some samples limit the protocol, which their operator would lift now.
+    with sample.node(weft, f"--set=machine.protocol_max={PROTOCOL}") as node:
+        _upgrade(weft, node.ready["api"])
+        return _replay(weft, node.ready)
+
+
+def _upgrade(weft: Weft, url: str) -> None:
     weft.run("network", "upgrade", *GOVERNOR).ok()
     protocol = _get(url, "/v1/network")["config"]["protocol"]
     if protocol != PROTOCOL:
         raise StepError(f"the network has protocol {protocol} after its upgrade")
     weft.run("send", weft.value("address")["address"], "5", "--key=net/demo0.key").ok()
-    last = int(_get(url, "/v1/commits/latest")["index"])
 
+
+def _replay(weft: Weft, validator: Any) -> int:
+    url = validator["api"]
+    last = int(_get(url, "/v1/commits/latest")["index"])
     joining = ("--join=net/genesis.toml", f"--peer={validator['peer']}", "--out=archive")
     weft.run("init", *joining).ok()
     with weft.serve("ready", "node", "--config=archive/node.toml", "--archive", *sample.NODE) as it:
