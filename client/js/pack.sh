@@ -37,8 +37,6 @@ embed market-wasm.js market
 # `cargo xtask wasm` compares this module with the one that nodes serve.
 cp "$wasm" target/js/market.wasm
 embed weft-wasm.js ""
-# The package does not load this file. Build scripts for version 0.1.0 copy it.
-install -m 644 "$wasm" "$package/dist/weft.wasm"
 cp client/js/package.json client/js/README.md LICENSE "$package"
 sh deploy/notices.sh wasm32-unknown-unknown npm >"$package/NOTICES.txt"
 version=$(sed -n 's/^version = "\(.*\)"/\1/p' Cargo.toml)

@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterable
 from datetime import datetime, timedelta, timezone
 from decimal import Decimal
-from typing import Any, TypeVar
+from typing import Any
 
 from .results import (
     Bill,
@@ -31,7 +31,6 @@ from .results import (
 _EPOCH = datetime(1970, 1, 1, tzinfo=timezone.utc)
 # End of the year 9999. Other accounts can state any time.
 _TIME_MAX_MS = 253_402_300_799_999
-_Marked = TypeVar("_Marked", bound=Reading)
 _ENTRY_NAMES = ("commit", "kind", "cause", "partner", "id", "reference")
 _INTEGER = re.compile(r"[+-]?[0-9]{1,309}")
 
@@ -41,7 +40,7 @@ def posted(item: Any) -> Posted:
 
 
 def reading(item: Any) -> Reading:
-    return _marked(Reading(**_reading_fields(item)), item)
+    return Reading(**_reading_fields(item))
 
 
 def followed(item: Any) -> FollowedReading:
@@ -49,8 +48,7 @@ def followed(item: Any) -> FollowedReading:
 
 
 def bought(item: Any) -> BoughtReading:
-    paid = BoughtReading(**_reading_fields(item), chunk=item["chunk"], place=item["place"])
-    return _marked(paid, item)
+    return BoughtReading(**_reading_fields(item), chunk=item["chunk"], place=item["place"])
 
 
 def stream(item: Any) -> Stream:
@@ -151,14 +149,6 @@ def optional_time(ms: int | None) -> datetime | None:
     return None if ms is None else _time(ms)
 
 
-def _marked(result: _Marked, item: Any) -> _Marked:
-    """The constructors of subclasses have their released arguments, and take no mark."""
-    if item.get("sensor"):
-        object.__setattr__(result, "signature", item["signature"])
-        object.__setattr__(result, "sensor", item["sensor"])
-    return result
-
-
 def _offer_sensor(named: Any, manufacturer: str | None) -> OfferSensor | None:
     if named is None:
         return None
@@ -166,7 +156,10 @@ def _offer_sensor(named: Any, manufacturer: str | None) -> OfferSensor | None:
 
 
 def _reading_fields(item: Any) -> dict[str, Any]:
-    return {name: item[name] for name in ("stream", "issuer", "body")} | _content_fields(item)
+    fields = {name: item[name] for name in ("stream", "issuer", "body")}
+    fields["sensor"] = item.get("sensor")
+    fields["signature"] = item["signature"] if fields["sensor"] else "unsigned"
+    return fields | _content_fields(item)
 
 
 def _content_fields(item: Any) -> dict[str, Any]:

@@ -40,10 +40,10 @@ class Reading(_Valued):
     data: bytes | None
     body: str
     """The id for `Client.proof`."""
-    signature: str = field(default="unsigned", init=False, repr=False, compare=False)
+    signature: str = field(repr=False, compare=False)
     """Of a private or bought reading: `signed` if its sensor has signed value and time itself, and
     `undated` if its clock was unset or ahead."""
-    sensor: str | None = field(default=None, init=False, repr=False, compare=False)
+    sensor: str | None = field(repr=False, compare=False)
     """The address of the sensor that has signed."""
 
 

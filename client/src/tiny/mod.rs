@@ -32,11 +32,14 @@ mod work;
 pub use flash::{Flash, FlashError, RECORD_BYTES, RESERVED, SLOTS, Sequences};
 pub use report::{REPORT_BYTES, REPORT_FUEL_MAX, Report};
 pub use seal::{SealError, Sealed, seal, sealed_bytes};
+pub use weft_core::{
+    address::Address,
+    keys::{SeedKey, Signer},
+};
 pub use work::Work;
 
 use weft_core::{
-    address::Address,
-    keys::{Scheme, Signer},
+    keys::Scheme,
     time::Time,
     tx::{CommitRef, ContentType, Head, NetworkId, Reading},
     units::Sequence,

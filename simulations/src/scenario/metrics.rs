@@ -60,7 +60,6 @@ pub const METRICS: &[Metric] = &[
     node(Value, "posted_tps", "tx/s", "Bodies created after the warm-up and submitted to a node."),
     node(Value, "accepted_tps", "tx/s", "Submitted bodies that a node accepted."),
     node(Value, "rejected", "", "Bodies of an offered load that nodes rejected."),
-    node(Value, "turned_away", "", "Former name of `rejected`."),
     node(Value, "final_tps", "tx/s", "Bodies that became final between warm-up and end of load."),
     node(
         Value,
@@ -216,9 +215,6 @@ pub const METRICS: &[Metric] = &[
     tangle(Value, "coverage_p50_h", "h", "Median time until blocks of 2f + 1 validators cover it."),
     tangle(Value, "coverage_p95_h", "h", "95th percentile of the time until covered."),
     tangle(Value, "coverage_p999_h", "h", "99.9th percentile of the time until covered."),
-    tangle(Value, "cover_p50_h", "h", "Former name of `coverage_p50_h`."),
-    tangle(Value, "cover_p95_h", "h", "Former name of `coverage_p95_h`."),
-    tangle(Value, "cover_p999_h", "h", "Former name of `coverage_p999_h`."),
     tangle(Value, "block_parents", "", "Mean number of parents of a validator's block."),
     tangle(
         Value,
@@ -244,7 +240,6 @@ pub const METRICS: &[Metric] = &[
     tangle(Series, "success", "", "Share of races won by the attacker, by release time."),
     tangle(Tail, "approval", "h", "Distribution of the time to the first approval."),
     tangle(Tail, "coverage", "h", "Distribution of the time until covered."),
-    tangle(Tail, "cover", "h", "Former name of `coverage`."),
     tangle(Bars, "approvers", "", "Share of transactions by number of direct approvers."),
 ];
 

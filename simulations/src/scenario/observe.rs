@@ -179,9 +179,7 @@ impl Observer {
         let tips = warm(&self.tips);
         sample.put("tips_mean", tips.iter().sum::<f64>() / tips.len() as f64);
         sample.put("lag_max", warm(&self.lag).into_iter().fold(0.0, f64::max));
-        for name in ["rejected", "turned_away"] {
-            sample.put(name, world.rejected() as f64);
-        }
+        sample.put("rejected", world.rejected() as f64);
         let picture = || excerpt::of(world, parts, &bodies, &self.groups, self.begin, self.window);
         sample.dag = if pictured { picture() } else { None };
         sample

@@ -28,9 +28,7 @@ pub(super) fn run(scenario: &Scenario, seed: u64, pictured: bool) -> Option<Samp
     curves(&mut sample, &outcome);
     tail(&mut sample, "approval", &outcome.first_approval);
     if let Some(coverage) = &outcome.coverage {
-        for name in ["coverage", "cover"] {
-            tail(&mut sample, name, &coverage.latency);
-        }
+        tail(&mut sample, "coverage", &coverage.latency);
     }
     sample.dag = pictured.then(|| excerpt(model, &outcome)).flatten();
     let mut trace = Trace::new();
@@ -56,10 +54,8 @@ fn values(sample: &mut Sample, model: &Model, outcome: &Outcome) {
         sample.put(name, value.unwrap_or(f64::NAN));
     }
     if let Some(coverage) = &outcome.coverage {
-        for name in ["coverage", "cover"] {
-            for (suffix, share) in [("p50_h", 0.5), ("p95_h", 0.95), ("p999_h", 0.999)] {
-                sample.put(&format!("{name}_{suffix}"), coverage.latency.quantile(share));
-            }
+        for (suffix, share) in [("p50_h", 0.5), ("p95_h", 0.95), ("p999_h", 0.999)] {
+            sample.put(&format!("coverage_{suffix}"), coverage.latency.quantile(share));
         }
         sample.put("block_parents", coverage.parents);
     }
