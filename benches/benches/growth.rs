@@ -33,13 +33,11 @@ use weft_core::{
     time::{Span, Time},
     units::Position,
 };
-use weft_simulations::{
-    kernel::random::{Dice, Seed},
-    world::{
-        device::{self, Device},
-        reading::{Answer, Through},
-        toy::{ToyKey, ToyVerifier},
-    },
+use weft_sim_kernel::random::{Dice, Seed};
+use weft_sim_network::world::{
+    device::{self, Device},
+    reading::{Answer, Through},
+    toy::{ToyKey, ToyVerifier},
 };
 use weft_storage::{Config, FjallStore, Store as _};
 

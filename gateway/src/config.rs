@@ -11,9 +11,8 @@ use weft_core::{
     address::{Address, AddressError},
     time::Span,
 };
+use weft_registry::parse_address;
 use weft_tls::cors::Origin;
-
-use crate::device::parse_address;
 
 /// The settings of a gateway.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

@@ -17,16 +17,12 @@ use std::{
 
 use tokio::{sync::watch, task::spawn_blocking};
 use weft_keys::Location;
-
-use crate::{
-    Config,
-    device::{
-        COMPANIONS, OperatorToken, Registrar, RegistryError, TraceSettings, lock_registry,
-        used::{self, change_list, read_list, remedy},
-    },
-    metrics::Metrics,
-    tick::CheckSchedule,
+use weft_registry::{
+    COMPANIONS, OperatorToken, Registrar, RegistryError, TraceSettings, lock_registry,
+    used::{self, change_list, read_list, remedy},
 };
+
+use crate::{Config, metrics::Metrics, tick::CheckSchedule};
 
 const REGISTRY: &str = "registry";
 const KEY: &str = "key";

@@ -11,10 +11,10 @@ use tokio::{
     sync::{Semaphore, watch},
     time::{Instant, sleep_until},
 };
+use weft_registry::DeviceName;
 use weft_tls::wait_until_set;
 
 use crate::{
-    device::DeviceName,
     ingest::Ingest,
     queue::CurrentStore,
     receipt::{Receipt, Stage},

@@ -29,6 +29,7 @@ use weft_core::{
     tx::StreamName,
 };
 use weft_market::store::FjallStore;
+use weft_registry::{Claims, DeviceName, Registry, RetainMode};
 use weft_sealed::access::PrivateStore;
 
 pub use weft_sealed::access::TokenRules;
@@ -48,7 +49,7 @@ pub use crate::ingest::history::{
 pub use crate::tick::next_tick;
 use crate::{
     clock::Clock,
-    device::{Claims, DeviceName, DeviceProblem, DeviceProblems, Registry, RetainMode},
+    device::{DeviceProblem, DeviceProblems},
     private::{ChunkStore, DeletionRules, chunk_stream, purge_erased},
     queue::{Backlog, Content, CurrentStore, Entry, Store, StoreError, is_public_reading},
     upload::MessageId,

@@ -69,5 +69,3 @@ pub use files::{FilesError, GatewayFiles};
 pub use run::{Addresses, Gateway};
 pub use start_error::StartError;
 pub use upload::MessageId;
-pub use weft_client::host::derived;
-pub use weft_registry::PrivateDevices;

@@ -22,9 +22,9 @@ use tokio::time::sleep;
 use weft_client::host::{ReadRights, StreamFilter, StreamOrigin, StreamPattern};
 use weft_formats::Decoded;
 use weft_formats::signed::{MessageCopy, Route};
+use weft_registry::parse_address;
 use weft_series::{FurtherError, FurtherSeries, KeptSequences, SeriesPage, SeriesQuery};
 
-use crate::device::parse_address;
 use crate::live::{
     LiveError, LiveFollower, LiveOutline, LivePage, LivePart, LiveQuery, LiveReading, LiveReadings,
     LiveRow, LoadedPart, series_failure,

@@ -17,8 +17,8 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 use weft_client::host::commands::CommandResult;
 use weft_core::time::{Span, Time};
+use weft_registry::DeviceName;
 
-use crate::device::DeviceName;
 use crate::queue::QueueStats;
 use crate::resources::ResourceMetrics;
 use crate::upload::{Accepted, Refusal, SIGNED_BODY};

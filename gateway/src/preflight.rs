@@ -3,13 +3,12 @@
 use std::path::Path;
 
 use weft_client::host::{Authorities, NodeClient};
+use weft_registry::Reports;
 use weft_tls::ServedCertificate;
 
 use crate::{
-    Clock, Config, Gateway, GatewayFiles, StartError,
-    config::GatewayConfig,
-    device::{DeviceDirectory, Reports},
-    hosted::Host,
+    Clock, Config, Gateway, GatewayFiles, StartError, config::GatewayConfig,
+    device::DeviceDirectory, hosted::Host,
 };
 
 impl Gateway {

@@ -15,9 +15,9 @@ use weft_core::{
     outcome::Outcome,
 };
 use weft_delivery::parse_outcome;
+use weft_registry::DeviceName;
 
 use crate::{
-    device::DeviceName,
     queue::Entry,
     signed::{Doubt, Remarks},
     upload::MessageId,

@@ -4,8 +4,9 @@ use std::net::SocketAddr;
 
 use weft_client::host::ClientError;
 use weft_core::keys::BackendError;
+use weft_registry::RegistryError;
 
-use crate::{device::RegistryError, files::FilesError};
+use crate::files::FilesError;
 
 /// Error of a gateway that did not start.
 #[derive(Debug, thiserror::Error)]

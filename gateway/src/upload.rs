@@ -7,10 +7,10 @@ use std::{fmt, time::Duration};
 
 use aws_lc_rs::digest::{Context, SHA256};
 use weft_core::time::Time;
+use weft_registry::DeviceName;
 
 use crate::{
     decode::{Declared, FormatError},
-    device::DeviceName,
     signed::{Rejection, Remarks},
 };
 

@@ -6,9 +6,9 @@ use weft_core::{
     codec::Decode as _,
     fuzz::{Target, round_trip},
 };
+use weft_sealed::access::{Receipt, ReceiptRoot, Response, SignedRequest};
 
 use crate::{
-    access::{Receipt, ReceiptRoot, Response, SignedRequest},
     buyer,
     frame::{FrameError, Inquiry, InquiryAnswer, Splitter, ToBuyer, ToSeller},
     seller,

@@ -50,5 +50,3 @@ mod window;
 
 pub use frame::ALPN;
 pub use paid_chunk::PaidChunk;
-#[cfg(not(target_family = "wasm"))]
-pub use weft_sealed::access;

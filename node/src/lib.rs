@@ -46,7 +46,6 @@ pub use ops::{
 #[doc(hidden)]
 pub use ops::{copy, history, retention::DiskLevel};
 pub use pipeline::submit::{Pending, Placed, SubmitError, Submitter};
-pub use weft_keys::{self as keys, Seed, genesis_file, key_file};
 
 /// The version of this node.
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");

@@ -15,7 +15,11 @@ use weft_core::{
     address::Address, digest::NodeId, epoch::PROTOCOL_GENESIS, genesis::Genesis, keys::Scheme,
     tx::ContentType,
 };
-use weft_keys::{Key, Seed, key_file::KeyFileError};
+use weft_keys::{
+    Key, Seed,
+    genesis_file::{self, GenesisFileError},
+    key_file::KeyFileError,
+};
 use weft_net::{AlpnListener, IdentityError, Net, NetError};
 use weft_series::FurtherSeries;
 use weft_storage::StoreError;
@@ -31,7 +35,6 @@ use crate::{
         node_key::{derive_key, open_key},
     },
     clock::Clock,
-    genesis_file::{self, GenesisFileError},
     handle::NodeHandle,
     ops::{
         config::{Config, ConfigError},

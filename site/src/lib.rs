@@ -68,8 +68,6 @@ mod upkeep;
 pub mod values;
 pub mod warnings;
 
-pub use weft_sdk::site::{SiteClient, api::SiteStatus, finder};
-
 pub use self::{
     first_start::{Prepared, StartOptions, prepare},
     folder::{Folder, FolderLock},

@@ -12,7 +12,6 @@ use weft_core::{digest::BodyId, tx::StreamName};
 use weft_job::{
     CREDENTIALS_FILE, Job, Remote, SealedStream, Source, Task, VERSION, parse_credentials,
 };
-use weft_market::access::{FLEET_DEVICE, FLEET_STREAM};
 use weft_node::config::FixedPeer;
 use weft_sdk::{
     account::{address_of, default_key_file},
@@ -24,6 +23,7 @@ use weft_sdk::{
     ids::IdKind,
     private::gateway::resolve_endpoint,
 };
+use weft_sealed::access::{FLEET_DEVICE, FLEET_STREAM};
 use weft_text::{files::load_file, ids::ShortId};
 
 use crate::{

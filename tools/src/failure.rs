@@ -7,11 +7,11 @@ use std::{fmt::Display, process::ExitCode};
 
 use weft_client::host::{ClientError, PostError, market::MarketError, network::TrustError};
 use weft_core::keys::KeyError;
-use weft_gateway::device::RegistryError;
 use weft_keys::{BackendError, OpenError, genesis_file::GenesisFileError, key_file::KeyFileError};
-use weft_market::access::AccessClientError;
 use weft_node::config::ConfigError;
+use weft_registry::RegistryError;
 use weft_sdk::Error;
+use weft_sealed::access::AccessClientError;
 use weft_text::error::TextError;
 
 pub(crate) use weft_sdk::ErrorKind as Exit;

@@ -34,9 +34,6 @@ pub mod target;
 pub mod time;
 mod webhook;
 
-#[doc(hidden)]
-pub use weft_import::fuzz::rows_are_json;
-
 use std::{panic, process::ExitCode, thread};
 
 use self::{

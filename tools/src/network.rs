@@ -28,11 +28,10 @@ use weft_core::{
     time::Time,
     units::Amount,
 };
-use weft_keys::Seed;
+use weft_keys::{Seed, genesis_file};
 use weft_node::{
     ChainMarker, Config,
     config::{FixedPeer, Setting},
-    genesis_file,
 };
 use weft_text::files::is_taken;
 

@@ -9,7 +9,7 @@ use weft_core::{
     tx::{AgreementCall, CallInput, ContentType, Data, Payload, SealedBody, StreamName},
     units::Sequence,
 };
-use weft_node::key_file::Seed;
+use weft_keys::key_file::Seed;
 
 /// An account that has not posted before.
 pub(crate) struct Account {

@@ -18,9 +18,9 @@ use weft_core::{
     tx::{ContentType, NetworkId, SealedBody},
     units::Sequence,
 };
-use weft_node::key_file::Seed;
 
 use weft_cli::{failure::Failure, time::now_ms};
+use weft_keys::key_file::Seed;
 
 /// Stream of the readings.
 pub(super) const STREAM: &str = "bench/signed";

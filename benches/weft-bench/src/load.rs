@@ -32,7 +32,7 @@ use weft_core::params::PAYLOAD_BYTES_MAX;
 use weft_core::time::Time;
 use weft_core::tx::{ContentType, SealedBody};
 use weft_core::units::Sequence;
-use weft_node::key_file::Seed;
+use weft_keys::key_file::Seed;
 
 use crate::stats::{Latencies, latency_table, tenths};
 

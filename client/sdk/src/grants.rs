@@ -18,8 +18,8 @@ use weft_core::device::{Actions, Grant, Purpose, Receiver, Rights, Scope};
 use weft_core::digest::BodyId;
 use weft_core::time::Time;
 use weft_core::tx::{GrantIssuance, GrantUpdate, Payload};
-use weft_market::access::{FLEET_STREAM, ReadScope};
 use weft_registry::{DeviceName, DeviceRecord};
+use weft_sealed::access::{FLEET_STREAM, ReadScope};
 use weft_text::format::date;
 use weft_text::ids::ShortId;
 

@@ -17,10 +17,11 @@ use tokio::{
 };
 use weft_client::host::{ClientError, NodeClient, codes, devices::DeviceEvent};
 use weft_core::{address::Address, device::DeviceState};
+use weft_registry::{Claims, DeviceName, parse_address};
 
 use super::login::LoginService;
 use crate::{
-    device::{Claims, DeviceDirectory, DeviceName, parse_address},
+    device::DeviceDirectory,
     follow::{Interruption, LedgerFollower, follow_until},
     queue::{CurrentStore, StoreError},
 };

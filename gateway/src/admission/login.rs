@@ -30,12 +30,13 @@ use weft_core::digest::KeyId;
 use weft_core::epoch::Trust;
 use weft_core::keys::{Fault, HostVerifier, KeyError, PublicKey, Sign, Signature};
 use weft_core::time::Span;
+use weft_registry::{DeviceName, Token};
 
 use crate::account::GatewayAccount;
 use crate::agreements::ReportedStreams;
 use crate::clock::Clock;
 use crate::config::DevicesConfig;
-use crate::device::{DeviceDirectory, DeviceName, Login, Logins, Token};
+use crate::device::{DeviceDirectory, Login, Logins};
 use crate::metrics::Metrics;
 use crate::queue::{CurrentStore, StoreError};
 use crate::tick::next_tick;

@@ -10,8 +10,9 @@ use weft_core::{
     device::Device,
     time::Time,
 };
+use weft_registry::DeviceName;
 
-use crate::device::{DeviceDirectory, DeviceName};
+use crate::device::DeviceDirectory;
 
 /// Looks up the owners of the devices of one gateway.
 pub(super) struct Owners<'a> {

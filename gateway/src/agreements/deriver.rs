@@ -10,15 +10,13 @@ use std::{
 };
 
 use tokio::sync::watch;
+use weft_client::host::derived::{DerivedStream, stream_of};
 use weft_core::{market::batch::Reading, time::Time, tx::ContentType};
+use weft_registry::DeviceName;
 use weft_sealed::access::FleetReading;
 
 use super::{ReportedStreams, consent::device_name, reported::DerivedReport};
-use crate::{
-    derived::{DerivedStream, stream_of},
-    device::DeviceName,
-    queue::{Content, Entry},
-};
+use crate::queue::{Content, Entry};
 
 /// The derived streams that the writer of the queue fills.
 pub(crate) struct Deriver {

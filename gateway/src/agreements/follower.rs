@@ -20,13 +20,14 @@ use weft_core::{
     digest::BodyId,
     time::Time,
 };
+use weft_registry::DeviceName;
 
 use super::{
     ActiveReport, ReportedStreams,
     consent::{Owners, device_name},
 };
 use crate::{
-    device::{DeviceDirectory, DeviceName},
+    device::DeviceDirectory,
     follow::{Interruption, LedgerFollower, follow_until},
     receipt::Downlink,
 };

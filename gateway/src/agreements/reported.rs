@@ -13,9 +13,11 @@ use std::{
 
 use parking_lot::{Mutex, MutexGuard};
 use tokio::{sync::watch, task::spawn_blocking, time::timeout};
+use weft_client::host::derived::{DerivedStream, is_selector, stream_of};
 use weft_core::{
     address::Address, agreement::Agreement, device::Device, digest::BodyId, time::Time,
 };
+use weft_registry::{DeviceName, RegistryError, Reports, parse_address};
 
 use super::{
     ActiveReport,
@@ -23,8 +25,7 @@ use super::{
 };
 use crate::{
     config::{Config, SealMode},
-    derived::{DerivedStream, is_selector, stream_of},
-    device::{DeviceName, FileWatch, RegistryError, Reports, parse_address},
+    device::FileWatch,
     queue::{Content, Entry},
 };
 

@@ -29,12 +29,13 @@ use weft_core::{
     digest::KeyId,
     time::{Span, Time},
 };
+use weft_registry::parse_address;
 
 use self::reads::Outdated;
 use super::{CommandRefusal, Sender, rights::Rights};
 use crate::{
     clock::Clock,
-    device::{CommandSets, DeviceDirectory, parse_address},
+    device::{CommandSets, DeviceDirectory},
     follow::{Interruption, LedgerFollower, follow_until},
     queue::{CurrentStore, StoreError},
 };

@@ -45,13 +45,14 @@ use self::follower::Follower;
 use self::limits::Limits;
 use self::outbox::Outbox;
 use crate::clock::Clock;
-use crate::device::{DeviceDirectory, parse_address};
+use crate::device::DeviceDirectory;
 use crate::hosted::{EndedGrants, Host};
 use crate::metrics::Metrics;
 use crate::private::ChunkStore;
 use crate::queue::{CurrentStore, StoreError};
 use crate::tick::next_tick;
 use dispatch::decode;
+use weft_registry::parse_address;
 
 pub(crate) use self::{
     admission::Ticket,

@@ -6,14 +6,13 @@ use std::sync::Arc;
 
 use weft_client::host::commands::{Command, CommandSummary};
 use weft_core::{device::AccountRef, time::Span};
-use weft_registry::{CommandDefinition, DeviceCommands};
+use weft_registry::{CommandDefinition, DeviceCommands, DeviceName, parse_address};
 use weft_sealed::access::ReceiptLog;
 
 use super::{
     CommandRefusal, Commands, Sender,
     rights::{Asked, Permit},
 };
-use crate::device::{DeviceName, parse_address};
 
 /// A device with commands.
 pub(super) struct Target {

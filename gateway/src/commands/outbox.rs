@@ -18,10 +18,11 @@ use tokio::{
     time::Instant,
 };
 use weft_client::host::commands::{Command, CommandReport, CommandResult};
+use weft_registry::DeviceName;
 use weft_sealed::access::ReceiptLog;
 
 use super::{CommandRefusal, Commands, Sender, order::Message};
-use crate::{device::DeviceName, ingest::secrets::mask_answer};
+use crate::ingest::secrets::mask_answer;
 
 /// Maximum length of a reported answer, in bytes. The rest is cut off.
 const ANSWER_BYTES_MAX: usize = 1_024;

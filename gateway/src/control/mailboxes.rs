@@ -7,9 +7,10 @@ use std::collections::{HashMap, VecDeque};
 use bytes::Bytes;
 use tokio::sync::mpsc;
 use weft_core::time::{Span, Time};
+use weft_registry::DeviceName;
 
 use super::ControlKind;
-use crate::{device::DeviceName, upload::ControlError};
+use crate::upload::ControlError;
 
 /// Maximum waiting messages of one kind per receiver, and of all kinds per connection.
 pub(super) const MAILBOX_MAX: usize = 16;

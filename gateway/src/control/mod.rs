@@ -26,13 +26,14 @@ use tokio::{
     time::timeout,
 };
 use weft_core::codec::Encode as _;
+use weft_registry::{DeviceName, parse_address};
 
 pub(crate) use self::mailboxes::ControlMessage;
 use self::mailboxes::{MAILBOX_MAX, Mailboxes};
 use crate::{
     clock::Clock,
     commands::Commands,
-    device::{DeviceDirectory, DeviceName, parse_address},
+    device::DeviceDirectory,
     metrics::Metrics,
     upload::{CONTROL_BYTES_MAX, ControlError, Refusal},
 };

@@ -20,13 +20,13 @@ use weft_core::{
     device::{AccountRef, Device as LedgerDevice},
     time::Time,
 };
-use weft_registry::{Commands, DeviceCommands, Profiles};
-
-use super::{
-    Claim, Claims, Device, DeviceName, EndpointSeed, FileWatch, InputSettings, Inputs, Login,
-    Logins, PrivateDevices, Registry, RegistryError, TOKEN_PREFIX, TokenHash, TraceSettings,
-    parse_address, refusals::RefusedLogins,
+use weft_registry::{
+    Claim, Claims, Commands, Device, DeviceCommands, DeviceName, EndpointSeed, InputSettings,
+    Inputs, PrivateDevices, Profiles, Registry, RegistryError, TOKEN_PREFIX, TokenHash,
+    TraceSettings, parse_address,
 };
+
+use super::{FileWatch, Login, Logins, refusals::RefusedLogins};
 use crate::{
     clock::Clock,
     hosted::{DeviceRights, plain::PlainRule},

@@ -8,8 +8,7 @@ use weft_core::{
     digest::KeyId,
     time::Time,
 };
-
-use super::{DeviceName, TokenHash};
+use weft_registry::{DeviceName, TokenHash};
 
 /// Result of a handshake.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,4 +1,4 @@
-//! Devices of a running gateway: their authentication, and the types of `weft-registry`.
+//! Devices of a running gateway: their authentication, sightings and problems.
 
 mod directory;
 mod file_watch;
@@ -14,15 +14,3 @@ pub(crate) use logins::{Login, Logins};
 pub use problems::DeviceProblem;
 pub(crate) use problems::{DeviceProblems, Mishap, StoredProblem, TimeFault};
 pub(crate) use sightings::{Sighting, Sightings};
-#[doc(hidden)]
-pub use weft_registry::QuotaChange;
-pub(crate) use weft_registry::{
-    COMPANIONS, EndpointSeed, EventStream, PrivateDevices, SourceTarget, TOKEN_PREFIX,
-    lock_registry, parse_address, used,
-};
-pub use weft_registry::{
-    Claim, Claims, CompanySettings, Device, DeviceName, DeviceNameError, InputSettings, Inputs,
-    NAME_BYTES_MAX, OperatorToken, Partner, Quota, Registrar, Registry, RegistryError, Report,
-    Reports, RetainMode, Source, Token, TokenHash, TopicPattern, TopicRule, TopicRuleError,
-    TraceSettings,
-};

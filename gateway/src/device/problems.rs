@@ -19,9 +19,10 @@ use weft_core::{
     time::{Span, Time},
 };
 use weft_formats::check::ContentError;
+use weft_registry::{DeviceName, InputSettings, Quota};
 use weft_text::format::date;
 
-use super::{DeviceDirectory, DeviceName, InputSettings, Quota, Sighting, Sightings};
+use super::{DeviceDirectory, Sighting, Sightings};
 use crate::{
     clock::Clock,
     decode::FormatError,

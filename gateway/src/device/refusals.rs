@@ -8,8 +8,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use parking_lot::Mutex;
 use weft_core::time::{Span, Time};
-
-use super::DeviceName;
+use weft_registry::DeviceName;
 
 /// Time after the first refusal in which a device can still show that it works.
 const PATIENCE: Span = Span::from_secs(30);

@@ -5,8 +5,7 @@
 use std::{collections::BTreeSet, mem};
 
 use parking_lot::Mutex;
-
-use super::DeviceName;
+use weft_registry::DeviceName;
 
 /// Maximum sightings of one kind for a device. Further ones are not remembered, and not reported.
 const SIGHTINGS_MAX: usize = 64;

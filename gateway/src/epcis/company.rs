@@ -6,13 +6,13 @@ use futures_util::future::join_all;
 use parking_lot::Mutex;
 use tokio::time::timeout;
 use weft_core::device::AccountRef;
+use weft_registry::{DeviceName, Source};
 use weft_trace::Trace;
 
 use super::{
     Context, EpcisError, Scope, View, blocking, budget::Budget, capture::Captures,
     follower::Follower, indexer::Indexer, source_status::SourceStatus, store::TraceStore,
 };
-use crate::device::{DeviceName, Source};
 
 /// Maximum wait for a running capture, after which its events count as missing.
 const CAPTURE_TIMEOUT: Duration = Duration::from_secs(5);

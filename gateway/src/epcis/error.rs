@@ -3,8 +3,9 @@
 use tokio::task::spawn_blocking;
 use weft_core::codec::DecodeError;
 use weft_durable::out_of_files_text;
+use weft_registry::DeviceName;
 
-use crate::{device::DeviceName, queue, upload::Refusal};
+use crate::{queue, upload::Refusal};
 
 /// Failure of a capture, a query or a background task.
 #[derive(Debug, thiserror::Error)]

@@ -21,6 +21,7 @@ use weft_core::{
     time::{Backoff, Time},
 };
 use weft_keys::{Key, Location};
+use weft_registry::{DeviceName, SourceTarget};
 use weft_sealed::{
     access::{
         AccessClient, AccessClientError, ChunkEvent, ChunkQuery, Denial, Query, ReleasedChunk,
@@ -35,10 +36,7 @@ use super::{
     source_status::{SourceState, SourceStatus},
     store::{FinalChunk, Origin, PostedBatch, TraceStore},
 };
-use crate::{
-    device::{DeviceName, SourceTarget},
-    upload::delivery_key,
-};
+use crate::upload::delivery_key;
 
 /// Pause after a failed session. It doubles with each failure, and a refresh ends it.
 const PAUSE_MIN: Duration = Duration::from_millis(250);

@@ -8,6 +8,7 @@ use futures_util::FutureExt as _;
 use parking_lot::Mutex;
 use tokio::{task::JoinSet, time::sleep};
 use weft_core::{device::AccountRef, tx::StreamName};
+use weft_registry::EventStream;
 use weft_sealed::access::{LocalChunk, PrivateStream};
 
 use super::{
@@ -15,7 +16,6 @@ use super::{
     prover::StreamProver,
     store::{FinalChunk, Origin, PostedBatch, TraceStore},
 };
-use crate::device::EventStream;
 
 /// Pause after a failure of a store, and after an invalid proof.
 const RETRY_PAUSE: Duration = Duration::from_secs(5);

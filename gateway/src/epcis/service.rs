@@ -18,15 +18,12 @@ use weft_core::{
     address::{Address, NetworkKind},
     device::AccountRef,
 };
+use weft_registry::{Claim, CompanySettings, DeviceName, EventStream, TokenHash};
 use weft_sealed::access::PrivateStream;
 use weft_tls::wait_until_set;
 
 use super::{Company, Context, EpcisError, blocking, store::TraceStore};
-use crate::{
-    device::{Claim, CompanySettings, DeviceName, EventStream, REGISTRY_POLL_PERIOD, TokenHash},
-    private::ChunkConsumer,
-    tick::next_tick,
-};
+use crate::{device::REGISTRY_POLL_PERIOD, private::ChunkConsumer, tick::next_tick};
 
 /// The companies of a gateway.
 pub(crate) struct Epcis {

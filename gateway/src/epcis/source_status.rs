@@ -2,8 +2,7 @@
 
 use serde::Serialize;
 use weft_core::time::Time;
-
-use crate::device::DeviceName;
+use weft_registry::DeviceName;
 
 /// Result of the last session with a source.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]

@@ -32,6 +32,7 @@ use tokio::{
     net::UdpSocket,
     sync::{Semaphore, watch},
 };
+use weft_registry::DeviceName;
 use weft_tls::{Client, wait_until_set};
 
 use self::{
@@ -42,7 +43,6 @@ use crate::{
     clock::Clock,
     control::{COMMAND, Control},
     decode::{Declared, FormatError},
-    device::DeviceName,
     final_wait::{FinalWait, UNKNOWN_MESSAGE},
     hosted::{
         access::{HostRules, coap_route},

@@ -55,6 +55,7 @@ use serde_json::{Value, json};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::{Mutex as AsyncMutex, watch};
 use tokio::time::{sleep, timeout};
+use weft_registry::{DeviceName, OperatorToken};
 use weft_tls::cors::{Origin, Policy};
 use weft_tls::{
     Accepted, Client, ConnectionHandler, ConnectionSlots, file_shortage, only_probes,
@@ -67,7 +68,6 @@ use crate::admission::login::LoginService;
 use crate::clock::Clock;
 use crate::control::Control;
 use crate::decode::FormatError;
-use crate::device::{DeviceName, OperatorToken};
 use crate::epcis::Epcis;
 use crate::final_wait::{FinalWait, InvalidWait, UNKNOWN_MESSAGE, requested_wait};
 use crate::hosted::{Front, plain::Transport};

@@ -4,14 +4,12 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use axum::{extract::Request, http::header::AUTHORIZATION};
 use weft_core::{address::Address, time::Time};
+use weft_registry::DeviceName;
 pub use weft_sealed::access::TokenGroup;
 use weft_sealed::access::{Denial, PrivateStore, Query, QueryToken, SignedRequest};
 
 use crate::{
-    agreements::ReportedStreams,
-    device::{DeviceDirectory, DeviceName},
-    private::ChunkStore,
-    queue::CurrentStore,
+    agreements::ReportedStreams, device::DeviceDirectory, private::ChunkStore, queue::CurrentStore,
 };
 
 /// The kinds of MQTT session, as routes of a site's table.

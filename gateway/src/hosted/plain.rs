@@ -7,9 +7,8 @@ use std::{convert::Infallible, net::IpAddr, sync::Arc};
 
 use axum::{extract::FromRequestParts, http::request::Parts};
 use serde::{Deserialize, Serialize};
+use weft_registry::{DeviceName, TokenHash};
 use weft_tls::Accepted;
-
-use crate::device::{DeviceName, TokenHash};
 
 /// The rule of a site for its ports without TLS. An IPv6 address can stand for its /64.
 pub trait PlainPorts: Send + Sync {

@@ -10,10 +10,11 @@
 //! that the bridge gives it. That form also protects the first message below a new base.
 
 use serde_json::{Map, Value};
+use weft_registry::InputSettings;
 
 use super::secrets::{is_measured, mask_text, names_pin};
 use crate::{
-    device::{DeviceProblems, InputSettings, Mishap, Sighting},
+    device::{DeviceProblems, Mishap, Sighting},
     upload::Upload,
 };
 

@@ -17,12 +17,12 @@ use weft_core::{
     tx::{ContentType, StreamName},
 };
 use weft_influxql::stream_name::split_policy;
+use weft_registry::{DeviceName, EventStream, InputSettings};
 use weft_sealed::access::PrivateStream;
 
 use super::{Ingest, secrets, submission::mapped_topic};
 use crate::{
     decode::SizeLimit,
-    device::{DeviceName, EventStream, InputSettings},
     hosted::QueueHandle,
     queue::{Content, StoreError},
     repeats::StreamKey,

@@ -31,6 +31,7 @@ use tokio::time::{sleep, timeout};
 use weft_core::digest::BodyId;
 use weft_core::tx::NetworkId;
 use weft_formats::series::DeclarationError;
+use weft_registry::DeviceName;
 
 use self::privacy::PrivacyFilter;
 use self::probes::Probes;
@@ -40,7 +41,7 @@ use crate::agreements::ReportedStreams;
 use crate::clock::Clock;
 use crate::config::SealMode;
 use crate::decode::SizeLimit;
-use crate::device::{DeviceDirectory, DeviceName, DeviceProblems, Mishap};
+use crate::device::{DeviceDirectory, DeviceProblems, Mishap};
 use crate::final_wait::Waiters;
 use crate::hosted::plain::{Exposure, Transport};
 use crate::metrics::Metrics;

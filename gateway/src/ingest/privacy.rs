@@ -3,13 +3,11 @@
 use std::sync::Arc;
 
 use weft_core::{device::AccountRef, market::batch::Reading, time::Time, tx::StreamName};
+use weft_registry::DeviceName;
 use weft_sealed::access::FleetReading;
 
 use crate::{
-    agreements::ReportedStreams,
-    device::{DeviceDirectory, DeviceName},
-    queue::Content,
-    upload::Refusal,
+    agreements::ReportedStreams, device::DeviceDirectory, queue::Content, upload::Refusal,
 };
 
 /// Selects the readings that stay off the ledger.

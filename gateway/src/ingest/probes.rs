@@ -11,10 +11,11 @@ use std::{
 use parking_lot::Mutex;
 use weft_core::tx::ContentType;
 use weft_formats::series::{Declaration, DeclarationError, ProbeReading, ProbeSearch};
+use weft_registry::InputSettings;
 
 use super::Ingest;
 use crate::{
-    device::{InputSettings, Mishap},
+    device::Mishap,
     queue::{CurrentStore, Store, StoreError},
     upload::{Upload, UploadKind, delivery_key},
 };

@@ -11,11 +11,12 @@ use weft_core::{
     time::Time,
     tx::{Body, ContentType, Data, Payload, SealedBody, StreamName},
 };
+use weft_registry::{Device, InputSettings};
 
 use super::{BULK_READINGS, Ingest, Pending, Submission, secrets};
 use crate::{
     decode::FormatError,
-    device::{Device, InputSettings, Mishap},
+    device::Mishap,
     queue::{Content, Incoming, Packing},
     upload::{Delivery, Refusal, Upload, delivery_key},
 };

@@ -11,6 +11,7 @@ use weft_core::{
 };
 use weft_formats::{check::check_time, series::DeclarationError};
 use weft_influxql::stream_name;
+use weft_registry::{DeviceName, InputSettings, NAME_BYTES_MAX};
 
 use super::{
     BULK_READINGS, Ingest, Pending, Submission, bridge_topics, records, secrets,
@@ -22,7 +23,7 @@ use crate::{
         Declared, Decoded, FormatError, SizeLimit, check_length, decode, has_wrong_time,
         is_identity,
     },
-    device::{DeviceName, InputSettings, Mishap, NAME_BYTES_MAX, Sighting, TimeFault},
+    device::{Mishap, Sighting, TimeFault},
     queue::{Content, Incoming, Packing, has_derived_name},
     upload::{Delivery, PacketDelivery, Refusal, Upload, UploadKind, delivery_key},
 };

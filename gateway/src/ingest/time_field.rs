@@ -5,9 +5,10 @@
 use jiff::tz::TimeZone;
 use weft_core::{time::Time, tx::ContentType};
 use weft_formats::{Decoded, NamedValue};
+use weft_registry::InputSettings;
 use weft_text::timestamp::{MessageTime, message_time};
 
-use crate::{decode::FormatError, device::InputSettings};
+use crate::decode::FormatError;
 
 /// Maximum length of a time in an error, in characters.
 const SHOWN_MAX: usize = 64;

@@ -15,11 +15,11 @@ use weft_core::{
     market::batch::{Chunk, Reading},
     tx::StreamName,
 };
+use weft_registry::DeviceName;
 use weft_sealed::access::{PrivateStore, PrivateStream};
 
 use super::{LiveError, LiveQuery, LiveReadings, LiveRow, reader::LiveReader, selection};
 use crate::{
-    device::DeviceName,
     ingest::Ingest,
     private::{QueryError, chunk_stream},
     queue::{Content, Incoming},

@@ -44,6 +44,7 @@ use weft_core::{
     address::Address, device::AccountRef, market::batch::Reading, time::Time, tx::StreamName,
 };
 use weft_formats::{Decoded, series::Selector};
+use weft_registry::DeviceName;
 use weft_sealed::access::{PrivateStore, PrivateStream};
 use weft_series::{FurtherSeries, KeptSequences};
 
@@ -65,7 +66,7 @@ pub use crate::private::series::FinalBatch;
 use crate::{
     clock::{Arrival, Clock},
     decode::replace_wrong_times,
-    device::{DeviceDirectory, DeviceName},
+    device::DeviceDirectory,
     private::{
         ChunkStore, QueryError,
         series::{Found, Outlines},

@@ -6,11 +6,11 @@
 use std::{collections::BTreeSet, iter, ops::Range};
 
 use weft_core::time::Time;
+use weft_registry::DeviceName;
 use weft_sealed::access::{ChunkMessages, PrivateStore, PrivateStream, StreamLayout};
 
 use super::{JOURNAL_DEVICE, LiveReading, LiveReadings, device_name, journal::JOURNAL_SENDER};
 use crate::{
-    device::DeviceName,
     private::{
         QueryError, chunk_stream,
         series::{Found, MEMORY_BYTES_MAX, NAME_BYTES, Scanner, Scope, Segment},

@@ -26,6 +26,7 @@ use weft_core::{
     time::Time,
     tx::{ContentType, StreamName},
 };
+use weft_registry::DeviceName;
 use weft_sealed::{
     access::{
         AccessService, FLEET_BYTES_MAX, PendingChunk, PrivateStore, PrivateStream, RescuedChunk,
@@ -37,7 +38,6 @@ use weft_tls::wait_until_set;
 use super::{DeletionRules, files::StoreFiles, signatures::ChunkContent};
 use crate::{
     Config,
-    device::DeviceName,
     metrics::Metrics,
     queue::{BodyContent, Content, Entry, NextBody, Store, StoreError, next_body},
     upload::MessageId,

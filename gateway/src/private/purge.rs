@@ -7,12 +7,10 @@ use std::{collections::BTreeMap, error::Error, sync::Arc};
 
 use tokio::{runtime::Handle, task::spawn_blocking};
 use weft_core::{codec::Encode as _, device::AccountRef};
+use weft_registry::EventStream;
 use weft_sealed::access::{Deletion, PrivateStore, PrivateStream};
 
-use crate::{
-    device::EventStream,
-    queue::{Content, Store},
-};
+use crate::queue::{Content, Store};
 
 type Failure = Box<dyn Error + Send + Sync>;
 

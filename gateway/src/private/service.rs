@@ -15,6 +15,7 @@ use weft_core::{
     keys::HostVerifier,
     time::{Span, Time},
 };
+use weft_registry::EndpointSeed;
 use weft_sealed::{
     access::{
         AccessHost, AccessService, Denial, LedgerView, Request, SignedRequest, TokenGroup,
@@ -30,7 +31,7 @@ use super::{
 };
 use crate::{
     clock::Clock,
-    device::{EndpointSeed, REGISTRY_POLL_PERIOD},
+    device::REGISTRY_POLL_PERIOD,
     hosted::{EndedGrants, Host, access::HostRules},
     ingest::Ingest,
     metrics::Metrics,

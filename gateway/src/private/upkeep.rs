@@ -17,6 +17,7 @@ use weft_core::codec::Encode as _;
 use weft_core::device::AccountRef;
 use weft_core::time::{Span, Time};
 use weft_core::tx::ContentType;
+use weft_registry::DeviceName;
 use weft_sealed::access::{
     AccessHost as _, Deletion, PrivateStore, PrivateStream, ROOT_STREAM, ReceiptRoot,
 };
@@ -24,7 +25,7 @@ use weft_sealed::store::StoreError;
 
 use super::ChunkStore;
 use super::service::NodeHost;
-use crate::device::{DeviceName, REGISTRY_POLL_PERIOD};
+use crate::device::REGISTRY_POLL_PERIOD;
 use crate::ingest::Ingest;
 use crate::live::JOURNAL_DEVICE;
 use crate::metrics::Metrics;

@@ -23,13 +23,13 @@ use std::ops::Bound;
 use std::time::Duration;
 
 use weft_core::time::{Span, Time};
+use weft_registry::{DeviceName, EventStream};
 use weft_sealed::access::FLEET_READINGS_MAX;
 
 use self::bundles::Traffic;
 use self::interval::Gathered;
 use super::{Content, Entry, corrections::Corrections, has_derived_name, member_of};
 use crate::clock::{Clock, Start};
-use crate::device::{DeviceName, EventStream};
 use crate::upload::MessageId;
 
 pub(crate) use self::{bundles::ScheduledMember, order::is_public_reading};

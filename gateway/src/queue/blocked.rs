@@ -1,7 +1,8 @@
 //! Stored blocks: the claimed devices that were last seen disabled, sold or retired.
 
+use weft_registry::DeviceName;
+
 use super::{Store, StoreError, store::key};
-use crate::device::DeviceName;
 
 impl Store {
     /// Returns the names of all blocked devices.

@@ -1,10 +1,12 @@
 //! Marks of derived streams: the messages that have given their readings, and those readings.
 
+use weft_client::host::derived::is_selector;
+
 use super::{
     Content, Entry, Store, StoreError, WriteBatch,
     store::{counter, key, little},
 };
-use crate::{derived::is_selector, upload::MessageId};
+use crate::upload::MessageId;
 
 /// The first message that a program with marks has queued. Earlier ones have given their readings.
 const DERIVED_FLOOR: &[u8] = b"mderived_floor";

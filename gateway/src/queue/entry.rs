@@ -12,12 +12,10 @@ use weft_core::{
     tx::{Bundle, ContentType, StreamName},
     units::Sequence,
 };
+use weft_registry::{DeviceName, NAME_BYTES_MAX};
 use weft_sealed::access::{FLEET_READINGS_MAX, FleetReading};
 
-use crate::{
-    device::{DeviceName, NAME_BYTES_MAX},
-    upload::MessageId,
-};
+use crate::upload::MessageId;
 
 const STREAM_BYTES_MAX: usize = weft_core::params::STREAM_BYTES_MAX;
 pub(super) const CONTENT_BYTES_MAX: usize = 64 * 1024;

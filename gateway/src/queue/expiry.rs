@@ -3,9 +3,9 @@
 //! Invariant: no queued message, receipt or block is deleted here.
 
 use weft_core::{codec::Decode as _, time::Time};
+use weft_registry::DeviceName;
 
 use super::{MqttSession, Store, StoreError, policies, problems, quotas, retained, store::key};
-use crate::device::DeviceName;
 
 /// Most records of one write. Further ones wait for the next run.
 const EXPIRED_MAX: usize = 4_096;

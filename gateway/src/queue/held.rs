@@ -10,13 +10,14 @@ use weft_core::{
     codec::{Decode, DecodeError, Encode as _, Reader, encode_text},
     digest::TxId,
 };
+use weft_registry::DeviceName;
 
 use super::{
     Entry, Store, StoreError, WriteBatch,
     entry::device,
     store::{key, waiting},
 };
-use crate::{device::DeviceName, upload::MessageId};
+use crate::upload::MessageId;
 
 /// Record of a held body.
 #[derive(Clone, Debug, PartialEq, Eq)]

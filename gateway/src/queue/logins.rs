@@ -6,9 +6,10 @@ use weft_core::{
     digest::KeyId,
     time::Time,
 };
+use weft_registry::TokenHash;
 
 use super::{Store, StoreError, entry::device, store::key};
-use crate::device::{Login, TokenHash};
+use crate::device::Login;
 
 /// Maximum length of an address as text (BIP-350), in bytes.
 const ADDRESS_BYTES_MAX: usize = 90;

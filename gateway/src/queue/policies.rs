@@ -9,9 +9,9 @@
 //! ```
 
 use weft_influxql::stream_name::is_default_policy;
+use weft_registry::DeviceName;
 
 use super::{Store, StoreError, store::key};
-use crate::device::DeviceName;
 
 pub(super) const POLICY: u8 = b'y';
 

@@ -8,12 +8,12 @@ use std::collections::HashMap;
 use fjall::Slice;
 use weft_core::time::Time;
 use weft_durable::Database;
+use weft_registry::DeviceName;
 
 use super::{
     Store, StoreError,
     store::{Usage, key, little},
 };
-use crate::device::DeviceName;
 
 pub(super) const USAGE: u8 = b'u';
 pub(super) const WORK: u8 = b'v';

@@ -10,6 +10,7 @@
 //! ```
 
 use fjall::Readable as _;
+use weft_registry::DeviceName;
 
 use super::{
     Store, StoreError,
@@ -17,7 +18,6 @@ use super::{
     store::{decode_entry, key, little, waiting},
 };
 use crate::{
-    device::DeviceName,
     receipt::{Receipt, Stage},
     signed::Remarks,
     upload::MessageId,

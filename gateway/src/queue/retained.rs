@@ -13,12 +13,13 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use weft_core::time::Time;
 use weft_formats::Decoded;
+use weft_registry::DeviceName;
 
 use super::{
     Content, Entry, Store, StoreError, WriteBatch,
     store::{counter, key},
 };
-use crate::{clock::Clock, device::DeviceName, upload::delivery_key};
+use crate::{clock::Clock, upload::delivery_key};
 
 pub(super) const ROWS: u8 = b'a';
 pub(super) const SIZES: u8 = b'j';

@@ -9,9 +9,9 @@ use weft_core::{
     codec::{Decode, DecodeError, Encode, Reader, encode_blob},
     time::Time,
 };
+use weft_registry::DeviceName;
 
 use super::{Store, StoreError, WriteBatch, store::key};
-use crate::device::DeviceName;
 
 /// Maximum sessions per device. A new session replaces the one that was unused for the longest
 /// time.

@@ -40,6 +40,7 @@ use weft_core::{
     units::Sequence,
 };
 use weft_durable::{Database, out_of_files_text};
+use weft_registry::DeviceName;
 
 use super::{
     Entry, FreeSpace, NetworkBinding, Outgoing, WriteBatch,
@@ -51,7 +52,7 @@ use super::{
     quotas::{QuotaChange, Quotas},
     signers::{MessageEnds, RecentMessages, load_message_ends},
 };
-use crate::{device::DeviceName, signed::QueuedBodies, upload::MessageId};
+use crate::{signed::QueuedBodies, upload::MessageId};
 
 /// Size of the read cache, in bytes.
 const CACHE_BYTES: u64 = 16 << 20;

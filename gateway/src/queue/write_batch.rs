@@ -4,6 +4,7 @@ use std::time::Instant;
 
 use fjall::OwnedWriteBatch;
 use weft_core::{codec::Encode as _, digest::BodyId, units::Sequence};
+use weft_registry::DeviceName;
 
 use super::{
     Content, Entry, NetworkBinding, Outgoing, Store, StoreError,
@@ -13,7 +14,7 @@ use super::{
     receipts::{self, RECEIPTS_MAX},
     store::{GENESIS, NEXT_DELIVERY, NEXT_ID, NEXT_SEQUENCE, NODE, Usage, key, waiting},
 };
-use crate::{device::DeviceName, receipt::Receipt};
+use crate::receipt::Receipt;
 
 /// Changes that become durable together.
 pub(crate) struct WriteBatch<'a> {

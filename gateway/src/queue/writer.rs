@@ -24,6 +24,7 @@ use tokio::{
     time::timeout,
 };
 use weft_core::time::Time;
+use weft_registry::{Device, DeviceName, Quota, TokenHash};
 
 use self::private::PrivateBodies;
 use super::{
@@ -34,7 +35,7 @@ use crate::{
     agreements::Deriver,
     clock::{Clock, Stamp},
     decode::FormatError,
-    device::{Device, DeviceName, DeviceProblems, Mishap, Quota, TokenHash},
+    device::{DeviceProblems, Mishap},
     receipt::{Downlink, Receipt, Stage, shows_effect},
     signed::{Finding, Remarks},
     upload::{Accepted, Delivery, MessageId, Refusal},

@@ -8,13 +8,11 @@ use std::{sync::Arc, time::Duration};
 use tokio::{task::spawn_blocking, time::timeout};
 use weft_client::host::{NodeClient, TimePage, TimeQuery};
 use weft_core::{address::Address, time::Time};
+use weft_registry::DeviceName;
 use weft_series::repeats::{RepeatFinder, Version};
 
 use super::{Candidates, StreamTimes};
-use crate::{
-    device::DeviceName,
-    queue::{Content, CurrentStore, StoreError},
-};
+use crate::queue::{Content, CurrentStore, StoreError};
 
 /// Longest wait for one answer of the node. Telegraf waits 5 s for the gateway.
 const NODE_TIME: Duration = Duration::from_secs(4);

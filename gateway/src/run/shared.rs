@@ -11,6 +11,7 @@ use tokio::{
 };
 use weft_client::host::NodeClient;
 use weft_core::keys::Sign as _;
+use weft_registry::OperatorToken;
 use weft_tls::{ConnectionLimits, ConnectionSlots, bind_tcp, bind_udp, listen, wait_until_set};
 
 use super::{Addresses, limits, not_opened};
@@ -22,7 +23,7 @@ use crate::{
     commands::Commands,
     config::Config,
     control::Control,
-    device::{DeviceDirectory, OperatorToken},
+    device::DeviceDirectory,
     epcis::Epcis,
     final_wait::FinalWait,
     front::{

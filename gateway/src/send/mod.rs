@@ -41,7 +41,6 @@ use crate::account::{AccountProblem, GatewayAccount};
 use crate::agreements::ReportedStreams;
 use crate::clock::{Arrival, Clock};
 use crate::decode::replace_wrong_times;
-use crate::device::DeviceName;
 use crate::hosted::StreamCounter;
 use crate::ingest::Ingest;
 use crate::metrics::Metrics;
@@ -51,6 +50,7 @@ use crate::receipt::Downlink;
 use crate::tick::next_tick;
 use crate::upload::MessageId;
 use pipeline::DeliveryPipeline;
+use weft_registry::DeviceName;
 
 /// Stream of the gateway's first own reading, which registers its account.
 const OWN_STREAM: &str = "weft-gateway";

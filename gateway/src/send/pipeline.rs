@@ -49,6 +49,7 @@ use weft_core::{
     tx::{CommitRef, SealedBody},
     units::CommitIndex,
 };
+use weft_registry::DeviceName;
 
 use super::{
     PAUSE_MAX, PAUSE_MIN, Sender,
@@ -56,7 +57,6 @@ use super::{
 };
 use crate::{
     agreements::BacklogSorter,
-    device::DeviceName,
     metrics::Flight,
     private::{PostedChunk, chunk_stream},
     queue::{Backlog, Outgoing, StoreError},

@@ -16,6 +16,7 @@ use std::{collections::BTreeMap, ops::Range};
 use tokio::task::spawn_blocking;
 use weft_client::host::ClientError;
 use weft_core::{digest::BodyId, tx::StreamName, units::Sequence};
+use weft_registry::DeviceName;
 use weft_sealed::{
     access::{PrivateStream, ReceiptRoot},
     store::StoreError as ChunkError,
@@ -23,7 +24,6 @@ use weft_sealed::{
 
 use super::Sender;
 use crate::{
-    device::DeviceName,
     live::journal_stream,
     private::chunk_stream,
     queue::{Entry, NextChunk, StoreError, WriteBatch},

@@ -18,13 +18,11 @@ use weft_core::{
     units::Sequence,
 };
 use weft_formats::signed::{Message, MessageCopy, Route};
+use weft_registry::{DeviceName, NAME_BYTES_MAX, TokenHash};
 use weft_series::KeptSequences;
 
 use super::{Fault, Finding, Rejection, Verdict};
-use crate::{
-    device::{DeviceName, NAME_BYTES_MAX, TokenHash},
-    upload::MessageId,
-};
+use crate::upload::MessageId;
 
 /// The part of a [`Finding`] that only a body of a private device has.
 #[derive(Clone, Debug)]

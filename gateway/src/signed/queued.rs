@@ -13,10 +13,10 @@ use std::{
 use weft_core::{
     address::Address, codec::Decode as _, digest::BodyId, tx::SealedBody, units::Sequence,
 };
+use weft_registry::DeviceName;
 
 use super::{Doubt, Fault, Finding, LedgerView, Rejection, Verdict};
 use crate::{
-    device::DeviceName,
     queue::{Content, Entry},
     upload::MessageId,
 };

@@ -7,7 +7,8 @@ use weft_core::{
     address::{Address, NetworkKind},
     digest::KeyId,
 };
-use weft_gateway::{Gateway, device::Token};
+use weft_gateway::Gateway;
+use weft_registry::Token;
 use weft_testing::WAIT;
 
 use crate::support::{TestNetwork, get, post, unreachable_node};
@@ -157,7 +158,7 @@ async fn a_damaged_or_vanished_file_fails_the_health_check() {
     assert_eq!(post(&operator.gateway, "/up/pump/t", &token, &[], "1").await.0, 401);
     names.iter().for_each(|name| fs::write(network.path(name), "").unwrap());
     network.change(|registrar| {
-        registrar.store_private(&weft_gateway::PrivateDevices::generate().unwrap()).unwrap();
+        registrar.store_private(&weft_registry::PrivateDevices::generate().unwrap()).unwrap();
     });
     WAIT.until_async(async || health().await.0 == 200).await;
     fs::remove_file(network.path("devices.toml")).unwrap();

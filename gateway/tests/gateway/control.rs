@@ -11,7 +11,8 @@ use weft_client::{
 use weft_core::{
     codec::Encode as _, keys::HostVerifier, time::Time, tx::DeviceClaim, units::Sequence,
 };
-use weft_gateway::{Clock, Gateway, device::OperatorToken};
+use weft_gateway::{Clock, Gateway};
+use weft_registry::OperatorToken;
 use weft_testing::WAIT;
 
 use crate::{

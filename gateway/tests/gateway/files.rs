@@ -2,7 +2,8 @@
 
 use std::{fs, path::PathBuf};
 
-use weft_gateway::{Gateway, GatewayFiles, PrivateDevices, device::Registrar};
+use weft_gateway::{Gateway, GatewayFiles};
+use weft_registry::{PrivateDevices, Registrar};
 use weft_testing::WAIT;
 
 use crate::{

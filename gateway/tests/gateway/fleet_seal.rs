@@ -4,7 +4,8 @@ use std::{fs, net::UdpSocket};
 
 use weft_client::host::Cursor;
 use weft_core::{codec::Decode as _, tx::Transaction};
-use weft_gateway::{PrivateDevices, config::SealMode};
+use weft_gateway::config::SealMode;
+use weft_registry::PrivateDevices;
 use weft_testing::WAIT;
 
 use crate::support::{TestNetwork, final_receipt, get, post, readings, unreachable_node};

@@ -6,9 +6,9 @@ use tokio::io::AsyncWriteExt as _;
 use weft_core::keys::{HostKey, Scheme};
 use weft_gateway::{
     Clock, Gateway,
-    device::{DeviceName, TokenHash},
     hosted::{Host, PlainPorts},
 };
+use weft_registry::{DeviceName, TokenHash};
 
 use crate::{
     coap::post_code,

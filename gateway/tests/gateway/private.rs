@@ -20,11 +20,9 @@ use weft_core::{
     tx::{ContentType, NetworkId, StreamName},
     units::Sequence,
 };
-use weft_gateway::{PrivateDevices, device::Token};
-use weft_market::{
-    access::{PrivateStore, PrivateStream},
-    store::{FjallStore, StoreError},
-};
+use weft_market::store::{FjallStore, StoreError};
+use weft_registry::{PrivateDevices, Token};
+use weft_sealed::access::{PrivateStore, PrivateStream};
 
 use crate::{
     mqtt::{next, v4_client},

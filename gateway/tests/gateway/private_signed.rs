@@ -23,11 +23,9 @@ use weft_core::{
 };
 use weft_formats::signed::{self, Mark};
 use weft_gateway::Gateway;
-use weft_market::{
-    access::{PrivateStore, PrivateStream, Response},
-    seal,
-};
+use weft_market::seal;
 use weft_node::{Clock, Node, config::Readers};
+use weft_sealed::access::{PrivateStore, PrivateStream, Response};
 use weft_testing::WAIT;
 
 use crate::{

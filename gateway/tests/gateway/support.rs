@@ -10,11 +10,10 @@ use weft_core::{
     keys::{HostKey, Scheme, Sign as _},
     params::Params,
 };
-use weft_gateway::{
-    Clock, Config, Gateway,
-    device::{Device, Registrar, Token},
-};
-use weft_node::{Clock as NodeClock, Node, Seed};
+use weft_gateway::{Clock, Config, Gateway};
+use weft_keys::Seed;
+use weft_node::{Clock as NodeClock, Node};
+use weft_registry::{Device, Registrar, Token};
 pub(crate) use weft_testing::DEADLINE;
 use weft_testing::WAIT;
 

@@ -8,9 +8,9 @@ use std::{ops::Range, path::Path, sync::Arc};
 
 use tokio::task::spawn_blocking;
 use weft_core::{time::Time, tx::StreamName};
+use weft_sealed::access::is_outside;
 
 use crate::{
-    access::is_outside,
     seal::{self, StreamSecret},
     store::{
         FjallStore, SellerRecords, SharedRecords, StoreError, StoredChunk, WriteBatch, erase_chunk,

@@ -30,7 +30,7 @@
 //! following bytes. Integers are little-endian. Invariant: each frame has one encoding, and a frame
 //! of one side is invalid on the other.
 //!
-//! The tags 5 to 8, 13, 22 to 31, 33 and 38 belong to private streams ([`access`](crate::access)).
+//! The tags 5 to 8, 13, 22 to 31, 33 and 38 belong to private streams (`weft_sealed::access`).
 //!
 //! Left out on purpose: a version field, because the ALPN contains the version.
 

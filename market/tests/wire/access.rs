@@ -11,13 +11,10 @@ use weft_core::{
     time::Time,
     tx::{ContentType, StreamName},
 };
-use weft_market::{
-    access::{
-        ChunkQuery, CutChunk, Denial, Excerpt, ProvenReading, Query, QueryToken, Receipt,
-        ReceiptLog, ReceiptPage, ReceiptRoot, ReleasedChunk, Request, Response, SignedRequest,
-        TokenQuery,
-    },
-    seal::Sealed,
+use weft_market::seal::Sealed;
+use weft_sealed::access::{
+    ChunkQuery, CutChunk, Denial, Excerpt, ProvenReading, Query, QueryToken, Receipt, ReceiptLog,
+    ReceiptPage, ReceiptRoot, ReleasedChunk, Request, Response, SignedRequest, TokenQuery,
 };
 
 const GRANT: BodyId = BodyId([0x67; 32]);

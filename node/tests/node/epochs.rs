@@ -15,8 +15,9 @@ use weft_core::{
     tx::{Attachment, GovernanceApproval, Payload},
     units::Round,
 };
+use weft_keys::Seed;
 use weft_market::drive::Ledger as _;
-use weft_node::{Node, Seed, StopCause};
+use weft_node::{Node, StopCause};
 
 use crate::support::{
     World,

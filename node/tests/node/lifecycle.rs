@@ -3,7 +3,8 @@
 use std::{assert_matches, net::SocketAddr};
 
 use weft_core::keys::Scheme;
-use weft_node::{Config, ConfigError, Node, Seed, Setting, StartError, StopCause, genesis_file};
+use weft_keys::{Seed, genesis_file};
+use weft_node::{Config, ConfigError, Node, Setting, StartError, StopCause};
 
 use crate::support::{World, account::Account, http::Api};
 

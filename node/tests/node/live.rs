@@ -17,8 +17,9 @@ use weft_core::{
     time::Time,
     tx::{ContentType, Payload},
 };
+use weft_keys::Seed;
 use weft_market::drive::{Ledger as _, LedgerError, SellerServiceEvent};
-use weft_node::{Node, Seed};
+use weft_node::Node;
 
 use crate::support::{World, account::Account, http::Api};
 

@@ -9,13 +9,13 @@ use std::{
 
 use clap::ValueEnum;
 use rayon::prelude::*;
+use weft_sim_network::dst::{CampaignKind, FailedRun, Plan, Report};
 
 use crate::{
     cli::{
         exit::{Code, Failure, end, say},
         progress::{Bar, stop_on_interrupt},
     },
-    dst::{CampaignKind, FailedRun, Plan, Report},
     scenario::{campaign::Stop, plan::Shard},
 };
 

@@ -22,9 +22,9 @@ mod validate;
 use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
+use weft_sim_network::world::reading::excuse_panics;
 
 use self::exit::{CODES, Failure};
-use crate::world::reading::excuse_panics;
 
 /// Simulate Weft networks of real nodes in virtual time, and the abstract Tangle
 ///

@@ -2,13 +2,13 @@
 
 use std::path::{Path, PathBuf};
 
+use weft_sim_network::{checkers::Rule, dst::Plan};
+
 use crate::{
-    checkers::Rule,
     cli::{
         dst::Campaign,
         exit::{Code, Failure, end, say},
     },
-    dst::Plan,
     scenario::campaign::hex,
 };
 

@@ -2,12 +2,11 @@
 
 use std::path::PathBuf;
 
-use crate::{
-    cli::{
-        exit::{Failure, say},
-        replay::{Which, text_of},
-    },
-    dst::Shrunk,
+use weft_sim_network::dst::Shrunk;
+
+use crate::cli::{
+    exit::{Failure, say},
+    replay::{Which, text_of},
 };
 
 #[derive(Debug, clap::Args)]

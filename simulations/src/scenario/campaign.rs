@@ -6,15 +6,13 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use rayon::prelude::*;
+use weft_sim_kernel::trace::Trace;
 
-use crate::{
-    kernel::trace::Trace,
-    scenario::{
-        config::Engine,
-        on_node, on_tangle,
-        plan::{Job, Plan},
-        sample::Sample,
-    },
+use crate::scenario::{
+    config::Engine,
+    on_node, on_tangle,
+    plan::{Job, Plan},
+    sample::Sample,
 };
 
 /// Flag that interrupts a campaign.

@@ -11,17 +11,16 @@ use weft_core::{
     time::Time,
     units::Position,
 };
+use weft_sim_network::{Node, World, world::measure::Issuer};
 use weft_storage::Store as _;
 
 use crate::{
-    Node, World,
     report::dag::{Dag, Kind, Vertex, VertexStatus},
     scenario::{
         observe::{BodyRecord, IssuerGroups},
         on_node::Parts,
         setting::{self, Nodes},
     },
-    world::measure::Issuer,
 };
 
 /// Maximum numbers of transactions and commits of an excerpt.

@@ -6,8 +6,9 @@
 
 use serde::Serialize;
 use weft_core::time::Time;
+use weft_sim_network::{World, world::measure::Issuer};
 
-use crate::{World, scenario::campaign::hex, world::measure::Issuer};
+use crate::scenario::campaign::hex;
 
 /// One line.
 #[derive(Debug, Serialize)]

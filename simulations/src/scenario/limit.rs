@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 
 use weft_core::time::Time;
-
-use super::{sample::Sample, setting::Nodes};
-use crate::{
+use weft_sim_network::{
     World,
     world::usage::{Place, Resource, Usage},
 };
+
+use super::{sample::Sample, setting::Nodes};
 
 /// The counters of a world at one time.
 #[derive(Clone, Debug)]

@@ -9,19 +9,16 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use weft_core::{digest::BodyId, outcome::Outcome, time::Time};
 use weft_research::substrate::fair::jain;
+use weft_sim_network::{Node, World, world::measure::Issuer};
 
-use crate::{
-    Node, World,
-    scenario::{
-        excerpt,
-        limit::{self, UsageMark},
-        on_node::Parts,
-        sample::{Sample, quantile},
-        saturation::Saturation,
-        setting,
-        sizing::Sizing,
-    },
-    world::measure::Issuer,
+use crate::scenario::{
+    excerpt,
+    limit::{self, UsageMark},
+    on_node::Parts,
+    sample::{Sample, quantile},
+    saturation::Saturation,
+    setting,
+    sizing::Sizing,
 };
 
 /// A network carries a load if this share becomes final while the load lasts.

@@ -5,20 +5,8 @@
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use weft_core::{epoch::PROTOCOL_BUNDLES, machine::Limits, time::Span, units::Amount};
-
-use crate::{
+use weft_sim_network::{
     checkers::{RunOutcome, Violation},
-    scenario::{
-        campaign::{Extras, Stop, hex},
-        config::Scenario,
-        journal,
-        observe::{IssuerGroups, Observer},
-        protocol,
-        sample::{Outcome, Sample},
-        setting::{
-            self, Costs, FaultKind, FaultPlan, Fleet, Home, Load, Net, Nodes, Times, Topology,
-        },
-    },
     world::{
         Links, Settings, World,
         byzantine_peer::{Answers, Attack, ByzantinePeer},
@@ -29,6 +17,16 @@ use crate::{
         load::{gateway::Sensors, schedule::Interval},
         operators::Change,
     },
+};
+
+use crate::scenario::{
+    campaign::{Extras, Stop, hex},
+    config::Scenario,
+    journal,
+    observe::{IssuerGroups, Observer},
+    protocol,
+    sample::{Outcome, Sample},
+    setting::{self, Costs, FaultKind, FaultPlan, Fleet, Home, Load, Net, Nodes, Times, Topology},
 };
 
 /// Interval between two measurements, in virtual time.

@@ -1,9 +1,9 @@
 //! Runs a scenario on the abstract Tangle and converts its results to report values.
 
 use weft_research::tangle::{self, Histogram, Model, Outcome, model::AttackKind, theory};
+use weft_sim_kernel::trace::Trace;
 
 use crate::{
-    kernel::trace::Trace,
     report::dag::{Dag, Kind, VERTICES_MAX, Vertex, VertexStatus},
     scenario::{
         campaign::hex,

@@ -4,9 +4,9 @@ use weft_core::{
     epoch::{PROTOCOL_GENESIS, PROTOCOL_NEWEST, PROTOCOL_ROUND_TIME},
     params::RoundTime,
 };
+use weft_sim_network::world::operators::Change;
 
 use super::setting::Nodes;
-use crate::world::operators::Change;
 
 /// The protocol under which the load of a scenario runs.
 pub(super) fn of(nodes: &Nodes) -> u16 {

@@ -7,9 +7,9 @@
 use std::ops::RangeInclusive;
 
 use weft_core::time::Span;
+use weft_sim_network::{Node, World};
 
 use super::limit::UsageMark;
-use crate::{Node, World};
 
 /// A period ends after this time if it has enough transactions, and else after the longer time.
 const PERIOD_MIN: Span = Span::from_secs(2);

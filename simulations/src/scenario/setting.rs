@@ -14,11 +14,9 @@ use weft_core::{
     machine::WindowBudget,
     time::Span,
 };
+use weft_sim_network::world::{links::Regions, transport::Transport};
 
-use crate::{
-    scenario::{config::Scenario, shipped, span::Duration},
-    world::{links::Regions, transport::Transport},
-};
+use crate::scenario::{config::Scenario, shipped, span::Duration};
 
 pub use self::costs::Costs;
 pub(crate) use self::fleet::{Fleet, FleetCosts, Hardware};

@@ -15,13 +15,13 @@ use weft_core::machine::{Reads as _, Table};
 use weft_core::market::batch::SealedBatch;
 use weft_core::time::{Span, Time};
 use weft_core::units::Position;
+use weft_sim_network::{Node, World};
 
 use super::observe::BodyRecord;
 use super::on_node::Parts;
 use super::sample::{Sample, quantile};
 use super::setting::{Fleet, FleetCosts, Hardware};
 use crate::report::scale::brief;
-use crate::{Node, World};
 
 /// Gigabytes in 30 days at one byte per second.
 const GB_PER_MONTH: f64 = 30.0 * 86_400.0 / 1e9;

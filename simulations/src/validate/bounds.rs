@@ -37,9 +37,11 @@
 
 use weft_core::{params::SCHEDULE_LEADERS, time::Span};
 use weft_research::validate::{Bench, Head, Row, Target, head, statistics::mean};
+use weft_sim_network::world::{
+    World, byzantine_validator::Behaviour, events::Commit, faults::Fault,
+};
 
 use super::committee::{DELTA, PATIENCE, PAUSE, TICKS, committee, ms};
-use crate::world::{World, byzantine_validator::Behaviour, events::Commit, faults::Fault};
 
 const RULES: &str = "derived from the pacemaker; cf. Starfish (ePrint 2025/567), table 2";
 

@@ -18,8 +18,9 @@
 
 use weft_core::time::{Span, Time};
 use weft_research::validate::{Bench, Row, Target, head, statistics::mean};
-
-use crate::world::{Links, Posting, Settings, World, faults::Fault, transport::Transport};
+use weft_sim_network::world::{
+    Links, Posting, Settings, World, faults::Fault, transport::Transport,
+};
 
 /// Delay of every message.
 pub(super) const DELTA: Span = Span::from_millis(100);

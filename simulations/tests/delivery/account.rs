@@ -19,7 +19,7 @@ use weft_core::{
 };
 use weft_delivery::{AccountView, BodyStatus, Probe, SequenceState};
 use weft_sim_kernel::random::{Dice, Seed};
-use weft_simulations::world::toy::ToyKey;
+use weft_sim_network::world::toy::ToyKey;
 
 use crate::validator::Validator;
 

@@ -19,7 +19,7 @@ use weft_core::{
     tx::{Attachment, Body, CommitRef, GovernanceProposal, Payload, Seal, SealedBody},
     units::{Amount, CommitIndex, Position, Sequence},
 };
-use weft_simulations::world::toy::{ToyKey, ToyVerifier};
+use weft_sim_network::world::toy::{ToyKey, ToyVerifier};
 use weft_storage::{MemoryStore, Store as _};
 
 /// A time in the year 2027, so that the ledger time is a sequence which a restart can reach.

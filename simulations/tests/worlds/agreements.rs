@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use weft_simulations::dst::{CampaignKind, Plan};
+use weft_sim_network::dst::{CampaignKind, Plan};
 
 /// Seeds that together have all of [`EVENTS`], and kill the mutants of agreements.
 const SEEDS: [u64; 8] = [0, 1, 2, 6, 7, 8, 10, 16];

@@ -9,7 +9,7 @@ use weft_core::{
     tx::{CommitRef, SealedBody, Transaction},
     units::{CommitIndex, Round, Sequence},
 };
-use weft_simulations::{
+use weft_sim_network::{
     Posting, Settings, World,
     world::{
         device::{Device, attach_to, reading},

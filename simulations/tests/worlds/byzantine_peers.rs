@@ -3,7 +3,7 @@
 use std::assert_matches;
 
 use weft_core::{machine::Fault, params::ATTACHMENTS_MAX, time::Span};
-use weft_simulations::{
+use weft_sim_network::{
     Posting, Settings, World,
     world::byzantine_peer::{Answers, Attack, ByzantinePeer},
 };

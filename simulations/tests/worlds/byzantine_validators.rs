@@ -1,7 +1,7 @@
 //! Byzantine validators: up to f of them do no harm, and more are detected.
 
 use weft_core::time::Span;
-use weft_simulations::{
+use weft_sim_network::{
     Posting, Settings, World,
     checkers::agreement,
     world::{byzantine_validator::Behaviour, faults::Fault},

@@ -1,6 +1,6 @@
 //! Wrong clocks and suspended processes change timestamps only.
 
-use weft_simulations::{
+use weft_sim_network::{
     Posting, Settings, World,
     world::{clock::Clocks, faults::Fault},
 };

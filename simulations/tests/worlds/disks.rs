@@ -1,7 +1,7 @@
 //! Disk faults: failed, full and slow disks, and power failures between any two effects of a step.
 
 use weft_core::time::Span;
-use weft_simulations::{
+use weft_sim_network::{
     Posting, Settings, World,
     world::{disk::Boundary, faults::Fault},
 };

@@ -15,7 +15,7 @@ use weft_core::{
     machine::{Archive, Status},
     time::Span,
 };
-use weft_simulations::{
+use weft_sim_network::{
     Links, Settings, World,
     world::{
         faults::Fault,

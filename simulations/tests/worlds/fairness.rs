@@ -9,7 +9,7 @@ use weft_core::{
     units::Amount,
 };
 use weft_research::substrate::fair::jain;
-use weft_simulations::{
+use weft_sim_network::{
     Settings, World,
     world::{costs::Costs, disk::Disks, load::Issuing, measure::Issuer},
 };

@@ -1,7 +1,7 @@
 //! Single faults: crashes, partitions, late joiners and broken links.
 
 use weft_core::time::Span;
-use weft_simulations::{Node, Settings, World, world::faults::Fault};
+use weft_sim_network::{Node, Settings, World, world::faults::Fault};
 
 use crate::{posting, secs};
 

@@ -9,7 +9,7 @@ use weft_core::{
     message::Message,
     time::Span,
 };
-use weft_simulations::{Links, Posting, Settings, World, world::faults::Fault};
+use weft_sim_network::{Links, Posting, Settings, World, world::faults::Fault};
 
 use crate::{ms, secs};
 

@@ -1,7 +1,7 @@
 //! Full links: an overloaded link slows admission, and never stops commits.
 
 use weft_core::{epoch::PROTOCOL_NEWEST, time::Span};
-use weft_simulations::{
+use weft_sim_network::{
     Links, Settings, World,
     world::{
         faults::Fault,

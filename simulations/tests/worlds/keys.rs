@@ -2,7 +2,7 @@
 
 use weft_core::digest::KeyId;
 use weft_core::machine::{History, Reads as _};
-use weft_simulations::{Posting, Settings, World, world::faults::Fault};
+use weft_sim_network::{Posting, Settings, World, world::faults::Fault};
 
 use crate::{ms, secs};
 

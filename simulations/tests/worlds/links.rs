@@ -1,6 +1,6 @@
 //! Link effects: distance, loss, bandwidth and link faults.
 
-use weft_simulations::{
+use weft_sim_network::{
     Links, Posting, Settings, World,
     world::{faults::Fault, links::Regions, load::Issuing, transport::Transport},
 };

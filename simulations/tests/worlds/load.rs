@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use weft_core::ingest::QueueLimits;
 use weft_research::substrate::fair::jain;
-use weft_simulations::{
+use weft_sim_network::{
     Posting, Settings, World,
     world::{costs::Costs, disk::Disks, load::Issuing, measure::Issuer, signer::Scheme},
 };

@@ -32,7 +32,7 @@ mod validate;
 mod witness;
 
 use weft_core::time::Span;
-use weft_simulations::{Posting, World};
+use weft_sim_network::{Posting, World};
 
 // As in the program, because nodes allocate much.
 #[global_allocator]

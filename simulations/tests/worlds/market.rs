@@ -12,7 +12,7 @@ use weft_market::{
     frame::Code,
     seller::Limits,
 };
-use weft_simulations::{
+use weft_sim_network::{
     market::{Exchange, Trade},
     world::faults::Fault,
 };

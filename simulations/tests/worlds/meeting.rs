@@ -1,7 +1,7 @@
 //! Peer discovery: validators connect to each other in any initial topology.
 
 use weft_core::time::Span;
-use weft_simulations::{Posting, Settings, World};
+use weft_sim_network::{Posting, Settings, World};
 
 /// Nodes tell their neighbours about each other, and a validator dials every other validator that
 /// it learns of. So votes and checkpoints travel directly between validators.

@@ -5,9 +5,9 @@ use weft_core::{
     machine::Signing,
     time::{Span, Time},
 };
-use weft_simulations::{
+use weft_sim_kernel::random::Seed;
+use weft_sim_network::{
     Links, Posting, Settings, World,
-    kernel::random::Seed,
     world::{byzantine_validator::Behaviour, disk::Boundary, faults::Fault},
 };
 

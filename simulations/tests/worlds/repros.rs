@@ -2,7 +2,7 @@
 
 use std::{fs, path::Path};
 
-use weft_simulations::dst::Plan;
+use weft_sim_network::dst::Plan;
 
 #[test]
 fn recorded_plans_pass() {

@@ -9,7 +9,7 @@ use weft_core::{
     units::{Amount, CommitIndex, Round},
 };
 use weft_market::seller::Limits;
-use weft_simulations::{
+use weft_sim_network::{
     Posting, Settings, World,
     market::{Exchange, Trade},
     world::{

@@ -11,11 +11,11 @@ use weft_core::{
     machine::{By, Signing, StartKind, Status},
     time::Span,
 };
-use weft_simulations::{
+use weft_sim_kernel::random::{Dice, Seed};
+use weft_sim_network::{
     Links, Settings, World,
     checkers::Violation,
     dst::seeds::further_seeds,
-    kernel::random::{Dice, Seed},
     world::{
         faults::Fault,
         operators::{Change, Proposal},

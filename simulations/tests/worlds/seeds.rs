@@ -8,7 +8,7 @@
 
 use std::collections::BTreeSet;
 
-use weft_simulations::dst::{
+use weft_sim_network::dst::{
     CampaignKind, Plan, Report,
     seeds::{Runs, run_all},
 };

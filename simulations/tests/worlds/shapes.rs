@@ -1,6 +1,6 @@
 //! Gossip over several topologies without faults.
 
-use weft_simulations::{Settings, World};
+use weft_sim_network::{Settings, World};
 
 use crate::{posting, secs};
 

@@ -12,7 +12,7 @@ use weft_core::{
     tx::{CommitRef, KeyRotate, Payload, SealedBody},
     units::{CommitIndex, Round, Sequence},
 };
-use weft_simulations::{
+use weft_sim_network::{
     Settings, World,
     world::{
         device::{Device, attach_to, bytes_of, reading},

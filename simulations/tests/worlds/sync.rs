@@ -10,7 +10,7 @@ use weft_core::{
     tx::CommitRef,
     units::{Amount, CommitIndex},
 };
-use weft_simulations::{
+use weft_sim_network::{
     Links, Posting, Settings, World,
     world::{
         device::{Device, attach_to},

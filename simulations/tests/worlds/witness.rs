@@ -5,7 +5,7 @@ use weft_core::{
     time::Span,
     units::CommitIndex,
 };
-use weft_simulations::{Links, Settings, World, world::faults::Fault};
+use weft_sim_network::{Links, Settings, World, world::faults::Fault};
 
 use crate::{ms, posting, secs};
 

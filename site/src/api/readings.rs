@@ -18,10 +18,10 @@ use weft_client::host::{
     series::Selector,
 };
 use weft_gateway::{
-    device::DeviceName,
     live::{LiveError, LiveQuery},
     local::{LocalFollower, LocalMessage},
 };
+use weft_registry::DeviceName;
 use weft_sdk::{
     Error, ErrorKind, SeriesPage,
     site::{

@@ -5,5 +5,5 @@
 libfuzzer_sys::fuzz_target!(|data: &[u8]| check(data));
 
 fn check(data: &[u8]) {
-    weft_cli::rows_are_json(data);
+    weft_import::fuzz::rows_are_json(data);
 }

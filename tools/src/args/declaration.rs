@@ -1,7 +1,7 @@
 //! Options that declare the tags and the record names of payloads.
 
 use weft_client::host::content::series::Declaration;
-use weft_gateway::device::InputSettings;
+use weft_registry::InputSettings;
 
 use crate::failure::Failure;
 

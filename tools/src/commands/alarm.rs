@@ -2,13 +2,10 @@
 
 use serde_json::{Value, json};
 use weft_client::host::content::foreign;
-use weft_sdk::{Error, ErrorKind, Settings, Tags};
-use weft_site::{
-    SiteClient,
-    alarms::{
-        Definition, ListedAlarm, ListedReminders, ListedRule, NamedReceiver, NewRule, Pause,
-        Receiver, RuleChange, SensorSelection,
-    },
+use weft_sdk::{Error, ErrorKind, Settings, Tags, site::SiteClient};
+use weft_site::alarms::{
+    Definition, ListedAlarm, ListedReminders, ListedRule, NamedReceiver, NewRule, Pause, Receiver,
+    RuleChange, SensorSelection,
 };
 use weft_text::{
     format::{date, exact_span},

@@ -18,7 +18,7 @@ mod show;
 use std::path::PathBuf;
 
 use clap::Subcommand;
-use weft_gateway::device::DeviceName;
+use weft_registry::DeviceName;
 use weft_sdk::Client;
 
 use crate::{args::once::tracked, devices::ManageArgs, failure::Failure, output::Output};

@@ -5,11 +5,8 @@ use weft_client::host::{
     machine_time,
     time_text::{self, TimeZone},
 };
-use weft_sdk::Settings;
-use weft_site::{
-    SiteClient,
-    alarms::{IncidentPage, ListedIncident, NewAcknowledgement},
-};
+use weft_sdk::{Settings, site::SiteClient};
+use weft_site::alarms::{IncidentPage, ListedIncident, NewAcknowledgement};
 use weft_text::format::{date, span};
 use weft_watch::incidents::{Acknowledgement, Ending};
 

@@ -6,8 +6,7 @@ use serde::Serialize;
 use weft_client::host::{content::history::HistoryPosition, series::Selector};
 use weft_job::{ProofQuery, Task};
 use weft_report::{Choices, Report, ReportOptions};
-use weft_sdk::{ReadOptions, Share, VerifiedRange};
-use weft_site::SiteClient;
+use weft_sdk::{ReadOptions, Share, VerifiedRange, site::SiteClient};
 use weft_text::{format::date, ids::ShortId, labels::labelled};
 
 use crate::{

@@ -1,11 +1,8 @@
 //! `weft receiver`: adds, lists, tests and removes the named receivers of a site.
 
 use weft_client::host::content::foreign;
-use weft_sdk::Settings;
-use weft_site::{
-    SiteClient,
-    alarms::{NamedReceiver, NewReceiver},
-};
+use weft_sdk::{Settings, site::SiteClient};
+use weft_site::alarms::{NamedReceiver, NewReceiver};
 use weft_text::labels::parse_name;
 
 use crate::{args::receivers::ReceiverArgs, failure::Failure, output::Output, target::open_client};

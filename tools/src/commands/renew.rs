@@ -12,11 +12,10 @@ use serde_json::json;
 use tokio::time::{Instant, sleep};
 use weft_core::keys::Scheme;
 use weft_keys::Seed;
+use weft_sdk::site::{SiteClient, finder};
 use weft_site::{
-    SiteClient,
     archive::BackupKey,
     backup::{self, BackupStatus, Erased, Waivers},
-    finder,
     renewal::{CreatedKeys, Plan, Progress, Request, Secret},
 };
 use weft_text::format::{hex, rows};

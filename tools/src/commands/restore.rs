@@ -4,11 +4,11 @@ use std::path::{Path, PathBuf};
 
 use weft_client::host::time_text::{self, TimeZone};
 use weft_core::time::Time;
+use weft_sdk::site::finder::{self, SERVICE_FOLDER};
 use weft_site::{
     Folder,
     archive::{self, BackupKey, CheckedBackup, Existing, RestoredPlace},
     copies,
-    finder::{self, SERVICE_FOLDER},
     restore::{self, RestoredSite},
 };
 use weft_text::format::quote;

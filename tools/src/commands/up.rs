@@ -16,10 +16,11 @@ use clap::value_parser;
 use tokio::time::{Instant, timeout};
 use weft_core::time::Span;
 use weft_node::{Setting, config::LogConfig};
+use weft_sdk::site::finder;
 use weft_site::{
     Folder, Site, StartOptions,
     alarms::outage::{Outage, is_disk_at_fault},
-    copies, finder,
+    copies,
 };
 use weft_text::format::quote;
 

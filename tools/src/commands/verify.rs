@@ -37,8 +37,8 @@ use weft_core::{
     time::Time,
     tx::{Data, Opening, Payload},
 };
-use weft_market::access::FLEET_STREAM;
 use weft_sdk::{RangeCheck, files::committee_file};
+use weft_sealed::access::FLEET_STREAM;
 use weft_text::{
     format::{date, hex, span, text_or_hex},
     labels::labelled,

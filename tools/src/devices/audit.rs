@@ -12,11 +12,11 @@ use weft_core::{
     digest::BodyId,
     tx::{ContentType, Data, StreamName},
 };
-use weft_market::access::{ROOT_STREAM, ReceiptAudit, ReceiptLog, ReceiptPage, ReceiptRoot};
 use weft_sdk::{
     devices::{Ledger, PAGE},
     private::gateway::BodyProver,
 };
+use weft_sealed::access::{ROOT_STREAM, ReceiptAudit, ReceiptLog, ReceiptPage, ReceiptRoot};
 use weft_text::{files::SettingsFile, format::hex};
 
 use crate::{

@@ -8,11 +8,11 @@ use std::{
     path::Path,
 };
 
+use weft_sdk::site::{SiteClient, finder};
 use weft_site::{
-    Folder, SiteClient,
+    Folder,
     archive::{BackupKey, PublicBackupKey},
     backup::{self, BackupStatus, NewBackupKey},
-    finder,
 };
 use weft_text::files::canonical_path;
 

@@ -21,7 +21,7 @@ use aws_lc_rs::digest::{Context, SHA256, digest};
 use data_encoding::HEXLOWER_PERMISSIVE;
 use rayon::prelude::*;
 use serde::{Deserialize, Serialize};
-use weft_site::finder;
+use weft_sdk::site::finder;
 use weft_text::{
     files::{beside, create_file, is_taken},
     format::hex,

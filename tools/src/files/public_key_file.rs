@@ -62,7 +62,7 @@ mod tests {
     use std::fs;
 
     use weft_core::keys::Sign as _;
-    use weft_node::Seed;
+    use weft_keys::Seed;
 
     use super::*;
 

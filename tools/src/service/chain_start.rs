@@ -4,7 +4,8 @@ use std::path::{Path, PathBuf};
 
 use weft_client::host::machine_time;
 use weft_core::time::Span;
-use weft_node::{ChainMarker, Config, genesis_file};
+use weft_keys::genesis_file;
+use weft_node::{ChainMarker, Config};
 use weft_text::files::replace_file;
 
 use crate::failure::Failure;

@@ -11,14 +11,14 @@ use std::{
 use serde_json::json;
 use weft_gateway::{
     Addresses, Clock, Config, FilesError, Gateway, GatewayFiles, StartError, config::SealMode,
-    device::Registry, hosted::Host,
+    hosted::Host,
 };
 use weft_keys::RetryingKey;
 use weft_node::{
     Setting,
     config::{ConfigError, InForce, explain},
 };
-use weft_registry::ACCOUNT_FILE;
+use weft_registry::{ACCOUNT_FILE, Registry};
 use weft_sdk::{
     Settings,
     counts::record_sealing,

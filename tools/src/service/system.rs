@@ -3,8 +3,8 @@
 use std::{fs, io, path::Path, process::Command, time::Duration};
 
 use tokio::time::{Instant, sleep};
-use weft_site::{
-    SiteStatus,
+use weft_sdk::site::{
+    api::SiteStatus,
     finder::{SERVICE_FOLDER, status_of},
 };
 use weft_text::files::canonical_path;

@@ -21,7 +21,7 @@ use weft_core::{
     tx::{NetworkId, Output, SealedBody},
     units::{Amount, Sequence},
 };
-use weft_node::key_file::Seed;
+use weft_keys::key_file::Seed;
 
 use crate::support::{DEADLINE, Nodes, run};
 

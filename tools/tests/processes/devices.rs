@@ -207,7 +207,7 @@ fn a_gateway_refuses_a_device_that_is_disabled_sold_or_retired_on_the_ledger() {
     dev.run(&format!("device buy {sensor} --max 1 --new-key new.key {BOB}")).ok();
     dev.until_gateway_answers(401);
     let token_hash = || {
-        let stored = weft_gateway::device::Registry::load(&dev.path("weft-dev/devices.toml"));
+        let stored = weft_registry::Registry::load(&dev.path("weft-dev/devices.toml"));
         Vec::from_iter(stored.unwrap().devices.into_values().map(|device| device.token))
     };
     let (sellers, name) = (token_hash(), format!("device name {sensor} thermo-1 {registry} {BOB}"));

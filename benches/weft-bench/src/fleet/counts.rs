@@ -10,7 +10,7 @@ use weft_core::{
     keys::Sign as _,
     tx::{CountStart, Payload, StreamName},
 };
-use weft_node::key_file::Seed;
+use weft_keys::key_file::Seed;
 
 use super::deployment::Deployment;
 use crate::gateway::stream;

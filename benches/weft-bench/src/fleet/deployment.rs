@@ -18,8 +18,8 @@ use weft_core::{
     address::Address,
     keys::{HostKey, Sign as _},
 };
-use weft_gateway::device::{Quota, Token};
-use weft_node::{genesis_file, key_file::Seed};
+use weft_keys::{genesis_file, key_file::Seed};
+use weft_registry::{Quota, Token};
 
 use super::{Args, relay::CountingRelay};
 use crate::{

@@ -22,8 +22,8 @@ use tokio::{
 use weft_cli::{failure::Failure, network::ACCOUNTS, output::Output};
 use weft_client::host::{Attach, Poster};
 use weft_core::epoch::PROTOCOL_DEVICES;
-use weft_gateway::device::Claims;
-use weft_node::key_file::Seed;
+use weft_keys::key_file::Seed;
+use weft_registry::Claims;
 
 use self::device::{ClaimedDevice, Sample};
 use super::{

@@ -34,7 +34,7 @@ use weft_cli::{
 };
 use weft_client::host::NodeClient;
 use weft_core::{epoch::PROTOCOL_RELEASED, params::Params};
-use weft_gateway::device::{Device, Quota, Registrar, Token};
+use weft_registry::{Device, Quota, Registrar, Token};
 use weft_testing::Wait;
 
 use self::{

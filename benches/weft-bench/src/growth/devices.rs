@@ -18,7 +18,7 @@ use weft_core::{
     tx::{DeviceClaim, Payload, SealedBody},
     units::Sequence,
 };
-use weft_node::key_file::Seed;
+use weft_keys::key_file::Seed;
 
 use super::PORTION;
 use crate::{

@@ -29,7 +29,7 @@ use tokio::{
 use weft_cli::{failure::Failure, network::ACCOUNTS, output::Output};
 use weft_client::host::NodeClient;
 use weft_core::tx::SealedBody;
-use weft_node::key_file::Seed;
+use weft_keys::key_file::Seed;
 
 use self::{
     attacks::{ForgeryResult, forge, reattach, work_speed},

@@ -14,7 +14,7 @@ use weft_core::{
     time::Time,
     units::CommitIndex,
 };
-use weft_market::access::{AccessClientError, Denial};
+use weft_sealed::access::{AccessClientError, Denial};
 use weft_text::format::date;
 
 use super::{

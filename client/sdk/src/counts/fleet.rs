@@ -10,7 +10,7 @@ use weft_core::{
     address::Address,
     tx::{ContentType, StreamName},
 };
-use weft_market::access::FLEET_STREAM;
+use weft_sealed::access::FLEET_STREAM;
 
 use crate::{
     Error, ErrorKind,

@@ -9,7 +9,7 @@ use std::{
 use parking_lot::{Mutex, MutexGuard};
 use weft_client::host::{StreamFilter, machine_time, market::SaleDetails};
 use weft_core::{time::Time, tx::StreamName};
-use weft_market::access::SESSIONS_MAX;
+use weft_sealed::access::SESSIONS_MAX;
 
 use super::{
     context::MarketContext,

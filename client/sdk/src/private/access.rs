@@ -17,8 +17,8 @@ use weft_core::{
     time::Time,
     tx::StreamName,
 };
-use weft_market::access::{AccessClientError, ChunkQuery, Query, ReadScope, Request, check_read};
 use weft_registry::{DeviceName, PrivateDevices, Profiles};
+use weft_sealed::access::{AccessClientError, ChunkQuery, Query, ReadScope, Request, check_read};
 
 use super::{
     chunks::ChunkReader,

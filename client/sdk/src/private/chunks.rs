@@ -22,11 +22,9 @@ use weft_core::{
     time::Time,
     tx::{ContentType, Data, StreamName},
 };
-use weft_market::{
-    access::{
-        AccessClient, AccessClientError, ChunkEvent, ChunkQuery, FleetReading, PrivateStream,
-    },
-    seal,
+use weft_market::seal;
+use weft_sealed::access::{
+    AccessClient, AccessClientError, ChunkEvent, ChunkQuery, FleetReading, PrivateStream,
 };
 use weft_text::format::time_span;
 

@@ -8,11 +8,9 @@ use weft_client::host::{
 };
 use weft_core::{address::Address, digest::BodyId, message::PeerAddress, tx::Data};
 use weft_keys::Key;
-use weft_market::{
-    access::{AccessClient, AccessClientError, ChunkQuery, Denial, Query, Request},
-    drive::LedgerError,
-};
+use weft_market::drive::LedgerError;
 use weft_registry::PrivateDevices;
+use weft_sealed::access::{AccessClient, AccessClientError, ChunkQuery, Denial, Query, Request};
 
 use super::lookup;
 use crate::{

@@ -16,7 +16,7 @@ use weft_client::host::{
     series::Tags,
 };
 use weft_core::{address::NetworkKind, digest::BodyId, time::Time, tx::StreamName};
-use weft_market::access::{AccessClientError, Denial};
+use weft_sealed::access::{AccessClientError, Denial};
 
 use super::{
     access::{AccessSearch, StreamAccess},

@@ -14,7 +14,7 @@ use weft_core::{
     tx::{CallInput, GrantIssuance, GrantRequest, Payload},
     units::Amount,
 };
-use weft_market::access::ReadScope;
+use weft_sealed::access::ReadScope;
 use weft_text::format::hex;
 
 use super::unanswered;

@@ -11,10 +11,8 @@ use weft_core::{
     keys::Sign,
     tx::StreamName,
 };
-use weft_market::{
-    access::{ChunkQuery, Query, Request, SignedRequest},
-    hello::Exporter,
-};
+use weft_market::hello::Exporter;
+use weft_sealed::access::{ChunkQuery, Query, Request, SignedRequest};
 
 use super::{SiteClient, api::HexBytes};
 use crate::Error;

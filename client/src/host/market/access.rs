@@ -6,10 +6,8 @@ use weft_core::{
     digest::BodyId,
     time::Time,
 };
-use weft_market::{
-    access::{LedgerView, Request},
-    drive::LedgerError,
-};
+use weft_market::drive::LedgerError;
+use weft_sealed::access::{LedgerView, Request};
 
 use super::ledger::{found_or_none, ledger_error, refused};
 use crate::host::{NodeClient, codes};

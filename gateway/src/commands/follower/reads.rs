@@ -14,9 +14,10 @@ use weft_core::{
     digest::{BodyId, KeyId},
     time::Time,
 };
+use weft_registry::parse_address;
 
 use super::{FollowError, Follower, State};
-use crate::{commands::rights::Rights, device::parse_address};
+use crate::commands::rights::Rights;
 
 /// Number of requests in flight.
 const REQUESTS_MAX: usize = 16;

@@ -27,6 +27,7 @@ use weft_core::device::AccountRef;
 use weft_core::market::batch::Reading;
 use weft_core::time::Time;
 use weft_core::tx::{ContentType, StreamName};
+use weft_registry::DeviceName;
 use weft_trace::{Fault, Invalid, Record};
 
 use self::pending::PendingRecords;
@@ -34,7 +35,6 @@ use self::plan::CapturePlanner;
 use self::recovery::{BUSY, recover};
 use super::indexer::Indexer;
 use super::{EpcisError, Permit, blocking};
-use crate::device::DeviceName;
 use crate::queue::Content;
 use crate::upload::{Refusal, delivery_key};
 

@@ -8,14 +8,12 @@ use std::{
 };
 
 use weft_core::tx::StreamName;
+use weft_registry::EventStream;
 use weft_trace::{Company, Entry, IndexKey, Lookup, Order, Record, Scan};
 
-use crate::{
-    device::EventStream,
-    epcis::{
-        EpcisError, Scope, View,
-        store::{Identity, TraceStore},
-    },
+use crate::epcis::{
+    EpcisError, Scope, View,
+    store::{Identity, TraceStore},
 };
 
 /// Position of the first pending record, above all positions of the store.

@@ -21,10 +21,11 @@ use weft_core::{
     market::batch::Reading,
     tx::StreamName,
 };
+use weft_registry::EventStream;
 use weft_trace::{INDEX_VERSION, IndexKey, Order, Record};
 
 use super::{CHUNK, EpcisError, GAP, OriginNumber, TraceStore, key, key_fields};
-use crate::{device::EventStream, upload::delivery_key};
+use crate::upload::delivery_key;
 
 const INDEX: u8 = b'i';
 pub(super) const VERSION: &[u8] = b"iv";

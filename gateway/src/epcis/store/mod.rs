@@ -31,6 +31,7 @@ use weft_durable::{
     Database, DirectoryError, DiskSpace, FREE_BYTES_MIN, LockedDirectory, full_disk_text,
     is_disk_full, out_of_files_text,
 };
+use weft_registry::TokenHash;
 
 use self::records::{
     BODY, CHUNK, CURSOR, GAP, ORIGIN, OriginNumber, PROOF, READING, StoredReading, TOKEN, UNPROVED,
@@ -42,7 +43,6 @@ pub(crate) use self::{
     view::{Scope, View},
 };
 use super::EpcisError;
-use crate::device::TokenHash;
 
 /// Format of the directory. Each change of a record outside the index needs a new number.
 const FORMAT: &str = "weft-trace 1";

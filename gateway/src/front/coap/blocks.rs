@@ -12,7 +12,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-use crate::{decode::Declared, device::DeviceName};
+use weft_registry::DeviceName;
+
+use crate::decode::Declared;
 
 /// Lifetime of a body after its last block (EXCHANGE_LIFETIME, RFC 7252 section 4.8.2).
 const BODY_LIFETIME: Duration = Duration::from_secs(247);

@@ -14,12 +14,12 @@ use std::net::SocketAddr;
 use coap_lite::{CoapOption, MessageClass, Packet, RequestType, ResponseType};
 
 use tokio::time::Instant;
+use weft_registry::DeviceName;
 
 use super::{Reply, RequestError, Server, blocks::Block, exchange_key, options, reply_to_block};
 use crate::{
     control::{ControlKind, ControlMessage},
     decode::Declared,
-    device::DeviceName,
     upload::{CONTROL_BYTES_MAX, ControlError, Refusal},
 };
 

@@ -30,6 +30,7 @@ use weft_formats::{
     form,
     line_protocol::{self, LineError, Point, Precision, PrecisionError},
 };
+use weft_registry::DeviceName;
 use weft_series::repeats::Version;
 
 use super::{
@@ -43,7 +44,7 @@ use super::{
 };
 use crate::{
     decode::{Declared, FormatError, SizeLimit, check_length},
-    device::{DeviceName, Mishap, TimeFault},
+    device::{Mishap, TimeFault},
     hosted::plain::Transport,
     ingest::{BULK_READINGS, Ingest, Pending, Submission, secrets::mask_text},
     queue::next_policy,

@@ -10,11 +10,9 @@ use std::{
 
 use weft_core::time::Time;
 use weft_formats::line_protocol::Point;
+use weft_registry::DeviceName;
 
-use crate::{
-    device::DeviceName,
-    upload::{Delivery, PointVersion, delivery_key},
-};
+use crate::upload::{Delivery, PointVersion, delivery_key};
 
 /// Points of a request whose lines are compared together. Each further line is a write of its own.
 const POINTS_MAX: usize = 1 << 16;

@@ -6,8 +6,7 @@ use std::{collections::HashMap, sync::Arc};
 
 use parking_lot::Mutex;
 use tokio::sync::{AcquireError, OwnedSemaphorePermit, Semaphore, SemaphorePermit};
-
-use crate::device::DeviceName;
+use weft_registry::DeviceName;
 
 /// Maximum concurrent requests of all devices, and of one device. Further requests wait.
 const REQUESTS_MAX: usize = 32;

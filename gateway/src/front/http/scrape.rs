@@ -12,9 +12,10 @@ use axum::{
 };
 use tokio::task::spawn_blocking;
 use weft_core::time::Time;
+use weft_registry::DeviceName;
 
 use super::{Http, problem};
-use crate::{device::DeviceName, hosted::AnonymousRequest, queue::StoreError, upload::Refusal};
+use crate::{hosted::AnonymousRequest, queue::StoreError, upload::Refusal};
 
 const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 

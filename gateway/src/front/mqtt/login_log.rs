@@ -7,8 +7,9 @@ use std::{collections::BTreeMap, time::Duration};
 
 use parking_lot::Mutex;
 use tokio::time::Instant;
+use weft_registry::DeviceName;
 
-use crate::device::{DeviceDirectory, DeviceName};
+use crate::device::DeviceDirectory;
 
 /// Time in which a warning is not repeated.
 const PERIOD: Duration = Duration::from_secs(60);

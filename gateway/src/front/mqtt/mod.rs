@@ -49,6 +49,7 @@ use tokio::{
     sync::{mpsc, watch},
 };
 use weft_core::time::Time;
+use weft_registry::DeviceName;
 use weft_tls::{Accepted, Client, ConnectionHandler};
 
 pub(crate) use self::readers::{OwnDevices, Readers, RetainPolicy};
@@ -56,7 +57,6 @@ use self::{login_log::LoginLog, wills::Wills};
 use crate::{
     clock::Clock,
     control::Control,
-    device::DeviceName,
     hosted::{RewindTest, access::HostRules, plain::Transport},
     ingest::Ingest,
     live::LiveReadings,

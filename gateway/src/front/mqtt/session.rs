@@ -18,6 +18,7 @@ use tokio::{
     time::{Instant, timeout},
 };
 use weft_core::time::Time;
+use weft_registry::{DeviceName, TokenHash};
 use weft_tls::{Accepted, wait_until_set};
 
 use self::commands::CommandLink;
@@ -38,7 +39,7 @@ use super::{
 use crate::{
     commands::TOKEN_PREFIX,
     control::{Control, ControlMessage, Inbox},
-    device::{DeviceName, Mishap, TokenHash},
+    device::Mishap,
     hosted::{
         access::{MQTT_DEVICE, MQTT_READER, MQTT_SENDER},
         plain::Transport,

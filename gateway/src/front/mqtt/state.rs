@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 use rmqtt_codec::types::QoS;
 use tokio::task::spawn_blocking;
 use weft_core::time::Time;
+use weft_registry::DeviceName;
 
 use super::{
     Connections, client_name,
@@ -16,7 +17,6 @@ use super::{
     topics,
 };
 use crate::{
-    device::DeviceName,
     queue::{MqttSession, StoreError},
     upload::Refusal,
 };

@@ -1,8 +1,6 @@
 //! MQTT topics: permissions of devices, and matching of filters (MQTT 5.0 section 4.7).
 
-use weft_registry::CommandDefinition;
-
-use crate::device::DeviceName;
+use weft_registry::{CommandDefinition, DeviceName};
 
 /// Returns `topic` without `up/{device}/`, if `device` may publish readings there. Fixed topics of
 /// other systems are allowed, because each stream begins with the name of its device anyway.

@@ -9,12 +9,10 @@ use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
 use tokio::{sync::watch, task::AbortHandle, time::timeout};
+use weft_registry::DeviceName;
 use weft_tls::wait_until_set;
 
-use crate::{
-    device::DeviceName,
-    ingest::{Ingest, Submission},
-};
+use crate::ingest::{Ingest, Submission};
 
 /// Maximum waiting wills. A further will is stored without its delay.
 const WAITING_MAX: usize = 16_384;

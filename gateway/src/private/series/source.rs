@@ -7,6 +7,7 @@ use std::{cell::RefCell, collections::BTreeSet, ops::Range, rc::Rc, sync::Arc};
 
 use weft_client::host::StreamFilter;
 use weft_core::{device::AccountRef, time::Time, tx::StreamName};
+use weft_registry::parse_address;
 use weft_sealed::access::{ReadableStream, TokenSession};
 use weft_series::{Blocks, SeriesGroup, Source, Tags, TimeSpan};
 
@@ -18,7 +19,7 @@ use super::{
     segment::Segment,
     view::{LastView, StreamView, erased_spans},
 };
-use crate::device::{DeviceDirectory, parse_address};
+use crate::device::DeviceDirectory;
 
 pub(crate) struct PrivateSource {
     session: RefCell<TokenSession>,

@@ -8,9 +8,10 @@
 use std::{collections::VecDeque, ops::Bound};
 
 use weft_core::{time::Time, tx::Bundle};
+use weft_registry::DeviceName;
 
 use super::{Backlog, DeviceQueue, LIVE_BODIES_MAX, Waiting, age};
-use crate::{device::DeviceName, upload::MessageId};
+use crate::upload::MessageId;
 
 /// Readings within [`WINDOW_MS`] that leave at once. Beyond this number, readings gather.
 const QUIET_READINGS_MAX: usize = 4;

@@ -14,10 +14,10 @@ use weft_core::{
     time::Time,
     tx::{Bundle, StreamName},
 };
+use weft_registry::{DeviceName, EventStream};
 
 use super::{Backlog, DeviceQueue, Packing, ScheduledBatch, Waiting};
 use crate::{
-    device::{DeviceName, EventStream},
     live::journal_stream,
     queue::{Content, Entry, entry::BODY_MESSAGES_MAX},
     upload::MessageId,

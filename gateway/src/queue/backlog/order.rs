@@ -7,10 +7,10 @@
 //! longer, and the other one waits until that reading is submitted.
 
 use weft_core::{codec::Decode as _, tx::SealedBody};
+use weft_registry::DeviceName;
 
 use super::{Backlog, DeviceQueue, Waiting};
 use crate::{
-    device::DeviceName,
     ingest::shows_readings,
     queue::{Content, has_derived_name},
     upload::MessageId,

@@ -6,10 +6,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use weft_core::time::Time;
+use weft_registry::DeviceName;
 
 use super::{GROUP_MAX, Group, Writer};
 use crate::{
-    device::DeviceName,
     queue::{Content, Entry, Packing, StoreError, WriteBatch, derived::DerivedMark, entry::FLEET},
     upload::MessageId,
 };

@@ -7,9 +7,10 @@
 
 use std::ops::RangeInclusive;
 
+use weft_registry::{DeviceName, TokenHash};
+
 use super::{Group, Writer};
 use crate::{
-    device::{DeviceName, TokenHash},
     queue::{QueuedMessage, Signer, StoreError, WriteBatch},
     receipt::{Receipt, Stage},
     signed::{Finding, Pin, PrivateBody, Remarks, UsedSequences},

@@ -32,11 +32,11 @@ use weft_core::{
     units::{CommitIndex, Sequence},
 };
 use weft_delivery::{Origin, Signer, Verdict};
+use weft_registry::DeviceName;
 
 use super::{DeliveryPipeline, FAILURE_PAUSE, InFlightBody, PAUSE_MIN, PendingOutcome};
 use crate::{
     account::AccountProblem,
-    device::DeviceName,
     queue::{Entry, Outgoing, StoreError, WriteBatch},
     receipt::{Receipt, Stage},
 };

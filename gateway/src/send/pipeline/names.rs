@@ -17,10 +17,11 @@ use weft_core::{
     tx::{GrantConfirmation, GrantUpdate, Payload},
     units::Sequence,
 };
+use weft_registry::{Claims, parse_address};
 
 use super::{DeliveryPipeline, seal::SealFailure};
 use crate::{
-    device::{Claims, DeviceDirectory, parse_address},
+    device::DeviceDirectory,
     follow::{Interruption, LedgerFollower, follow_until},
 };
 

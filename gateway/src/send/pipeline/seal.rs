@@ -23,12 +23,12 @@ use weft_core::{
     tx::{AgreementCall, Bundle, BundleMember, CallInput, Data, Payload, SealedBody, StreamName},
     units::Sequence,
 };
+use weft_registry::DeviceName;
 use weft_templates::{Period, SourceRules, Template};
 
 use super::{DeliveryPipeline, InFlightBody, PAUSE_MIN};
 use crate::{
     agreements::{ActiveReport, GapTerms, WaitingReading},
-    device::DeviceName,
     queue::{
         BodyContent, Content, Entry, NextBody, NextChunk, Outgoing, Packing, ScheduledBatch,
         ScheduledMember, StoreError, WriteBatch, member_of,

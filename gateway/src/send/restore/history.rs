@@ -12,11 +12,11 @@ use weft_core::{
     market::batch::SealedBatch,
     tx::{ContentType, Data, StreamName, Transaction},
 };
+use weft_registry::EventStream;
 use weft_sealed::access::{PrivateStream, ReceiptRoot};
 
 use super::{RestoreError, UnknownBodies, waiting::WaitingMessages};
 use crate::{
-    device::EventStream,
     live::journal_stream,
     queue::{Entry, StoreError},
     send::{PAUSE_MIN, Sender},

@@ -6,9 +6,9 @@ mod sharing;
 use std::path::PathBuf;
 
 use serde_json::{Value, json};
-use weft_gateway::{
-    Gateway, PrivateDevices,
-    device::{Claim, Claims, Device, DeviceName, Partner, Registrar, Token, TraceSettings},
+use weft_gateway::Gateway;
+use weft_registry::{
+    Claim, Claims, Device, DeviceName, Partner, PrivateDevices, Registrar, Token, TraceSettings,
 };
 use weft_testing::WAIT;
 

@@ -11,12 +11,11 @@ use weft_core::{
     time::Time,
     tx::{ContentType, DeviceOperation, GrantIssuance, GrantUpdate, Payload, StreamName},
 };
-use weft_gateway::{
-    Clock,
-    device::{OperatorToken, Source},
-};
-use weft_market::access::{PrivateStore, PrivateStream};
-use weft_node::{Seed, config::Readers};
+use weft_gateway::Clock;
+use weft_keys::Seed;
+use weft_node::config::Readers;
+use weft_registry::{OperatorToken, Source};
+use weft_sealed::access::{PrivateStore, PrivateStream};
 use weft_trace::{Record, TraceFile};
 
 use super::*;

@@ -4,7 +4,7 @@ use std::{fs, path::Path};
 
 use weft_core::{digest::BodyId, time::Time};
 use weft_gateway::live::{LiveQuery, LiveReadings};
-use weft_market::access::{Erasure, PrivateStore, SegmentHead};
+use weft_sealed::access::{Erasure, PrivateStore, SegmentHead};
 
 use super::{DEVICE, erase, read, series, site, stream, text_reading, with_store};
 use crate::{private::private_device, support::TestNetwork};

@@ -28,11 +28,11 @@ use weft_gateway::{
     live::{LiveFollower, LiveQuery, LiveReadings, LostProof},
     shared::SharedCopies,
 };
-use weft_market::access::{PrivateStore, PrivateStream};
 use weft_node::{
     Node,
     tokens::{ReaderToken, Scope, TokenStore},
 };
+use weft_sealed::access::{PrivateStore, PrivateStream};
 
 use crate::{
     private::{closed_store, private_device},

@@ -12,7 +12,8 @@ use weft_gateway::{
     Gateway,
     shared::{SharedCopies, SharedDevice},
 };
-use weft_node::{Clock, Seed, config::Readers};
+use weft_keys::Seed;
+use weft_node::{Clock, config::Readers};
 
 use super::{DEVICE, flush, reader_token, send, site, site_with_copies};
 use crate::{

@@ -2,7 +2,7 @@
 
 use weft_client::host::machine_time;
 use weft_gateway::{Gateway, live::LiveQuery};
-use weft_market::access::Response;
+use weft_sealed::access::Response;
 
 use super::{DEVICE, erase, flush, follow, next, read, send, site};
 use crate::{private::private_device, restore::copy, support::TestNetwork};

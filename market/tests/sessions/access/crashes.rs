@@ -1,7 +1,7 @@
 //! Crashes of a gateway at each of its writes, before and after the write reaches the disk.
 
 use futures_util::future::join_all;
-use weft_market::access::Denial;
+use weft_sealed::access::Denial;
 
 use super::*;
 

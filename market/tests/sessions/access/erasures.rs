@@ -10,10 +10,8 @@ use weft_core::{
     units::Sequence,
 };
 use weft_formats::signed::{self, Signatures};
-use weft_market::{
-    access::{Deletion, Erasure, ReadScope},
-    store::FjallStore,
-};
+use weft_market::store::FjallStore;
+use weft_sealed::access::{Deletion, Erasure, ReadScope};
 
 use super::*;
 

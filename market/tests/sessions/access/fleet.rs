@@ -1,7 +1,7 @@
 //! Fleet chunks: keys only for readers of all devices, salted excerpts for others, and deletion.
 
 use weft_core::time::Span;
-use weft_market::access::{
+use weft_sealed::access::{
     Denial, Excerpt, FLEET_BYTES_MAX, FLEET_DEVICE, FleetReading, ReadScope, RescuedChunk,
 };
 

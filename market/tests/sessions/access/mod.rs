@@ -30,14 +30,14 @@ use weft_core::{
     units::Amount,
 };
 use weft_market::{
-    access::{
-        AccessHost, AccessService, ChunkQuery, Finding, LedgerView, PendingChunk, PrivateStore,
-        PrivateStream, Query, Receipt, ReceiptAudit, ReceiptLog, ReceiptRoot, Request, Response,
-        SignedRequest,
-    },
     drive::LedgerFuture,
     hello::Exporter,
     store::{MemoryStore, Store, StoreError, Table, WriteBatch},
+};
+use weft_sealed::access::{
+    AccessHost, AccessService, ChunkQuery, Finding, LedgerView, PendingChunk, PrivateStore,
+    PrivateStream, Query, Receipt, ReceiptAudit, ReceiptLog, ReceiptRoot, Request, Response,
+    SignedRequest,
 };
 
 const NOW: Time = Time::from_millis(1_760_000_000_000);

@@ -1,7 +1,7 @@
 //! A store from an older copy: chunks and receipts continue after those on the ledger.
 
 use weft_formats::signed::Signatures;
-use weft_market::access::RescuedChunk;
+use weft_sealed::access::RescuedChunk;
 
 use super::*;
 

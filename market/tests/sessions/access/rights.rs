@@ -5,7 +5,7 @@ use weft_core::{
     market::batch::Chunk,
     time::Span,
 };
-use weft_market::access::Denial;
+use weft_sealed::access::Denial;
 
 use super::*;
 

@@ -16,7 +16,8 @@ use weft_core::{
     params::Params,
     units::Amount,
 };
-use weft_node::{Config, Node, Seed, config::FixedPeer};
+use weft_keys::Seed;
+use weft_node::{Config, Node, config::FixedPeer};
 
 /// A test network whose nodes keep their files below one directory.
 pub(crate) struct World {

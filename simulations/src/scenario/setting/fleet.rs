@@ -2,12 +2,10 @@
 
 use serde::{Deserialize, Serialize};
 use weft_core::time::Span;
+use weft_sim_network::world::load::gateway::CHUNK_READINGS_MAX;
 
 use super::{Times, within};
-use crate::{
-    scenario::{config::Scenario, span::Duration},
-    world::load::gateway::CHUNK_READINGS_MAX,
-};
+use crate::scenario::{config::Scenario, span::Duration};
 
 /// Sensors that publish to gateways. A fleet replaces the issuers of `[load]`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

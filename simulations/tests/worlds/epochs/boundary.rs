@@ -1,7 +1,7 @@
 //! Faults between the first readiness signal and the first commit of the next epoch.
 
 use weft_core::machine::{Phase, Signing};
-use weft_simulations::{
+use weft_sim_network::{
     Links, Settings, World,
     world::{
         byzantine_validator::Behaviour, disk::Boundary, faults::Fault, operators::Change,

@@ -1,7 +1,7 @@
 //! Nodes that miss epoch changes, or that join after them.
 
 use weft_core::machine::{self, DropReason, History};
-use weft_simulations::{
+use weft_sim_network::{
     World,
     world::{byzantine_validator::Behaviour, faults::Fault, operators::Change},
 };

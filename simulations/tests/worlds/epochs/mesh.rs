@@ -1,6 +1,6 @@
 //! Gossip in a small committee with protocol 3.
 
-use weft_simulations::{World, world::faults::Fault};
+use weft_sim_network::{World, world::faults::Fault};
 
 use super::{conclude, local, round_time::upgraded};
 use crate::{posting, secs};

@@ -9,7 +9,7 @@ use weft_core::{
     params::JUMP_MIN,
     time::Span,
 };
-use weft_simulations::{
+use weft_sim_network::{
     World,
     world::{disk::Boundary, faults::Fault, operators::Change, transition::Transition},
 };

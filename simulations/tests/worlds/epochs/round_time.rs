@@ -6,7 +6,7 @@ use weft_core::{
     time::Time,
     tx::CommitRef,
 };
-use weft_simulations::{
+use weft_sim_network::{
     Settings, World,
     world::{
         device::{Device, attach_to},

@@ -5,7 +5,7 @@ use weft_core::{
     epoch::Handover,
     machine::{Recovery, Signing, SplitStatus},
 };
-use weft_simulations::{
+use weft_sim_network::{
     World,
     world::{byzantine_validator::Behaviour, faults::Fault, operators::Change},
 };

@@ -1,6 +1,6 @@
 //! Protocol upgrades with nodes whose programs are too old.
 
-use weft_simulations::{
+use weft_sim_network::{
     World,
     world::{faults::Fault, operators::Change},
 };

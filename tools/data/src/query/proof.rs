@@ -25,7 +25,7 @@ use weft_formats::{
     history::{CertifiedCommit, CommitLink, HistoryPosition, HistoryTransaction},
 };
 use weft_job::ProofQuery;
-use weft_market::access::ProvenReading;
+use weft_sealed::access::ProvenReading;
 
 use crate::{
     delta::DeltaLog,

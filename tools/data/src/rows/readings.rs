@@ -12,7 +12,7 @@ use weft_core::{
 };
 use weft_formats::{CommitClock, Decoded, NamedValue, Rules};
 use weft_job::ExportedReading;
-use weft_market::access::FleetReading;
+use weft_sealed::access::FleetReading;
 
 use super::batch::Cell;
 use crate::{

@@ -34,7 +34,7 @@ use weft_formats::{
     history::{CertifiedCommit, CommitLink, HistoryPosition, HistoryTransaction},
 };
 use weft_job::CommitMark;
-use weft_market::access::CutChunk;
+use weft_sealed::access::CutChunk;
 
 use self::{history::HistoryGuard, ledger::LedgerReader, sealed::SealedReader, site::SiteReader};
 pub(crate) use self::{

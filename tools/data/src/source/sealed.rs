@@ -14,7 +14,7 @@ use weft_core::{
 };
 use weft_job::SealedStream;
 use weft_keys::{Fault, Key};
-use weft_market::access::{
+use weft_sealed::access::{
     AccessClient, AccessClientError, ChunkEvent, ChunkQuery, Denial, FLEET_DEVICE, Query, Request,
 };
 

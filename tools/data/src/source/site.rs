@@ -12,7 +12,7 @@ use weft_core::{
     address::Address, codec::Decode as _, device::AccountRef, digest::KeyId, genesis::Genesis,
     tx::StreamName,
 };
-use weft_market::access::{CutChunk, Response};
+use weft_sealed::access::{CutChunk, Response};
 
 use super::{
     Content, CutReadings, Feed, Reader, Record, Source,

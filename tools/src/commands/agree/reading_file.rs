@@ -13,11 +13,10 @@ use weft_client::host::{
         series::{Declaration, DeclarationError},
         unit,
     },
-    derived::Field,
+    derived::{Field, FieldError},
     series::Tags,
 };
 use weft_core::{market::batch::Reading, params::PAYLOAD_BYTES_MAX};
-use weft_gateway::derived::FieldError;
 use weft_import::options::FormatOptions;
 use weft_sdk::{
     agreements::{

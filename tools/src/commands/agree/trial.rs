@@ -6,7 +6,7 @@
 use std::path::PathBuf;
 
 use serde_json::json;
-use weft_client::host::{machine_time, time_text};
+use weft_client::host::{derived::Field, machine_time, time_text};
 use weft_core::{
     address::{Address, NetworkKind},
     agreement::{Action, Agreement, Event, Origin, STATEMENT_BYTES_MAX, Source, Status, Topic},
@@ -15,7 +15,6 @@ use weft_core::{
     time::{Span, Time},
     tx::StreamName,
 };
-use weft_gateway::derived::Field;
 use weft_sdk::{
     StepLine, Tally,
     agreements::{

@@ -11,11 +11,11 @@ use std::path::{Path, PathBuf};
 use serde_json::json;
 use weft_gateway::GatewayFiles;
 use weft_keys::Location;
+use weft_sdk::site::{SiteClient, finder};
 use weft_site::{
-    Folder, SiteClient,
+    Folder,
     archive::{Backup, BackupKey},
     backup::{self, BackupStatus, Erased, Waivers, WrittenBackup},
-    finder,
 };
 use weft_text::files::beside;
 

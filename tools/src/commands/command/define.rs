@@ -4,8 +4,9 @@ use std::path::PathBuf;
 
 use serde_json::json;
 use weft_core::time::Span;
-use weft_gateway::device::DeviceName;
-use weft_registry::{CommandChange, CommandDefinition, CommandName, Decimal, ValueRange};
+use weft_registry::{
+    CommandChange, CommandDefinition, CommandName, Decimal, DeviceName, ValueRange,
+};
 use weft_text::format::exact_span;
 
 use super::parse_duration;

@@ -29,7 +29,6 @@ use weft_core::{
     time::{Span, Time},
 };
 use weft_keys::Key;
-use weft_market::access::{Receipt, ReceiptLog, ReceiptPage, Response};
 use weft_sdk::{
     Client,
     account::{named_or_default_key, open_unlocked},
@@ -38,6 +37,7 @@ use weft_sdk::{
     ids::IdKind,
     private::gateway::BodyProver,
 };
+use weft_sealed::access::{Receipt, ReceiptLog, ReceiptPage, Response};
 use weft_text::{
     files::beside,
     format::{date, hex, until_text},

@@ -11,13 +11,10 @@ use std::{env, net::SocketAddr, path::Path, sync::Arc};
 
 use weft_client::host::NodeClient;
 use weft_core::keys::Scheme;
-use weft_gateway::{
-    Addresses, Config, Gateway,
-    device::{Device, Registrar, Token},
-};
+use weft_gateway::{Addresses, Config, Gateway};
 use weft_keys::Seed;
 use weft_node::Node;
-use weft_registry::{ACCOUNT_FILE, READER_KEYS_FOLDER};
+use weft_registry::{ACCOUNT_FILE, Device, READER_KEYS_FOLDER, Registrar, Token};
 use weft_site::{Announcement, Folder, Role, Site, SitePlan};
 use weft_text::files::{is_taken, replace_private_file};
 

@@ -29,10 +29,10 @@ use tokio::{
 };
 use weft_client::host::{EventFilter, EventKinds, NodeClient, NodeEvent};
 use weft_core::{epoch::PROTOCOL_NEWEST, keys::Scheme};
+use weft_keys::genesis_file;
 use weft_node::{
     Config, Node, Setting, StopCause,
     config::{ByteSize, LogConfig},
-    genesis_file,
 };
 use weft_text::files::is_taken;
 

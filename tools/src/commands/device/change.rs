@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use serde_json::json;
 use weft_core::device::DisableReason;
-use weft_gateway::device::DeviceName;
+use weft_registry::DeviceName;
 use weft_sdk::{Error, NamedDevice};
 use weft_text::{ids::ShortId, labels::labelled};
 

@@ -7,10 +7,10 @@ use jiff::tz::TimeZone;
 use serde_json::json;
 use weft_client::host::NodeClient;
 use weft_core::{address::NetworkKind, tx::NetworkId};
-use weft_gateway::device::{
-    DeviceName, InputSettings, Quota, QuotaChange, RetainMode, TopicPattern, TopicRule,
+use weft_registry::{
+    DeviceName, DeviceRecord, InputSettings, Quota, QuotaChange, RetainMode, TopicPattern,
+    TopicRule,
 };
-use weft_registry::DeviceRecord;
 use weft_sdk::{
     Client, DeviceToken, Error, NewDevice, Notes,
     addresses::remembered_kind,
@@ -20,9 +20,8 @@ use weft_sdk::{
         registry::RegistryAccess,
     },
     files::contexts::{self, Context, Contexts, VARIABLE},
-    site::rights::DeviceRights,
+    site::{api::SiteStatus, rights::DeviceRights},
 };
-use weft_site::SiteStatus;
 use weft_text::{format::url_host, timestamp::parse_zone};
 
 use super::{

@@ -13,7 +13,7 @@ use weft_core::{
     tx::{DeviceOperation, DevicePurchase, KeyRotate, Payload},
     units::Amount,
 };
-use weft_gateway::device::{Claim, DeviceName};
+use weft_registry::{Claim, DeviceName};
 use weft_sdk::{
     account::Account,
     devices::{

@@ -24,7 +24,7 @@ use weft_core::{
     keys::{HostVerifier, Verify as _},
     tx::{DeviceClaim, Payload},
 };
-use weft_gateway::device::{Claim, DeviceName};
+use weft_registry::{Claim, DeviceName};
 use weft_sdk::{
     Error, NamedDevice,
     account::address_of,

@@ -5,8 +5,7 @@ use std::net::SocketAddr;
 use serde_json::json;
 use weft_client::host::{content::foreign, machine_time, time_text};
 use weft_core::time::Time;
-use weft_gateway::device::DeviceName;
-use weft_registry::{ErasedSpan, RetentionChange};
+use weft_registry::{DeviceName, ErasedSpan, RetentionChange};
 use weft_sdk::Client;
 use weft_text::{
     format::{date, exact_span, time_span},

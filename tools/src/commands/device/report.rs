@@ -17,8 +17,7 @@ use weft_core::{
     time::Time,
     tx::StreamName,
 };
-use weft_gateway::device::{Claim, DeviceName, Report};
-use weft_registry::DeviceChange;
+use weft_registry::{Claim, DeviceChange, DeviceName, Report};
 use weft_sdk::{
     agreements::source::{DefinedSource, carries},
     devices::registry::RegistryAccess,

@@ -11,7 +11,8 @@ use sysinfo::Disks;
 use tokio::time::timeout;
 use weft_client::host::NodeClient;
 use weft_core::{genesis::Genesis, keys::Sign as _};
-use weft_node::{Config, genesis_file};
+use weft_keys::genesis_file;
+use weft_node::Config;
 use weft_text::ids::short;
 
 use super::{Finding, expiry, peers, ports, running};

@@ -1,8 +1,7 @@
 //! Checks of a site for `weft doctor`: its own warnings, then those of its node and its gateway.
 
-use weft_site::{
-    Folder, ReachFinding, ReachReport, SiteClient, SiteStatus, finder, rejoined::summary, warnings,
-};
+use weft_sdk::site::{SiteClient, api::SiteStatus, finder};
+use weft_site::{Folder, ReachFinding, ReachReport, rejoined::summary, warnings};
 
 use super::{Finding, expiry, gateway, running};
 use crate::{failure::Failure, print::waiting_text, target::Target};

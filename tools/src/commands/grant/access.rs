@@ -28,10 +28,6 @@ use weft_core::{
     time::Time,
     tx::StreamName,
 };
-use weft_market::access::{
-    ChunkQuery, FLEET_DEVICE, FLEET_STREAM, Query, ReadScope, Receipt, ReceiptEvent, ReceiptLog,
-    TokenQuery,
-};
 use weft_sdk::{
     account::open_unlocked,
     devices::{Ledger, names::DeviceNames},
@@ -41,6 +37,10 @@ use weft_sdk::{
         chunks::{ChunkReader, OpenedReading, PostedBatch},
         gateway::{RemoteGateway, default_endpoint},
     },
+};
+use weft_sealed::access::{
+    ChunkQuery, FLEET_DEVICE, FLEET_STREAM, Query, ReadScope, Receipt, ReceiptEvent, ReceiptLog,
+    TokenQuery,
 };
 use weft_text::{
     format::{date, hex, until_text, values},

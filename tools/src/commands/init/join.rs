@@ -13,8 +13,8 @@ use weft_core::{
     genesis::Genesis,
     keys::{Scheme, Sign as _},
 };
-use weft_keys::Seed;
-use weft_node::{Config, Setting, config::FixedPeer, genesis_file};
+use weft_keys::{Seed, genesis_file};
+use weft_node::{Config, Setting, config::FixedPeer};
 use weft_sdk::Settings;
 
 use crate::{

@@ -19,7 +19,7 @@ mod sheet;
 mod show;
 mod withdraw;
 
-use weft_gateway::device::DeviceName;
+use weft_registry::DeviceName;
 
 use self::company::CompanyArgs;
 use crate::{failure::Failure, output::Output};

@@ -20,13 +20,12 @@ use weft_core::{
     time::Time,
     tx::{GrantUpdate, Payload, StreamName},
 };
-use weft_gateway::device::{
-    Claim, CompanySettings, DeviceName, Partner, Registrar, Source, TraceSettings,
-};
 use weft_keys::Location;
-use weft_market::access::{AccessClientError, ChunkQuery, Denial, Query};
 use weft_node::config::FixedPeer;
-use weft_registry::{DeviceChange, DeviceRecord, READER_KEYS_FOLDER};
+use weft_registry::{
+    Claim, CompanySettings, DeviceChange, DeviceName, DeviceRecord, Partner, READER_KEYS_FOLDER,
+    Registrar, Source, TraceSettings,
+};
 use weft_sdk::{
     account::{address_of, open_unlocked},
     devices::{Session, registry::RegistryAccess},
@@ -35,6 +34,7 @@ use weft_sdk::{
     private::gateway::{RemoteGateway, default_endpoint},
     site::{SiteClient, finder},
 };
+use weft_sealed::access::{AccessClientError, ChunkQuery, Denial, Query};
 use weft_site::Folder;
 use weft_text::{
     format::{quote, until_text},

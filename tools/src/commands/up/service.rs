@@ -3,8 +3,8 @@
 //! The first start happens here, so its errors appear in the terminal, and no unit has a ticket.
 
 use tokio::{runtime::Builder, task::spawn_blocking};
-use weft_sdk::Error;
-use weft_site::{Folder, Prepared, SiteSettings, StartOptions, finder, request_console_links};
+use weft_sdk::{Error, site::finder};
+use weft_site::{Folder, Prepared, SiteSettings, StartOptions, request_console_links};
 
 use super::{banner::Banner, check_copies};
 use crate::{failure::Failure, output::Output, service::system};

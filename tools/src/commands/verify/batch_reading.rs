@@ -9,7 +9,7 @@ use weft_core::{
     market::batch::Reading,
     tx::{Data, Payload},
 };
-use weft_market::access::{FleetReading, ProvenReading};
+use weft_sealed::access::{FleetReading, ProvenReading};
 use weft_text::format::{date, text_or_hex};
 
 use crate::failure::{Exit, Failure};

@@ -14,8 +14,11 @@ use weft_core::{
     checkpoint::Vote, codec::Decode as _, count::RangeProof, digest::GenesisId,
     epoch::InclusionProof,
 };
-use weft_sdk::Settings;
-use weft_site::{Folder, SiteClient, SiteStatus, finder};
+use weft_sdk::{
+    Settings,
+    site::{SiteClient, api::SiteStatus, finder},
+};
+use weft_site::Folder;
 use weft_text::format::date;
 use weft_trace::TraceFile;
 
@@ -136,7 +139,7 @@ impl Witness {
         let Some(error) = finder::unusable_site() else { return Self::Absent };
         let own = finder::folders()
             .first()
-            .and_then(|path| weft_node::genesis_file::load(&Folder::at(path).ok()?.genesis()).ok());
+            .and_then(|path| weft_keys::genesis_file::load(&Folder::at(path).ok()?.genesis()).ok());
         if own.is_some_and(|own| own.id() != genesis) {
             return Self::Absent;
         }

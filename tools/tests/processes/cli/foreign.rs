@@ -7,7 +7,7 @@ use std::{
 
 use weft_client::host::{Attach, NewReading, Poster};
 use weft_core::tx::ContentType;
-use weft_node::Seed;
+use weft_keys::Seed;
 
 use crate::support::{Ended, Nodes, ended, json, weft};
 

@@ -5,7 +5,7 @@ use std::{fs, sync::Arc};
 use serde_json::{Value, json};
 use weft_client::host::{Attach, Poster, machine_time};
 use weft_core::tx::{Bundle, BundleMember, ContentType, Data, Payload, StreamName};
-use weft_node::Seed;
+use weft_keys::Seed;
 
 use super::posts::SingleNode;
 use crate::support::{DEADLINE, Ended, ended, json, proxy, weft};

@@ -21,8 +21,8 @@ use weft_core::{
     tx::{AgreementCall, AgreementProposal, Body, CallInput, NetworkId, Output, Payload},
     units::{Amount, Sequence},
 };
-use weft_node::keys::{
-    self, Key,
+use weft_keys::{
+    Key,
     agent::{MESSAGE_BYTES_MAX, Response},
 };
 
@@ -37,7 +37,7 @@ fn folder() -> tempfile::TempDir {
 }
 
 fn connect(dir: &Path) -> Key {
-    keys::open(Path::new(&format!("agent:{}", dir.join("agent.sock").display()))).unwrap()
+    weft_keys::open(Path::new(&format!("agent:{}", dir.join("agent.sock").display()))).unwrap()
 }
 
 fn transfer(key: &Key, amount: u64) -> Body {

@@ -11,7 +11,7 @@ use tokio::time::sleep;
 use weft_cli::failure::Failure;
 use weft_client::host::FinalReading;
 use weft_core::{epoch::Trust, time::Time};
-use weft_node::genesis_file;
+use weft_keys::genesis_file;
 
 use super::process::{POLL_INTERVAL, SiteProcess};
 use crate::{

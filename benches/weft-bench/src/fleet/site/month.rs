@@ -19,10 +19,8 @@ use tokio::time::sleep;
 use weft_cli::{failure::Failure, output::Output, time::now_ms};
 use weft_client::host::{NameScope, SeriesParams, SeriesRequest};
 use weft_core::{digest::BodyId, market::batch::Reading, time::Time, tx::ContentType};
-use weft_market::{
-    access::PrivateStore,
-    store::{FjallStore, MemoryStore, Store, StoreError, Table, WriteBatch},
-};
+use weft_market::store::{FjallStore, MemoryStore, Store, StoreError, Table, WriteBatch};
+use weft_sealed::access::PrivateStore;
 use weft_testing::Wait;
 
 use super::process::{POLL_INTERVAL, SiteProcess};

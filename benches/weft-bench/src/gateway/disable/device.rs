@@ -16,7 +16,7 @@ use weft_core::{
     tx::{ContentType, DeviceClaim, DeviceOperation, DeviceUpdate, Payload},
     units::Sequence,
 };
-use weft_node::key_file::Seed;
+use weft_keys::key_file::Seed;
 
 use crate::testnet::Testnet;
 

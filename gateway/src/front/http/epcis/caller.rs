@@ -8,10 +8,10 @@ use axum::{
 };
 use serde::Deserialize;
 use weft_core::tx::StreamName;
+use weft_registry::{DeviceName, TokenHash};
 
 use super::{Problem, ProblemKind};
 use crate::{
-    device::{DeviceName, TokenHash},
     epcis::{Company, EpcisError, Scope, blocking},
     front::http::{Http, login},
     hosted::plain::Transport,

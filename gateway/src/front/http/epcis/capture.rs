@@ -12,10 +12,10 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use serde::Serialize;
+use weft_registry::DeviceName;
 
 use super::{Caller, Problem, ProblemKind, ROOT, hold_until_read, time_text};
 use crate::{
-    device::DeviceName,
     epcis::{CaptureCounts, CaptureJob, EventPreview, PackedRecords, Permit, blocking},
     front::http::encoding::read_unpacked,
 };

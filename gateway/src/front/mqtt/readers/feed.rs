@@ -19,6 +19,7 @@ use weft_client::host::{
 };
 use weft_core::{time::Time, tx::ContentType};
 use weft_formats::signed::{MessageCopy, SeenReadings};
+use weft_registry::parse_address;
 
 use super::{
     flagged::FlaggedAccess,
@@ -29,8 +30,8 @@ use super::{
     subscriber::Subscriber,
 };
 use crate::{
-    device::parse_address, front::mqtt::packets::DisconnectReason, live::journal_stream,
-    local::LocalFollower, metrics::Metrics, shared::SharedCopies, tick::next_tick,
+    front::mqtt::packets::DisconnectReason, live::journal_stream, local::LocalFollower,
+    metrics::Metrics, shared::SharedCopies, tick::next_tick,
 };
 
 /// Time for which the node's answer about a credential is used, and timeout of the next request.

@@ -9,10 +9,11 @@ use tokio::task::spawn_blocking;
 use weft_client::host::{
     ClientError, ReadRights, SignerCache, StreamOrigin, StreamPattern, machine_time,
 };
+use weft_registry::RetainMode;
 
 use super::{ReadingMessage, feed::Feed, issuers::Origin, message::TopicForm};
 use crate::{
-    device::{DeviceDirectory, RetainMode},
+    device::DeviceDirectory,
     front::mqtt::packets::DisconnectReason,
     queue::{CurrentStore, RetainedRow, RetainedStream, Store, StoreError},
 };

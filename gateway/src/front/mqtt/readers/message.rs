@@ -19,8 +19,9 @@ use weft_formats::{
     series::Tags,
     signed::{MessageCopy, SeenReadings},
 };
+use weft_registry::parse_address;
 
-use crate::{device::parse_address, front::mqtt::topics, queue::reader_payload, upload::MessageId};
+use crate::{front::mqtt::topics, queue::reader_payload, upload::MessageId};
 
 /// First level of the topics of readings, with its separator.
 pub(super) const PREFIX: &str = "weft/";

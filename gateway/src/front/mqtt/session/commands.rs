@@ -12,12 +12,12 @@ use tokio::{
     io::{AsyncRead, AsyncWrite},
     time::{Instant, sleep_until},
 };
+use weft_registry::DeviceName;
 use weft_tls::SendDeadline;
 
 use super::Session;
 use crate::{
     commands::{Commands, Delivery, Listener},
-    device::DeviceName,
     front::mqtt::{
         link::{CloseReason, Link},
         packets::{CommandPublish, Outbound},

@@ -12,7 +12,8 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::{runtime::Runtime, sync::Notify};
 use weft_node::Setting;
-use weft_site::{Folder, Site, StartOptions, finder::LOGIN_FILE, prepare};
+use weft_sdk::site::finder::LOGIN_FILE;
+use weft_site::{Folder, Site, StartOptions, prepare};
 use weft_testing::{DEADLINE, base_port, http_request};
 
 use super::serve;
