@@ -45,7 +45,7 @@ use weft_market::{
     buyer::{self, Event, PurchaseOptions},
     drive::{
         BuyerChannel, BuyerSession, BuyerSessionEvent, Dial as _, GroupCommitWriter, Ledger,
-        LedgerFuture, SellerService, SellerServiceSettings,
+        LedgerFuture, SellerService, SellerServiceSettings, ServiceOptions,
     },
     frame::{Key, SealedChunk, Tick, ToBuyer, ToSeller},
     ledger::OpenChannel,
@@ -257,8 +257,14 @@ async fn trade(ticks: u32) -> TradeResult {
     let settings = SellerServiceSettings::new(listing.clone(), ChunkLimits::default());
     let book = SellerRecords::new(at_seller.clone());
     let secret = StreamSecret::new([3; 32]);
-    let seller =
-        SellerService::open(settings, secret, book, ledger.clone(), Arc::new(HostVerifier));
+    let seller = SellerService::open(
+        settings,
+        ServiceOptions::default(),
+        secret,
+        book,
+        ledger.clone(),
+        Arc::new(HostVerifier),
+    );
     let seller = seller.await.expect("a seller");
     let mut events = seller.events();
     for _ in 0..ticks {

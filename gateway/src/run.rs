@@ -95,26 +95,11 @@ impl SiteHandles {
 
 impl Gateway {
     /// Starts a gateway that signs with `key`. The node may be unreachable: messages wait in the
-    /// queue.
-    pub async fn open(config: Config, key: Arc<dyn Sign>) -> Result<Self, StartError> {
-        Self::open_at(config, key, Clock::default()).await
-    }
-
-    /// Starts a gateway with the given clock.
-    pub async fn open_at(
-        config: Config,
-        key: Arc<dyn Sign>,
-        clock: Clock,
-    ) -> Result<Self, StartError> {
-        Self::open_with(config, Host::default(), key, clock).await
-    }
-
-    /// As [`Self::open_at`], with the additions of a site.
+    /// queue. `host` has the additions of a site.
     ///
     /// Boxed, so that this package compiles all listeners, and no caller compiles them again.
-    #[doc(hidden)]
     #[inline(never)]
-    pub fn open_with(
+    pub fn open(
         config: Config,
         host: Host,
         key: Arc<dyn Sign>,

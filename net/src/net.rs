@@ -51,21 +51,12 @@ pub struct Net {
 impl Net {
     /// Opens the socket and starts to dial the fixed peers. Every peer receives `hello`; a port 0
     /// in `hello.listening` is replaced by the bound port.
+    /// With `admitted`, no other node becomes a peer.
     ///
     /// # Panics
     /// Outside a tokio runtime.
     // Async, so that callers need a runtime: the tasks run on it.
     pub async fn open(
-        config: NetConfig,
-        identity: Identity,
-        hello: Hello,
-    ) -> Result<(Self, Events), NetError> {
-        Self::open_for(config, identity, hello, None).await
-    }
-
-    /// As [`Self::open`]. With `admitted`, no other node becomes a peer.
-    #[doc(hidden)]
-    pub async fn open_for(
         config: NetConfig,
         identity: Identity,
         mut hello: Hello,

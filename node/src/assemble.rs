@@ -136,7 +136,7 @@ impl Components {
             settings.connections_per_prefix = 4 * settings.peers_max;
             settings.handshakes_per_prefix = settings.handshakes_max / 2;
         }
-        let (net, events) = Net::open_for(settings, identity, hello, admitted).await?;
+        let (net, events) = Net::open(settings, identity, hello, admitted).await?;
         let p2p = net.local_addr()?;
         let net = Arc::new(net);
         Ok(Self {

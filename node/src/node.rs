@@ -157,15 +157,7 @@ impl Node {
     ///
     /// # Panics
     /// Outside a tokio runtime.
-    pub async fn start(config: Config, genesis: Genesis, seed: &Seed) -> Result<Self, StartError> {
-        Self::start_at(config, genesis, seed, Clock::start()).await
-    }
-
-    /// Starts a node with a given clock.
-    ///
-    /// # Panics
-    /// Outside a tokio runtime.
-    pub async fn start_at(
+    pub async fn start(
         config: Config,
         genesis: Genesis,
         seed: &Seed,

@@ -259,7 +259,7 @@ async fn create(
     };
     genesis.check().map_err(Error::usage)?;
     ChainMarker::New.write(&folder.node()).map_err(|error| cannot_use(&folder.node(), &error))?;
-    genesis_file::store_with_protocol(&genesis, PROTOCOL_NEWEST, &folder.genesis())?;
+    genesis_file::store(&genesis, PROTOCOL_NEWEST, &folder.genesis())?;
     Ok(None)
 }
 

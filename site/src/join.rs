@@ -13,6 +13,7 @@ use weft_core::{
     address::NetworkKind,
     codec::{Decode as _, Encode as _},
     digest::NodeId,
+    epoch::PROTOCOL_GENESIS,
     keys::{PublicKey, Sign as _},
 };
 use weft_keys::genesis_file;
@@ -139,7 +140,7 @@ pub(crate) async fn join(
     settings.adopt_currency(currency);
     settings.store(folder)?;
     if !folder.genesis().exists() {
-        genesis_file::store(&genesis, &folder.genesis())?;
+        genesis_file::store(&genesis, PROTOCOL_GENESIS, &folder.genesis())?;
     }
     Ok(partner)
 }

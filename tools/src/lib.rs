@@ -52,12 +52,8 @@ use self::{
 const STACK_BYTES: usize = 8 << 20;
 
 /// Runs the program `weft` with the arguments of this process and returns its exit code.
-pub fn main() -> ExitCode {
-    main_of_commit("")
-}
-
-/// Like [`main`]. `--version` also names `commit`, unless that is empty.
-pub fn main_of_commit(commit: &str) -> ExitCode {
+/// `--version` also names `commit`, unless that is empty.
+pub fn main(commit: &str) -> ExitCode {
     if !cfg!(windows) {
         return run_process(commit);
     }

@@ -15,5 +15,5 @@ const COMMIT: &str =
     git_version::git_version!(args = ["--always", "--abbrev=8", "--exclude=*"], fallback = "");
 
 fn main() -> ExitCode {
-    weft_cli::main_of_commit(COMMIT)
+    weft_cli::main(COMMIT)
 }

@@ -133,17 +133,9 @@ impl Network {
         config
     }
 
-    /// Writes the configuration file of node `index`.
-    pub fn write_config(&self, index: usize) -> Result<(), Failure> {
-        self.write_config_with(index, &[]).map(drop)
-    }
-
-    /// Writes the configuration file of node `index` with further settings, and returns all.
-    pub(crate) fn write_config_with(
-        &self,
-        index: usize,
-        set: &[Setting],
-    ) -> Result<Config, Failure> {
+    /// Writes the configuration file of node `index` with the further settings `set`, and returns
+    /// all settings.
+    pub fn write_config(&self, index: usize, set: &[Setting]) -> Result<Config, Failure> {
         let file = self.config_file(index);
         let mut config = self.config(index);
         let title = format!("Node {index} of network {:?}", self.genesis.label);
@@ -193,7 +185,7 @@ pub(crate) fn store_genesis(dir: &Path, genesis: &Genesis, protocol: u16) -> Res
         let data_dir = dir.join(format!("node{index}"));
         ChainMarker::New.write(&data_dir).map_err(|error| cannot_make(&data_dir, &error))?;
     }
-    Ok(genesis_file::store_with_protocol(genesis, protocol, &dir.join("genesis.toml"))?)
+    Ok(genesis_file::store(genesis, protocol, &dir.join("genesis.toml"))?)
 }
 
 /// Default settings, with the files of node `index` in the folder of its network.

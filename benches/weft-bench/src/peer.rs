@@ -49,7 +49,7 @@ impl GossipPeer {
         let mut seed = [0xfe; 32];
         seed.iter_mut().zip(name).for_each(|(byte, named)| *byte = named);
         let identity = Identity::from_seed(seed).map_err(Failure::failed)?;
-        let opened = Net::open(config, identity, hello).await;
+        let opened = Net::open(config, identity, hello, None).await;
         let (net, events) = opened.map_err(Failure::failed)?;
         net.send(ToNet::Dial(to));
         let (connected, mut up) = watch::channel(false);

@@ -309,6 +309,8 @@ pub(super) fn create_network(
     // Validators are the nodes that exist when the genesis is created.
     Network::open_or_make(dir, &plan, ports.split_at(validators.into()).0)?;
     let network = Network::open_or_make(dir, &plan, &ports)?;
-    (0..ports.len()).try_for_each(|index| network.write_config(index))?;
+    for index in 0..ports.len() {
+        network.write_config(index, &[])?;
+    }
     Ok(network)
 }

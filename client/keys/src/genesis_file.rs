@@ -156,17 +156,8 @@ pub fn load_with_protocol(path: &Path) -> Result<(Genesis, u16), GenesisFileErro
     Err(GenesisFileError::Changed { path: path.into(), expected, actual })
 }
 
-/// Creates a genesis file. Never overwrites a file.
-pub fn store(genesis: &Genesis, path: &Path) -> Result<(), GenesisFileError> {
-    store_with_protocol(genesis, PROTOCOL_GENESIS, path)
-}
-
 /// Creates a genesis file with a start protocol. Never overwrites a file.
-pub fn store_with_protocol(
-    genesis: &Genesis,
-    protocol: u16,
-    path: &Path,
-) -> Result<(), GenesisFileError> {
+pub fn store(genesis: &Genesis, protocol: u16, path: &Path) -> Result<(), GenesisFileError> {
     let mut text = to_toml(genesis);
     if protocol > PROTOCOL_GENESIS {
         text +=
@@ -264,9 +255,9 @@ mod tests {
     fn reads_what_it_wrote() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("genesis.toml");
-        store(&genesis(), &path).unwrap();
+        store(&genesis(), PROTOCOL_GENESIS, &path).unwrap();
         assert_eq!(load(&path).unwrap(), genesis());
-        assert!(store(&genesis(), &path).is_err(), "never overwrites");
+        assert!(store(&genesis(), PROTOCOL_GENESIS, &path).is_err(), "never overwrites");
     }
 
     #[test]

@@ -180,14 +180,6 @@ impl Key {
         }
     }
 
-    /// The key that is derived from [`Self::seed`].
-    pub fn host_key(&self) -> Option<Arc<HostKey>> {
-        match &self.secret {
-            Secret::Local { key, .. } => Some(key.clone()),
-            Secret::Dilithium2(_) | Secret::External(_) => None,
-        }
-    }
-
     /// The account that the key signs for, if the back end knows it.
     pub const fn account(&self) -> Option<Address> {
         match &self.secret {

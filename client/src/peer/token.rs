@@ -54,8 +54,6 @@ pub enum TokenError {
 }
 
 impl DelegationToken {
-    /// The lifetime unless the giver chooses another.
-    pub const LIFETIME_DEFAULT: Span = Span::from_secs(DAY_SECS);
     /// The maximum lifetime. A single token cannot be revoked.
     pub const LIFETIME_MAX: Span = Span::from_secs(31 * DAY_SECS);
 

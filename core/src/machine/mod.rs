@@ -190,14 +190,10 @@ impl Machine {
     /// Sets the loads of all connections; call it before each group of inputs. Admission then
     /// stays within the capacity of the links, and requests wait for data that is in transit.
     /// Without this call, links have no limit.
-    pub fn observe_links(&mut self, loads: &[LinkLoad]) {
-        self.observe_links_behind(loads, 0);
-    }
-
-    /// As [`Self::observe_links`], for a caller that still holds back the messages of the last
-    /// `unsent_groups` groups, so that `loads` lacks them.
-    #[doc(hidden)]
-    pub fn observe_links_behind(&mut self, loads: &[LinkLoad], unsent_groups: usize) {
+    ///
+    /// The caller still holds back the messages of the last `unsent_groups` groups, so `loads`
+    /// lacks them.
+    pub fn observe_links(&mut self, loads: &[LinkLoad], unsent_groups: usize) {
         let Components { network, mempool, consensus, .. } = &mut self.components;
         let Shared { own, committee, .. } = &self.shared;
         let links = Links::of(loads, own, committee, |peer| network.gossip.is_eager(peer));

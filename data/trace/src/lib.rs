@@ -50,5 +50,5 @@ pub use recall::RECALL_COLUMNS;
 pub use time::{format_time, parse_time};
 pub use traverse::{TraceError, assess, trace};
 pub use withdrawal::{
-    declaration_orders, declarations_of, find_by_id, find_original, withdrawn_by, withdrawn_orders,
+    declaration_orders, find_by_id, find_original, withdrawn_by, withdrawn_orders,
 };

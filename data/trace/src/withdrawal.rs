@@ -50,11 +50,6 @@ pub fn withdrawn_by<L: Lookup>(lookup: &L, company_id: &str, declaration: &Event
     load(lookup, withdrawn_orders(lookup, company_id, declaration)?)
 }
 
-/// The stored declarations that withdraw an event of this company.
-pub fn declarations_of<L: Lookup>(lookup: &L, company_id: &str, event: &Event) -> Found<L> {
-    load(lookup, declaration_orders(lookup, company_id, event)?)
-}
-
 /// As [`withdrawn_by`], without the records, whose memory has no bound.
 pub fn withdrawn_orders<L: Lookup>(lookup: &L, company_id: &str, declaration: &Event) -> Orders<L> {
     let named = originals(lookup, company_id, declaration.id())?;
@@ -65,7 +60,8 @@ pub fn withdrawn_orders<L: Lookup>(lookup: &L, company_id: &str, declaration: &E
     select(lookup, company_id, key, Window::ALL, &|_| Ok(true))
 }
 
-/// As [`declarations_of`], without the records, whose memory has no bound.
+/// The stored declarations that withdraw an event of this company. Omits their records, whose
+/// memory has no bound.
 pub fn declaration_orders<L: Lookup>(lookup: &L, company_id: &str, event: &Event) -> Orders<L> {
     let by_id = Key::DeclaredId(event.id());
     let mut found = select(lookup, company_id, by_id, Window::ALL, &|_| Ok(true))?;

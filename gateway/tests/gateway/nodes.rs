@@ -9,7 +9,7 @@ use tokio::{
 };
 use weft_client::host::NodeClient;
 use weft_core::keys::{HostKey, Scheme};
-use weft_gateway::{Clock, Gateway};
+use weft_gateway::{Clock, Gateway, hosted::Host};
 use weft_node::Clock as NodeClock;
 
 use crate::support::{
@@ -52,7 +52,11 @@ async fn a_queue_uses_only_nodes_of_its_network() {
         gateway.shutdown().await;
     }
     let key = Arc::new(HostKey::from_seed(Scheme::MlDsa44, &[9; 32]).unwrap());
-    let error = Gateway::open(network.config(foreign), key).await.err().unwrap().to_string();
+    let error = Gateway::open(network.config(foreign), Host::default(), key, Clock::default())
+        .await
+        .err()
+        .unwrap()
+        .to_string();
     assert!(error.contains("network mismatch") && error.contains(foreign), "{error}");
 
     // The gateway waits for its own node, until another network appears at that address.

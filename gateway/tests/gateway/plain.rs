@@ -41,7 +41,7 @@ async fn open(network: &TestNetwork, clock: &Clock, is_open_to_devices: bool) ->
     let host = Host { plain_ports: Some(ports), ..Host::default() };
     let key = Arc::new(HostKey::from_seed(Scheme::MlDsa44, &[9; 32]).unwrap());
     let config = network.config(&unreachable_node());
-    Gateway::open_with(config, host, key, clock.clone()).await.unwrap()
+    Gateway::open(config, host, key, clock.clone()).await.unwrap()
 }
 
 /// The return code of CONNACK, over TCP and over WebSocket.

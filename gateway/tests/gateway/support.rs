@@ -10,7 +10,7 @@ use weft_core::{
     keys::{HostKey, Scheme, Sign as _},
     params::Params,
 };
-use weft_gateway::{Clock, Config, Gateway};
+use weft_gateway::{Clock, Config, Gateway, hosted::Host};
 use weft_keys::Seed;
 use weft_node::{Clock as NodeClock, Node};
 use weft_registry::{Device, Registrar, Token};
@@ -78,7 +78,7 @@ impl TestNetwork {
         config.api.listen = loopback();
         config.store.cache_bytes = 8 << 20;
         change(&mut config);
-        let node = Node::start_at(config, self.genesis.clone(), seed, clock).await.unwrap();
+        let node = Node::start(config, self.genesis.clone(), seed, clock).await.unwrap();
         let client = NodeClient::new(&format!("http://{}", node.api_addr())).unwrap();
         (node, client)
     }
@@ -149,7 +149,7 @@ impl TestNetwork {
 
 pub(crate) async fn open(config: Config, key: u8, clock: &Clock) -> Gateway {
     let key = HostKey::from_seed(Scheme::MlDsa44, &[key; 32]).unwrap();
-    Gateway::open_at(config, Arc::new(key), clock.clone()).await.unwrap()
+    Gateway::open(config, Host::default(), Arc::new(key), clock.clone()).await.unwrap()
 }
 
 pub(crate) fn seed() -> Seed {

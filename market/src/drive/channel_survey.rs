@@ -4,14 +4,12 @@
 //! may be pruned.
 
 use weft_core::{
-    digest::BodyId,
     market::{
         chain::PayChain,
         objects::{Channel, Listing},
         terms::Unit,
     },
     time::Time,
-    units::Amount,
 };
 
 use super::{
@@ -20,26 +18,13 @@ use super::{
     ledger::Ledger,
     retry::{post_sealed, retry_transient},
 };
-use crate::{
-    purchase::ChannelRecord,
-    store::{BuyerRecords, StoredChannel},
-};
+use crate::store::{BuyerRecords, StoredChannel};
 
-/// Earlier purchases from one offer.
-pub struct PurchaseHistory {
-    /// Open channel to resume, if there is one.
-    pub resumed: Option<BuyerChannel>,
-    /// Amount spent through all other channels.
-    pub spent: Amount,
-}
-
-/// All channels of one offer.
+/// The open channels of one offer.
 #[non_exhaustive]
 pub struct ChannelSurvey {
     /// Open channels, in ascending order of their expiries.
     pub open: Vec<BuyerChannel>,
-    /// Amount spent through settled channels.
-    pub settled: Amount,
 }
 
 impl ChannelSurvey {
@@ -90,53 +75,8 @@ impl ChannelSurvey {
             open.extend(chain.map(|chain| BuyerChannel { channel, chain, counter }));
         }
         open.sort_by_key(|open| open.channel.terms.expiry);
-        let settled = blocking(records, move |records| records.spent(&offer)).await?;
-        Ok(Self { open, settled })
+        Ok(Self { open })
     }
-
-    /// Removes and returns the newest channel that can continue and is not among `used_up`.
-    pub fn take_resumable(&mut self, used_up: &[BodyId]) -> Option<BuyerChannel> {
-        let is_resumable = |open: &BuyerChannel| {
-            open.record().can_continue() && !used_up.contains(&open.channel.id)
-        };
-        Some(self.open.remove(self.open.iter().rposition(is_resumable)?))
-    }
-
-    /// Amount spent through the settled and the open channels.
-    pub fn amount_spent(&self) -> Amount {
-        let open = self.open.iter().map(|open| open.amount_spent().0);
-        Amount(open.fold(self.settled.0, u64::saturating_add))
-    }
-}
-
-impl BuyerChannel {
-    /// Amount paid so far, by this store or by a newer copy of it.
-    pub fn amount_spent(&self) -> Amount {
-        self.record().funds().spent
-    }
-
-    /// Amount that the channel can pay in total.
-    pub fn capacity(&self) -> Amount {
-        self.record().funds().capacity
-    }
-
-    fn record(&self) -> ChannelRecord {
-        ChannelRecord::new(&self.channel, self.counter.clone(), 0)
-    }
-}
-
-/// Finds the channel to resume for `listing`, and the amount that all other channels have spent.
-///
-/// Of the channels that can still pay, the one with the latest expiry is resumed. Updates the
-/// records as [`ChannelSurvey::take`] does.
-pub async fn resume_channel(
-    ledger: &dyn Ledger,
-    records: &BuyerRecords,
-    listing: &Listing,
-) -> Result<PurchaseHistory, OpenError> {
-    let mut survey = ChannelSurvey::take(ledger, records, listing).await?;
-    let resumed = survey.take_resumable(&[]);
-    Ok(PurchaseHistory { resumed, spent: survey.amount_spent() })
 }
 
 /// Looks up a stored channel, and sends its opening again if that can still take effect. `None` if

@@ -55,7 +55,7 @@ pub use self::{
 pub use self::{
     buyer_session::{BuyerSession, BuyerSessionError, BuyerSessionEvent},
     channel::{BuyerChannel, ChannelSettings, OpenError, extend_channel, open_channel},
-    channel_survey::{ChannelSurvey, PurchaseHistory, resume_channel},
+    channel_survey::ChannelSurvey,
     chunk_sealer::ChunkSealerError,
     dial::{Dial, DialError, DialFuture},
     group_commit::GroupCommitWriter,

@@ -228,7 +228,7 @@ impl KillableNode {
     async fn open(number: u8, config: NetConfig) -> Self {
         let open = move || {
             let runtime = Runtime::new().unwrap();
-            let opened = Net::open(config, identity(number), hello());
+            let opened = Net::open(config, identity(number), hello(), None);
             let (net, events) = runtime.block_on(opened).unwrap();
             Self { runtime, net, events }
         };

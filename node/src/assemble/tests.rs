@@ -187,7 +187,7 @@ async fn a_peer_that_requests_damaged_data_does_not_stop_the_node() {
     store.damaged.store(true, Ordering::Relaxed);
     let mut config = config(&other_dir);
     config.p2p.peers = vec![FixedPeer { id, host: p2p.ip().to_string(), port: p2p.port() }];
-    let other = crate::Node::start(config, genesis(), &seed(2)).await.unwrap();
+    let other = crate::Node::start(config, genesis(), &seed(2), Clock::start()).await.unwrap();
     let events = format!("http://{}/v1/events", other.api_addr());
     let mut events = http.get(events).send().await.unwrap();
     store.met.notified().await;

@@ -195,7 +195,7 @@ impl Driver<'_, '_> {
         self.machine.prune_below(disk.prune_below);
         // Counted before the loads, so that an output that leaves meanwhile is not missed.
         let unsent_groups = self.writer.unfinished();
-        self.machine.observe_links_behind(&self.net.machine_loads(), unsent_groups);
+        self.machine.observe_links(&self.net.machine_loads(), unsent_groups);
         self.link.split.apply_dismissals(&mut self.machine);
         self.machine.await_only(|peer| self.net.admits(peer));
         self.machine.set_successor(self.successor.get().copied());

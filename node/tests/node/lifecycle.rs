@@ -2,9 +2,9 @@
 
 use std::{assert_matches, net::SocketAddr};
 
-use weft_core::keys::Scheme;
+use weft_core::{epoch::PROTOCOL_GENESIS, keys::Scheme};
 use weft_keys::{Seed, genesis_file};
-use weft_node::{Config, ConfigError, Node, Setting, StartError, StopCause};
+use weft_node::{Clock, Config, ConfigError, Node, Setting, StartError, StopCause};
 
 use crate::support::{World, account::Account, http::Api};
 
@@ -74,18 +74,24 @@ async fn two_nodes_cannot_share_a_directory_or_a_port() {
     let world = World::new();
     let node = world.start("a", &[]).await;
     let again = world.config("a", &[]);
-    let error = Node::start(again, world.genesis.clone(), &World::seed("b")).await.unwrap_err();
+    let error = Node::start(again, world.genesis.clone(), &World::seed("b"), Clock::start())
+        .await
+        .unwrap_err();
     assert_matches!(error, StartError::Store(_));
     assert!(error.to_string().contains("in use"), "{error}");
 
     let mut taken = world.config("b", &[]);
     taken.api.listen = node.api_addr();
-    let error = Node::start(taken, world.genesis.clone(), &World::seed("b")).await.unwrap_err();
+    let error = Node::start(taken, world.genesis.clone(), &World::seed("b"), Clock::start())
+        .await
+        .unwrap_err();
     assert_matches!(error, StartError::Api { .. });
 
     let mut taken = world.config("c", &[]);
     taken.p2p.listen = node.p2p_addr();
-    let error = Node::start(taken, world.genesis.clone(), &World::seed("c")).await.unwrap_err();
+    let error = Node::start(taken, world.genesis.clone(), &World::seed("c"), Clock::start())
+        .await
+        .unwrap_err();
     assert_matches!(error, StartError::Net(_));
 }
 
@@ -101,13 +107,14 @@ async fn starts_from_files() {
     seed.store(&config.node.key_file).unwrap();
     let missing = Node::open(config.clone()).await.unwrap_err();
     assert_matches!(missing, StartError::Genesis(_));
-    genesis_file::store(&world.genesis, &config.node.genesis_file).unwrap();
+    genesis_file::store(&world.genesis, PROTOCOL_GENESIS, &config.node.genesis_file).unwrap();
     let node = Node::open(config).await.unwrap();
     assert_eq!(node.id(), seed.node_id().unwrap());
 
     let wrong = Seed::generate(Scheme::MlDsa65).unwrap();
     let config = world.config("b", &[]);
-    let error = Node::start(config, world.genesis.clone(), &wrong).await.unwrap_err();
+    let error =
+        Node::start(config, world.genesis.clone(), &wrong, Clock::start()).await.unwrap_err();
     assert_matches!(error, StartError::Scheme { .. });
 }
 

@@ -8,7 +8,9 @@ use tokio::{
 };
 use weft_client::host::{
     Attach, NodeClient, Poster,
-    market::{HttpLedger, SaleSettings, SellerEndpoint, StreamSale},
+    market::{
+        HttpLedger, SaleDetails, SaleSettings, SaleStore, SellerEndpoint, SellerSite, StreamSale,
+    },
 };
 use weft_core::{
     digest::BodyId,
@@ -56,7 +58,10 @@ async fn shop(world: &World, node: &Node, readings: u8) -> (StreamSale, Vec<Body
         ..SaleSettings::per_reading("hall/temp", 3)
     };
     let ledger = Arc::new(ledger(node, SELLER).await);
-    let selling = StreamSale::open(sale, &world.data_dir("shop"), counter, ledger).await.unwrap();
+    let site = Arc::new(SellerSite::for_one(counter, ledger));
+    let dir = world.data_dir("shop");
+    let store = SaleStore::Directory(&dir);
+    let selling = StreamSale::open(site, sale, SaleDetails::default(), store).await.unwrap();
     let mut events = selling.events();
     publish(&selling, 0..readings).await;
     let mut batches = Vec::new();

@@ -78,7 +78,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let schemes = Params::dev().schemes;
     let network = Network::open_or_make_with(&args.out, &plan, &schemes, args.protocol, &ports)?;
     for index in 0..network.members.len() {
-        network.write_config(index)?;
+        network.write_config(index, &[])?;
         let data_dir = network.config(index).node.data_dir;
         chain_start::note_marker(&data_dir)?;
     }

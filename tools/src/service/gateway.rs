@@ -202,7 +202,7 @@ pub(crate) async fn open(
     let id_file = registry.with_file_name(ACCOUNT_FILE);
     let is_fleet = config.queue.seal == SealMode::Fleet;
     let is_of_site = host.node_token.is_some();
-    let opening = Gateway::open_with(config, host, Arc::new(key), Clock::default());
+    let opening = Gateway::open(config, host, Arc::new(key), Clock::default());
     let gateway = opening.await.map_err(|error| not_started(&error))?;
     let id = format!("{}\n", gateway.account().first_key());
     // The folder may be read-only. Commands then ask for the account of the gateway.

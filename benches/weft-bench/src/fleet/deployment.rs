@@ -76,7 +76,9 @@ impl Deployment {
         let plan = Plan { label: &genesis.label, work_bits: genesis.params.work_bits };
         let network = Network::open_or_make(&dir, &plan, &ports)?;
         // `init` numbers the ports in a row, and the reserved ones can have gaps.
-        (0..ports.len()).try_for_each(|index| network.write_config(index))?;
+        for index in 0..ports.len() {
+            network.write_config(index, &[])?;
+        }
         let net = Testnet::launch(network, &[], Vec::new()).await?;
         net.wait_for_mesh().await?;
         for node in &net.nodes {

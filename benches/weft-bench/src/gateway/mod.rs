@@ -132,7 +132,7 @@ async fn measure(
     let schemes = Params::dev().schemes;
     let network =
         Network::open_or_make_with(&dir, &plan, &schemes, PROTOCOL_RELEASED, &free_ports(1)?)?;
-    network.write_config(0)?;
+    network.write_config(0, &[])?;
     let node = ClusterNode::start(&network, 0, [], &files.dir().join("node.log")).await?;
     await_protocol(&node.client, load.patience).await?;
     let upgraded = node.client.network().await?.last_commit.index;

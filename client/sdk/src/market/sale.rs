@@ -284,7 +284,7 @@ impl Sale {
     /// their channels, which returns the rest of each deposit.
     pub async fn stop(self) -> Result<SaleSummary, Error> {
         let revenue = self.stream.revenue().await?;
-        report_warnings(&self.stream.stop_with_warnings().await?, self.seller.notes);
+        report_warnings(&self.stream.stop().await?, self.seller.notes);
         let ticks = revenue.iter().map(|one| u64::from(one.paid)).sum();
         let unclaimed = report_unclaimed(&revenue, &self.seller.ledger, self.seller.notes).await;
         Ok(SaleSummary { channels: revenue.len(), ticks, unclaimed })

@@ -263,7 +263,7 @@ impl Seller {
             details.sold_until = details.sold_until.max(details.restored_from);
         }
         let store = shared.map_or(SaleStore::Directory(&dir), SaleStore::Shared);
-        let stream = StreamSale::open_at(self.site.clone(), settings, details, store).await?;
+        let stream = StreamSale::open(self.site.clone(), settings, details, store).await?;
         self.key.share().await?;
         if stream.start().sealed_until.is_some() && !stream.start().gaps.is_empty() {
             restores::record_other_copy(&self.market.dir)?;

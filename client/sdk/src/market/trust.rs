@@ -6,7 +6,7 @@
 use std::path::{Path, PathBuf};
 
 use weft_client::host::NodeClient;
-use weft_core::epoch::Trust;
+use weft_core::epoch::{PROTOCOL_GENESIS, Trust};
 use weft_keys::genesis_file;
 
 use crate::{Error, files::committee_file};
@@ -32,7 +32,7 @@ impl BatchTrust {
             return Ok(Some(trust));
         }
         if !stored.exists() {
-            genesis_file::store(&node.genesis().await?, stored)?;
+            genesis_file::store(&node.genesis().await?, PROTOCOL_GENESIS, stored)?;
         }
         Ok(Some(committee_file::load(stored)?))
     }

@@ -9,7 +9,6 @@ use weft_core::{
     outcome::Outcome,
     params::LEAVES_MAX,
     replay::SequenceRestart,
-    tx::Body,
     units::Sequence,
 };
 
@@ -110,13 +109,6 @@ impl NodeClient {
             return Ok(None);
         }
         Ok(self.account(address).await?.sequence_restart().cloned())
-    }
-
-    /// Whether `body` of the account at `address` is older than a restart of its sequence. Such a
-    /// body may have taken effect although the sequence is unused, and cannot take effect any more.
-    pub async fn precedes_restart(&self, address: &str, body: &Body) -> Result<bool, ClientError> {
-        let restart = self.sequence_restart(address, body.sequence).await?;
-        Ok(restart.is_some_and(|restart| !restart.admits(body, |_| true)))
     }
 
     /// Supplies the key of the account `address` to a node that lacks it. Fails with the code

@@ -2,7 +2,6 @@
 
 use std::{
     ops::Range,
-    path::Path,
     slice,
     sync::{
         Arc,
@@ -36,8 +35,8 @@ use weft_market::{
 };
 
 use super::{
-    BuyerEndpoint, HttpLedger, MarketError, SaleDetails, SaleSettings, SaleStore, SellerEndpoint,
-    SellerSite, blocking,
+    BuyerEndpoint, HttpLedger, MarketError, SaleDetails, SaleSettings, SaleStore, SellerSite,
+    blocking,
     ledger::refused,
     listing::{WantedOffer, end_own_offer, put_listing_state, time_of_updates},
     offer_keeper::{Observations, OfferKeeper, OfferState},
@@ -45,6 +44,9 @@ use super::{
     sale_settings::span,
     signers::{Signers, join_statements},
 };
+
+/// Longest wait for the ledger to show the claims of a sale that stops.
+const CLAIM_TIME: Duration = Duration::from_secs(30);
 
 /// Running sale of a stream. Dropping it stops the service without a last claim.
 pub struct StreamSale {
@@ -69,34 +71,13 @@ pub struct StreamSale {
 }
 
 impl StreamSale {
-    /// Starts selling with the store in the directory `dir`, and accepts buyers at `endpoint`. An
-    /// earlier offer is reused if its terms are equal. From protocol 8 on, it is updated if price
-    /// and unit are equal. Otherwise a new offer replaces it, and its channels are closed. The
-    /// chunks continue above those of each earlier run, also if `dir` is an older copy.
+    /// Starts selling with the records in `store`, at a site that other sales can share. The last
+    /// sale closes the site.
+    ///
+    /// An earlier offer is reused if its terms are equal. From protocol 8 on, it is updated if
+    /// price and unit are equal. Otherwise a new offer replaces it, and its channels are closed.
+    /// The chunks continue above those of each earlier run, also if `store` is an older copy.
     pub async fn open(
-        sale: SaleSettings,
-        dir: &Path,
-        endpoint: SellerEndpoint,
-        ledger: Arc<HttpLedger>,
-    ) -> Result<Self, MarketError> {
-        Self::open_described(sale, "", dir, endpoint, ledger).await
-    }
-
-    /// As [`Self::open`], with a description of at most 1,024 bytes, which needs protocol 8.
-    pub async fn open_described(
-        sale: SaleSettings,
-        description: &str,
-        dir: &Path,
-        endpoint: SellerEndpoint,
-        ledger: Arc<HttpLedger>,
-    ) -> Result<Self, MarketError> {
-        let details = SaleDetails { description: description.to_owned(), ..SaleDetails::default() };
-        let site = Arc::new(SellerSite::for_one(endpoint, ledger));
-        Self::open_at(site, sale, details, SaleStore::Directory(dir)).await
-    }
-
-    /// As [`Self::open`], at a site that other sales can share. The last one closes the site.
-    pub async fn open_at(
         site: Arc<SellerSite>,
         sale: SaleSettings,
         details: SaleDetails,
@@ -158,7 +139,7 @@ impl StreamSale {
         let driver: Arc<dyn Ledger> = ledger.clone();
         let verify = Arc::new(HostVerifier);
         let service =
-            SellerService::open_with(settings, options, secret, records.clone(), driver, verify);
+            SellerService::open(settings, options, secret, records.clone(), driver, verify);
         let service = Arc::new(service.await?);
         site.add(service.port().clone(), listing.clone(), is_net);
         let recorder =
@@ -341,20 +322,13 @@ impl StreamSale {
 
     /// Notifies all buyers, claims their payments, and waits for the ledger for at most 30 s.
     /// After the end of the offer, it then closes the channels, which takes at most as long.
-    pub async fn stop(self) -> Result<(), MarketError> {
-        self.stop_with_warnings().await.map(drop)
-    }
-
-    /// As [`Self::stop`]. Returns warnings like those of [`SaleStart::warnings`].
-    #[doc(hidden)]
-    pub async fn stop_with_warnings(mut self) -> Result<Vec<String>, MarketError> {
+    /// Returns warnings like those of [`SaleStart::warnings`].
+    pub async fn stop(mut self) -> Result<Vec<String>, MarketError> {
         self.keeper.abort();
         // The ledger would refuse the claims.
         match self.ledger.poster().obstacle().await {
-            Ok(Some(obstacle)) if obstacle.is_key() => {
-                self.service.stop_within(Duration::ZERO).await?
-            }
-            _ => self.service.stop().await?,
+            Ok(Some(obstacle)) if obstacle.is_key() => self.service.stop(Duration::ZERO).await?,
+            _ => self.service.stop(CLAIM_TIME).await?,
         }
         let mut warnings = Vec::new();
         if *self.has_ended.get_mut() || self.offer_state.borrow().ended.is_some() {

@@ -40,7 +40,7 @@ impl BilledSale {
     /// Lets the channels expire without a further claim, and lets both sides learn of it.
     async fn settle(&self) {
         let Sale { ledger, listing, seller, buyer, service, .. } = &self.sale;
-        service.stop_within(Duration::ZERO).await.unwrap();
+        service.stop(Duration::ZERO).await.unwrap();
         ledger.state().advance(3 * DAY);
         settle_channels(&**ledger, seller, Some(listing.id), None).await.unwrap();
         ChannelSurvey::take(&**ledger, &BuyerRecords::new(buyer.clone()), listing).await.unwrap();

@@ -22,6 +22,7 @@ use weft_core::{
 use weft_market::{
     drive::{
         GroupCommitWriter, Ledger as _, SellerService, SellerServiceEvent, SellerServiceSettings,
+        ServiceOptions,
     },
     seal::ChunkLimits,
     store::{BuyerRecords, MemoryStore, SellerRecords, Store, Table, WriteBatch},
@@ -73,7 +74,14 @@ impl Sale {
         let mut settings = SellerServiceSettings::new(listing.clone(), cut);
         settings.limits.listed = listed;
         let verify = Arc::new(HostVerifier);
-        let service = SellerService::open(settings, secret, seller.clone(), ledger.clone(), verify);
+        let service = SellerService::open(
+            settings,
+            ServiceOptions::default(),
+            secret,
+            seller.clone(),
+            ledger.clone(),
+            verify,
+        );
         let service = Arc::new(service.await.unwrap());
         let (events, serving) = (service.events(), service.clone());
         tokio::spawn(async move {
@@ -91,9 +99,16 @@ impl Sale {
         let cut = ChunkLimits { count: 2, within: Span::from_secs(3_600) };
         let settings = SellerServiceSettings::new(self.listing.clone(), cut);
         let (records, ledger) = (self.seller.clone(), self.ledger.clone());
-        SellerService::open(settings, secret, records, ledger, Arc::new(HostVerifier))
-            .await
-            .unwrap()
+        SellerService::open(
+            settings,
+            ServiceOptions::default(),
+            secret,
+            records,
+            ledger,
+            Arc::new(HostVerifier),
+        )
+        .await
+        .unwrap()
     }
 
     /// Publishes `count` chunks, each of which costs `minutes` ticks under the unit of a minute.

@@ -25,7 +25,7 @@ async fn stopped_sale(claimed: u64) -> Sale {
         receive(&mut sale.buy(FROM_START).await.unwrap(), 2).await;
     }
     let patience = if claimed < 3 { Duration::ZERO } else { Duration::from_secs(60) };
-    sale.service.stop_within(patience).await.unwrap();
+    sale.service.stop(patience).await.unwrap();
     sale
 }
 

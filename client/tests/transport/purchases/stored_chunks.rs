@@ -62,7 +62,7 @@ impl NetSeller {
         let records = self.records.clone();
         let ledger = self.ledger.clone();
         let verify = Arc::new(HostVerifier);
-        SellerService::open_with(settings, options, secret, records, ledger, verify).await.unwrap()
+        SellerService::open(settings, options, secret, records, ledger, verify).await.unwrap()
     }
 
     /// The number of readings that a buyer of `times` pays for.

@@ -38,7 +38,7 @@ async fn a_stranger_gets_the_same_refusal_for_each_name() {
     let host = Host { rules: Some(rules), ..Host::default() };
     let config = home.fleet.network.config(home.fleet.api.url());
     let key = Arc::new(HostKey::from_seed(Scheme::MlDsa44, &[9; 32]).unwrap());
-    let opened = Gateway::open_with(config, host, key, home.clock.clone());
+    let opened = Gateway::open(config, host, key, home.clock.clone());
     let gateway = opened.await.unwrap();
 
     assert_eq!(outcome(&gateway, OWNER, command("cellar", "open")).await, "no_device");

@@ -59,7 +59,7 @@ async fn site_with_copies(
     let host =
         Host { node_token, opens_private: true, has_soft_quota: true, shared, ..Host::default() };
     let key = Arc::new(HostKey::from_seed(Scheme::MlDsa44, &[9; 32]).unwrap());
-    Gateway::open_with(config, host, key, Clock::default()).await.unwrap()
+    Gateway::open(config, host, key, Clock::default()).await.unwrap()
 }
 
 /// Adds a reader token for one pattern to the node.

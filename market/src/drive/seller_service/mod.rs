@@ -187,21 +187,6 @@ pub struct SellerService {
 }
 
 impl SellerService {
-    /// Starts the service with the records of an earlier run: sends unfinished batches again, and
-    /// continues with all channels. `secret` is the stream secret in `records`.
-    ///
-    /// # Panics
-    /// Outside a tokio runtime.
-    pub async fn open(
-        settings: SellerServiceSettings,
-        secret: StreamSecret,
-        records: SellerRecords,
-        ledger: Arc<dyn Ledger>,
-        verify: Arc<dyn Verify>,
-    ) -> Result<Self, SellerServiceError> {
-        Self::open_with(settings, ServiceOptions::default(), secret, records, ledger, verify).await
-    }
-
     /// Access for transports.
     pub const fn port(&self) -> &SellerPort {
         &self.port
@@ -283,13 +268,8 @@ impl SellerService {
     }
 
     /// Closes all connections, claims all payments, and waits until the ledger shows the claims, at
-    /// most 30 s.
-    pub async fn stop(&self) -> Result<(), SellerServiceError> {
-        self.stop_within(Duration::from_secs(30)).await
-    }
-
-    /// As [`Self::stop`], with `patience` for the claims. Unclaimed payments stay on disk.
-    pub async fn stop_within(&self, patience: Duration) -> Result<(), SellerServiceError> {
+    /// most for `patience`. Unclaimed payments stay on disk.
+    pub async fn stop(&self, patience: Duration) -> Result<(), SellerServiceError> {
         let (sender, stopped) = oneshot::channel();
         self.send(ServiceCommand::Stop(sender, patience)).await?;
         stopped.await.map_err(|_| SellerServiceError::Closed)?;
@@ -322,7 +302,7 @@ impl Drop for SellerService {
     }
 }
 
-/// Further settings of a seller service.
+/// Optional settings of a seller service.
 #[derive(Clone, Copy, Default)]
 #[non_exhaustive]
 pub struct ServiceOptions<'a> {
@@ -339,11 +319,12 @@ pub struct ServiceOptions<'a> {
 }
 
 impl SellerService {
-    /// As [`Self::open`], with further settings.
+    /// Starts the service with the records of an earlier run: sends unfinished batches again, and
+    /// continues with all channels. `secret` is the stream secret in `records`.
     ///
     /// # Panics
     /// Outside a tokio runtime.
-    pub async fn open_with(
+    pub async fn open(
         settings: SellerServiceSettings,
         ServiceOptions { is_net, shared, erased, lapses }: ServiceOptions<'_>,
         secret: StreamSecret,

@@ -84,7 +84,7 @@ impl Node {
     pub(crate) async fn with(number: u8, config: NetConfig, hello: Hello) -> Self {
         let identity = identity(number);
         let id = identity.node_id();
-        let (net, events) = Net::open(config, identity, hello).await.unwrap();
+        let (net, events) = Net::open(config, identity, hello, None).await.unwrap();
         Self { net, events, id, checker: EventChecker::default() }
     }
 

@@ -17,7 +17,7 @@ use weft_core::{
     units::Amount,
 };
 use weft_keys::Seed;
-use weft_node::{Config, Node, config::FixedPeer};
+use weft_node::{Clock, Config, Node, config::FixedPeer};
 
 /// A test network whose nodes keep their files below one directory.
 pub(crate) struct World {
@@ -75,7 +75,7 @@ impl World {
     }
 
     pub(crate) async fn start_with(&self, name: &str, config: Config) -> Node {
-        Node::start(config, self.genesis.clone(), &Self::seed(name)).await.unwrap()
+        Node::start(config, self.genesis.clone(), &Self::seed(name), Clock::start()).await.unwrap()
     }
 }
 

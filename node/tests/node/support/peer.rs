@@ -31,7 +31,7 @@ impl Peer {
         let hello =
             Hello { genesis: genesis.id(), parameters: genesis.parameter_hash(), listening: None };
         let identity = Identity::from_seed([seed; 32]).unwrap();
-        let (net, events) = Net::open(config, identity, hello).await.unwrap();
+        let (net, events) = Net::open(config, identity, hello, None).await.unwrap();
         let mut peer = Self { net, events, node: node.id() };
         peer.until(|event| matches!(event, FromNet::PeerUp { .. }).then_some(())).await;
         peer

@@ -267,7 +267,7 @@ impl Node {
         let count = group.len();
         let began = Instant::now();
         let handled = with_reliable_reads(&self.disk, || {
-            live.machine.observe_links_behind(links, live.writer.count());
+            live.machine.observe_links(links, live.writer.count());
             let store = live.writer.reads(&self.disk);
             let read = self.disk.read(now, &store);
             if group.is_empty() {

@@ -244,7 +244,7 @@ async fn open_offer(
     let settings = SaleSettings { title: title.to_owned(), sample: SAMPLE, ..defaults };
     let mut details = SaleDetails::default();
     details.describes_readings = true;
-    Ok(StreamSale::open_at(site.clone(), settings, details, SaleStore::Directory(&dir)).await?)
+    Ok(StreamSale::open(site.clone(), settings, details, SaleStore::Directory(&dir)).await?)
 }
 
 fn reading(value: &Value) -> Reading {

@@ -211,7 +211,7 @@ fn configure(network: &Network, args: &Args, is_new: bool) -> Result<Vec<Config>
     let exempts_all = limit.is_some() && !set.iter().any(|it| it.key == "node.exempt_all");
     let mut configs = Vec::new();
     for (index, member) in network.members.iter().enumerate() {
-        let mut config = network.write_config_with(index, &set)?;
+        let mut config = network.write_config(index, &set)?;
         // Not in the file, from which a later `weft node` could start.
         config.node.exempt_all |= exempts_all;
         if index == 0 {

@@ -10,6 +10,7 @@ use serde_json::json;
 use weft_client::host::{Authorities, NodeClient};
 use weft_core::{
     digest::NodeId,
+    epoch::PROTOCOL_GENESIS,
     genesis::Genesis,
     keys::{Scheme, Sign as _},
 };
@@ -77,7 +78,7 @@ pub(super) async fn run(
     seed.store(&config.node.key_file)?;
     let public = dir.join("node.pub");
     public_key_file::store(&key, &public)?;
-    genesis_file::store(&genesis, &config.node.genesis_file)?;
+    genesis_file::store(&genesis, PROTOCOL_GENESIS, &config.node.genesis_file)?;
     let file = dir.join("node.toml");
     store_config(&file, &format!("Node of network {:?}", genesis.label), &config)?;
 

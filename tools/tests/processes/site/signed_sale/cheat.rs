@@ -100,7 +100,7 @@ async fn open_sale(port: u16, key: DeviceKey, sensor: &str, folder: &Path) -> St
     details.net = NetPrice::Always;
     details.profile.sensor = Some(OfferSensor::new(sensor.to_owned(), false));
     let store = folder.join("store");
-    StreamSale::open_at(site, settings, details, SaleStore::Directory(&store)).await.unwrap()
+    StreamSale::open(site, settings, details, SaleStore::Directory(&store)).await.unwrap()
 }
 
 /// The first messages of the sensor, from the chunks that its owner reads.
