@@ -138,8 +138,36 @@ pub(super) fn keep(path: &Path, kept: &Kept) -> Result<(), Failure> {
 pub(super) fn kept(path: &Path) -> Result<Kept, Failure> {
     let text = fs::read(path);
     let text = text.map_err(|error| Failure::usage(format!("{}: {error}", path.display())))?;
-    serde_json::from_slice(&text)
-        .map_err(|error| Failure::usage(format!("{}: {error}", path.display())))
+    let mut kept: Kept = serde_json::from_slice(&text)
+        .map_err(|error| Failure::usage(format!("{}: {error}", path.display())))?;
+    migrate_metrics(&mut kept);
+    Ok(kept)
+}
+
+/// Gives today's names to the metrics in results of 0.4.0 and before.
+fn migrate_metrics(kept: &mut Kept) {
+    let values = [
+        ("turned_away", "rejected"),
+        ("cover_p50_h", "coverage_p50_h"),
+        ("cover_p95_h", "coverage_p95_h"),
+        ("cover_p999_h", "coverage_p999_h"),
+    ];
+    for (former, name) in values {
+        kept.config = kept.config.replace(former, name);
+        for sample in &mut kept.samples {
+            if let Some(value) = sample.values.remove(former) {
+                sample.values.insert(name.to_owned(), value);
+            }
+        }
+    }
+    // Only in lists, because `cover` is also the name of a scenario.
+    kept.config = kept.config.replace(r#""cover"]"#, r#""coverage"]"#);
+    kept.config = kept.config.replace(r#""cover","#, r#""coverage","#);
+    for sample in &mut kept.samples {
+        if let Some(tail) = sample.tails.remove("cover") {
+            sample.tails.insert("coverage".to_owned(), tail);
+        }
+    }
 }
 
 /// The plan of these samples.
@@ -248,4 +276,28 @@ fn evaluate(plan: &Plan, figures: &Figures, samples: &[Sample]) -> Result<(), Fa
     };
     let code = if samples.iter().any(is_unsafe) { Code::Unsafe } else { Code::Missed };
     end(held, missed, code)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn stored_results_get_the_present_names_of_their_metrics() {
+        let present = include_str!("../../scenarios/cover.toml");
+        let config =
+            present.replace("coverage_p", "cover_p").replace(r#"["coverage"]"#, r#"["cover"]"#);
+        let mut sample = Sample::default();
+        sample.values.insert("cover_p50_h".to_owned(), 9.0);
+        sample.tails.insert("cover".to_owned(), Vec::new());
+        let mut kept = Kept { config, planned: 1, samples: vec![sample] };
+        assert!(plan_of(&kept).is_err());
+
+        migrate_metrics(&mut kept);
+
+        assert_eq!(kept.config, present);
+        let sample = kept.samples.first().unwrap();
+        assert!(sample.values.keys().eq(["coverage_p50_h"]));
+        assert!(sample.tails.keys().eq(["coverage"]));
+    }
 }
