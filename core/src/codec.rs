@@ -21,7 +21,6 @@ use bytes::Bytes;
 pub use encode::{Encode, encode_blob, encode_list, encode_option, encode_text};
 pub use sink::{NoRoom, Sink, SliceSink};
 #[cfg(feature = "alloc")]
-#[doc(hidden)]
 pub use varint::Varint;
 
 /// A value that can be read from bytes.

@@ -47,7 +47,6 @@ pub mod device;
 pub mod digest;
 #[cfg(feature = "alloc")]
 pub mod epoch;
-#[doc(hidden)]
 #[cfg(feature = "alloc")]
 pub mod fuzz;
 #[cfg(feature = "alloc")]

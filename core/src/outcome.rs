@@ -142,19 +142,16 @@ impl Outcome {
     }
 
     /// Whether a change of the key or of the members can let a body with this outcome take effect.
-    #[doc(hidden)]
     pub const fn is_revocable(self) -> bool {
         matches!(self, Self::BadKey | Self::NotMember)
     }
 
     /// The outcome with a code of the API. `not_member` gives the one that uses no sequence.
-    #[doc(hidden)]
     pub fn from_code(code: &str) -> Option<Self> {
         Self::all().find(|outcome| outcome.code() == code)
     }
 
     /// The code in the API.
-    #[doc(hidden)]
     pub const fn code(self) -> &'static str {
         match self {
             Self::Applied => "applied",

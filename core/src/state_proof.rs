@@ -193,7 +193,6 @@ impl Decode for ObjectProof {
 
 impl StateProof {
     /// The commit of the state, and the certified one. They are not verified.
-    #[doc(hidden)]
     pub fn commits(&self) -> [crate::checkpoint::Vote; 2] {
         [self.record.vote(), self.certificate.vote]
     }

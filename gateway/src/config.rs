@@ -111,7 +111,6 @@ impl Default for GatewayConfig {
 /// Settings for all devices, and web pages.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-#[non_exhaustive]
 pub struct DevicesConfig {
     /// Addresses of owners. Each of their claimed devices gets a token for 24 h from `weft device
     /// login`. Default empty.
@@ -127,7 +126,6 @@ pub struct DevicesConfig {
 /// Use of bundles.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-#[non_exhaustive]
 pub enum BundleMode {
     /// On, unless a program without bundles created the queue.
     #[default]
@@ -186,7 +184,6 @@ pub struct MqttConfig {
 /// Clients that may subscribe to the readings of an open node without a login.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-#[non_exhaustive]
 pub enum AnonymousReaders {
     /// No client.
     None,
@@ -312,7 +309,6 @@ pub struct QueueConfig {
 /// Unit of the readings that share a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-#[non_exhaustive]
 pub enum SealMode {
     /// One device.
     Device,

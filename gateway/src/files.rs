@@ -46,7 +46,6 @@ pub struct GatewayFiles {
 
 /// Error of the files of a gateway.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum FilesError {
     /// These files or stores were in use.
     #[error("missing, but used before: {}; {}", join(.0), remedy(.0))]

@@ -305,13 +305,11 @@ impl QueueHandle {
     }
 
     /// Returns the cause if the port for readers cannot be opened.
-    #[doc(hidden)]
     pub fn readers_problem(&self) -> Option<String> {
         self.chunks.readers_problem.lock().clone()
     }
 
     /// Returns why readings of single devices were lately refused, or got another time.
-    #[doc(hidden)]
     pub fn device_problems(&self) -> Vec<DeviceProblem> {
         self.problems.list()
     }

@@ -37,12 +37,9 @@ mod files;
 mod final_wait;
 mod follow;
 mod front;
-#[doc(hidden)]
 pub mod hosted;
 mod ingest;
-#[doc(hidden)]
 pub mod live;
-#[doc(hidden)]
 pub mod local;
 mod management;
 mod metrics;
@@ -54,7 +51,6 @@ mod repeats;
 mod resources;
 mod run;
 mod send;
-#[doc(hidden)]
 pub mod shared;
 mod signed;
 mod start_error;

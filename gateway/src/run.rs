@@ -220,43 +220,36 @@ impl Gateway {
     }
 
     /// Returns the queue, for a site.
-    #[doc(hidden)]
     pub fn queue(&self) -> QueueHandle {
         self.queue.clone()
     }
 
     /// Returns the private readings, for a site.
-    #[doc(hidden)]
     pub fn live(&self) -> LiveReadings {
         self.live.clone()
     }
 
     /// Returns the commands and the access logs, for a site.
-    #[doc(hidden)]
     pub fn commands(&self) -> CommandHandle {
         self.commands.clone()
     }
 
     /// Returns the state behind the credentials, for a site.
-    #[doc(hidden)]
     pub fn access(&self) -> AccessHandle {
         self.handles.access.clone()
     }
 
     /// Returns the input for imported readings, for a site.
-    #[doc(hidden)]
     pub fn history(&self) -> HistoryHandle {
         self.handles.history.clone()
     }
 
     /// Returns the streams of the journal, for a site.
-    #[doc(hidden)]
     pub fn journal(&self) -> JournalHandle {
         self.handles.journal.clone()
     }
 
     /// Returns the reads of a site's guests.
-    #[doc(hidden)]
     pub fn hosted_rows(&self) -> HostedRows {
         self.handles.hosted_rows.clone()
     }

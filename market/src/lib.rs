@@ -25,26 +25,22 @@
 //! Left out on purpose: the ledger's rules for channels (`weft-core`), the cipher and private
 //! streams (`weft-sealed`), and access to a ledger (`weft-client`).
 
-#[doc(hidden)]
 pub mod bill;
 pub mod buyer;
 #[cfg(not(target_family = "wasm"))]
 pub mod drive;
 pub mod frame;
 #[cfg(not(target_family = "wasm"))]
-#[doc(hidden)]
 pub mod fuzz;
 pub mod hello;
 pub mod ledger;
 mod paid_chunk;
-#[doc(hidden)]
 pub mod purchase;
 pub mod seal;
 #[cfg(not(target_family = "wasm"))]
 pub mod seller;
 #[cfg(not(target_family = "wasm"))]
 pub mod store;
-#[doc(hidden)]
 pub mod subscription;
 mod window;
 

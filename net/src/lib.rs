@@ -53,7 +53,6 @@ mod requests;
 mod shared;
 mod status;
 mod stream;
-#[doc(hidden)]
 pub mod tls;
 mod windows;
 
@@ -66,6 +65,5 @@ pub use frame::{FRAME_HEADER_BYTES, FrameDecoder, FrameTooLong, encode_frame, fr
 pub use handshake::HandshakeError;
 pub use identity::{Identity, IdentityError};
 pub use net::{Net, NetError};
-#[doc(hidden)]
 pub use quinn::Connection;
 pub use status::{FixedPeer, LinkLimit, LinkLoad, LinkUsage, PeerInfo};

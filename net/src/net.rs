@@ -105,7 +105,6 @@ impl Net {
 
     /// Admits only `nodes` from now on, and disconnects all others. Later connections of `fixed`
     /// count as those of fixed peers, which the caller dials itself.
-    #[doc(hidden)]
     pub fn admit_with_fixed(&self, nodes: BTreeSet<NodeId>, fixed: BTreeSet<NodeId>) {
         let mut admitted = self.shared.admitted();
         let Admitted { nodes, .. } = admitted.insert(Admitted { nodes, fixed });
@@ -115,19 +114,16 @@ impl Net {
     }
 
     /// Admits only these nodes from now on, and disconnects all others.
-    #[doc(hidden)]
     pub fn admit_only(&self, nodes: BTreeSet<NodeId>) {
         self.admit_with_fixed(nodes, BTreeSet::new());
     }
 
     /// Whether `node` may become a peer.
-    #[doc(hidden)]
     pub fn admits(&self, node: &NodeId) -> bool {
         self.shared.admits(node)
     }
 
     /// The number of nodes that the operator or the site expects as peers.
-    #[doc(hidden)]
     pub fn expected_peers(&self) -> usize {
         let admitted = self.shared.admitted().as_ref().map_or(0, |admitted| admitted.nodes.len());
         admitted.max(self.shared.fixed.len())
@@ -135,13 +131,11 @@ impl Net {
 
     /// Makes `target` a peer, unless it is one or is being dialled. The future keeps the socket
     /// open for the time of a handshake at most.
-    #[doc(hidden)]
     pub fn dial(&self, target: PeerAddress) -> impl Future<Output = ()> + use<> {
         dialer::dial_unless_connected(self.shared.clone(), target)
     }
 
     /// Opens a connection of the protocol `alpn` from the node's own socket and under its key.
-    #[doc(hidden)]
     pub fn dial_alpn(
         &self,
         target: PeerAddress,
@@ -155,7 +149,6 @@ impl Net {
     }
 
     /// The remote addresses of the connected peers. Takes the lock of no connection.
-    #[doc(hidden)]
     pub fn remotes(&self) -> BTreeMap<NodeId, SocketAddr> {
         let connected = self.announced().filter(|peer| !peer.is_closing());
         connected.map(|peer| (peer.id, peer.remote)).collect()
@@ -163,7 +156,6 @@ impl Net {
 
     /// Shares `budget_bytes` among `validators` and the fixed peers, for windows that follow their
     /// round trips. Each call replaces the one before.
-    #[doc(hidden)]
     pub fn widen_windows(&self, budget_bytes: u64, validators: &[NodeId]) {
         let Shared { own, fixed, windows, registry, .. } = &*self.shared;
         let peers = validators.iter().chain(fixed.keys()).copied();
@@ -209,7 +201,6 @@ impl Net {
 
     /// [`Self::link_loads`] for the machine. A window counts only up to that of flow control, for
     /// which the send queue has room.
-    #[doc(hidden)]
     pub fn machine_loads(&self) -> Vec<machine::LinkLoad> {
         let loads = self.announced().map(|peer| {
             let load = LinkLoad::of(&peer);

@@ -55,7 +55,6 @@ impl PeerInfo {
 
 /// Current load of the link to one peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct LinkLoad {
     /// The peer's id.
     pub id: NodeId,
@@ -79,7 +78,6 @@ impl LinkLoad {
 
 /// Use of the link to one peer. Recent values are moving averages over about 10 s.
 #[derive(Clone, Copy, Debug, PartialEq)]
-#[non_exhaustive]
 pub struct LinkUsage {
     /// The peer and its current load.
     pub load: LinkLoad,
@@ -116,7 +114,6 @@ impl LinkUsage {
 
 /// Cause for which a link limits the traffic to a peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum LinkLimit {
     /// The link loses so many packets that the sender slows down.
     Loss,

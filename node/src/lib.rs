@@ -27,11 +27,9 @@ mod recent;
 mod stop;
 mod supervise;
 
-#[doc(hidden)]
 pub use api::routes::explorer::{asset_routes, report_verifier};
 pub use api::services::market::FaucetRequest;
 pub use clock::{Clock, ClockDoubt, is_clock_synchronised};
-#[doc(hidden)]
 pub use handle::{
     AlpnConnection, AlpnListener, AtSite, Connection, ForeignRequest, NodeHandle, TokenReach,
     Visitor,
@@ -43,7 +41,6 @@ pub use ops::{
     health::StopCause,
     logging, tokens,
 };
-#[doc(hidden)]
 pub use ops::{copy, history, retention::DiskLevel};
 pub use pipeline::submit::{Pending, Placed, SubmitError, Submitter};
 

@@ -100,7 +100,6 @@ pub enum StartError {
 
 impl StartError {
     /// Whether the socket for peers cannot be opened.
-    #[doc(hidden)]
     pub const fn is_peer_port(&self) -> bool {
         matches!(self, Self::Net(NetError::Socket { .. }))
     }
@@ -128,7 +127,6 @@ pub struct Node {
 
 impl Node {
     /// The state of submissions, with the findings about the history of the network.
-    #[doc(hidden)]
     pub fn submission_status(&self) -> watch::Receiver<weft_core::machine::SubmissionStatus> {
         self.submitter.status.clone()
     }
@@ -261,21 +259,18 @@ impl Node {
 
     /// Adds the private series of a gateway in this process to the answers for reader tokens. Only
     /// the first call has an effect.
-    #[doc(hidden)]
     pub fn add_series(&self, further: Arc<dyn FurtherSeries>) {
         self.private_series.set(further);
     }
 
     /// Lets the devices of a site's owner take precedence over others with their names. Only the
     /// first call has an effect.
-    #[doc(hidden)]
     pub fn set_site_owner(&self, owner: Address) {
         self.site_owner.get_or_init(|| owner);
     }
 
     /// Lets a reader token open only the streams for which `opens` holds, given the name of the
     /// token and that of the stream. Only the first call has an effect.
-    #[doc(hidden)]
     pub fn narrow_tokens(&self, opens: impl Fn(&str, &str) -> bool + Send + Sync + 'static) {
         self.token_filter.set(Box::new(opens));
     }
@@ -283,7 +278,6 @@ impl Node {
     /// Adds the public readings of shared devices to the events of the reader tokens that name the
     /// partner. `is_shared` gets the name `PARTNER/STREAM`, the issuer and the content type of a
     /// reading. Only the first call has an effect.
-    #[doc(hidden)]
     pub fn add_shared_readings(
         &self,
         is_shared: impl Fn(&str, Address, ContentType) -> bool + Send + Sync + 'static,
@@ -292,7 +286,6 @@ impl Node {
     }
 
     /// Returns the handle for a site.
-    #[doc(hidden)]
     pub fn handle(&self) -> NodeHandle {
         self.handle.clone()
     }

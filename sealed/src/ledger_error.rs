@@ -66,19 +66,16 @@ impl LedgerError {
     }
 
     /// Whether this refusal leaves the result of the body to `Ledger::resume`.
-    #[doc(hidden)]
     pub fn is_resumable(&self) -> bool {
         self.is_obstructed() || self.has_outcome(&[Outcome::SeqUsed])
     }
 
     /// Whether the ledger has refused a body with one of `outcomes`.
-    #[doc(hidden)]
     pub fn has_outcome(&self, outcomes: &[Outcome]) -> bool {
         self.outcome().is_some_and(|outcome| outcomes.contains(&outcome))
     }
 
     /// Whether the node has deleted the history that the request needs.
-    #[doc(hidden)]
     pub fn is_pruned(&self) -> bool {
         self.has_code_in(&[PRUNED])
     }
@@ -90,13 +87,11 @@ impl LedgerError {
 
     /// Whether the refusal lasts while the key or the membership does not count. The body then
     /// stays stored.
-    #[doc(hidden)]
     pub fn is_obstructed(&self) -> bool {
         self.outcome().is_some_and(Outcome::is_revocable) || self.has_code_in(&[UNKNOWN_KEY])
     }
 
     /// Whether the node does not have the body.
-    #[doc(hidden)]
     pub fn is_missing(&self) -> bool {
         self.has_code_in(&[NOT_FOUND])
     }

@@ -36,7 +36,6 @@ const PAUSE_MAX: Duration = Duration::from_secs(6 * 3_600);
 
 /// Dead data of a store, in bytes. All zero in memory.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct DeadSpace {
     /// Estimate of the deleted data that compactions can free.
     pub dead_bytes: u64,

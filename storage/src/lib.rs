@@ -168,7 +168,6 @@ pub trait Store: Reads + Send + Sync {
     }
 
     /// Approximate size of a transaction on disk, in bytes. Compression can make it much smaller.
-    #[doc(hidden)]
     fn stored_bytes(&self, entry: &LogEntry) -> u32 {
         entry.bytes
     }

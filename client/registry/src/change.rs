@@ -228,7 +228,6 @@ impl DeviceChange {
 /// Change of the commands of a device. The default changes nothing.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-#[non_exhaustive]
 pub struct CommandChange {
     /// Defines each command, or removes it with `None`. A present one keeps the parts that its new
     /// definition lacks.
@@ -273,7 +272,6 @@ impl CommandChange {
 /// Change of a [`Quota`]. A limit without a value stays as it is.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-#[non_exhaustive]
 pub struct QuotaChange {
     /// Maximum messages.
     pub messages_per_day: Option<u64>,
@@ -284,7 +282,6 @@ pub struct QuotaChange {
 }
 
 /// The request of the management route for a [`QuotaChange`].
-#[doc(hidden)]
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct QuotaRequest {
@@ -319,7 +316,6 @@ impl QuotaChange {
 /// Change of the readings that a gateway deletes. The default changes nothing.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-#[non_exhaustive]
 pub struct RetentionChange {
     /// Sets the age from which the readings are deleted, in ms; 0 keeps them.
     pub keep_ms: Option<u64>,
@@ -422,7 +418,6 @@ impl ChangeError {
     }
 
     /// Creates the refusal of the name of a removed device, whose readings a new one would get.
-    #[doc(hidden)]
     pub fn removed(name: &DeviceName, is_claimed: bool) -> Self {
         let mut text = format!(
             "a removed device has the name {name}; choose another name, or continue that device \

@@ -16,7 +16,6 @@ use crate::{DeviceName, RegistryError, registry::load_shared};
 /// Content of `claimed.toml`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-#[non_exhaustive]
 pub struct Claims {
     /// Claimed devices by name.
     pub devices: BTreeMap<DeviceName, Claim>,
@@ -25,7 +24,6 @@ pub struct Claims {
 /// The device on the ledger that a name stands for.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Claim {
     /// Address of the device.
     pub address: String,
@@ -57,7 +55,6 @@ impl Claims {
     }
 
     /// As [`Self::load`], without a copy of the content.
-    #[doc(hidden)]
     pub fn load_shared(registry: &Path) -> Result<Arc<Self>, RegistryError> {
         load_shared(registry, &Self::path(registry))
     }

@@ -31,7 +31,6 @@ const MAX_AGES: [Span; 2] = [Span::from_secs(60), Span::from_secs(366 * 24 * 3_6
 /// Content of `commands.toml`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-#[non_exhaustive]
 pub struct Commands {
     /// The commands by the name of their device.
     pub devices: BTreeMap<DeviceName, DeviceCommands>,
@@ -40,7 +39,6 @@ pub struct Commands {
 /// The commands of one device.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct DeviceCommands {
     /// The Device whose owner has defined the commands.
     pub claim: Claim,

@@ -29,7 +29,6 @@ const REPLY_BYTES_MAX: usize = 1_024;
 /// Content of `inputs.toml`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-#[non_exhaustive]
 pub struct Inputs {
     /// Settings by device. Other devices have the defaults.
     pub devices: BTreeMap<DeviceName, InputSettings>,
@@ -134,7 +133,6 @@ impl InputSettings {
     }
 
     /// The members that tell the series of the device apart.
-    #[doc(hidden)]
     pub fn declaration(&self) -> Declaration<'_> {
         Declaration {
             tags: self.tag_fields.as_deref().unwrap_or_default(),
@@ -143,7 +141,6 @@ impl InputSettings {
     }
 
     /// Whether one of the lists has `entry`, so that [`Self::without`] removes something.
-    #[doc(hidden)]
     pub fn has_entry(&self, entry: &str) -> bool {
         let mut rest = self.clone();
         rest.remove(entry);

@@ -22,7 +22,6 @@ mod topic_rule;
 mod trace;
 pub mod used;
 
-#[doc(hidden)]
 pub use self::change::{NamedEntry, add_claims, add_entries, check_shown_name};
 pub use self::{
     change::{

@@ -25,7 +25,6 @@ pub const TOKEN_PREFIX: &[u8] = b"private:";
 /// Content of `private.toml`. The file contains a secret.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct PrivateDevices {
     /// UDP address on which the gateway serves readers.
     pub listen: SocketAddr,

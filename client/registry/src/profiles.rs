@@ -17,7 +17,6 @@ use crate::{DeviceName, Registrar, RegistryError, registry::load_or_default};
 /// Content of `profiles.toml`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-#[non_exhaustive]
 pub struct Profiles {
     /// Profiles by device. Other devices have the default.
     pub devices: BTreeMap<DeviceName, Profile>,
@@ -26,7 +25,6 @@ pub struct Profiles {
 /// The corrections that an operator has made to one device.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-#[non_exhaustive]
 pub struct Profile {
     /// The name for people.
     pub shown_name: Option<String>,
@@ -41,7 +39,6 @@ pub struct Profile {
     pub was_public: bool,
     /// How often 0.4.0 has passed the name from a removed device to a new one. A site that was
     /// stopped meanwhile learns of the new device from this number.
-    #[doc(hidden)]
     #[serde(skip_serializing_if = "is_zero")]
     pub reuses: u64,
 }

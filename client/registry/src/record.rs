@@ -17,7 +17,6 @@ use crate::{
 
 /// One device of a gateway. The record has no token or seed, and no hash of one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct DeviceRecord {
     /// Name of the device.
     pub name: DeviceName,
@@ -64,7 +63,6 @@ impl DeviceRecord {
 
 /// A registry entry without the hash of its token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct EntrySettings {
     /// Whether the operator admits the device. The ledger can still block a claimed device.
     pub enabled: bool,
@@ -76,7 +74,6 @@ pub struct EntrySettings {
 
 /// Records in the order of their names.
 #[derive(Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct DevicePage {
     /// The records.
     pub devices: Vec<DeviceRecord>,
@@ -135,7 +132,6 @@ impl DeviceFiles {
     }
 
     /// Returns the name of each record, for a caller that needs only some of the records.
-    #[doc(hidden)]
     pub fn names(&self) -> BTreeSet<DeviceName> {
         let streams = self.reports.streams.keys();
         let reporting = streams.filter_map(|stream| stream.split_once('/')?.0.parse().ok());
@@ -145,13 +141,11 @@ impl DeviceFiles {
     }
 
     /// Returns the hash of the token of `name`, which its record lacks.
-    #[doc(hidden)]
     pub fn token_hash(&self, name: &DeviceName) -> Option<TokenHash> {
         self.registry.devices.get(name).map(|entry| entry.token)
     }
 
     /// Returns at least each name whose record or token differs from that in `old`.
-    #[doc(hidden)]
     pub fn changed_since(&self, old: &Self) -> BTreeSet<DeviceName> {
         // These keys are no names of devices, or one entry concerns several devices.
         if self.reports != old.reports || self.trace != old.trace {

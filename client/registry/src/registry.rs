@@ -100,14 +100,12 @@ impl Registry {
     }
 
     /// As [`Self::load`], without a copy of the content.
-    #[doc(hidden)]
     pub fn load_shared(path: &Path) -> Result<Arc<Self>, RegistryError> {
         let registry: Arc<Self> = load_shared(path, path)?;
         registry.check_size().map(|()| registry)
     }
 
     /// Fails if the registry has no room for so many further devices.
-    #[doc(hidden)]
     pub fn check_room(&self, further: usize) -> Result<(), RegistryError> {
         let actual = self.devices.len().saturating_add(further);
         if actual > DEVICES_MAX {

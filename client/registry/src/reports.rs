@@ -15,7 +15,6 @@ use crate::{RegistryError, registry::load_or_default};
 /// Content of `reports.toml`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-#[non_exhaustive]
 pub struct Reports {
     /// Reports by stream, as `DEVICE/STREAM`, or by the definition of a derived stream.
     pub streams: BTreeMap<String, Report>,
@@ -50,7 +49,6 @@ impl Report {
     }
 
     /// Whether the agreement takes readings at `now`.
-    #[doc(hidden)]
     pub const fn is_running(&self, now: Time) -> bool {
         !self.is_stop() && self.end >= now.as_millis()
     }

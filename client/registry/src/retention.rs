@@ -28,7 +28,6 @@ const CLOCK_TOLERANCE: Span = Span::from_secs(60);
 /// Content of `retention.toml`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-#[non_exhaustive]
 pub struct Retentions {
     /// The rules by the name of their device.
     pub devices: BTreeMap<DeviceName, Retention>,
@@ -37,7 +36,6 @@ pub struct Retentions {
 /// The readings of a private device that its gateway deletes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Retention {
     /// The Device whose readings the rules delete.
     pub claim: Claim,
@@ -51,7 +49,6 @@ pub struct Retention {
 /// A span of time whose readings are erased.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct ErasedSpan {
     /// The stream, as `DEVICE/STREAM`; `None` for all streams of the device.
     pub stream: Option<String>,

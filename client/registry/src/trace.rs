@@ -26,7 +26,6 @@ const ENTRIES_MAX: usize = 1_000;
 /// Content of `trace.toml`.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-#[non_exhaustive]
 pub struct TraceSettings {
     /// Reader token for a node that withholds proofs.
     pub reader_token: Option<String>,
@@ -37,7 +36,6 @@ pub struct TraceSettings {
 /// Partners and sources of one company.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct CompanySettings {
     /// The device and its owner, as in `claimed.toml`.
     pub device: Claim,
@@ -52,7 +50,6 @@ pub struct CompanySettings {
 /// Reader of selected events of a company.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Partner {
     /// Stream of the shared events: `DEVICE/epcis/` and 8 hexadecimal digits.
     pub stream: String,
@@ -63,7 +60,6 @@ pub struct Partner {
 /// Event stream of another company, which a company follows.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Source {
     /// Endpoint of the other company's gateway, as `ID@HOST:PORT`.
     pub gateway: String,

@@ -95,7 +95,6 @@ pub fn load() -> Result<Labels, TextError> {
 }
 
 /// Reads the address book without the labels of [`add_source`].
-#[doc(hidden)]
 pub fn stored() -> Result<Labels, TextError> {
     FILE.load()
 }

@@ -348,7 +348,6 @@ impl Decode for RangePart {
 
 impl RangeProof {
     /// The commits on which the parts rest. They are not verified.
-    #[doc(hidden)]
     pub fn commits(&self) -> impl Iterator<Item = crate::checkpoint::Vote> {
         self.parts.iter().flat_map(|part| part.state.commits())
     }

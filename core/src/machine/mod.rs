@@ -62,7 +62,6 @@ use crate::{
 
 pub(crate) use self::dag::{IdHasher, IdMap};
 
-#[doc(hidden)]
 pub use self::interface::{LinkWindow, MemberCheck, RestStatus, StartKind, WindowBudget};
 pub use self::{
     execution::{Archive, NoProof, NoRange, Place, RangeRequest, Verdict, recount},
@@ -75,7 +74,6 @@ pub use self::{
     },
     restore::Setup,
 };
-#[doc(hidden)]
 pub use self::{
     interface::{Adoption, SecondHistory, WitnessStatus},
     witness::{AbandonedHistory, HistoryEvidence},
@@ -168,21 +166,18 @@ impl Machine {
 
     /// Pauses or resumes signing, for the node of a site whose clock can be wrong. Such a node
     /// reviews its rest at each idle round, and so resumes without a further input.
-    #[doc(hidden)]
     pub const fn hold_checkpoints(&mut self, holds: bool) {
         self.shared.holds_checkpoints = holds;
     }
 
     /// Pauses or resumes the pruning by age, and the step to a snapshot after a stalled replay.
     /// [`Self::prune_below`] still applies.
-    #[doc(hidden)]
     pub const fn hold_history(&mut self, holds: bool) {
         self.shared.holds_history = holds;
     }
 
     /// Begins or ends rounds without the idle pause. While the ledger time stands still, only the
     /// number of commits brings the next state root.
-    #[doc(hidden)]
     pub const fn hurry(&mut self, hurries: bool) {
         self.shared.hurries = hurries;
     }
@@ -225,21 +220,18 @@ impl Machine {
     /// As [`Self::check_peers`], for the node of a site. A wait without an end applies only to
     /// absent links, and a commit that no member supplies is given up after the patience. A
     /// validator that is a quorum alone continues in a new epoch if its store is a copy or old.
-    #[doc(hidden)]
     pub fn check_members(&mut self, check: &MemberCheck<'_>) {
         self.components.begin_member_check(check, self.now, &self.shared);
     }
 
     /// States that this node restarts with the key `successor` once a committee has that key. The
     /// node then counts as that validator when it decides whether the next epoch can start.
-    #[doc(hidden)]
     pub const fn set_successor(&mut self, successor: Option<NodeId>) {
         self.shared.successor = successor;
     }
 
     /// Lets this node rest while the network is idle and all its peers can rest too; call it before
     /// the first input. For the node of a site, whose host calls [`Self::wake`] for its clients.
-    #[doc(hidden)]
     pub fn allow_rest(&mut self) {
         self.shared.is_site = true;
         self.wake();
@@ -247,7 +239,6 @@ impl Machine {
 
     /// Keeps the network at its usual rate for some seconds. After a rest, the next rounds bring
     /// the ledger time up to date at once: see [`RestStatus::is_time_old`].
-    #[doc(hidden)]
     pub fn wake(&mut self) {
         self.components.rest.is_wake_requested = true;
         self.timers.set(Timer::Pace, self.now);
@@ -255,7 +246,6 @@ impl Machine {
 
     /// Stops waiting for each member for which `is_admitted` fails. A restored site can learn that
     /// a link of its backup has ended since.
-    #[doc(hidden)]
     pub fn await_only(&mut self, is_admitted: impl Fn(&NodeId) -> bool) {
         let check = &mut self.components.join.peers;
         while let Some(peer) = check.awaited_peer().filter(|peer| !is_admitted(peer)) {
@@ -274,7 +264,6 @@ impl Machine {
     }
 
     /// Names a history that the operator has given up; call it before the first input.
-    #[doc(hidden)]
     pub const fn abandon_history(&mut self, abandoned: AbandonedHistory) {
         self.components.witness.abandoned = abandoned;
     }

@@ -123,14 +123,12 @@ impl Tables<'_> {
 
 impl Archive<'_> {
     /// The evidence of a second history.
-    #[doc(hidden)]
     pub fn second_history(&self) -> Option<HistoryEvidence> {
         let tables = Tables { pending: &mut Records::default(), store: self.reads() };
         tables.read_state(StateKey::SecondHistory)
     }
 
     /// The round of the last checkpoint that this node has signed.
-    #[doc(hidden)]
     pub fn last_signed_round(&self) -> Option<Round> {
         let tables = Tables { pending: &mut Records::default(), store: self.reads() };
         Signed::last(&tables).map(|signed| signed.reference.round)

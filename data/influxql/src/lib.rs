@@ -24,7 +24,6 @@ mod output;
 mod request;
 mod select;
 mod show;
-#[doc(hidden)]
 pub mod stream_name;
 mod syntax;
 mod time;
@@ -43,18 +42,15 @@ pub use self::{
 };
 
 /// The answer to a query of InfluxDB 2 or 3.
-#[doc(hidden)]
 pub const OTHER_LANGUAGE: &str =
     "Flux, SQL and this path are not supported; select the language InfluxQL, which uses /query";
 
 /// The paths of such queries.
-#[doc(hidden)]
 pub const OTHER_LANGUAGE_PATHS: [&str; 3] =
     ["/api/v2/query", "/api/v3/query_sql", "/api/v3/query_influxql"];
 
 /// The HTTP response to a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Answer {
     /// HTTP status. As in InfluxDB, a statement that fails while it runs has its error in a 200.
     pub status: u16,
@@ -95,7 +91,6 @@ pub fn answer(request: &Request, now: u64, source: &impl Source) -> Answer {
 
 /// Answers the statements with which a writer prepares its database. Refuses all others, because
 /// the token of a `device` reads nothing.
-#[doc(hidden)]
 pub fn answer_writer(request: &Request, device: &str) -> Answer {
     let is_allowed = |statement: &Statement| {
         matches!(

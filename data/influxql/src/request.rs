@@ -10,7 +10,6 @@ use crate::{
 
 /// The parameters that have an effect. `chunked` and `pretty` have none: an answer is one chunk.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Request {
     /// The statements.
     pub q: String,

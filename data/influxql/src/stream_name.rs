@@ -37,7 +37,6 @@ pub fn policy_topic<'a>(policy: &str, measurement: &'a str) -> Cow<'a, str> {
 }
 
 /// Splits a topic into retention policy and measurement. The default policy is empty.
-#[doc(hidden)]
 pub fn split_policy(topic: &str) -> (&str, &str) {
     let split = topic.strip_prefix(POLICY_MARK).and_then(|rest| rest.split_once('/'));
     split.filter(|(policy, _)| !is_default_policy(policy)).unwrap_or(("", topic))

@@ -336,7 +336,6 @@ fn compare(found: &str, expected: &str) -> Result<(), ReportError> {
 }
 
 /// The range proof in a file, which is not verified.
-#[doc(hidden)]
 pub fn proof(file: &[u8]) -> Option<Vec<u8>> {
     let attachments = Attachments::read(&String::from_utf8_lossy(file), Format::V1);
     attachments.ok().map(|attachments| attachments.proof)

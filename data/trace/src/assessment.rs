@@ -9,7 +9,6 @@ use crate::Id;
 /// The additions to a [`Trace`](crate::Trace). In JSON, both share one object.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct Assessment {
     /// Ascending by event, and then by goods.
     pub doubts: Vec<Doubt>,
@@ -23,7 +22,6 @@ pub struct Assessment {
 
 /// Goods of which the data leaves open whether an event applies to them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Doubt {
     /// Index in the events of the trace.
     pub event: usize,
@@ -35,7 +33,6 @@ pub struct Doubt {
 
 /// Mass balance of a lot at the company that made it, or else at the first company that states it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Balance {
     /// The lot.
     pub lot: Id,
@@ -56,7 +53,6 @@ pub struct Balance {
 
 /// The sum of the shipments of one kind and unit to one receiver.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Shipment {
     /// The destination, if the events state one.
     pub to: Option<Id>,
@@ -70,7 +66,6 @@ pub struct Shipment {
 /// Effect of a shipment on a balance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum ShipmentKind {
     /// The goods leave the stock.
     Direct,
@@ -82,7 +77,6 @@ pub enum ShipmentKind {
 
 /// A sum of quantities.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Quantity {
     /// `None` if a part is unknown, or if the parts have different units.
     pub quantity: Option<f64>,

@@ -78,7 +78,6 @@ pub struct FileReading {
 
 /// Reason why bytes are no trace file.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum FileError {
     /// The bytes have another format.
     #[error("not a trace file; create one with `weft trace ITEM --out FILE`")]
@@ -131,7 +130,6 @@ impl TraceFile {
     }
 
     /// The encoded proofs of the batches, which are not verified.
-    #[doc(hidden)]
     pub fn proofs(&self) -> impl Iterator<Item = Vec<u8>> {
         let texts = self.batches.iter().filter_map(|batch| batch.proof.as_ref());
         texts.filter_map(|text| BASE64.decode(text.as_bytes()).ok())

@@ -10,7 +10,6 @@ mod sightings;
 pub(crate) use directory::{CommandSets, DeviceDirectory, REGISTRY_POLL_PERIOD};
 pub(crate) use file_watch::FileWatch;
 pub(crate) use logins::{Login, Logins};
-#[doc(hidden)]
 pub use problems::DeviceProblem;
 pub(crate) use problems::{DeviceProblems, Mishap, StoredProblem, TimeFault};
 pub(crate) use sightings::{Sighting, Sightings};

@@ -42,7 +42,6 @@ const STORE_PAUSE: Span = Span::from_secs(600);
 const TOPIC_CHARS_MAX: usize = 100;
 
 /// A problem that the readings of a device have had lately.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeviceProblem {
     pub device: String,

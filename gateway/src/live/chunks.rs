@@ -9,7 +9,6 @@ use super::{LiveError, LiveReadings};
 
 impl LiveReadings {
     /// Returns each private stream with the number of its next chunk, sorted by name.
-    #[doc(hidden)]
     pub async fn chunk_counts(&self) -> Result<Vec<(PrivateStream, u64)>, LiveError> {
         let names = self.streams("").await?;
         let Some(store) = self.store().await? else { return Ok(Vec::new()) };
@@ -23,7 +22,6 @@ impl LiveReadings {
 
     /// Returns the frames that a session would send for some final chunks from `next` on. Returns
     /// none once the name belongs to another `device`, whose chunks count from 0 again.
-    #[doc(hidden)]
     pub async fn chunk_frames(
         &self,
         name: &str,

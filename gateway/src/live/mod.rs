@@ -136,7 +136,6 @@ pub struct LivePage {
 
 /// Failure of a live read.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum LiveError {
     /// The gateway has stopped.
     #[error("the gateway has stopped; retry after its start")]

@@ -46,7 +46,6 @@ use crate::{
     window::{WINDOW_MAX, Window},
 };
 
-#[doc(hidden)]
 pub use self::signature_terms::SignatureTerms;
 pub use self::{
     counter::Counter,
@@ -175,19 +174,16 @@ impl Buyer {
     }
 
     /// Ends the purchase with [`EndReason::Cheated`] at the first chunk that fails `terms`.
-    #[doc(hidden)]
     pub const fn require_signatures(&mut self, terms: SignatureTerms) {
         self.signatures = terms;
     }
 
     /// Stops before a batch that `guard` knows, and after a chunk that only repeats readings.
-    #[doc(hidden)]
     pub fn set_guard(&mut self, guard: RepeatGuard) {
         self.guard = Some(guard);
     }
 
     /// Removes the guard, with its findings.
-    #[doc(hidden)]
     pub fn take_guard(&mut self) -> RepeatGuard {
         self.guard.take().unwrap_or_default()
     }
@@ -297,7 +293,6 @@ impl Buyer {
     }
 
     /// The sequence of the received chunk that names the batch in `body`.
-    #[doc(hidden)]
     pub fn sequence_of(&self, body: weft_core::digest::BodyId) -> Option<u64> {
         self.pending.values().find(|it| it.chunk.batch == body).map(|it| it.chunk.sequence)
     }

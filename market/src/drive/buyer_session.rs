@@ -196,19 +196,16 @@ impl BuyerSession {
     }
 
     /// As [`Buyer::require_signatures`].
-    #[doc(hidden)]
     pub const fn require_signatures(&mut self, terms: SignatureTerms) {
         self.buyer.require_signatures(terms);
     }
 
     /// As [`Buyer::set_guard`].
-    #[doc(hidden)]
     pub fn set_guard(&mut self, guard: RepeatGuard) {
         self.buyer.set_guard(guard);
     }
 
     /// As [`Buyer::take_guard`].
-    #[doc(hidden)]
     pub fn take_guard(&mut self) -> RepeatGuard {
         self.buyer.take_guard()
     }

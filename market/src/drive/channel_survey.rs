@@ -21,7 +21,6 @@ use super::{
 use crate::store::{BuyerRecords, StoredChannel};
 
 /// The open channels of one offer.
-#[non_exhaustive]
 pub struct ChannelSurvey {
     /// Open channels, in ascending order of their expiries.
     pub open: Vec<BuyerChannel>,

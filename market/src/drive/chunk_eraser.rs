@@ -22,7 +22,6 @@ use crate::{
 /// that have a reading in the erased spans of their stream. Changes `from`. Blocks.
 ///
 /// A store keeps a deleted ciphertext in its files, and an ended sale learns of no erasure.
-#[doc(hidden)]
 pub fn copy_without_erased(
     from: &Path,
     to: &Path,

@@ -105,14 +105,12 @@ impl Inquirer {
     }
 
     /// Whether the seller keeps the proof of `chunk`, as it does after an erasure.
-    #[doc(hidden)]
     pub async fn has_proof(&self, dial: &dyn Dial, chunk: u64) -> Result<bool, TermsRequestError> {
         let answer = self.ask(dial, Inquiry::Proof { offer: self.listing.id, chunk }).await?;
         Ok(matches!(answer, InquiryAnswer::Proof(_)))
     }
 
     /// The batch that the seller states for `chunk`, without a verification.
-    #[doc(hidden)]
     pub async fn stated_batch(
         &self,
         dial: &dyn Dial,

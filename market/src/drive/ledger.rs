@@ -84,14 +84,12 @@ pub trait Ledger: Send + Sync {
     }
 
     /// The proof file of a batch, for a seller to keep. `None` if the node will never give one.
-    #[doc(hidden)]
     fn batch_proof(&self, _body: BodyId) -> LedgerFuture<'_, Option<Vec<u8>>> {
         Box::pin(async { Ok(None) })
     }
 
     /// Verifies a proof file that a seller has kept. Returns the id, the issuer and the data
     /// payload of its body, if the committee proves that this body has taken effect.
-    #[doc(hidden)]
     fn verify_proof<'a>(
         &'a self,
         _file: &'a [u8],

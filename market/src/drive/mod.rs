@@ -44,9 +44,7 @@ mod terms_request;
 
 use weft_sealed::{dial, link, store::group_commit};
 
-#[doc(hidden)]
 pub use self::chunk_eraser::copy_without_erased;
-#[doc(hidden)]
 pub use self::{
     batch_bundler::STREAM_BATCHES_MAX,
     settlement::{Lapse, LapseReceiver, settle_channels},
@@ -73,5 +71,4 @@ pub use self::{
     },
 };
 
-#[doc(hidden)]
 pub use self::inquirer::Inquirer;

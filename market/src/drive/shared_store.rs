@@ -94,7 +94,6 @@ impl SharedStore {
     }
 
     /// Whether a failure has ended the publishing for all streams.
-    #[doc(hidden)]
     pub fn has_stopped(&self) -> bool {
         self.bundler.is_closed()
     }
@@ -106,7 +105,6 @@ impl SharedStore {
 
     /// Waits until the batches of a stopped sale have their outcomes on disk. Before that, the
     /// records lack their chunks, and the next sale would seal their readings again.
-    #[doc(hidden)]
     pub async fn await_idle(&self, stream: &StreamName) {
         self.usage_of(stream).closed().await;
     }

@@ -53,7 +53,6 @@ pub use error::{Code, Refusal};
 #[cfg(not(target_family = "wasm"))]
 pub(crate) use inquiry::PROOF_BYTES_MAX;
 #[cfg(not(target_family = "wasm"))]
-#[doc(hidden)]
 pub use inquiry::{Inquiry, InquiryAnswer, Supply};
 pub use period::{PeriodQuote, PeriodRequest};
 pub use to_buyer::{Key, Quote, Sample, SealedChunk, ToBuyer, Welcome};

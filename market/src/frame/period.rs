@@ -14,7 +14,6 @@ use super::tag;
 
 /// Request for the chunks of a period.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct PeriodRequest {
     /// Id of the offer.
     pub offer: BodyId,
@@ -26,7 +25,6 @@ pub struct PeriodRequest {
 
 /// The chunks of a period, as the seller states them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct PeriodQuote {
     /// The first run of consecutive chunks with readings in the period; empty if there is none.
     pub chunks: Range<u64>,

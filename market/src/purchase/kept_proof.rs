@@ -27,7 +27,6 @@ pub fn stated_batch(file: &[u8]) -> Option<BodyId> {
 
 /// The id by which sellers and buyers name the batch in `proof`. For a member of a bundle, that is
 /// not the id of the body in the proof.
-#[doc(hidden)]
 pub fn batch_id(proof: &InclusionProof) -> Option<BodyId> {
     proof.claimed_ids().map(|(_, body)| body)
 }

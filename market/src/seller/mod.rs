@@ -168,7 +168,6 @@ impl Seller {
     }
 
     /// Takes a chunk out of the sale and the sample, also before it is published.
-    #[doc(hidden)]
     pub fn erase(&mut self, sequence: u64) {
         self.catalogue.erase(sequence);
     }

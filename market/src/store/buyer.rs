@@ -188,7 +188,6 @@ impl BuyerRecords {
     }
 
     /// Writes the payments of a channel, for a driver without a writer of its own.
-    #[doc(hidden)]
     pub fn put_counter(
         &self,
         channel: &BodyId,
@@ -222,7 +221,6 @@ impl BuyerRecords {
     }
 
     /// As [`Self::forget`], for a channel that paid out `claimed` ticks, if that is known.
-    #[doc(hidden)]
     pub fn forget_claimed(
         &self,
         purchase: &Purchase,
@@ -268,7 +266,6 @@ impl BuyerRecords {
 
 /// Place at which a purchase continues.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Position {
     /// First chunk that is not paid.
     pub next: u64,
@@ -281,7 +278,6 @@ pub struct Position {
 impl BuyerRecords {
     /// Reads the records of `offer` for the purchase machine. `open` are its stored channels as the
     /// ledger has them, the newest last.
-    #[doc(hidden)]
     pub fn view(&self, offer: &BodyId, open: &[Channel]) -> Result<Records, StoreError> {
         let mut channels = Vec::new();
         for channel in open {
@@ -302,7 +298,6 @@ impl BuyerRecords {
     }
 
     /// Writes a change of the purchase machine.
-    #[doc(hidden)]
     pub fn apply(&self, offer: &BodyId, change: Change) -> Result<(), StoreError> {
         match change {
             Change::Skip { channel, to } => self.skip_to(offer, &channel, to),
@@ -320,14 +315,12 @@ impl BuyerRecords {
     }
 
     /// The chunks that an ended `offer` leaves missing: its gaps, and paid chunks without keys.
-    #[doc(hidden)]
     pub fn missing(&self, offer: &BodyId) -> Result<ChunkSet, StoreError> {
         let awaited = self.awaited(offer)?.into_iter().map(|(_, chunks)| chunks);
         Ok(awaited.chain(self.gaps(offer)?).collect())
     }
 
     /// The paid chunks without keys of each stored channel of `offer` that has some.
-    #[doc(hidden)]
     pub fn awaited(&self, offer: &BodyId) -> Result<Vec<(BodyId, Range<u64>)>, StoreError> {
         let mut awaited = Vec::new();
         for channel in self.channels_of(offer)? {
@@ -362,7 +355,6 @@ impl BuyerRecords {
     }
 
     /// The chunk from which a live purchase of `offer` continues, before it passes bought ones.
-    #[doc(hidden)]
     pub fn live_position(&self, offer: &BodyId) -> Result<Option<u64>, StoreError> {
         match self.kept_position(offer)? {
             Some(kept) => Ok(kept),

@@ -76,7 +76,6 @@ impl FjallStore {
     }
 
     /// As [`Self::open`], for few records that change often. Their old versions take little memory.
-    #[doc(hidden)]
     pub fn open_small(dir: &Path) -> Result<Self, StoreError> {
         Self::open_with_bill(dir, SMALL_MEMTABLE_BYTES)
     }
@@ -95,7 +94,6 @@ impl FjallStore {
     }
 
     /// As [`Self::open`], for a store that has no payments.
-    #[doc(hidden)]
     pub fn open_without_bill(dir: &Path) -> Result<Self, StoreError> {
         Self::open_with(dir, PRIVATE_MEMTABLE_BYTES)
     }
@@ -114,7 +112,6 @@ impl FjallStore {
     }
 
     /// Whether `dir` has a store.
-    #[doc(hidden)]
     pub fn exists(dir: &Path) -> bool {
         weft_durable::read_text(dir.join("format")).is_ok_and(|found| is_known(found.trim_end()))
     }

@@ -19,7 +19,6 @@ use bytes::Bytes;
 pub(crate) use weft_sealed::store::Scope;
 pub use weft_sealed::store::{MemoryStore, Store, StoreError, Table, WriteBatch};
 
-#[doc(hidden)]
 pub use self::bill::StoredBill;
 pub use self::{
     buyer::{BuyerRecords, Position, Purchase},
@@ -35,7 +34,6 @@ pub(crate) use self::{
     shared::SharedRecords,
 };
 
-#[doc(hidden)]
 pub use self::{
     seller_repeats::RepeatFilter,
     subscription::{SubscriptionRecords, SubscriptionState},

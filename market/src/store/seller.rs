@@ -207,7 +207,6 @@ impl SellerRecords {
     }
 
     /// Stores the secret for the chunks from `from` on, of which none may be sealed yet.
-    #[doc(hidden)]
     pub fn renew_secret(&self, from: u64, fresh: [u8; 32]) -> Result<(), StoreError> {
         let mut batch = WriteBatch::default();
         batch.put(Table::Single, &[RENEWED, &from.to_be_bytes()].concat(), fresh.to_vec());
@@ -246,7 +245,6 @@ impl SellerRecords {
     }
 
     /// Reads the sensor that has signed readings of the stream; `None` before the first signature.
-    #[doc(hidden)]
     pub fn sensor(&self) -> Result<Option<Sensor>, StoreError> {
         let Some(value) = self.store.read(Table::Single, SENSOR)? else { return Ok(None) };
         let damaged = || StoreError::Damaged { what: "the sensor of the stream" };
@@ -256,7 +254,6 @@ impl SellerRecords {
     }
 
     /// Writes the sensor, before the first reading that changes it.
-    #[doc(hidden)]
     pub fn put_sensor(&self, sensor: &Sensor) -> Result<(), StoreError> {
         let value = [&[u8::from(sensor.partial)], sensor.address.as_bytes()].concat();
         let mut batch = WriteBatch::default();
@@ -299,7 +296,6 @@ impl SellerRecords {
     }
 
     /// Reads the batches of [`Self::put_lost_batches`].
-    #[doc(hidden)]
     pub fn lost_batches(&self) -> Result<Vec<SealedBatch>, StoreError> {
         let Some(bytes) = self.store.read(Table::Single, LOST)? else { return Ok(Vec::new()) };
         let batches = Reader::new(&bytes).list("batches", u16::MAX.into());
@@ -307,7 +303,6 @@ impl SellerRecords {
     }
 
     /// Writes the newest batches that another copy of the store has sealed.
-    #[doc(hidden)]
     pub fn put_lost_batches(&self, batches: &[SealedBatch]) -> Result<(), StoreError> {
         let mut bytes = Vec::new();
         encode_list(batches, &mut bytes);
@@ -428,7 +423,6 @@ impl SellerRecords {
 }
 
 /// The knowledge of a seller about its last offer.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ListingState {
     /// The seller has listed no offer, or ends its offer itself.
@@ -453,13 +447,11 @@ impl ListingState {
 
 impl SellerRecords {
     /// Accesses the records of `stream` in a store with many streams.
-    #[doc(hidden)]
     pub fn in_shared(store: Arc<dyn Store>, stream: &StreamName) -> Self {
         Self::new(Scope::of(stream).view(store))
     }
 
     /// Reads the state of the last offer.
-    #[doc(hidden)]
     pub fn listing_state(&self) -> Result<ListingState, StoreError> {
         Ok(match self.number(LISTED, "the state of the offer")? {
             None | Some(0) => ListingState::Unlisted,
@@ -469,7 +461,6 @@ impl SellerRecords {
     }
 
     /// Writes the state of the last offer, unless it is stored already.
-    #[doc(hidden)]
     pub fn put_listing_state(&self, state: ListingState) -> Result<(), StoreError> {
         let number = match state {
             ListingState::Unlisted => 0,

@@ -43,7 +43,6 @@ use rustls::{
 use tokio_rustls::TlsAcceptor;
 use weft_durable::FileStamp;
 
-#[doc(hidden)]
 pub use self::{
     by_name::SiteCertificates,
     sockets::{bind_tcp, bind_udp},
@@ -89,7 +88,6 @@ impl ServedCertificate {
     }
 
     /// Whether the chain of [`Self::open`] is for `host`, a name or an IP address.
-    #[doc(hidden)]
     pub fn covers(&self, host: &str) -> bool {
         ServerName::try_from(host).is_ok_and(|name| self.main.current_for(&name).is_some())
     }
@@ -100,7 +98,6 @@ impl ServedCertificate {
     }
 
     /// As [`Self::acceptor`], with records that fit a modem with a buffer of 2 kB.
-    #[doc(hidden)]
     pub fn device_acceptor(&self, alpn: &[&[u8]]) -> TlsAcceptor {
         let mut server = self.config(alpn);
         server.max_fragment_size = Some(records::FRAGMENT_BYTES);
@@ -129,7 +126,6 @@ impl ServedCertificate {
     }
 
     /// Whether the validity of the chain of [`Self::open`] has not begun.
-    #[doc(hidden)]
     pub fn is_early(&self) -> bool {
         self.main.current().is_some_and(|chain| is_early(&chain))
     }
@@ -170,7 +166,6 @@ fn provider() -> CryptoProvider {
 }
 
 /// PEM files of a certificate chain and its private key.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CertificateFiles {
     /// The chain, with the certificate of the server first.

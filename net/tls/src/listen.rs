@@ -39,7 +39,6 @@ const PROBE_TIME: Duration = Duration::from_secs(10);
 
 /// Properties of an accepted connection.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Accepted {
     /// The other end.
     pub client: Client,

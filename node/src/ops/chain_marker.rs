@@ -9,7 +9,6 @@ const FILE: &str = "chain";
 
 /// The content of the marker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum ChainMarker {
     /// The network has no chain yet.
     New,

@@ -13,7 +13,6 @@ const FINDINGS_MAX: usize = 1_000;
 
 /// Fault of a gateway.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum Finding {
     /// The gateway did not return the receipts with these numbers.
     #[error("{}", describe_missing(.0))]

@@ -32,7 +32,6 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Failure of a session.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum AccessClientError {
     /// The connection failed, or the gateway does not respond.
     #[error("cannot reach the gateway: {0}")]
@@ -62,7 +61,6 @@ pub enum ReceiptEvent {
 
 /// Part of the response to [`Query::Chunks`] or [`Query::Readings`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum ChunkEvent {
     /// A whole chunk with its readings.
     Chunk(Box<ReleasedChunk>, Vec<Reading>),
@@ -108,7 +106,6 @@ impl AccessClient {
     }
 
     /// As [`Self::connect`], for a signer that must see the request.
-    #[doc(hidden)]
     pub async fn connect_with(
         dial: &dyn Dial,
         gateway: PeerAddress,

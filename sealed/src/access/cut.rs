@@ -17,7 +17,6 @@ use crate::seal::OpenError;
 
 /// Readings of a chunk, without a proof that the batch contains them.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct CutChunk {
     /// Body that contains the batch.
     pub body: BodyId,
@@ -26,16 +25,13 @@ pub struct CutChunk {
     /// The readings with their indexes in the chunk, ascending.
     pub readings: Vec<(u16, Reading)>,
     /// Their indexes are places in [`Self::readings`]. Only a frame encodes them.
-    #[doc(hidden)]
     pub signatures: Signatures,
     /// Whether a restore has lost the chunk, and has kept these readings. Never set in a frame.
-    #[doc(hidden)]
     pub is_rescued: bool,
 }
 
 impl CutChunk {
     /// Opens all readings of `chunk`.
-    #[doc(hidden)]
     pub fn of(chunk: &ReleasedChunk) -> Result<Self, OpenError> {
         let (readings, signatures) = chunk.open_signed()?;
         let readings = (0..).zip(readings).collect();
@@ -44,7 +40,6 @@ impl CutChunk {
     }
 
     /// Keeps the readings for which `is_kept` is true, and the signatures of whole messages.
-    #[doc(hidden)]
     pub fn retain(&mut self, is_kept: &[bool]) {
         self.signatures = self.signatures.of_kept(is_kept);
         let mut is_kept = is_kept.iter();
@@ -52,7 +47,6 @@ impl CutChunk {
     }
 
     /// Verifies the signatures, and returns the mark of each reading.
-    #[doc(hidden)]
     pub fn marks(&self, stream: &str, verify: &dyn Verify) -> Result<Vec<Mark>, SignatureFault> {
         let readings = Vec::from_iter(self.readings.iter().map(|(_, reading)| reading.clone()));
         self.signatures.check_cut(stream, &readings, verify)

@@ -28,7 +28,6 @@ pub struct Request {
 
 /// Data that a request asks for.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Query {
     /// Chunks of a private stream, with their keys.
     Chunks(ChunkQuery),
@@ -39,11 +38,9 @@ pub enum Query {
     /// A token for queries over HTTP.
     Token(TokenQuery),
     /// As [`Self::Readings`], and a cut chunk has the signatures of its whole messages.
-    #[doc(hidden)]
     Signed(ChunkQuery),
     /// As [`Self::Signed`], for a reader that keeps a copy: the session ends no proof interval,
     /// and one receipt covers a period.
-    #[doc(hidden)]
     Copy(ChunkQuery),
 }
 

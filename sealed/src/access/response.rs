@@ -21,7 +21,6 @@ pub(super) const SPANS_MAX: usize = 16_384;
 
 /// Frame from a gateway.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Response {
     /// The request is allowed.
     Accepted {
@@ -88,7 +87,6 @@ pub struct ReceiptPage {
 
 /// Reason why a gateway refuses a request or ends a session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 #[repr(u8)]
 pub enum Denial {
     /// The frame is no request.

@@ -22,7 +22,6 @@ const PREFIX: &str = "since:";
 
 /// The meaning of a scope for the action `read`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct ReadScope {
     /// The name or pattern of the streams.
     pub streams: Scope,

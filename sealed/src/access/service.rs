@@ -44,30 +44,25 @@ pub trait AccessHost: Send + Sync {
 
     /// Decides whether an authentic request may be served. A session asks again with each new view.
     /// Returns the [login](super::TokenGroup::login) behind the request.
-    #[doc(hidden)]
     fn admit(&self, _request: &SignedRequest) -> Result<String, Denial> {
         Ok(String::new())
     }
 
     /// Learns that a token of this group was used.
-    #[doc(hidden)]
     fn note_use(&self, _group: &super::TokenGroup) {}
 
     /// Whether only the host acts for `account`, so that neither its key nor a token counts.
-    #[doc(hidden)]
     fn is_hosted(&self, _account: &Address) -> bool {
         false
     }
 
     /// The rules of a site for query tokens. Without them, only the ledger decides.
-    #[doc(hidden)]
     fn token_rules(&self) -> Option<&dyn TokenRules> {
         None
     }
 }
 
 /// Keeps query tokens from devices that were added after them.
-#[doc(hidden)]
 pub trait TokenRules: Send + Sync {
     /// A value that changes when a new device takes over the claim of `device`, which ends the
     /// tokens of that claim. `None` before the first change.

@@ -23,7 +23,6 @@ const PREFIX: &str = "query_";
 
 /// Request for a query token.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct TokenQuery {
     /// The Grant `read`; `None` for the owner, who needs none.
     pub grant: Option<BodyId>,
@@ -43,7 +42,6 @@ pub struct QueryToken {
 }
 
 /// The tokens that share one secret, and so end together.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TokenGroup {
     /// The account that has asked for the tokens.

@@ -29,7 +29,6 @@ pub struct TokenSession {
 
 /// A stream that a token opens.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct ReadableStream {
     /// The stream.
     pub stream: PrivateStream,
@@ -62,7 +61,6 @@ impl TokenSession {
     }
 
     /// Checks the rights of an account that the caller has authenticated, with its first key.
-    #[doc(hidden)]
     pub async fn open_authenticated(
         service: Arc<AccessService>,
         account: Address,

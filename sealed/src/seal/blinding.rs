@@ -24,7 +24,6 @@ pub fn blind(mut readings: Vec<Reading>, content_type: ContentType) -> Result<Ch
 }
 
 /// Makes a chunk of `readings` and a blinding that has their `signatures`.
-#[doc(hidden)]
 pub fn blind_with_signatures(
     mut readings: Vec<Reading>,
     signatures: &Signatures,

@@ -79,20 +79,17 @@ impl Chunker {
     }
 
     /// Leaves room for a blinding in each chunk.
-    #[doc(hidden)]
     pub fn reserve_blinding(&mut self) {
         self.limits.count = self.limits.count.min(CHUNK_READINGS_MAX - 1);
         self.bytes_max = CHUNK_BYTES_MAX - READING_HEAD_BYTES - BLINDING_BYTES;
     }
 
     /// Sets the number of readings that completes a chunk, which leaves room for a blinding.
-    #[doc(hidden)]
     pub fn set_count(&mut self, count: usize) {
         self.limits.count = count.clamp(1, CHUNK_READINGS_MAX - 1);
     }
 
     /// Sets the number of readings from which a chunk ends with the hour of its last reading.
-    #[doc(hidden)]
     pub const fn set_hourly_from(&mut self, count: Option<usize>) {
         self.hourly_from = count;
     }
@@ -116,13 +113,11 @@ impl Chunker {
     }
 
     /// Number of the readings in the current chunk.
-    #[doc(hidden)]
     pub const fn count(&self) -> usize {
         self.readings.len()
     }
 
     /// Whether the current chunk has room for all `readings`, by count and hour.
-    #[doc(hidden)]
     pub fn has_room(&self, readings: &[Reading]) -> bool {
         self.readings.len() + readings.len() <= self.limits.count
             && !readings.first().is_some_and(|first| self.is_after_hour(first))
@@ -130,7 +125,6 @@ impl Chunker {
 
     /// Adds readings that must share a chunk, whatever its count. Returns whether that chunk is
     /// complete. The caller keeps it within the limits of the ledger.
-    #[doc(hidden)]
     pub fn push_together(&mut self, now: Time, readings: &[Reading]) -> bool {
         self.due.get_or_insert(now + self.limits.within);
         self.bytes += readings.iter().map(|it| READING_HEAD_BYTES + it.bytes.len()).sum::<usize>();

@@ -25,7 +25,6 @@ impl StreamSecret {
     }
 
     /// Derives the keys from chunk `from` on from other `bytes`.
-    #[doc(hidden)]
     pub fn renew(&mut self, from: u64, bytes: [u8; 32]) {
         self.renewals.push((from, Zeroizing::new(bytes)));
     }

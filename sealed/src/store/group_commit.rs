@@ -52,14 +52,12 @@ impl GroupCommitWriter {
     }
 
     /// A writer for one scope of the store, which shares the syncs of this one.
-    #[doc(hidden)]
     #[must_use]
     pub fn scoped(&self, scope: Scope) -> Self {
         Self { scope: Some(scope), ..self.clone() }
     }
 
     /// A writer for the purchase of `offer` in the store of a subscription.
-    #[doc(hidden)]
     #[must_use]
     pub fn for_offer(&self, offer: BodyId) -> Self {
         self.scoped(Scope::of_offer(offer))
@@ -74,7 +72,6 @@ impl GroupCommitWriter {
     }
 
     /// Returns once all earlier batches are on disk, also those of callers that have given up.
-    #[doc(hidden)]
     pub async fn flush(&self) -> Result<(), StoreError> {
         self.enqueue(WriteBatch::default()).await
     }

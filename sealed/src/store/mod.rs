@@ -60,13 +60,11 @@ impl WriteBatch {
     }
 
     /// Adds an entry to the bill. Only a market's store on disk keeps a bill.
-    #[doc(hidden)]
     pub fn bill(&mut self, channel: BodyId, entry: impl Encode) {
         self.entries.push((channel, entry.to_bytes()));
     }
 
     /// The entries of [`Self::bill`].
-    #[doc(hidden)]
     pub fn bill_entries(&self) -> &[(BodyId, Vec<u8>)] {
         &self.entries
     }
@@ -105,7 +103,6 @@ pub trait Store: Send + Sync {
     ) -> Result<Vec<(Vec<u8>, Bytes)>, StoreError>;
 
     /// As [`Self::list`], for the keys below `end`. Skips no deleted records beyond that key.
-    #[doc(hidden)]
     fn list_between(
         &self,
         table: Table,

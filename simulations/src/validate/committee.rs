@@ -132,8 +132,7 @@ pub(super) fn committee(seed: u64, validators: u32, sooner: Span, patience: Span
     settings.limits.rounds.min = Span::from_millis(1);
     settings.limits.rounds.idle = Span::from_millis(1);
     settings.limits.rounds.leader_timeout = patience;
-    let mut transport = Transport::default();
-    transport.window = false;
+    let transport = Transport { window: false, ..Transport::default() };
     let mut world = World::with_transport(settings, &transport);
     world.mesh(usize::try_from(validators).ok()?);
     Some(world)

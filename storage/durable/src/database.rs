@@ -142,13 +142,11 @@ impl Database {
     }
 
     /// The records with these keys, from one [snapshot](Self::snapshot).
-    #[doc(hidden)]
     pub fn range<K: AsRef<[u8]>>(&self, keys: impl RangeBounds<K>) -> Iter {
         self.snapshot().range(&self.records, keys)
     }
 
     /// The records whose keys begin with `prefix`, from one [snapshot](Self::snapshot).
-    #[doc(hidden)]
     pub fn prefix(&self, prefix: impl AsRef<[u8]>) -> Iter {
         self.snapshot().prefix(&self.records, prefix)
     }

@@ -18,7 +18,6 @@ pub fn replace_private_file(path: &Path, bytes: &[u8]) -> io::Result<()> {
 }
 
 /// Returns a name `NAME.new-*` for a draft of `path`, which no concurrent writer gets.
-#[doc(hidden)]
 pub fn draft_of(path: &Path) -> PathBuf {
     // Not the id of the process, because two containers on one volume can have the same.
     let number = RandomState::new().hash_one(path);

@@ -20,7 +20,6 @@ mod snapshot;
 mod space;
 mod stamp;
 
-#[doc(hidden)]
 pub use self::stamp::FileStamp;
 #[cfg(feature = "database")]
 pub use self::{

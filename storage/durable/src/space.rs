@@ -7,7 +7,6 @@ pub const FREE_BYTES_MIN: u64 = 256 << 20;
 
 /// Space of a file system, in bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct DiskSpace {
     /// Free space for an unprivileged user.
     pub free: u64,

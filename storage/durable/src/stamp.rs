@@ -8,7 +8,6 @@ use std::{fs, path::Path, time::SystemTime};
 ///
 /// Length and time alone would miss a replacement: two keys have the same length, and a copy or an
 /// archive can keep the time.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FileStamp {
     bytes: u64,

@@ -47,7 +47,6 @@ const MEMTABLE_BYTES: u64 = 8 << 20;
 
 /// Failure of a read or a write of the index.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum IndexError {
     /// The database failed.
     #[error("the time index failed: {0}")]

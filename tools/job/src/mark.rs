@@ -12,7 +12,6 @@ const ID_DIGITS: usize = 13;
 
 /// Index, id and time of a commit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct CommitMark {
     /// Index of the commit.
     pub index: u64,
@@ -24,7 +23,6 @@ pub struct CommitMark {
 
 /// Relation of the history of a node to a [`CommitMark`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum NodeHistory {
     /// The node has the commit, or has passed its index and no longer shows it.
     Reached,

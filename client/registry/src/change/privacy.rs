@@ -20,7 +20,6 @@ use crate::{
 /// Change of a device between private and public.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct PrivacyChange {
     /// Whether later readings stay at the gateway.
     pub private: bool,

@@ -16,7 +16,6 @@ const SHOWN_NAME_MAX: usize = 64;
 /// Change of the way in which a device is listed. The default changes nothing.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-#[non_exhaustive]
 pub struct ProfileChange {
     /// Sets the shown name. An empty text, or the name of the device, ends it.
     pub shown_name: Option<String>,

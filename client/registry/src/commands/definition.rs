@@ -24,7 +24,6 @@ const VALUES_MAX: usize = 256;
 /// A command, as its owner defines it. The default sends the name to `dn/DEVICE/command/NAME`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-#[non_exhaustive]
 pub struct CommandDefinition {
     /// The MQTT topic at which the device expects the command.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -58,7 +57,6 @@ impl CommandDefinition {
     }
 
     /// Takes each part without a value from `old`. Words replace a range, and a range the words.
-    #[doc(hidden)]
     #[must_use]
     pub fn or(self, old: Self) -> Self {
         let (values, range, step) = match (self.values.is_empty(), self.range) {

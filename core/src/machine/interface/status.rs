@@ -173,26 +173,20 @@ pub struct SubmissionStatus {
     /// Number of public keys that the ledger needs and the store lacks.
     pub missing_keys: u64,
     /// The findings about the history of the network.
-    #[doc(hidden)]
     pub witness: WitnessStatus,
     /// A configured peer whose report the validator needs before it signs.
     pub awaited_peer: Option<NodeId>,
     /// A commit of a configured peer that the validator must reach before it signs.
     pub awaited_commit: Option<CommitIndex>,
     /// Whether the validator is a quorum alone, and signs again only in a new epoch.
-    #[doc(hidden)]
     pub awaits_epoch: bool,
     /// Whether the store of a site is a copy, and later commits can still make it a quorum alone.
-    #[doc(hidden)]
     pub awaits_role: bool,
     /// Whether the validator needs commits or a snapshot that no member supplies.
-    #[doc(hidden)]
     pub is_stranded: bool,
     /// Whether the awaited peers are the members of a network of sites.
-    #[doc(hidden)]
     pub has_members: bool,
     /// The effect of a rest on the ledger time.
-    #[doc(hidden)]
     pub rest: RestStatus,
 }
 

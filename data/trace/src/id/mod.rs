@@ -54,7 +54,6 @@ pub enum LocalKind {
 
 /// Error in an identifier.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum IdError {
     /// The text has none of the known forms.
     #[error("{0:?} is no identifier; use an EPC URN, a Digital Link, (01)GTIN(10)LOT or a URI")]

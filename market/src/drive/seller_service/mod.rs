@@ -199,21 +199,18 @@ impl SellerService {
 
     /// Queues the readings of a message for one chunk, which carries the signature in its blinding.
     /// The offer must be net, and its chunks blinded.
-    #[doc(hidden)]
     pub async fn publish_signed(&self, message: Message) -> Result<(), SellerServiceError> {
         self.send_to_sealer(SealerInput::Signed(message.into())).await
     }
 
     /// Queues the deletion of each chunk with a reading in `spans`, which are all erased spans of
     /// the stream. It applies to all readings that were published before.
-    #[doc(hidden)]
     pub async fn erase(&self, spans: Vec<Range<Time>>) -> Result<(), SellerServiceError> {
         self.send_to_sealer(SealerInput::Erased(spans)).await
     }
 
     /// Tells buyers that the source ends after `readings`, which count from the start of the
     /// service.
-    #[doc(hidden)]
     pub async fn announce(&self, readings: u64) -> Result<(), SellerServiceError> {
         self.send(ServiceCommand::Announce(readings)).await
     }
@@ -304,17 +301,14 @@ impl Drop for SellerService {
 
 /// Optional settings of a seller service.
 #[derive(Clone, Copy, Default)]
-#[non_exhaustive]
 pub struct ServiceOptions<'a> {
     /// Whether the offer is priced per net reading. Its chunks must be blinded.
     pub is_net: bool,
     /// The store that has the records of the service beside those of other streams.
     pub shared: Option<&'a SharedStore>,
     /// The erased spans of the stream. Their chunks are deleted before the first buyer is served.
-    #[doc(hidden)]
     pub erased: &'a [Range<Time>],
     /// Without a receiver, a lapse is a [`Trouble`](super::SellerServiceEvent::Trouble).
-    #[doc(hidden)]
     pub lapses: Option<&'a crate::drive::LapseReceiver>,
 }
 

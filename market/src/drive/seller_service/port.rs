@@ -125,7 +125,6 @@ impl SellerPort {
     }
 
     /// As [`Self::quote`], by the times of the measurements.
-    #[doc(hidden)]
     pub async fn quote_measured(
         &self,
         request: PeriodRequest,
@@ -137,7 +136,6 @@ impl SellerPort {
     }
 
     /// `None` if the seller cannot answer at present.
-    #[doc(hidden)]
     pub async fn answer(&self, inquiry: Inquiry) -> Option<InquiryAnswer> {
         match inquiry {
             Inquiry::Proof { chunk, .. } => self.proofs.answer(chunk).await,
@@ -160,7 +158,6 @@ impl SellerSession {
     }
 
     /// The channel of a session with a welcome, and the highest payment that the seller has stored.
-    #[doc(hidden)]
     pub fn stored_payment(&self) -> Option<(BodyId, u32)> {
         self.channel.zip(self.paid)
     }

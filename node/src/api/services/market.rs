@@ -23,7 +23,6 @@ pub(crate) struct MarketServices {
 
 /// A visitor of the market page asks for test money.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct FaucetRequest {
     /// Address of the page's account.
     pub address: String,

@@ -121,7 +121,6 @@ impl PrivateStore {
     }
 
     /// Like [`Self::seal`]. The `signatures` of a sensor leave and end with the key of the chunk.
-    #[doc(hidden)]
     pub async fn seal_signed(
         &self,
         stream: &PrivateStream,
@@ -133,7 +132,6 @@ impl PrivateStore {
 
     /// Like [`Self::seal`], for the imported readings of one message. No follower gets them,
     /// because [`Self::visit_messages`] omits the chunk.
-    #[doc(hidden)]
     pub async fn seal_history(
         &self,
         stream: &PrivateStream,
@@ -289,7 +287,6 @@ impl PrivateStore {
     }
 
     /// The number of receivers of [`Self::follow`] for `stream`.
-    #[doc(hidden)]
     pub fn follower_count(&self, stream: &PrivateStream) -> usize {
         let followers = self.followers.lock();
         followers.get(&stream.key()).map_or(0, watch::Sender::receiver_count)
@@ -342,7 +339,6 @@ impl PrivateStore {
     }
 
     /// Returns the runs of sequences that a restore has lost, and that end after `first`.
-    #[doc(hidden)]
     pub async fn lost(
         &self,
         stream: &PrivateStream,

@@ -93,7 +93,6 @@ impl CopyState {
 }
 
 /// Calls that change one stream must not overlap.
-#[doc(hidden)]
 impl PrivateStore {
     /// Appends `parts`, which begin at the length of the stream. [`Self::visit_messages`] finds
     /// each part that has an arrival number; those numbers ascend.

@@ -55,7 +55,6 @@ pub(super) struct ErasedDevices {
 
 /// Reason for which readings were deleted. The files hold them until the next purge.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Deletion {
     /// An erasure.
     Erasure,
@@ -179,7 +178,6 @@ impl PrivateStore {
     }
 
     /// Notes that the next deletion needs a purge, as an erasure does.
-    #[doc(hidden)]
     pub async fn mark_erased(&self) -> Result<(), StoreError> {
         let mut writes = WriteBatch::default();
         Deletion::Erasure.mark(&mut writes);

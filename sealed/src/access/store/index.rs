@@ -157,7 +157,6 @@ impl SegmentHead {
 impl PrivateStore {
     /// Returns the layout of a stream. `queued` is its oldest message in an earlier snapshot of the
     /// queue.
-    #[doc(hidden)]
     pub async fn layout(
         &self,
         stream: &PrivateStream,
@@ -169,7 +168,6 @@ impl PrivateStore {
     }
 
     /// Returns the erasures of each stream.
-    #[doc(hidden)]
     pub async fn erasure_filters(
         &self,
         streams: Vec<PrivateStream>,
@@ -185,7 +183,6 @@ impl PrivateStore {
 
     /// Visits the final chunks that have a message from `first` on, until `visit` returns false.
     /// Omits imported chunks, and those that a program without these records has finished. Blocks.
-    #[doc(hidden)]
     pub fn visit_messages(
         &self,
         stream: &PrivateStream,
@@ -200,7 +197,6 @@ impl PrivateStore {
 
     /// Stores a segment of final chunks in place of those that overlap it. Returns its head; `None`
     /// if readings of the stream were deleted since the layout of `head`.
-    #[doc(hidden)]
     pub async fn put_segment(
         &self,
         stream: &PrivateStream,
@@ -218,7 +214,6 @@ impl PrivateStore {
 
     /// Reads the content of a segment; `None` if the segment was deleted. Blocks, because a query
     /// reads hundreds of segments.
-    #[doc(hidden)]
     pub fn read_segment(
         &self,
         stream: &PrivateStream,
@@ -234,7 +229,6 @@ impl PrivateStore {
     }
 
     /// Whether the stream has `count` newest chunks that are in no segment.
-    #[doc(hidden)]
     pub async fn lacks_segment(
         &self,
         stream: &PrivateStream,

@@ -42,7 +42,6 @@ pub(super) struct RecentReceipts {
 
 impl PrivateStore {
     /// Ends all query tokens of a store that no gateway uses. Blocks.
-    #[doc(hidden)]
     pub fn end_query_tokens(store: Arc<dyn Store>) -> Result<(), StoreError> {
         let records = Records(Arc::new(PackedStore::new(store)));
         let mut writes = WriteBatch::default();
@@ -53,7 +52,6 @@ impl PrivateStore {
     }
 
     /// The groups of query tokens that `account` has.
-    #[doc(hidden)]
     pub async fn token_groups(&self, account: Address) -> Result<Vec<TokenGroup>, StoreError> {
         let secrets = self.records.query(|records| records.all(SECRET)).await?;
         let groups = secrets.iter().filter_map(|(key, _)| TokenGroup::of_key(key));
@@ -61,7 +59,6 @@ impl PrivateStore {
     }
 
     /// Ends the query tokens of a group.
-    #[doc(hidden)]
     pub async fn end_tokens(&self, group: &TokenGroup) -> Result<(), StoreError> {
         let _issuing = self.issuing.lock().await;
         let mut writes = WriteBatch::default();

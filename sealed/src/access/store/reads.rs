@@ -60,7 +60,6 @@ pub(super) struct Filter {
 
 /// The readings of a stream that remain, in some of its chunks.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct RemainingPage {
     /// The spans of [`PrivateStore::erased`].
     pub erased: Vec<Range<Time>>,
@@ -102,7 +101,6 @@ struct Recipient {
 
 /// An opened chunk of this gateway.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct LocalChunk {
     /// Body that contains the batch; `None` until the batch is final.
     pub body: Option<BodyId>,
@@ -337,7 +335,6 @@ impl PrivateStore {
 
     /// Returns the frames of some final chunks from `next` on, for a login at the owner's site.
     /// Like its other reads, this one leaves no receipt.
-    #[doc(hidden)]
     pub async fn owner_frames(
         &self,
         stream: &PrivateStream,

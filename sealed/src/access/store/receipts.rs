@@ -58,7 +58,6 @@ pub(in crate::access) struct LogExtent {
 
 /// A command of a log.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct StoredCommand {
     /// Number of its receipt.
     pub number: u64,
@@ -70,7 +69,6 @@ pub struct StoredCommand {
 
 /// A page of a log, with the commands among its receipts.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct CommandPage {
     /// The receipts, also those of reads, because an audit needs all.
     pub receipts: ReceiptPage,

@@ -29,7 +29,6 @@ use crate::{
 };
 
 /// The first readings of a chunk that a restore has lost.
-#[doc(hidden)]
 pub struct RescuedChunk {
     /// Body that contains the batch.
     pub body: BodyId,
@@ -47,7 +46,6 @@ impl PrivateStore {
     /// Keeps `chunk`, and makes the stream continue after it. Returns the sequences that are lost
     /// now; none if the stream was beyond the chunk, so that a crash can repeat the call. The call
     /// must not overlap with [`Self::seal`] for the same stream. A fleet chunk ages from `now` on.
-    #[doc(hidden)]
     pub async fn rescue(
         &self,
         stream: &PrivateStream,

@@ -9,9 +9,7 @@
 //! A saturating issuer instead submits its next body as soon as the last one has a result. So the
 //! admission queue never runs empty, and no backlog grows. The issuer pauses if that queue is full.
 
-#[doc(hidden)]
 pub mod gateway;
-#[doc(hidden)]
 pub mod schedule;
 pub(super) mod scheduled;
 
@@ -110,7 +108,6 @@ impl World {
     }
 
     /// Adds an issuer of readings of `bytes` bytes, for the time `span`.
-    #[doc(hidden)]
     pub fn add_stream(
         &mut self,
         home: Option<usize>,
@@ -144,7 +141,6 @@ impl World {
     }
 
     /// Adds a saturating issuer, for at most the time `span`.
-    #[doc(hidden)]
     pub fn add_saturating_stream(&mut self, home: usize, bytes: usize, span: Span) -> Issuer {
         let issuer = self.add_stream(Some(home), Interval::of(SATURATING_GAP), bytes, span);
         if let Some(stream) = self.streams.last_mut() {
@@ -154,7 +150,6 @@ impl World {
     }
 
     /// Ends the load of all these issuers now.
-    #[doc(hidden)]
     pub fn end_streams(&mut self) {
         for stream in &mut self.streams {
             stream.schedule.end(self.now);

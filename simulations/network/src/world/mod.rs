@@ -39,7 +39,6 @@ pub mod traffic;
 pub mod transition;
 pub mod transport;
 mod twins;
-#[doc(hidden)]
 pub mod usage;
 mod wire;
 mod writer;

@@ -110,7 +110,6 @@ impl World {
     }
 
     /// Makes changes one after the other in a world without clients. No measurement includes them.
-    #[doc(hidden)]
     pub fn prepare(&mut self, changes: Vec<Change>) -> Result<(), Violation> {
         for change in changes {
             self.propose(Proposal { changes: vec![change], ..Proposal::default() });

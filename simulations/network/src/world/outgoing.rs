@@ -25,7 +25,6 @@ pub struct SignedCheckpoints {
 
 impl SignedCheckpoints {
     /// The highest round.
-    #[doc(hidden)]
     pub fn last(&self) -> Round {
         self.rounds.last_key_value().map_or(Round::ZERO, |(round, _)| *round)
     }

@@ -61,7 +61,6 @@ impl Default for Transport {
 
 /// The load of one direction of a connection, as its sender sees it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct LinkLoad {
     /// Smoothed round trip, in microseconds.
     pub round_trip_us: u64,

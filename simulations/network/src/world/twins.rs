@@ -52,7 +52,6 @@ impl World {
 
     /// Makes a node claim a far commit in each report from now on. It shows its inventory and its
     /// offer, and leaves all other requests without an answer.
-    #[doc(hidden)]
     pub fn make_boaster(&mut self, node: usize) {
         if let Some(node) = self.node_mut(node) {
             node.corrupt(Behaviour::Forging);

@@ -72,7 +72,6 @@ impl LinkUsage {
 
 impl World {
     /// The use of the running honest nodes, and of the links between them.
-    #[doc(hidden)]
     pub fn usage(&self) -> Usage {
         let mut usage = Usage::new();
         let mut nodes = self.honest_numbers();

@@ -90,7 +90,6 @@ impl Archive<'_> {
     }
 
     /// The first account at or above `from` that has a running or an ended count.
-    #[doc(hidden)]
     pub fn next_count_issuer(&self, from: Address) -> Option<Address> {
         let mut listed = counts::listed(from, (StreamId::ZERO, BodyId::ZERO), self.reads());
         listed.next().map(|(issuer, ..)| issuer)

@@ -45,7 +45,6 @@ impl Scheduled {
 
 impl World {
     /// Adds a poster of readings of exactly `bytes` bytes, for the time `span`.
-    #[doc(hidden)]
     pub fn add_scheduled_poster(
         &mut self,
         home: usize,
@@ -59,7 +58,6 @@ impl World {
     }
 
     /// Adds a gateway whose sensors publish for the time `span`.
-    #[doc(hidden)]
     pub fn add_gateway(&mut self, home: usize, sensors: Sensors, span: Span) -> Issuer {
         self.add_source(home, span, |times, dice| {
             Source::Gateway(Gateway::new(sensors, times, dice))
@@ -127,7 +125,6 @@ impl World {
     }
 
     /// All gateways.
-    #[doc(hidden)]
     pub fn gateways(&self) -> impl Iterator<Item = &Gateway> {
         self.sources().filter_map(|source| match source {
             Source::Gateway(gateway) => Some(gateway),
@@ -136,7 +133,6 @@ impl World {
     }
 
     /// Number of bodies that issuers with a stated rate created within `window`.
-    #[doc(hidden)]
     pub fn offered(&self, window: [Time; 2]) -> usize {
         let closed = self.sources().filter_map(|source| match source {
             Source::Readings(schedule, _) => Some(schedule),
