@@ -206,9 +206,11 @@ impl EndedGrants {
 pub struct HostedReader {
     /// The receiver of the Grant, with its first key.
     pub account: Address,
+    /// The device whose readings are read.
     pub device: AccountRef,
     /// The only Grant that counts.
     pub grant: BodyId,
+    /// The streams that the Grant covers.
     pub streams: Scope,
 }
 

@@ -35,6 +35,7 @@ pub mod fuzz;
 pub mod hello;
 pub mod ledger;
 mod paid_chunk;
+#[expect(missing_docs, reason = "each step describes its fields and its answer")]
 pub mod purchase;
 pub mod seal;
 #[cfg(not(target_family = "wasm"))]

@@ -285,6 +285,7 @@ pub struct QuotaChange {
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct QuotaRequest {
+    /// The limits to change.
     pub quota: QuotaChange,
 }
 

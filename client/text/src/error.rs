@@ -7,7 +7,9 @@ use std::fmt::Display;
 pub struct TextError {
     /// Whether the input is invalid. Otherwise this machine has failed.
     pub is_usage: bool,
+    /// What has failed, with the value.
     pub cause: String,
+    /// The next step for the user.
     pub next: Option<String>,
 }
 

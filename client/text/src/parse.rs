@@ -17,7 +17,9 @@ use crate::error::TextError;
 /// A reading with its place in the input, for error messages.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Item {
+    /// The place in the input, such as its line.
     pub place: String,
+    /// The content of the reading.
     pub bytes: Vec<u8>,
     /// Time of the reading. `None`: the time of posting.
     pub time: Option<Time>,
@@ -77,6 +79,7 @@ fn without_hash(pattern: &str) -> String {
     }
 }
 
+/// The zone of this machine if `local`, or else UTC.
 pub fn time_zone(local: bool) -> Result<TimeZone, TextError> {
     if !local {
         return Ok(TimeZone::UTC);
@@ -106,6 +109,7 @@ pub fn parse_digest(text: &str) -> Result<[u8; 32], &'static str> {
     bytes.try_into().map_err(|_| "expected 64 hexadecimal digits")
 }
 
+/// Parses the name of a seal level.
 pub fn parse_level(text: &str) -> Result<SealLevel, String> {
     match text {
         "gateway" => Ok(SealLevel::Gateway),

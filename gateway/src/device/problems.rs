@@ -44,6 +44,7 @@ const TOPIC_CHARS_MAX: usize = 100;
 /// A problem that the readings of a device have had lately.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeviceProblem {
+    /// The name of the device.
     pub device: String,
     /// A word such as `quota` or `format`. A device has at most one problem of each subject.
     pub subject: &'static str,

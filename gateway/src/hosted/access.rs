@@ -32,6 +32,7 @@ pub trait AccessRules: Send + Sync {
 
 /// An authentic request at the endpoint for readers.
 pub struct ReaderRequest<'a> {
+    /// The signature of the request.
     pub signature: &'a [u8],
     /// The device, if the request asks for a query token.
     pub token_for: Option<Address>,

@@ -27,22 +27,31 @@ pub struct NewestQuery {
     pub prefix: String,
     /// Streams that are left out, unless the reader has no others.
     pub is_minor: fn(&str) -> bool,
+    /// The most series to return.
     pub series_max: usize,
 }
 
 /// The newest reading with one set of tags.
 pub struct NewestRow {
+    /// The name of the stream.
     pub stream: String,
+    /// The tags that select the series.
     pub tags: Tags,
+    /// The fields of the reading.
     pub values: Vec<NamedValue>,
+    /// The time of the reading, in milliseconds since 1970.
     pub time: u64,
 }
 
 /// One series in a period.
 pub struct FieldQuery {
+    /// The name of the stream.
     pub stream: String,
+    /// The tags that select the series.
     pub tags: Tags,
+    /// The name of the field.
     pub field: String,
+    /// The times of the readings, in milliseconds since 1970.
     pub period: Range<u64>,
 }
 
@@ -55,6 +64,7 @@ pub trait FieldVisitor: Send + 'static {
 }
 
 impl HostedRows {
+    /// Returns the newest reading of each series that `reader` may see.
     pub async fn newest(
         &self,
         reader: HostedReader,
@@ -64,6 +74,7 @@ impl HostedRows {
         Ok(self.0.read(session, move |source| newest(source, &query)).await??)
     }
 
+    /// Passes the values of one series to a visitor.
     pub async fn visit<V: FieldVisitor>(
         &self,
         reader: HostedReader,

@@ -286,7 +286,7 @@ fn a_stopping_buyer_waits_for_the_keys_of_paid_chunks() {
     world.publish(2);
     world.publish(2);
     while world.deliver(crate::world::Direction::ToBuyer, 0) | world.look() | world.sync_buyer() {}
-    world.input_to_buyer(weft_market::buyer::Input::Stop);
+    world.input_to_buyer(buyer::Input::Stop);
     assert!(!world.events.contains(&Event::Ended(EndReason::Stopped)));
     world.run();
     assert!(world.events.contains(&Event::Ended(EndReason::Stopped)));

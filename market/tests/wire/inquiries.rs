@@ -39,12 +39,8 @@ fn a_measured_period_keeps_its_bytes() {
     let fields = [1, 2, 3, 4].map(u64::to_le_bytes).concat();
     check(&request, &[&[9], &[7; 32], &fields]);
     check(&Inquiry::Measured(request), &[&[12], &[7; 32], &fields]);
-    let mut quote = PeriodQuote::default();
-    quote.chunks = 1..2;
-    quote.readings = 3;
-    quote.ticks = 4;
-    quote.first = Time::from_millis(5);
-    quote.last = Time::from_millis(6);
+    let (first, last) = (Time::from_millis(5), Time::from_millis(6));
+    let quote = PeriodQuote { chunks: 1..2, readings: 3, ticks: 4, first, last };
     let fields = [1, 2, 3, 4, 5, 6].map(u64::to_le_bytes).concat();
     check(&InquiryAnswer::Measured(quote), &[&[34], &fields]);
 }

@@ -24,8 +24,7 @@ fn network(queue: Span) -> World {
 }
 
 fn network_with(links: Links, queue: Span, seed: u64) -> World {
-    let mut transport = Transport::default();
-    transport.queue = Some(queue);
+    let transport = Transport { queue: Some(queue), ..Transport::default() };
     network_over(Links { delay: [ms(50); 2], ..links }, &transport, seed)
 }
 
@@ -132,8 +131,7 @@ fn slow_disk_admits_no_more_than_the_links_have_room_for() {
 #[test]
 fn long_links_carry_the_load_only_with_a_window_budget() {
     let median_ms = |budget_bytes| {
-        let mut transport = Transport::default();
-        transport.window_budget_bytes = budget_bytes;
+        let transport = Transport { window_budget_bytes: budget_bytes, ..Transport::default() };
         let links = Links { delay: [ms(300); 2], ..Links::default() };
         let mut world = network_over(links, &transport, 1);
         let start = world.now();

@@ -85,8 +85,7 @@ fn overloaded_pair(transport: &Transport) -> World {
 #[test]
 fn the_window_keeps_the_queue_of_an_overloaded_link_short() {
     let round_trip_ms = |window| {
-        let mut transport = Transport::default();
-        transport.window = window;
+        let transport = Transport { window, ..Transport::default() };
         let mut world = overloaded_pair(&transport);
         world.run(secs(3)).unwrap();
         let load = world.link_load(0, 1).unwrap();

@@ -102,8 +102,7 @@ pub(super) async fn change(
             site.client.internal().change_retention(&record.name, change).await?;
         }
         DeviceUpdate::Commands(commands) => {
-            let mut change = CommandChange::default();
-            change.commands = commands;
+            let change = CommandChange { commands, ..CommandChange::default() };
             site.client.internal().change_commands(&record.name, change).await?;
         }
     }

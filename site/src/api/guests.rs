@@ -197,11 +197,8 @@ fn sender_of(site: &Site, reading: &Grant) -> Result<Option<HostedSender>, Error
 
 /// Leaves out topics and payload, which can have a secret of the device.
 fn only_values(definition: CommandDefinition) -> CommandDefinition {
-    let mut shown = CommandDefinition::default();
-    shown.values = definition.values;
-    shown.range = definition.range;
-    shown.step = definition.step;
-    shown
+    let CommandDefinition { values, range, step, .. } = definition;
+    CommandDefinition { values, range, step, ..CommandDefinition::default() }
 }
 
 /// The Grant of the secret in `headers`, if that Grant is in force.

@@ -92,9 +92,9 @@ impl StreamSale {
         let (records, mut secret, before) =
             open_records(store, wanted.offer.stream.clone()).await?;
         let lapses = site.lapses_of(&wanted.offer.stream);
-        let mut options = ServiceOptions::default();
-        options.lapses = lapses.as_ref();
-        options.shared = if let SaleStore::Shared(shared) = store { Some(shared) } else { None };
+        let shared = if let SaleStore::Shared(shared) = store { Some(shared) } else { None };
+        let mut options =
+            ServiceOptions { lapses: lapses.as_ref(), shared, ..ServiceOptions::default() };
         let listed = ledger.own_listings(&sale.stream).await?;
         let is_shared = options.shared.is_some();
         let mut start = find_start(&ledger, &records, &wanted, &listed, is_shared).await?;

@@ -55,10 +55,8 @@ impl NetSeller {
         let secret = self.records.open(&self.listing.offer.stream, [4; 32]).unwrap();
         self.records.start_blinding().unwrap();
         let settings = SellerServiceSettings::new(self.listing.clone(), ChunkLimits::default());
-        let mut options = ServiceOptions::default();
-        options.is_net = true;
-        options.shared = self.shared.as_ref();
-        options.erased = erased;
+        let shared = self.shared.as_ref();
+        let options = ServiceOptions { is_net: true, shared, erased, ..ServiceOptions::default() };
         let records = self.records.clone();
         let ledger = self.ledger.clone();
         let verify = Arc::new(HostVerifier);

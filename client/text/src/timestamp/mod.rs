@@ -41,6 +41,7 @@ pub struct TimestampReader {
 }
 
 impl TimestampReader {
+    /// `zone` applies to times without an offset. Without a `format`, the input decides.
     pub fn new(zone: Option<TimeZone>, format: Option<TimeFormat>) -> Self {
         let orders = match format {
             Some(order) if ORDERS.contains(&order) => vec![order],

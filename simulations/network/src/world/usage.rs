@@ -12,25 +12,40 @@ use super::{World, costs::micros, transport::Wait};
 /// the windows of its links, and full links close the admission window.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Resource {
+    /// The rate at which a node admits transactions.
     AdmissionRate,
+    /// The threads that verify signatures and work.
     Checks,
+    /// The thread of the state machine.
     Machine,
     /// The writer without its syncs.
     Writer,
+    /// The bandwidth that all links of a node share.
     Uplink,
+    /// The bandwidth of one link.
     Link,
+    /// The flow control of a connection.
     ReceiveWindow,
+    /// The congestion control of a connection.
     CongestionWindow,
     /// Batches share a sync, so a disk that always syncs can often take more.
     Syncs,
+    /// The limit of transactions that are attached and not yet ordered.
     AdmissionWindow,
 }
 
 /// Owner of a resource, by the numbers of parties.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Place {
+    /// A node.
     Node(usize),
-    Link { from: usize, to: usize },
+    /// One direction of a link.
+    Link {
+        /// The sender.
+        from: usize,
+        /// The receiver.
+        to: usize,
+    },
 }
 
 /// Microseconds of full use. The threads of a node count from its last start.

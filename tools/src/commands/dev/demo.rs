@@ -230,7 +230,10 @@ impl DemoSeller {
             }
         }
         let stopped = join_all(singles.into_iter().chain([whole]).map(StreamSale::stop)).await;
-        Ok(stopped.into_iter().collect::<Result<(), _>>()?)
+        for result in stopped {
+            result?;
+        }
+        Ok(())
     }
 }
 

@@ -145,13 +145,13 @@ fn answer(answer: Argument<'_>) -> Answer<StepAnswer> {
 }
 
 fn run(period: Argument<'_>) -> Answer<PeriodQuote> {
-    let mut quote = PeriodQuote::default();
-    quote.chunks = period.field("first").number()?..period.field("end").number()?;
-    quote.readings = period.field("readings").number()?;
-    quote.ticks = period.field("ticks").number()?;
-    quote.first = Time::from_millis(period.field("earliest").bound()?);
-    quote.last = Time::from_millis(period.field("latest").bound()?);
-    Ok(quote)
+    Ok(PeriodQuote {
+        chunks: period.field("first").number()?..period.field("end").number()?,
+        readings: period.field("readings").number()?,
+        ticks: period.field("ticks").number()?,
+        first: Time::from_millis(period.field("earliest").bound()?),
+        last: Time::from_millis(period.field("latest").bound()?),
+    })
 }
 
 /// The records have one channel, so no step names it.
