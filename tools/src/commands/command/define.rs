@@ -86,16 +86,17 @@ pub(super) async fn define(
     let gateway = client.internal();
     let device = &args.device.device;
     let name = &args.name;
-    let mut definition = CommandDefinition::default();
-    definition.topic = args.topic;
-    definition.payload = args.payload;
-    definition.values = args.values.iter().map(|word| word.trim().to_owned()).collect();
-    definition.range = args.range;
-    definition.step = args.step;
-    definition.answer = args.answer;
     let record = gateway.device_record(device).await?;
     let present = record.commands.and_then(|mut set| set.commands.remove(name)).unwrap_or_default();
-    definition.tenants = args.tenants || (present.tenants && !args.no_tenants);
+    let definition = CommandDefinition {
+        topic: args.topic,
+        payload: args.payload,
+        values: args.values.iter().map(|word| word.trim().to_owned()).collect(),
+        range: args.range,
+        step: args.step,
+        answer: args.answer,
+        tenants: args.tenants || (present.tenants && !args.no_tenants),
+    };
     let definition = definition.or(present);
     let mut change = CommandChange::default();
     change.commands.insert(name.clone(), Some(definition.clone()));
@@ -152,8 +153,7 @@ pub(super) async fn set(
 ) -> Result<(), Failure> {
     let device = &args.device.device;
     let max_age_ms = args.max_age.as_millis();
-    let mut change = CommandChange::default();
-    change.max_age_ms = Some(max_age_ms);
+    let change = CommandChange { max_age_ms: Some(max_age_ms), ..CommandChange::default() };
     let client = registry.client(args.device.ca.as_deref(), output)?;
     client.internal().change_commands(device, change).await?;
     output.show(&json!({ "device": device, "max_age_ms": max_age_ms }), || {

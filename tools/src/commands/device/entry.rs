@@ -106,11 +106,11 @@ pub(super) struct QuotaArgs {
 
 impl QuotaArgs {
     pub(super) fn change(&self) -> QuotaChange {
-        let mut change = QuotaChange::default();
-        change.messages_per_day = self.messages;
-        change.bytes_per_day = self.bytes;
-        change.work_per_day = self.work;
-        change
+        QuotaChange {
+            messages_per_day: self.messages,
+            bytes_per_day: self.bytes,
+            work_per_day: self.work,
+        }
     }
 
     /// Changes the quota of a device, unless no option is set. Returns the new quota.
@@ -562,10 +562,11 @@ async fn undo(client: &Client, before: &DeviceRecord) -> Result<(), Error> {
     if let (Some(old), Some(new)) = (&before.entry, &now.entry)
         && old.quota != new.quota
     {
-        let mut change = QuotaChange::default();
-        change.messages_per_day = Some(old.quota.messages_per_day);
-        change.bytes_per_day = Some(old.quota.bytes_per_day);
-        change.work_per_day = Some(old.quota.work_per_day);
+        let change = QuotaChange {
+            messages_per_day: Some(old.quota.messages_per_day),
+            bytes_per_day: Some(old.quota.bytes_per_day),
+            work_per_day: Some(old.quota.work_per_day),
+        };
         devices.set_device_quota(&before.name, change).await?;
     }
     Ok(())
