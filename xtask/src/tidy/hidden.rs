@@ -10,7 +10,7 @@ use super::tokens::{paths_from, tokens};
 use super::{Finding, Repo};
 
 /// The files of `tools/src` that name a hidden part, with their tests.
-const FILES: usize = 61;
+const FILES: usize = 82;
 
 const LIBRARY: &str = "client/sdk/src/lib.rs";
 
