@@ -43,8 +43,8 @@ pub(crate) fn step(shell: &Shell) -> Result<Passed> {
     Ok(passed(shell))
 }
 
-/// Runs the tests that `cargo test` ignores, unless they are slow, and those of the packages that it
-/// leaves out.
+/// Runs the tests that `cargo test` ignores, unless they are slow, and those of the packages that
+/// it leaves out.
 pub(crate) fn long_step(shell: &Shell) -> Result<Passed> {
     let members = Vec::from_iter(default_members(shell)?.iter().map(|it| format!("package({it})")));
     let long = shell.run(&selection(shell, "--profile long --run-ignored only")?);

@@ -183,6 +183,7 @@ class Series(WebhookTest):
             self.assertCountEqual([message["value"] for message in self.received], values)
 
     def test_a_restart_keeps_the_sensor_of_a_stream(self) -> None:
+        """A stranger's post under the same name does not end the stream of the first issuer."""
         self.listen()
         command = f"forward {self.url} --once --streams kept/* --cursor kept"
         self.weft("post kept/room --data 1 --key net/demo1.key")
@@ -216,6 +217,7 @@ class Series(WebhookTest):
         self.assertCountEqual([message["value"] for message in self.received], [1, 2])
 
     def test_each_omitted_stream_gets_a_note(self) -> None:
+        """No limit on the number of notes hides an ambiguous stream."""
         self.listen()
         streams = [f"shared/{number}" for number in range(17)]
         for stream in streams:
