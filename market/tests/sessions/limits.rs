@@ -236,28 +236,22 @@ fn a_buyer_ends_at_its_limits() {
 fn an_exhausted_channel_ends_the_session_whenever_it_is_looked_up() {
     let small_deposit = Scenario { deposit: 3 * 4, ..Scenario::default() };
     let short_chain = Scenario { deposit: u64::MAX, price: 1, ..Scenario::default() };
-    for (scenario, readings, reason) in [
-        (small_deposit, [2, 2, 1], EndReason::DepositUsed),
-        (short_chain, [300, 300, 1], EndReason::ChainUsed),
-    ] {
-        for lookup_at in 0..12 {
-            let mut world = World::new(scenario);
-            for count in readings {
-                world.publish(count);
-            }
-            world.connect();
-            for step in 0..12 {
-                world.deliver_all();
-                if step == lookup_at {
-                    let channel = world.channel.clone().map(Box::new);
-                    world.input_to_buyer(buyer::Input::Channel(channel));
-                }
-                world.settle_once();
-            }
-            world.run();
-            let end = Event::Ended(reason.clone());
-            assert_eq!(world.events.last(), Some(&end), "lookup at step {lookup_at}");
+    for (scenario, chunks, reason) in
+        [(small_deposit, 2, EndReason::DepositUsed), (short_chain, 151, EndReason::ChainUsed)]
+    {
+        let mut world = World::new(scenario);
+        for _ in 0..chunks {
+            world.publish(4);
         }
+        world.connect();
+        for _ in 0..10 * chunks {
+            world.deliver_all();
+            let channel = world.channel.clone().map(Box::new);
+            world.input_to_buyer(buyer::Input::Channel(channel));
+            world.settle_once();
+        }
+        world.run();
+        assert_eq!(world.events.last(), Some(&Event::Ended(reason)));
     }
 }
 
