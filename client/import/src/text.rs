@@ -106,7 +106,7 @@ pub fn detect<R: Read>(
         return Err(Error::usage(
             "the text has zero bytes, as UTF-16 without a byte-order mark has",
         )
-        .next("set the encoding, such as --encoding utf-16le"));
+        .next("set the encoding with --encoding utf-16le or, if that fails, utf-16be"));
     }
     if open().and_then(|bytes| is_utf8(bytes, is_whole)).map_err(unreadable)? {
         return Ok((UTF_8, None));

@@ -139,9 +139,10 @@ fn from_store(error: &StoreError) -> Error {
 pub(super) fn from_end(reason: &EndReason) -> Error {
     let failure = Error::new(ErrorKind::Refused, reason);
     match reason {
-        EndReason::SpendCap { limit, .. } => {
-            failure.with_code(SPENDING_LIMIT).next(format!("raise {MAX_SPEND} above {limit}"))
-        }
+        EndReason::SpendCap { spent, .. } => failure.with_code(SPENDING_LIMIT).next(format!(
+            "raise {MAX_SPEND} to the {spent} spent so far plus the further amount, which must \
+             cover a chunk and the minimum deposit of a channel"
+        )),
         EndReason::DepositUsed | EndReason::ChainUsed | EndReason::Settled => {
             failure.with_code("channel_used").next(format!(
                 "repeat the command with a higher {MAX_SPEND}, which opens another channel"
