@@ -117,6 +117,9 @@ pub struct ListedRule {
     /// Whether the rule names no receiver, and so sends to all general ones.
     #[serde(default)]
     pub to_all: bool,
+    /// Whether the rule reports an overdue sensor. At a site of 0.4.0, it needs a stated silence.
+    #[serde(default)]
+    pub reports_overdue: bool,
     #[serde(default)]
     pub reminders: Option<ListedReminders>,
     #[serde(default)]

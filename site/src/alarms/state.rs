@@ -634,6 +634,7 @@ impl State {
         }
         let receivers = rule.addressees(&self.outboxes);
         ListedRule {
+            reports_overdue: true,
             rule: rule.definition.clone(),
             open: rule.open_alarms().take(LISTED_ALARMS_MAX).collect(),
             open_count: rule.incidents.open().count(),

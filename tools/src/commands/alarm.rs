@@ -312,7 +312,7 @@ impl DeliveryArgs {
 fn describe(listed: &ListedRule) -> String {
     let ListedRule { rule, open, open_count, problems, receivers, reminders, paused_until, .. } =
         listed;
-    let mut lines = vec![format!("{}: {}, {}", rule.name, rule.subject(), conditions(&rule.when))];
+    let mut lines = vec![format!("{}: {}, {}", rule.name, rule.subject(), conditions(listed))];
     lines.extend(paused_until.map(|until| format!("  PAUSED   until {}", date(until))));
     for ListedAlarm { alarm, incident, start, acknowledged_by } in open {
         let series = alarm.sensor.name_with(alarm.field.as_ref());
@@ -345,7 +345,8 @@ fn describe(listed: &ListedRule) -> String {
     Vec::from_iter(lines.iter().map(|line| foreign::line(line))).join("\n")
 }
 
-fn conditions(rules: &Rules) -> String {
+fn conditions(listed: &ListedRule) -> String {
+    let rules = &listed.rule.when;
     let mut parts = Vec::new();
     parts.extend(rules.above.map(|limit| format!("above {limit}")));
     parts.extend(rules.below.map(|limit| format!("below {limit}")));
@@ -358,9 +359,10 @@ fn conditions(rules: &Rules) -> String {
     {
         *last += &format!(" for {}", exact_span(rules.raise_after_ms));
     }
-    parts.push(match rules.silence_ms {
-        Some(ms) => format!("silent for {}", exact_span(ms)),
-        None => "overdue".to_owned(),
-    });
+    match rules.silence_ms {
+        Some(ms) => parts.push(format!("silent for {}", exact_span(ms))),
+        None if listed.reports_overdue => parts.push("overdue".to_owned()),
+        None => {}
+    }
     parts.join(" or ")
 }
