@@ -269,11 +269,12 @@ async fn repeated_kills_cause_no_double_payment_or_loss() {
 #[ignore = "long"]
 async fn spending_limit_holds_over_repeated_runs() {
     let market = Market::open();
-    let mut seller = market.sell(&["--count", "9", "--every", "3600"]);
+    let mut seller = market.sell(&["--count", "8", "--every", "3600"]);
     let offer = event(&seller, "open")["offer"].as_str().unwrap().to_owned();
-    (0..396).for_each(|number| seller.write(&number.to_string()));
+    (0..400).for_each(|number| seller.write(&number.to_string()));
     event(&seller, "published");
-    for readings in [333, 0] {
+    // With its blinding, a chunk has 9 ticks, so the limit buys 37 chunks.
+    for readings in [37 * 8, 0] {
         let args = market.buy_args(&offer, 1_000, &[]);
         let args: Vec<_> = args.iter().map(String::as_str).collect();
         let ended = run(market.dir(), &args);

@@ -69,7 +69,7 @@ async fn a_counted_stream_is_proved_complete() {
 
     prove_member(&node).await;
     end_count(&node);
-    accept_earlier_rules(&node);
+    notice_renamed_fields(&node);
 }
 
 fn prove_span(node: &SingleNode) {
@@ -155,16 +155,16 @@ fn notice_orders(node: &SingleNode) {
     run(node, "count end batchcounted counted").ok();
 }
 
-/// A node with the decoding rules 2 has another name for the field of the measurement `km/h`.
-fn accept_earlier_rules(node: &SingleNode) {
+/// The name of a field is proved too, also that of a measurement with a slash.
+fn notice_renamed_fields(node: &SingleNode) {
     fn rename(rows: &mut [Value], name: &str) {
         rows.iter_mut().for_each(|row| row["values"][1]["name"] = json!(name));
     }
     node.write("points", b"km/h v=1\nkm/h v=2\nkm/h v=3\nkm/h v=4\n");
     run(node, "post km/h --lines points --content-type text --counted").ok();
     let query = |url: String| run_at(node, &url, &format!("read km/h --last 4 {TRUST}"));
-    let shown = query(lying(node, |rows| rename(rows, "km/h.v"))).ok();
-    assert_eq!(shown.matches("km/h.v=").count(), 4, "{shown}");
+    assert_eq!(query(lying(node, |_| {})).ok().lines().count(), 4);
+    query(lying(node, |rows| rename(rows, "km/h.v"))).fails(6, &["false reading"]);
     query(lying(node, |rows| rename(rows, "mph.v"))).fails(6, &["false reading"]);
 }
 
