@@ -4,13 +4,15 @@
 //! the network is not read, and peers are paused.
 //!
 //! Invariant: all items that were queued before the queue was closed are delivered.
+//!
+//! The locks are those of `std`, which waits for an absolute deadline. The moved clock of
+//! `testing/year` needs that to skip the pauses of the machine.
 
 use std::{
     collections::VecDeque,
+    sync::{Condvar, LockResult, Mutex, PoisonError},
     time::{Duration, Instant},
 };
-
-use parking_lot::{Condvar, Mutex};
 
 /// A bounded queue between two threads.
 #[derive(Debug)]
@@ -49,7 +51,7 @@ impl<T> Queue<T> {
     /// Queues items, each with its approximate size in bytes, and waits for room. An empty queue
     /// accepts an item of any size. The consumer is woken once per call if everything fits.
     pub(crate) fn put(&self, items: impl IntoIterator<Item = (T, usize)>) -> Result<(), Closed> {
-        let mut inner = self.inner.lock();
+        let mut inner = ignore_poison(self.inner.lock());
         for (item, bytes) in items {
             let full = |inner: &mut Inner<T>| {
                 let over = inner.bytes.saturating_add(bytes) > self.bytes_max;
@@ -59,7 +61,7 @@ impl<T> Queue<T> {
             };
             if full(&mut inner) {
                 self.filled.notify_one();
-                self.room.wait_while(&mut inner, full);
+                inner = ignore_poison(self.room.wait_while(inner, full));
             }
             if inner.closed {
                 return Err(Closed);
@@ -79,16 +81,18 @@ impl<T> Queue<T> {
     /// timeout, and [`Closed`] once the queue is closed and empty.
     pub(crate) fn take(&self, max: usize, wait: Option<Duration>) -> Result<Vec<T>, Closed> {
         let deadline = wait.and_then(|wait| Instant::now().checked_add(wait));
-        let mut inner = self.inner.lock();
+        let mut inner = ignore_poison(self.inner.lock());
         while inner.items.is_empty() && !inner.closed {
-            match deadline {
-                None => self.filled.wait(&mut inner),
-                Some(deadline) if Instant::now() >= deadline => return Ok(Vec::new()),
+            inner = match deadline {
+                None => ignore_poison(self.filled.wait(inner)),
                 Some(deadline) => {
-                    // The loop checks the deadline itself.
-                    let _ = self.filled.wait_until(&mut inner, deadline);
+                    let left = deadline.saturating_duration_since(Instant::now());
+                    if left.is_zero() {
+                        return Ok(Vec::new());
+                    }
+                    ignore_poison(self.filled.wait_timeout(inner, left)).0
                 }
-            }
+            };
         }
         if inner.items.is_empty() {
             return Err(Closed);
@@ -103,7 +107,7 @@ impl<T> Queue<T> {
 
     /// Queues `item` if the queue is empty, so that the consumer wakes up. Never waits.
     pub(crate) fn wake_with(&self, item: T) {
-        let mut inner = self.inner.lock();
+        let mut inner = ignore_poison(self.inner.lock());
         if inner.items.is_empty() && !inner.closed {
             inner.items.push_back((item, 0));
             self.filled.notify_one();
@@ -112,15 +116,20 @@ impl<T> Queue<T> {
 
     /// Rejects further items. Queued items can still be taken.
     pub(crate) fn close(&self) {
-        self.inner.lock().closed = true;
+        ignore_poison(self.inner.lock()).closed = true;
         self.room.notify_all();
         self.filled.notify_all();
     }
 
     /// Number of queued items.
     pub(crate) fn len(&self) -> usize {
-        self.inner.lock().items.len()
+        ignore_poison(self.inner.lock()).items.len()
     }
+}
+
+/// No panic leaves a queue half changed.
+fn ignore_poison<T>(result: LockResult<T>) -> T {
+    result.unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]
