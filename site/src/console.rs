@@ -1,4 +1,4 @@
-//! Console: the files of `site/console`, which are part of the program.
+//! Console: the files of `web/console`, which are part of the program.
 //!
 //! Their routes lie below those of the explorer, so that they import its modules by relative paths.
 
@@ -10,7 +10,7 @@ use weft_node::asset_routes;
 pub(crate) const PREFIX: &str = "/explorer/console/";
 
 #[derive(Embed)]
-#[folder = "console"]
+#[folder = "../web/console"]
 #[prefix = "/explorer/console/"]
 struct Console;
 

@@ -121,7 +121,7 @@ class Tab:
     def serve_file(self, route: Route) -> None:
         """Answers with the working copy of a file."""
         name = urlsplit(route.request.url).path.removeprefix("/explorer/")
-        folder = "site" if name.startswith("console/") else "node/explorer"
+        folder = "web" if name.startswith("console/") else "web/explorer"
         route.fulfill(path=f"{self.run.files}/{folder}/{name}")
 
     def handle_response(self, response: Response) -> None:

@@ -9,8 +9,8 @@ import { json } from "node:stream/consumers";
 
 /** @import { Report } from "./records.mjs" */
 
-const SCRIPTS = ["testing/engines/records.mjs", "node/explorer/shared/bytes.js",
-  "node/explorer/agreements/module.js"];
+const SCRIPTS = ["testing/engines/records.mjs", "web/explorer/shared/bytes.js",
+  "web/explorer/agreements/module.js"];
 /** Flags that keep Chromium from contacting other hosts. */
 const OFFLINE = ["--disable-background-networking", "--disable-component-update",
   "--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"];

@@ -1,7 +1,7 @@
 // Repeats recorded calls in the engine that runs this file. `modules/vm/tests/vm/golden.rs` defines
 // the records.
-import { fromHex, toHex } from "../../node/explorer/shared/bytes.js";
-import { call } from "../../node/explorer/agreements/module.js";
+import { fromHex, toHex } from "../../web/explorer/shared/bytes.js";
+import { call } from "../../web/explorer/agreements/module.js";
 
 /** @typedef {{ isEqual: boolean, lines: string[] }} Report */
 

@@ -4,13 +4,13 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 
-import { bind } from "../../node/explorer/verify/wasm.js";
+import { bind } from "../../web/explorer/verify/wasm.js";
 import { client, eventually, listen, root, take, wasm, weft } from "./installed.mjs";
 
 const { Client, Key, ProofError, verify, verifyRange } = client;
 /** @param {string} name */
 const load = async (name) =>
-  bind((await WebAssembly.instantiate(readFileSync(`${root}/node/explorer/${name}`))).instance);
+  bind((await WebAssembly.instantiate(readFileSync(`${root}/web/explorer/${name}`))).instance);
 const explorer = await load("verifier.wasm");
 const rangePage = await load("report.wasm");
 

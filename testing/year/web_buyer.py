@@ -27,7 +27,7 @@ class WebBuyer(Service):
         flags = "--bundle --platform=node --format=esm --log-level=warning --external:*-wasm.js"
         bundle = [ESBUILD, "testing/year/web_buyer.ts", *flags.split(), f"--outfile={script}"]
         subprocess.run(bundle, cwd=ROOT, check=True)
-        wasm, node = str(ROOT / "node/explorer/client.wasm"), shutil.which("node") or "node"
+        wasm, node = str(ROOT / "web/explorer/client.wasm"), shutil.which("node") or "node"
         self.spawn([node, str(script), wasm, offer, KEY, str(budget)], {"WEFT_NODE": nodes})
 
     def texts(self) -> list[str]:

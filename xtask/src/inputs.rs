@@ -39,7 +39,7 @@ pub(crate) const ALL: Inputs = paths(&["."]);
 pub(crate) const TESTED: Inputs = paths(&[".", ":!*.md"]);
 pub(crate) const TINY: Inputs = Inputs { packages: &["weft-ffi"], paths: &[] };
 pub(crate) const WASM: Inputs =
-    Inputs { packages: &["weft-js", "weft-templates", "weft-verifier"], paths: &["node/explorer"] };
+    Inputs { packages: &["weft-js", "weft-templates", "weft-verifier"], paths: &["web/explorer"] };
 
 // The folder of `weft-client` also has the packages for C, Python and TypeScript, and the folder of
 // `weft` has `weft-data`. Its tests depend on `testing/support`, which has the launchers.

@@ -16,28 +16,28 @@ const EXEMPT: &[&str] = &[
     "client/python/examples/post.py",
     "client/python/weft_client/device.py",
     "core/tests/data/pay_chain.py",
-    "node/explorer/account/account.js",
-    "node/explorer/app.js",
-    "node/explorer/ledger/commit.js",
-    "node/explorer/ledger/proof.js",
-    "node/explorer/ledger/transaction.js",
-    "node/explorer/live/canvas.js",
-    "node/explorer/live/dag.js",
-    "node/explorer/live/lanes.js",
-    "node/explorer/live/picture.js",
-    "node/explorer/market/market.js",
-    "node/explorer/network/network.js",
-    "node/explorer/search/search.js",
-    "node/explorer/shared/dom.js",
-    "node/explorer/shared/node.js",
-    "node/explorer/shared/said.js",
-    "node/explorer/shared/words.js",
+    "web/explorer/account/account.js",
+    "web/explorer/app.js",
+    "web/explorer/ledger/commit.js",
+    "web/explorer/ledger/proof.js",
+    "web/explorer/ledger/transaction.js",
+    "web/explorer/live/canvas.js",
+    "web/explorer/live/dag.js",
+    "web/explorer/live/lanes.js",
+    "web/explorer/live/picture.js",
+    "web/explorer/market/market.js",
+    "web/explorer/network/network.js",
+    "web/explorer/search/search.js",
+    "web/explorer/shared/dom.js",
+    "web/explorer/shared/node.js",
+    "web/explorer/shared/said.js",
+    "web/explorer/shared/words.js",
     "simulations/src/report/player.js",
     "testing/browser/explorer.py",
 ];
 
 /// Made by the step `wasm` from checked sources.
-const BUNDLE: &str = "node/explorer/client.js";
+const BUNDLE: &str = "web/explorer/client.js";
 
 const PYTHON: &str = "target/tools/python";
 const RUFF: &str = "target/tools/python/bin/ruff";

@@ -1,6 +1,6 @@
 //! Comparison of the committed verifier and client for browsers with a new build.
 //!
-//! Nodes serve these modules from `node/explorer`. They are in the repository, so that building a
+//! Nodes serve these modules from `web/explorer`. They are in the repository, so that building a
 //! node needs no further compiler target. This step builds them again and compares every byte; the
 //! build removes local paths, so all machines with one compiler make the same file. If the target
 //! is missing or the compiler is another one, the last lines of the check say so.
@@ -28,7 +28,7 @@ const BUILD: &str = "cargo rustc --package weft-verifier --profile browser --cra
 /// stack, so with a stack of 768 KiB its addresses take 3 bytes, not 4.
 const LINK: &str = "-C link-arg=--compress-relocations -C link-arg=-zstack-size=786432";
 const BUILT: &str = "target/wasm32-unknown-unknown/browser/weft_verifier.wasm";
-const SERVED: &str = "node/explorer/verifier.wasm";
+const SERVED: &str = "web/explorer/verifier.wasm";
 
 /// The compiler that made the committed modules. Another one makes other bytes.
 const COMPILER: &str = "rustc 1.100.1 (20ddd0171 2026-11-25)";
@@ -42,8 +42,8 @@ const BYTES_MAX: usize = 512 * 1024;
 /// 1.2 MB to each report.
 const MODULES: [(&str, &str, usize); 3] = [
     ("ledger", SERVED, BYTES_MAX),
-    ("report", "node/explorer/report.wasm", 864 * 1024),
-    ("trace", "node/explorer/trace.wasm", 1024 * 1024),
+    ("report", "web/explorer/report.wasm", 864 * 1024),
+    ("trace", "web/explorer/trace.wasm", 1024 * 1024),
 ];
 
 const BUNDLE: &str = "target/tools/javascript/node_modules/.bin/esbuild \
@@ -105,8 +105,8 @@ fn compare(shell: &Shell) -> Result<String> {
 fn build_client(shell: &Shell) -> Result<Vec<(&'static str, Vec<u8>)>> {
     shell.run(&Command::new(&format!("{BUNDLE} --outfile={BUNDLED}")))?;
     Ok(vec![
-        ("node/explorer/client.wasm", read(shell, MARKET_MODULE)?),
-        ("node/explorer/client.js", read(shell, BUNDLED)?),
+        ("web/explorer/client.wasm", read(shell, MARKET_MODULE)?),
+        ("web/explorer/client.js", read(shell, BUNDLED)?),
     ])
 }
 

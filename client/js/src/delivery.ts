@@ -1,6 +1,6 @@
 // Driver of the delivery machine: answers its questions about one body from a node.
 //
-// Invariant: this module makes requests, and client/delivery has each rule.
+// Invariant: this module makes requests, and api/delivery has each rule.
 
 import type { Account, BodyStatus, HistoryPage, Outcome, Status } from "./api.js";
 import { NotFoundError, RefusedError } from "./errors.js";

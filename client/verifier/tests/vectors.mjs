@@ -5,12 +5,12 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 
-import { bind } from "../../../node/explorer/verify/wasm.js";
+import { bind } from "../../../web/explorer/verify/wasm.js";
 
 /** @param {string} path relative to the repository */
 const read = (path) => readFileSync(new URL(`../../../${path}`, import.meta.url));
 
-const { instance } = await WebAssembly.instantiate(read("node/explorer/verifier.wasm"));
+const { instance } = await WebAssembly.instantiate(read("web/explorer/verifier.wasm"));
 const { call } = bind(instance);
 const lines = read("core/tests/data/grants.txt").toString().split("\n")
   .map((line) => line.trim().split(/ +/));
@@ -33,7 +33,7 @@ for (const name of ["weft_state", "weft_access"]) {
   assert.equal(call(name, []).code, "argument");
 }
 
-const reporter = bind((await WebAssembly.instantiate(read("node/explorer/report.wasm"))).instance);
+const reporter = bind((await WebAssembly.instantiate(read("web/explorer/report.wasm"))).instance);
 for (const name of ["weft_range", "weft_range_append"]) {
   assert.equal(reporter.call(name, []).code, "argument");
 }
@@ -46,7 +46,7 @@ for (const name of ["report.html", "report-series.html"]) {
   assert.match(reporter.call("weft_range", [trusted, forged]).refused, /was changed/);
 }
 
-const tracer = bind((await WebAssembly.instantiate(read("node/explorer/trace.wasm"))).instance);
+const tracer = bind((await WebAssembly.instantiate(read("web/explorer/trace.wasm"))).instance);
 const committee = read("data/trace/tests/data/committee.toml");
 const file = read("data/trace/tests/data/lot.trace").toString();
 /** @param {string} text */

@@ -10,7 +10,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         name: "delivery-own-outcome",
         invariant: "the attachment that used the sequence decides",
-        package: "client/delivery",
+        package: "api/delivery",
         function: "Delivery::next_verdict",
         change: Swap("status.verdict()", "None"),
         tests: CAMPAIGN,
@@ -18,7 +18,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         name: "delivery-any-outcome",
         invariant: "the refusal of one attachment does not decide",
-        package: "client/delivery",
+        package: "api/delivery",
         function: "Verdict::of_outcome",
         change: Swap("outcome.consumes_sequence()", "true"),
         tests: CAMPAIGN,
@@ -26,7 +26,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         name: "delivery-failed-payload",
         invariant: "a body can use its sequence without effect",
-        package: "client/delivery",
+        package: "api/delivery",
         function: "Verdict::of_consumer",
         change: Swap("outcome == Outcome::Applied", "true"),
         tests: CAMPAIGN,
@@ -34,7 +34,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         name: "delivery-lagging-account",
         invariant: "an account from before the last commit proves nothing",
-        package: "client/delivery",
+        package: "api/delivery",
         function: "Delivery::next_verdict",
         change: Swap("account.commit < last.index", "false"),
         tests: CAMPAIGN,
@@ -42,7 +42,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         name: "delivery-used-sequence",
         invariant: "a body with a used sequence may have taken effect",
-        package: "client/delivery",
+        package: "api/delivery",
         function: "Delivery::next_verdict",
         change: Swap("account.sequence == SequenceState::Unused", "true"),
         tests: CAMPAIGN,
@@ -50,7 +50,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         name: "delivery-version",
         invariant: "a version counts as the body",
-        package: "client/delivery",
+        package: "api/delivery",
         function: "Delivery::next_verdict",
         change: Swap("Verdict::of_consumer(outcome)", "status.refusal()"),
         tests: CAMPAIGN,
@@ -58,7 +58,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         name: "delivery-restart",
         invariant: "a restart erases the use of a sequence",
-        package: "client/delivery",
+        package: "api/delivery",
         function: "SequenceState::of",
         change: Swap("!restart.admits(body, |_| true)", "false"),
         tests: CAMPAIGN,
@@ -66,7 +66,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         name: "delivery-restart-by-id",
         invariant: "a restart also counts without the body",
-        package: "client/delivery",
+        package: "api/delivery",
         function: "SequenceState::without_body",
         change: Swap("it.ceiling", "it.floor"),
         tests: CASES,
@@ -74,7 +74,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         name: "delivery-second-consumer",
         invariant: "the consumer of a reopened sequence proves nothing",
-        package: "client/delivery",
+        package: "api/delivery",
         function: "Delivery::next_verdict",
         change: Swap("account.sequence == SequenceState::Used", "true"),
         tests: CASES,
@@ -82,7 +82,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         name: "delivery-late-restart",
         invariant: "a restart between two answers is noticed",
-        package: "client/delivery",
+        package: "api/delivery",
         function: "Delivery::next_verdict",
         change: Swap("self.sequence >= SequenceRestart::FLOOR_MIN", "false"),
         tests: CASES,
@@ -90,7 +90,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         name: "delivery-later-outcome",
         invariant: "an account from before an outcome proves nothing",
-        package: "client/delivery",
+        package: "api/delivery",
         function: "Delivery::decide_unused",
         change: Swap("account.commit < newest.commit()", "false"),
         tests: CASES,
@@ -98,7 +98,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         name: "delivery-expiry",
         invariant: "a body that has expired unused is refused",
-        package: "client/delivery",
+        package: "api/delivery",
         function: "Delivery::decide_unused",
         change: Swap("self.expires <= last.time", "false"),
         tests: CAMPAIGN,
@@ -106,7 +106,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         name: "delivery-no-expiry",
         invariant: "a body without an expiry stays open",
-        package: "client/delivery",
+        package: "api/delivery",
         function: "Delivery::decide_unused",
         change: Swap("self.expires != Time::ZERO", "true"),
         tests: CAMPAIGN,
@@ -114,7 +114,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         name: "delivery-stale-beacon",
         invariant: "a body with a stale beacon is refused",
-        package: "client/delivery",
+        package: "api/delivery",
         function: "Delivery::decide_unused",
         change: Swap("Outcome::SeqUsed | Outcome::Expired", "Outcome::Expired"),
         tests: CAMPAIGN,
@@ -122,7 +122,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         name: "delivery-refused-registration",
         invariant: "a remembered registration is refused",
-        package: "client/delivery",
+        package: "api/delivery",
         function: "Delivery::decide_unused",
         change: Swap("Outcome::SeqUsed | Outcome::Expired", "Outcome::SeqUsed"),
         tests: CASES,
@@ -130,7 +130,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         name: "delivery-new-attachment",
         invariant: "the first refusal does not hide a later one",
-        package: "client/delivery",
+        package: "api/delivery",
         function: "Delivery::decide_unused",
         change: Swap("self.known.attachment.unwrap_or(status)", "status"),
         tests: CAMPAIGN,
@@ -138,7 +138,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         name: "delivery-revocable",
         invariant: "a refusal whose cause can pass is reported",
-        package: "client/delivery",
+        package: "api/delivery",
         function: "Delivery::decide_unused",
         change: Swap("status.settled().is_some_and(Outcome::is_revocable)", "false"),
         tests: CASES,
@@ -146,7 +146,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         name: "delivery-obstacle",
         invariant: "a driver without key or membership waits",
-        package: "client/delivery",
+        package: "api/delivery",
         function: "Delivery::decide_unused",
         change: Swap(
             "Signer::Obstructed => Verdict::Obstructed",
@@ -157,7 +157,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         name: "delivery-renewal",
         invariant: "a content keeps its unused sequence",
-        package: "client/delivery",
+        package: "api/delivery",
         function: "Delivery::decide_unused",
         change: Swap("Verdict::Renew", "status.refusal()"),
         tests: CAMPAIGN,
@@ -165,7 +165,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         name: "delivery-outdated",
         invariant: "no version uses up a restarted account",
-        package: "client/delivery",
+        package: "api/delivery",
         function: "is_outdated",
         change: Swap("sequence > limit", "false"),
         tests: CASES,
@@ -173,7 +173,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         name: "delivery-high-account",
         invariant: "an account can stay above the ledger time",
-        package: "client/delivery",
+        package: "api/delivery",
         function: "is_outdated",
         change: Swap("next <= limit", "true"),
         tests: CASES,
@@ -181,7 +181,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         name: "delivery-counter",
         invariant: "no counter uses up a restarted account",
-        package: "client/delivery",
+        package: "api/delivery",
         function: "next_sequence",
         change: Swap("lead > LEAD_MAX", "false"),
         tests: CASES,
@@ -189,7 +189,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         name: "delivery-other-consumer",
         invariant: "another body in the history refuses the body",
-        package: "client/delivery",
+        package: "api/delivery",
         function: "Delivery::decide_used",
         change: Swap("consumer == Consumer::Other", "false"),
         tests: CAMPAIGN,
@@ -197,7 +197,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         name: "delivery-winner",
         invariant: "a named winner replaces a withheld history",
-        package: "client/delivery",
+        package: "api/delivery",
         function: "Delivery::decide_used",
         change: Swap("status.has_winner()", "false"),
         tests: CASES,
@@ -205,7 +205,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         name: "delivery-former-member",
         invariant: "the refusal of a former member is final",
-        package: "client/delivery",
+        package: "api/delivery",
         function: "Delivery::decide_used",
         change: Swap("status.settled() == Some(Outcome::NotMember)", "false"),
         tests: CASES,
@@ -213,7 +213,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         name: "delivery-probe-key",
         invariant: "a probe needs the key in force",
-        package: "client/delivery",
+        package: "api/delivery",
         function: "Delivery::decide_used",
         change: Swap("signer == Signer::Obstructed", "false"),
         tests: CASES,
@@ -221,7 +221,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         name: "delivery-probe-accepted",
         invariant: "a node that accepts a probe has the consumer",
-        package: "client/delivery",
+        package: "api/delivery",
         function: "Delivery::decide_used",
         change: Swap("Probe::Accepted => Some(displaced)", "Probe::Accepted => None"),
         tests: CASES,
@@ -229,7 +229,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         name: "delivery-probe-winner",
         invariant: "the winner of an earlier probe counts",
-        package: "client/delivery",
+        package: "api/delivery",
         function: "Delivery::decide_used",
         change: Swap("version.has_winner()", "false"),
         tests: CASES,
@@ -237,7 +237,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         name: "delivery-probe-pending",
         invariant: "an earlier probe is awaited",
-        package: "client/delivery",
+        package: "api/delivery",
         function: "Delivery::decide_used",
         change: Swap("Some(Verdict::Open)", "None"),
         tests: CASES,
@@ -245,7 +245,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         name: "delivery-probe-stored",
         invariant: "a stored probe shows only its own outcome",
-        package: "client/delivery",
+        package: "api/delivery",
         function: "Delivery::decide_used",
         change: Swap("version.verdict()", "Some(displaced)"),
         tests: CAMPAIGN,
@@ -253,7 +253,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         name: "delivery-pruned-queue",
         invariant: "a reading with a pruned outcome is not signed again",
-        package: "client/delivery",
+        package: "api/delivery",
         function: "Delivery::decide_without_consumer",
         change: Swap("if has_all_commits", "if true"),
         tests: CAMPAIGN,
@@ -261,7 +261,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         name: "delivery-complete-node",
         invariant: "a node with all commits leaves no reading unknown",
-        package: "client/delivery",
+        package: "api/delivery",
         function: "Delivery::decide_without_consumer",
         change: Swap("if has_all_commits", "if false"),
         tests: CAMPAIGN,
@@ -269,7 +269,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         name: "delivery-old-call",
         invariant: "a long call can have a pruned outcome",
-        package: "client/delivery",
+        package: "api/delivery",
         function: "Delivery::decide_without_consumer",
         change: Swap("age < PRUNED_AGE_MIN", "true"),
         tests: CAMPAIGN,
@@ -277,7 +277,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         name: "delivery-new-call",
         invariant: "a new body has no pruned outcome",
-        package: "client/delivery",
+        package: "api/delivery",
         function: "Delivery::decide_without_consumer",
         change: Swap("age < PRUNED_AGE_MIN", "false"),
         tests: CASES,
@@ -285,7 +285,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         name: "delivery-missing-body",
         invariant: "a missing body proves nothing",
-        package: "client/delivery",
+        package: "api/delivery",
         function: "Delivery::decide_without_consumer",
         change: Swap("Verdict::Open", "status.refusal()"),
         tests: CAMPAIGN,
@@ -293,7 +293,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         name: "delivery-pruned-body",
         invariant: "a pruned body is not attached again",
-        package: "client/delivery",
+        package: "api/delivery",
         function: "Delivery::decide_without_consumer",
         change: Swap("status == BodyStatus::Pruned", "false"),
         tests: CASES,
@@ -301,7 +301,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         name: "delivery-second-attachment",
         invariant: "the wait for a pruned outcome ends",
-        package: "client/delivery",
+        package: "api/delivery",
         function: "Delivery::decide_without_consumer",
         change: Swap("is_settled ||", ""),
         tests: CAMPAIGN,
@@ -309,7 +309,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         name: "delivery-void-attachment",
         invariant: "a void attachment does not settle its body",
-        package: "client/delivery",
+        package: "api/delivery",
         function: "BodyStatus::settled",
         change: Swap("!outcome.is_void()", "true"),
         tests: CASES,
@@ -317,7 +317,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         name: "delivery-reattachment",
         invariant: "a lost body is attached again",
-        package: "client/delivery",
+        package: "api/delivery",
         function: "BodyStatus::needs_attachment",
         change: Swap("self != Self::Pending", "false"),
         tests: CASES,

@@ -35,7 +35,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         name: "gateway-any-operator",
         invariant: "only the operator sends requests to a device",
-        package: "client/registry",
+        package: "gateway/registry",
         function: "OperatorToken::matches",
         change: Body("true"),
         tests: CONTROL,

@@ -9,7 +9,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         name: "key-signature-not-verified",
         invariant: "a signature of an agent or a token is verified before use",
-        package: "client/keys",
+        package: "api/keys",
         function: "ExternalKey::verify",
         change: Swap("HostVerifier.verify(&self.public, message, one).is_ok()", "true"),
         tests: KEYS,
@@ -17,7 +17,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         name: "key-outage-stored-as-alarm",
         invariant: "a shutdown during an outage of the key leaves no safety alarm",
-        package: "client/keys",
+        package: "api/keys",
         function: "RetryingKey::was_interrupted",
         change: Body("false"),
         tests: KEYS,

@@ -98,7 +98,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         name: "key-without-commitment",
         invariant: "a key is compared with its commitment before use",
-        package: "sealed",
+        package: "readings/sealed",
         function: "open",
         change: Swap("key_commitment(key) != batch.key_commitment", "false"),
         tests: "-p weft-sealed --lib",

@@ -12,6 +12,7 @@ const SUBJECT_CHARS_MAX: usize = 72;
 
 /// Allowed starts of a subject: top folders, packages, and topics without a folder.
 const PACKAGES: &[&str] = &[
+    "api",
     "benches",
     "changelog",
     "check",
@@ -33,6 +34,7 @@ const PACKAGES: &[&str] = &[
     "modules",
     "net",
     "node",
+    "readings",
     "readme",
     "sealed",
     "simulations",
@@ -43,6 +45,7 @@ const PACKAGES: &[&str] = &[
     "tools",
     "verifier",
     "vm",
+    "web",
     "xtask",
 ];
 

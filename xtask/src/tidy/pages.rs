@@ -2,9 +2,9 @@
 
 use super::{Finding, Repo};
 
-const EXPLORER: &str = "node/explorer/";
+const EXPLORER: &str = "web/explorer/";
 /// A site serves this folder as the explorer's folder `console`.
-const CONSOLE: &str = "site/console/";
+const CONSOLE: &str = "web/console/";
 /// Made by a tool from sources that have their own checks.
 const BUNDLE: &str = "client.js";
 
@@ -76,10 +76,10 @@ mod tests {
     fn console_imports_from_the_explorer_and_from_nowhere_else() {
         let script =
             "import a from \"../shared/dom.js\";\nimport b from \"./dom.js\";\nx.innerHTML";
-        let repo = Repo::of(&[("site/console/a.js", script), ("node/explorer/shared/dom.js", "")]);
+        let repo = Repo::of(&[("web/console/a.js", script), ("web/explorer/shared/dom.js", "")]);
         let expected = [
-            "site/console/a.js:2: the program serves no file console/dom.js",
-            "site/console/a.js:3: a page must not have `innerHTML`",
+            "web/console/a.js:2: the program serves no file console/dom.js",
+            "web/console/a.js:3: a page must not have `innerHTML`",
         ];
         assert_eq!(repo.shown(files), expected);
     }

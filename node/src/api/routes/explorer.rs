@@ -39,7 +39,7 @@ const WASM: &str = "application/wasm";
 const PAGE: &str = "/explorer/index.html";
 
 #[derive(Embed)]
-#[folder = "explorer"]
+#[folder = "../web/explorer"]
 #[prefix = "/explorer/"]
 struct Explorer;
 

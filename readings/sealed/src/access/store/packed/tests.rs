@@ -193,7 +193,7 @@ fn a_small_chunk_takes_a_fifth_of_its_plain_records_and_a_large_one_a_tenth() {
 fn the_sample_of_format_2_opens() {
     let mut plain = history(2, 40);
     plain.extend(history(1, 2));
-    let sample = include_bytes!("../../../../../testing/compat/files/packed-chunks.records");
+    let sample = include_bytes!("../../../../../../testing/compat/files/packed-chunks.records");
     let mut reader = Reader::new(sample);
     let mut writes = WriteBatch::default();
     while reader.remaining() > 0 {
