@@ -22,7 +22,6 @@ use parking_lot::Mutex;
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
 use weft_benches::issuer;
-use weft_client::host::market::{BuyerEndpoint, SellerEndpoint};
 use weft_core::{
     address::Address,
     codec::Encode as _,
@@ -52,6 +51,7 @@ use weft_market::{
     seal::{ChunkLimits, StreamSecret},
     store::{FjallStore, SellerRecords, Store, Table, WriteBatch},
 };
+use weft_trade::{BuyerEndpoint, SellerEndpoint};
 
 const NETWORK: NetworkId = NetworkId(*b"bnch");
 

@@ -49,31 +49,18 @@
 //! # }
 //! ```
 
-#![cfg_attr(not(any(test, feature = "views")), no_std)]
+#![cfg_attr(not(test), no_std)]
 #![forbid(unsafe_code)]
 
 #[cfg(feature = "alloc")]
 extern crate alloc;
 
-#[cfg(feature = "alloc")]
-mod attach;
-mod attach_point;
-#[cfg(feature = "alloc")]
-mod draft;
-#[cfg(feature = "host")]
-pub mod host;
-#[cfg(feature = "alloc")]
-pub mod offline;
-#[cfg(feature = "alloc")]
-pub mod pairing;
-#[cfg(feature = "peer")]
-pub mod peer;
 pub mod tiny;
-#[cfg(feature = "views")]
-pub mod views;
 
+#[cfg(feature = "host")]
+pub use weft_api as host;
+pub use weft_device::AttachPoint;
+#[cfg(feature = "peer")]
+pub use weft_device::peer;
 #[cfg(feature = "alloc")]
-pub use attach::Attacher;
-pub use attach_point::AttachPoint;
-#[cfg(feature = "alloc")]
-pub use draft::{Builder, Draft, DraftError};
+pub use weft_device::{Attacher, Builder, Draft, DraftError, offline, pairing};

@@ -9,7 +9,7 @@
 use std::{path::PathBuf, sync::Arc};
 
 use parking_lot::Mutex;
-use weft_client::host::{ClientError, NodeClient, Obstacle};
+use weft_api::{ClientError, NodeClient, Obstacle};
 use weft_core::{
     address::{Address, NetworkKind},
     digest::KeyId,

@@ -14,7 +14,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use parking_lot::{Mutex, MutexGuard};
-use weft_client::host::{CLOCK_DIFFERENCE_MAX, clock_problem, machine_time, machine_uptime};
+use weft_api::{CLOCK_DIFFERENCE_MAX, clock_problem, machine_time, machine_uptime};
 use weft_core::time::{Span, Time};
 
 use crate::hosted::{CertainTime, Host};

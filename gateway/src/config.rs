@@ -6,7 +6,7 @@
 use std::{net::SocketAddr, path::PathBuf, time::Duration};
 
 use serde::{Deserialize, Serialize};
-use weft_client::host::{DEFAULT_NODES, time_text::parse_span};
+use weft_api::{DEFAULT_NODES, time_text::parse_span};
 use weft_core::{
     address::{Address, AddressError},
     time::Span,

@@ -15,7 +15,7 @@ use futures_util::{
     stream::{BoxStream, TryReadyChunksError},
 };
 use tokio::time::sleep;
-use weft_client::host::{
+use weft_api::{
     ClientError, NodeClient,
     agreements::{StepCursor, StepEvent},
     devices::DeviceEvent,

@@ -21,7 +21,7 @@ use tokio::{
     task::spawn_blocking,
     time::sleep,
 };
-use weft_client::host::NodeClient;
+use weft_api::NodeClient;
 use weft_core::{
     address::Address,
     device::{AccountRef, Grant, Scope},

@@ -19,7 +19,7 @@ use std::time::Duration;
 
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
-use weft_client::host::{ReadRights, StreamFilter, StreamOrigin, StreamPattern};
+use weft_api::{ReadRights, StreamFilter, StreamOrigin, StreamPattern};
 use weft_formats::Decoded;
 use weft_formats::signed::{MessageCopy, Route};
 use weft_registry::parse_address;

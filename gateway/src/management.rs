@@ -11,7 +11,7 @@ use std::{
 };
 
 use tokio::{sync::Mutex, task::spawn_blocking, time::timeout};
-use weft_client::host::NodeClient;
+use weft_api::NodeClient;
 use weft_core::address::Address;
 use weft_registry::{ChangeError, OperatorToken, RegistryError, Retentions, RunFile, URL_FILE};
 

@@ -15,7 +15,7 @@ use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
-use weft_client::host::commands::CommandResult;
+use weft_api::commands::CommandResult;
 use weft_core::time::{Span, Time};
 use weft_registry::DeviceName;
 
@@ -329,7 +329,7 @@ mod tests {
         let metrics = Metrics::new();
         metrics.refused(&Refusal::Login);
         metrics.finalized(true);
-        let grant = weft_client::host::expiry::ExpiryKind::Grant;
+        let grant = weft_api::expiry::ExpiryKind::Grant;
         metrics.expiries.set_grants(vec![(grant, Time::ZERO)]);
         metrics.expiries.update(None, false, Time::ZERO);
         let devices = vec![("a".parse().unwrap(), Time::ZERO)];

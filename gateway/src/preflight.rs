@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use weft_client::host::{Authorities, NodeClient};
+use weft_api::{Authorities, NodeClient};
 use weft_registry::Reports;
 use weft_tls::ServedCertificate;
 

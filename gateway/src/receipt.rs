@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use serde::Serialize;
-use weft_client::host::codes::PRUNED;
+use weft_api::codes::PRUNED;
 use weft_core::{
     digest::{BodyId, TxId},
     outcome::Outcome,

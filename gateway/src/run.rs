@@ -10,7 +10,7 @@ use std::{net::SocketAddr, sync::Arc, thread, time::Duration};
 
 use futures_util::{FutureExt as _, future::BoxFuture};
 use tokio::{runtime::Handle, sync::watch, task::JoinSet};
-use weft_client::host::{Attach, ClientError, NodeClient};
+use weft_api::{Attach, ClientError, NodeClient};
 use weft_core::{address::Address, keys::Sign};
 
 use self::shared::{HostedConfig, Shared};

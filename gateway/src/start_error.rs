@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use weft_client::host::ClientError;
+use weft_api::ClientError;
 use weft_core::keys::BackendError;
 use weft_registry::RegistryError;
 

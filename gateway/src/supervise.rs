@@ -19,7 +19,7 @@ use tokio::{
     runtime::Handle,
     sync::{Notify, mpsc, watch},
 };
-use weft_client::host::{Attach, NodeClient};
+use weft_api::{Attach, NodeClient};
 use weft_core::time::Backoff;
 use weft_tls::wait_until_set;
 

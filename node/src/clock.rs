@@ -10,7 +10,7 @@ mod wall;
 
 use std::time::Instant;
 
-use weft_client::host::{machine_time, machine_uptime};
+use weft_api::{machine_time, machine_uptime};
 use weft_core::time::{Span, Time};
 
 pub use self::doubt::{ClockDoubt, is_clock_synchronised};

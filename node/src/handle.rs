@@ -12,7 +12,7 @@ use axum::{
     http::HeaderValue,
     response::{IntoResponse as _, Response},
 };
-use weft_client::host::{BodyPosition, ReadRights, network::NodeClocks};
+use weft_api::{BodyPosition, ReadRights, network::NodeClocks};
 use weft_core::{
     address::Address,
     count::CountedStream,

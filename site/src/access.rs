@@ -21,7 +21,7 @@ use std::{
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
-use weft_client::host::machine_time;
+use weft_api::machine_time;
 use weft_node::NodeHandle;
 use weft_registry::TokenHash;
 use weft_sdk::{

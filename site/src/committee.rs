@@ -2,7 +2,7 @@
 //!
 //! The rules are those of `weft committee`, in `weft_sdk::governance`.
 
-use weft_client::host::FixedPeer;
+use weft_api::FixedPeer;
 use weft_core::{codec::Encode as _, digest::NodeId, keys::Sign as _};
 use weft_sdk::{
     Error,

@@ -6,7 +6,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use tokio::{task::spawn_blocking, time::sleep};
-use weft_client::host::machine_time;
+use weft_api::machine_time;
 use weft_core::time::Time;
 use weft_gateway::hosted::TokenGroup;
 use weft_registry::{DeviceRecord, parse_address};

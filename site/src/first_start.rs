@@ -6,7 +6,7 @@
 
 use std::{path::Path, sync::Arc};
 
-use weft_client::host::machine_time;
+use weft_api::machine_time;
 use weft_core::{
     address::{Address, NetworkKind},
     committee::Committee,

@@ -29,12 +29,13 @@ use axum::{
 use futures_util::{StreamExt as _, stream};
 use hyper::service::Service as _;
 use hyper_util::service::TowerToHyperService;
-use weft_client::host::{ReadRights, market::BuyerRoutes};
+use weft_api::ReadRights;
 use weft_gateway::hosted::has_gateway_token;
 use weft_node::{AtSite, ForeignRequest, Visitor};
 use weft_registry::OperatorToken;
 use weft_sdk::{Error, ErrorKind};
 use weft_tls::Accepted;
+use weft_trade::BuyerRoutes;
 
 pub(crate) use self::admission::no_hook;
 use crate::{

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use data_encoding::HEXLOWER;
 use serde::{Deserialize, Serialize};
-use weft_client::host::{Currency, FixedPeer};
+use weft_api::{Currency, FixedPeer};
 use weft_core::{
     address::NetworkKind,
     codec::{Decode as _, Encode as _},

@@ -10,7 +10,7 @@ use std::{
 };
 
 use tempfile::TempDir;
-use weft_client::host::{
+use weft_api::{
     content::foreign,
     time_text::{self, TimeZone},
 };

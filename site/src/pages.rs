@@ -7,7 +7,7 @@ use axum::{
     http::{Uri, header::HOST, uri::Authority},
     response::Redirect,
 };
-use weft_client::host::machine_time;
+use weft_api::machine_time;
 use weft_sdk::{
     Error,
     site::{

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, time::Duration};
 use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
-use weft_client::host::{Authorities, GatewayClient, SiteRequest};
+use weft_api::{Authorities, GatewayClient, SiteRequest};
 use weft_sdk::{
     Error,
     site::{api::SitePorts, code::fingerprint},

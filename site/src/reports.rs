@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use data_encoding::BASE64;
 use serde::{Deserialize, Serialize};
-use weft_client::host::time_text::parse_span;
+use weft_api::time_text::parse_span;
 use weft_core::codec::Encode as _;
 use weft_registry::{ErasedSpan, TRUSTED_FILE};
 use weft_report::{Choices, Report, ReportOptions};

@@ -9,7 +9,7 @@
 use std::{fs, sync::Arc, time::Duration};
 
 use tokio::time::{sleep, timeout};
-use weft_client::host::machine_time;
+use weft_api::machine_time;
 use weft_core::{address::Address, digest::GenesisId, time::Time};
 use weft_sdk::{
     Error, ErrorKind,

@@ -10,7 +10,7 @@ use std::{
 };
 
 use serde::{Deserialize, Serialize};
-use weft_client::host::Currency;
+use weft_api::Currency;
 use weft_gateway::config::ProofInterval;
 use weft_node::{
     Setting,

@@ -13,7 +13,7 @@ use std::{
 };
 
 use tokio::{sync::Mutex, time::Instant};
-use weft_client::host::names::PublishedName;
+use weft_api::names::PublishedName;
 use weft_core::{device::Grant, digest::BodyId};
 use weft_registry::parse_address;
 use weft_sdk::Error;

@@ -10,7 +10,7 @@ use tokio::{
     task::JoinSet,
     time::{sleep, timeout},
 };
-use weft_client::host::{NodeClient, machine_time, market::BuyerRoutes};
+use weft_api::{NodeClient, machine_time};
 use weft_core::{address::NetworkKind, digest::NodeId, epoch::PROTOCOL_BUNDLES};
 use weft_gateway::{
     Gateway,
@@ -31,6 +31,7 @@ use weft_sdk::{
         api::{SitePorts, SiteStatus},
     },
 };
+use weft_trade::BuyerRoutes;
 
 use crate::{
     access::{

@@ -4,7 +4,7 @@
 
 use std::path::Path;
 
-use weft_client::host::Authorities;
+use weft_api::Authorities;
 use weft_sdk::{Error, site::finder::SERVICE_FOLDER};
 use weft_tls::CertificateFiles;
 

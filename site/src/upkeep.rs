@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use tokio::time::timeout;
-use weft_client::host::codes;
+use weft_api::codes;
 use weft_sdk::{
     ChangeResult, Error, ErrorKind, Transfer, confirm_unpaid, session::owner::UNCONFIRMED,
 };

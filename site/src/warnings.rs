@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use tokio::time::timeout;
-use weft_client::host::machine_time;
+use weft_api::machine_time;
 use weft_core::{genesis::Genesis, keys::Sign as _};
 use weft_gateway::device::DeviceProblem;
 use weft_node::config::Retention;

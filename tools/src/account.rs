@@ -5,7 +5,7 @@ use std::{
     sync::Arc,
 };
 
-use weft_client::host::{Attach, DEFAULT_NODES, NodeClient, Poster};
+use weft_api::{Attach, DEFAULT_NODES, NodeClient, Poster};
 use weft_core::address::NetworkKind;
 use weft_keys::Key;
 use weft_sdk::{

@@ -5,7 +5,7 @@
 
 use std::{fmt::Display, process::ExitCode};
 
-use weft_client::host::{ClientError, PostError, market::MarketError, network::TrustError};
+use weft_api::{ClientError, PostError, network::TrustError};
 use weft_core::keys::KeyError;
 use weft_keys::{BackendError, OpenError, genesis_file::GenesisFileError, key_file::KeyFileError};
 use weft_node::config::ConfigError;
@@ -13,6 +13,7 @@ use weft_registry::RegistryError;
 use weft_sdk::Error;
 use weft_sealed::access::AccessClientError;
 use weft_text::error::TextError;
+use weft_trade::MarketError;
 
 pub(crate) use weft_sdk::ErrorKind as Exit;
 

@@ -11,7 +11,7 @@ use std::{
 
 use serde::Serialize;
 use serde_json::Value;
-use weft_client::host::content::foreign;
+use weft_api::content::foreign;
 use weft_sdk::{Note, Notes};
 
 use crate::failure::Failure;

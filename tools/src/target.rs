@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use weft_client::host::{Authorities, Cursor, DEFAULT_NODES, NodeClient};
+use weft_api::{Authorities, Cursor, DEFAULT_NODES, NodeClient};
 use weft_node::Config;
 use weft_sdk::{Client, Settings};
 

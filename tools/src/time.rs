@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use weft_client::host::machine_time;
+use weft_api::machine_time;
 
 /// Milliseconds since 1970 by the clock of this machine.
 pub fn now_ms() -> u64 {

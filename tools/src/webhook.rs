@@ -5,7 +5,7 @@
 use std::{env, path::Path, time::Duration};
 
 use serde_json::Value;
-use weft_client::host::{
+use weft_api::{
     Authorities,
     webhook::{WebhookRetry, WebhookSecret},
 };

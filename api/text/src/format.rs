@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use jiff::{Timestamp, tz::Offset};
 use unicode_width::UnicodeWidthStr as _;
-use weft_client::host::{
+use weft_api::{
     content::{Decoded, NamedValue, foreign},
     locks::LockKind,
     series::Selector,

@@ -1,7 +1,7 @@
 //! Parsers for the values of flags and parameters. An error states the expected form.
 
 use data_encoding::HEXLOWER_PERMISSIVE;
-use weft_client::host::{
+use weft_api::{
     StreamFilter, StreamPattern, machine_time,
     time_text::{self, TimeZone},
 };

@@ -1,7 +1,7 @@
 //! Funded account of a benchmark network, which signs any payload with consecutive sequences.
 
+use weft_api::machine_time;
 use weft_cli::{failure::Failure, network::Network};
-use weft_client::{Builder, host::machine_time};
 use weft_core::{
     address::Address,
     digest::BodyId,
@@ -9,6 +9,7 @@ use weft_core::{
     tx::{AgreementCall, CallInput, ContentType, Data, Payload, SealedBody, StreamName},
     units::Sequence,
 };
+use weft_device::Builder;
 use weft_keys::key_file::Seed;
 
 /// An account that has not posted before.

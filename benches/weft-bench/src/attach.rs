@@ -4,7 +4,7 @@
 //! So every transaction is approved, and the DAG keeps a constant width. The tips of a node replace
 //! these parents regularly, because an anchor becomes stale.
 
-use weft_client::host::Tips;
+use weft_api::Tips;
 use weft_core::{
     digest::{BodyId, TxId},
     genesis::Genesis,

@@ -3,8 +3,8 @@
 use std::path::Path;
 
 use clap::value_parser;
+use weft_api::NodeClient;
 use weft_cli::{failure::Failure, network::Network};
-use weft_client::host::NodeClient;
 use weft_core::{epoch::PROTOCOL_NEWEST, message::PeerAddress};
 
 use crate::{

@@ -17,10 +17,10 @@ use tokio::{
     task::JoinHandle,
     time::{Duration, Instant, sleep, sleep_until, timeout},
 };
-use weft_cli::failure::Failure;
-use weft_client::host::{
+use weft_api::{
     ClientError, Committed, Cursor, EventFilter, EventKinds, NodeClient, NodeEvent, Tips,
 };
+use weft_cli::failure::Failure;
 use weft_core::{
     codec::Encode as _, digest::BodyId, genesis::Genesis, message::Message, tx::SealedBody,
 };

@@ -10,16 +10,16 @@ use clap::value_parser;
 use libcrux_ml_kem::mlkem768;
 use serde_json::{Value, json};
 use weft_benches::cpu::ThreadTime;
-use weft_client::peer::{
-    Credentials, Identity, Initiator, PeerError, Request, Responder, Target, Verifier,
-    model::{self, ModelNetwork},
-};
 use weft_core::{
     device::{Actions, Grant, GrantState, Receiver, Rights, Scope},
     digest::BodyId,
     keys::{DeviceKey, HostVerifier, Sign as _, Verify as _},
     time::{Span, Time},
     units::Amount,
+};
+use weft_device::peer::{
+    Credentials, Identity, Initiator, PeerError, Request, Responder, Target, Verifier,
+    model::{self, ModelNetwork},
 };
 
 use crate::stats::{hundredths, median};

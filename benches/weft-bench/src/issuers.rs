@@ -6,7 +6,6 @@
 use std::collections::HashMap;
 
 use rayon::prelude::*;
-use weft_client::{Builder, Draft, DraftError};
 use weft_core::{
     address::Address,
     codec::Encode as _,
@@ -18,6 +17,7 @@ use weft_core::{
     tx::{ContentType, NetworkId, SealedBody},
     units::Sequence,
 };
+use weft_device::{Builder, Draft, DraftError};
 
 use weft_cli::{failure::Failure, time::now_ms};
 use weft_keys::key_file::Seed;

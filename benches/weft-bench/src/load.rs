@@ -17,14 +17,13 @@ use serde_json::{Map, Value, json};
 use tokio::sync::mpsc;
 use tokio::task::{JoinSet, spawn_blocking};
 use tokio::time::{Instant, sleep_until, timeout_at};
+use weft_api::{
+    Attach, ClientError, EventFilter, EventKinds, NewReading, NodeClient, NodeEvent, Poster, Retry,
+};
 use weft_cli::failure::Failure;
 use weft_cli::output::Output;
 use weft_cli::target::Target;
 use weft_cli::time::now_ms;
-use weft_client::Builder;
-use weft_client::host::{
-    Attach, ClientError, EventFilter, EventKinds, NewReading, NodeClient, NodeEvent, Poster, Retry,
-};
 use weft_core::address::Address;
 use weft_core::digest::BodyId;
 use weft_core::keys::{HostKey, Scheme, Sign as _};
@@ -32,6 +31,7 @@ use weft_core::params::PAYLOAD_BYTES_MAX;
 use weft_core::time::Time;
 use weft_core::tx::{ContentType, SealedBody};
 use weft_core::units::Sequence;
+use weft_device::Builder;
 use weft_keys::key_file::Seed;
 
 use crate::stats::{Latencies, latency_table, tenths};

@@ -12,8 +12,8 @@ use std::{
 use bytes::Bytes;
 use serde_json::Value;
 use tokio::time::sleep;
+use weft_api::NodeClient;
 use weft_cli::{failure::Failure, network::Network};
-use weft_client::host::NodeClient;
 use weft_core::message::Message;
 use weft_testing::Wait;
 

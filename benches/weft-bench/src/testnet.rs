@@ -3,11 +3,11 @@
 use std::{fs, path::Path};
 
 use tokio::time::{Duration, Instant};
+use weft_api::NodeClient;
 use weft_cli::{
     failure::Failure,
     network::{Network, Plan},
 };
-use weft_client::host::NodeClient;
 use weft_core::{address::Address, epoch::PROTOCOL_GENESIS};
 use weft_testing::Wait;
 

@@ -9,7 +9,7 @@ use std::collections::HashMap;
 
 use bytes::Bytes;
 use clap::value_parser;
-use weft_client::host::Tips;
+use weft_api::Tips;
 use weft_core::{
     codec::Encode as _, digest::KeyId, genesis::Genesis, keys::PublicKey,
     params::PAYLOAD_BYTES_MAX, tx::SealedBody,

@@ -6,7 +6,7 @@
 use std::io::{BufRead, ErrorKind};
 
 use serde_json::Value;
-use weft_client::host::content::{NamedValue, decode};
+use weft_api::content::{NamedValue, decode};
 use weft_core::{params::PAYLOAD_BYTES_MAX, tx::ContentType};
 use weft_sdk::Error;
 

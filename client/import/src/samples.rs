@@ -4,7 +4,7 @@ use std::io::{Seek as _, Write as _};
 
 use jiff::{Timestamp, tz::TimeZone};
 use proptest::{collection::vec, prelude::*, sample::select};
-use weft_client::host::content::{Decoded, NamedValue, decode};
+use weft_api::content::{Decoded, NamedValue, decode};
 use weft_core::tx::ContentType;
 use weft_sdk::{Error, content::Destination};
 use weft_text::timestamp::{TimeFormat, parse_zone};

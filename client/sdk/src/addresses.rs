@@ -3,7 +3,7 @@
 //! Invariant: an address of the other form is never converted, so no payment of real value goes to
 //! an account that its owner only made for tests.
 
-use weft_client::host::DEFAULT_NODES;
+use weft_api::DEFAULT_NODES;
 use weft_core::address::{Address, AddressError, NetworkKind};
 use weft_text::labels::OTHER_FORM;
 

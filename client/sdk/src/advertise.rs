@@ -12,12 +12,12 @@ use std::time::Duration;
 use std::{env, fmt};
 
 use tokio::net::lookup_host;
-use weft_client::host::market::SellerEndpoint;
-use weft_client::host::{DEFAULT_NODES, FixedPeer, NodeClient};
+use weft_api::{DEFAULT_NODES, FixedPeer, NodeClient};
 use weft_core::address::NetworkKind;
 use weft_core::market::terms::REACH_MAX;
 use weft_core::message::PeerAddress;
 use weft_text::format::quote;
+use weft_trade::SellerEndpoint;
 
 use crate::argument::{ADVERTISE, LISTEN};
 use crate::files::contexts;

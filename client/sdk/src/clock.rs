@@ -2,9 +2,7 @@
 
 use std::time::Duration;
 
-use weft_client::host::{
-    CLOCK_DIFFERENCE_MAX, NodeClient, clock_problem, machine_time, machine_uptime,
-};
+use weft_api::{CLOCK_DIFFERENCE_MAX, NodeClient, clock_problem, machine_time, machine_uptime};
 use weft_core::time::Time;
 
 use crate::Notes;

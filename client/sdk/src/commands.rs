@@ -8,7 +8,7 @@ use std::{path::PathBuf, time::Duration};
 use data_encoding::HEXLOWER;
 use serde::de::DeserializeOwned;
 use tokio::time::{Instant, sleep};
-use weft_client::host::{
+use weft_api::{
     ClientError, GatewayClient, codes,
     commands::{
         Challenge, Command, CommandQuery, CommandReport, CommandRequest, CommandResult, EXPIRY_MIN,

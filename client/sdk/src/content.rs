@@ -2,16 +2,13 @@
 //!
 //! Invariant: an item that passes the check reads back with its own time and content type.
 
-use weft_client::{
-    DraftError,
-    host::{
-        ClientError, NewReading,
-        content::{
-            Decoded,
-            check::{TimeError, check_content, check_time},
-            decode, detect_content_type,
-            series::{Declaration, DeclarationError},
-        },
+use weft_api::{
+    ClientError, NewReading,
+    content::{
+        Decoded,
+        check::{TimeError, check_content, check_time},
+        decode, detect_content_type,
+        series::{Declaration, DeclarationError},
     },
 };
 use weft_core::{
@@ -19,6 +16,7 @@ use weft_core::{
     time::Time,
     tx::{ContentType, Reading},
 };
+use weft_device::DraftError;
 use weft_text::{format::date, parse::Item};
 
 use crate::{

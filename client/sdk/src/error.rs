@@ -4,19 +4,16 @@
 
 use std::fmt::{self, Display};
 
-use weft_client::{
-    DraftError,
-    host::DEFAULT_NODES,
-    host::{
-        ClientError, PostError, Problem, ProblemReason, codes, content::foreign,
-        network::TrustError,
-    },
+use weft_api::{
+    ClientError, DEFAULT_NODES, PostError, Problem, ProblemReason, codes, content::foreign,
+    network::TrustError,
 };
 use weft_core::{
     address::{AddressError, NetworkKind},
     digest::BodyId,
     keys::KeyError,
 };
+use weft_device::DraftError;
 use weft_keys::{
     BackendError, Fault, OpenError, genesis_file::GenesisFileError, key_file::KeyFileError,
 };

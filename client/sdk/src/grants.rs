@@ -10,9 +10,9 @@
 
 use std::collections::BTreeSet;
 
-use weft_client::host::devices::GrantInfo;
-use weft_client::host::names::PublishedName;
-use weft_client::host::{Readers, StreamSummary, TimeQuery};
+use weft_api::devices::GrantInfo;
+use weft_api::names::PublishedName;
+use weft_api::{Readers, StreamSummary, TimeQuery};
 use weft_core::address::{Address, NetworkKind};
 use weft_core::device::{Actions, Grant, Purpose, Receiver, Rights, Scope};
 use weft_core::digest::BodyId;

@@ -4,7 +4,7 @@
 
 use std::str::FromStr;
 
-use weft_client::host::NodeClient;
+use weft_api::NodeClient;
 use weft_text::ids::{ShortId, find_by_prefix};
 
 use crate::{Error, ErrorKind};

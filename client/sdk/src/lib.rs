@@ -127,7 +127,7 @@ pub mod site;
 #[doc(hidden)]
 pub use self::client::{FollowEvent, internal};
 
-pub use weft_client::host::{
+pub use weft_api::{
     DetailedOffer, FinalReading, ListedOffer, OfferActivity, Posted, StreamCount, StreamSummary,
     bill::{Bill, BillRow, BillSide},
     commands::{Command, CommandReport, CommandResult},
@@ -136,7 +136,6 @@ pub use weft_client::host::{
         offer::{Area, Place, Profile, Sensor as OfferSensor},
     },
     devices::GrantInfo,
-    market::{Budget, ClaimResult, PeriodPrice},
     offer_search::OfferSearch,
     series::{Interval, Selector as SeriesSelector, Series, SeriesPage, Tags, TimeSpan},
     statement::{Statement, StatementEntry},
@@ -145,6 +144,7 @@ pub use weft_core::{
     device::DisableReason, digest::BodyId, market::terms::Unit, time::Time, tx::ContentType,
 };
 pub use weft_registry::{InputSettings, Quota, RetainMode, TopicPattern, TopicRule};
+pub use weft_trade::{Budget, ClaimResult, PeriodPrice};
 
 pub use self::{
     agreements::{

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
-use weft_client::host::{ClientError, NodeClient, network::NetworkInfo};
+use weft_api::{ClientError, NodeClient, network::NetworkInfo};
 use weft_core::params::Params;
 
 use crate::{Error, ErrorKind};

@@ -6,7 +6,7 @@ use std::{
 };
 
 use serde_json::Value;
-use weft_client::host::{NodeClient, content::foreign};
+use weft_api::{NodeClient, content::foreign};
 
 /// A warning or an explanation that does not end a call.
 #[derive(Clone, Copy, Debug)]

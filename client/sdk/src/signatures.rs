@@ -1,7 +1,7 @@
 //! Sensor signatures for all readers: the user's demand, its errors, and the marks in rows.
 
 use tokio::sync::OnceCell;
-use weft_client::host::{
+use weft_api::{
     FinalReading,
     content::signed::{Demand, Mark, SignatureFault},
 };

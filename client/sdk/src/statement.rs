@@ -1,6 +1,6 @@
 //! Statements: the options that select the entries of an account.
 
-use weft_client::host::{
+use weft_api::{
     NodeClient,
     statement::{StatementQuery, parse_cause},
     time_text::TimeZone,

@@ -7,7 +7,7 @@
 //! ```text
 //! reading + time -> head and payload -> digest -> signature     seal.rs
 //! sequence, reserved in advance                                 flash.rs
-//! parents, anchor -> nonce, in bounded steps                    work.rs
+//! parents, anchor -> nonce, in bounded steps                    `Work`
 //! ```
 //!
 //! Invariant: **a sequence never signs two bodies**, whenever the power fails. The registration,
@@ -27,16 +27,15 @@ mod payload;
 pub mod payment;
 mod report;
 mod seal;
-mod work;
 
 pub use flash::{Flash, FlashError, RECORD_BYTES, RESERVED, SLOTS, Sequences};
 pub use report::{REPORT_BYTES, REPORT_FUEL_MAX, Report};
-pub use seal::{SealError, Sealed, seal, sealed_bytes};
+pub use seal::{SealError, seal, sealed_bytes};
 pub use weft_core::{
     address::Address,
     keys::{SeedKey, Signer},
 };
-pub use work::Work;
+pub use weft_device::{REGISTRATION_STREAM, Sealed, Work};
 
 use weft_core::{
     keys::Scheme,
@@ -44,9 +43,6 @@ use weft_core::{
     tx::{CommitRef, ContentType, Head, NetworkId, Reading},
     units::Sequence,
 };
-
-/// Stream of the body that registers a device. The reading in this body is empty.
-pub const REGISTRATION_STREAM: &str = "device";
 
 /// Clock of the device. A device without a clock returns [`Time::ZERO`].
 pub trait Clock {

@@ -11,20 +11,7 @@ use weft_core::{
     units::Sequence,
 };
 
-use super::FlashError;
-
-/// Description of a sealed body.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Sealed {
-    /// Length of the sealed body, in bytes.
-    pub bytes: usize,
-    /// Body id, which receipts contain.
-    pub body: BodyId,
-    /// Sequence of the body.
-    pub sequence: Sequence,
-    /// Length of the reading with its stream name, in bytes. The required work depends on it.
-    pub content_bytes: usize,
-}
+use super::{FlashError, Sealed};
 
 /// Length of a sealed reading of `content_bytes` (see [`Reading::content_bytes`]) under the
 /// account's first key, in bytes. A registration also contains that key.

@@ -5,10 +5,6 @@
 //! Left out on purpose: `serde_json::Value`, whose maps and floats the module has no room for.
 
 use serde::Serialize;
-use weft_client::{
-    offline::{AccessRequest, Freshness, OfflineError, VerifiedState},
-    views::DeviceView,
-};
 use weft_core::{
     address::{Address, NetworkKind},
     codec::{Decode as _, Reader},
@@ -19,6 +15,8 @@ use weft_core::{
     state_proof::{ProvenState, StateProof},
     time::{Span, Time},
 };
+use weft_device::offline::{AccessRequest, Freshness, OfflineError, VerifiedState};
+use weft_views::DeviceView;
 
 use crate::{
     check::read_trust,

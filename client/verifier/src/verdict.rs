@@ -4,8 +4,8 @@
 //! that of [`OfflineError`].
 
 use serde::Serialize;
-use weft_client::offline::OfflineError;
 use weft_core::agreement::ReplayError;
+use weft_device::offline::OfflineError;
 #[cfg(feature = "report")]
 use weft_report::ReportError;
 

@@ -13,8 +13,9 @@ use std::{
 };
 
 use serde::{Deserialize, Serialize};
-use weft_client::{host::commands::TEXT_BYTES_MAX, peer::Verifier};
+use weft_api::commands::TEXT_BYTES_MAX;
 use weft_core::time::Span;
+use weft_device::peer::Verifier;
 
 pub use self::{
     definition::CommandDefinition,

@@ -6,7 +6,7 @@
 use std::{fmt, str::FromStr, sync::Arc};
 
 use serde::{Deserialize, Serialize};
-use weft_client::host::names;
+use weft_api::names;
 
 use crate::TokenHash;
 

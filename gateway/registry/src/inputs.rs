@@ -14,7 +14,7 @@ use jiff::{
     tz::TimeZone,
 };
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de, ser};
-use weft_client::host::content::series::Declaration;
+use weft_api::content::series::Declaration;
 
 use crate::{
     ChangeError, DeviceName, RegistryError, TopicPattern, TopicRule, registry::load_shared,

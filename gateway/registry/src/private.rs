@@ -14,8 +14,8 @@ use std::{
 use aws_lc_rs::rand;
 use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
 use serde::{Deserialize, Serialize};
-use weft_client::host::market::{MarketError, SellerEndpoint};
 use weft_core::message::PeerAddress;
+use weft_trade::{MarketError, SellerEndpoint};
 
 use crate::{DeviceName, RegistryError, Token, TokenHash, registry::load_secret};
 

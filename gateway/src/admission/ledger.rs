@@ -15,7 +15,7 @@ use tokio::{
     task::spawn_blocking,
     time::{Instant, sleep, sleep_until},
 };
-use weft_client::host::{ClientError, NodeClient, codes, devices::DeviceEvent};
+use weft_api::{ClientError, NodeClient, codes, devices::DeviceEvent};
 use weft_core::{address::Address, device::DeviceState};
 use weft_registry::{Claims, DeviceName, parse_address};
 

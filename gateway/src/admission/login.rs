@@ -1,6 +1,6 @@
 //! Gateway login: a device of an admitted owner proves its key, and gets a token for 24 h.
 //!
-//! The gateway is the responder of the handshake of `weft_client::peer`, with its own key. The
+//! The gateway is the responder of the handshake of `weft_device::peer`, with its own key. The
 //! node decides about owner, key and state, so a device needs no state proof.
 //!
 //! Invariant: a token ends for good once the node shows its device as disabled, sold, retired or
@@ -19,10 +19,7 @@ use parking_lot::Mutex;
 use tokio::sync::{Mutex as AsyncMutex, OnceCell};
 use tokio::task::spawn_blocking;
 use tokio::time::Instant;
-use weft_client::host::NodeClient;
-use weft_client::peer::{
-    Applicant, Credentials, Identity, PeerError, Refusal, Refused, Responder, Verifier,
-};
+use weft_api::NodeClient;
 use weft_core::address::Address;
 use weft_core::codec::{encode_blob, encode_text};
 use weft_core::device::{Device, DeviceState};
@@ -30,6 +27,9 @@ use weft_core::digest::KeyId;
 use weft_core::epoch::Trust;
 use weft_core::keys::{Fault, HostVerifier, KeyError, PublicKey, Sign, Signature};
 use weft_core::time::Span;
+use weft_device::peer::{
+    Applicant, Credentials, Identity, PeerError, Refusal, Refused, Responder, Verifier,
+};
 use weft_registry::{DeviceName, Token};
 
 use crate::account::GatewayAccount;

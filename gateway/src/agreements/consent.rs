@@ -3,7 +3,7 @@
 //! Invariant: any account can name a stream in a proposal. So the owner of the device must be a
 //! party without whose acceptance the agreement cannot start, and the owner since before the start.
 
-use weft_client::host::{ClientError, NodeClient, codes};
+use weft_api::{ClientError, NodeClient, codes};
 use weft_core::{
     address::{Address, NetworkKind},
     agreement::Spec,

@@ -10,7 +10,7 @@ use std::{
 };
 
 use tokio::sync::watch;
-use weft_client::host::derived::{DerivedStream, stream_of};
+use weft_api::derived::{DerivedStream, stream_of};
 use weft_core::{market::batch::Reading, time::Time, tx::ContentType};
 use weft_registry::DeviceName;
 use weft_sealed::access::FleetReading;

@@ -9,7 +9,7 @@ use std::{
 
 use bytes::Bytes;
 use futures_util::future::try_join_all;
-use weft_client::host::{
+use weft_api::{
     ClientError, NodeClient,
     agreements::{FinalStep, StepCursor, StepEvent},
     codes,

@@ -13,7 +13,7 @@ use std::{
 
 use parking_lot::{Mutex, MutexGuard};
 use tokio::{sync::watch, task::spawn_blocking, time::timeout};
-use weft_client::host::derived::{DerivedStream, is_selector, stream_of};
+use weft_api::derived::{DerivedStream, is_selector, stream_of};
 use weft_core::{
     address::Address, agreement::Agreement, device::Device, digest::BodyId, time::Time,
 };

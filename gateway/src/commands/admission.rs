@@ -13,9 +13,7 @@ use std::{
 use futures_util::{FutureExt as _, future::BoxFuture};
 use parking_lot::Mutex;
 use tokio::sync::{Mutex as AsyncMutex, OwnedMutexGuard};
-use weft_client::host::commands::{
-    Command, CommandEntry, CommandReport, CommandResult, GENERATED_ID,
-};
+use weft_api::commands::{Command, CommandEntry, CommandReport, CommandResult, GENERATED_ID};
 use weft_core::address::Address;
 use weft_sealed::access::StoredCommand;
 

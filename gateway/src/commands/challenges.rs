@@ -13,7 +13,7 @@ use aws_lc_rs::{hmac, rand::SystemRandom};
 use data_encoding::HEXLOWER;
 use parking_lot::Mutex;
 use tokio::time::Instant;
-use weft_client::host::commands::{Challenge, GENERATED_ID};
+use weft_api::commands::{Challenge, GENERATED_ID};
 
 /// Time within which a request must use its challenge.
 const LIFETIME: Duration = Duration::from_secs(60);

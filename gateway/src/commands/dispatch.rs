@@ -10,7 +10,7 @@ use tokio::{
     sync::{OwnedMutexGuard, OwnedSemaphorePermit, oneshot, watch},
     time::{Instant, sleep_until, timeout},
 };
-use weft_client::host::commands::{Command, CommandEntry, CommandReport, CommandResult};
+use weft_api::commands::{Command, CommandEntry, CommandReport, CommandResult};
 use weft_core::device::Actions;
 use weft_sealed::access::{PrivateStore, Receipt, StoredCommand};
 use weft_tls::wait_until_set;

@@ -22,7 +22,7 @@ use tokio::{
     task::spawn_blocking,
     time::{Instant, sleep_until, timeout},
 };
-use weft_client::host::{ClientError, NodeClient, devices::DeviceEvent};
+use weft_api::{ClientError, NodeClient, devices::DeviceEvent};
 use weft_core::{
     address::Address,
     codec::{Decode as _, Encode as _},

@@ -4,7 +4,7 @@
 
 use std::sync::{Arc, Weak};
 
-use weft_client::host::commands::{Command, CommandEntry, CommandReport, CommandResult};
+use weft_api::commands::{Command, CommandEntry, CommandReport, CommandResult};
 use weft_core::{address::Address, digest::BodyId};
 use weft_sealed::access::{Receipt, ReceiptLog};
 

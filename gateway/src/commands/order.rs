@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use weft_client::host::commands::{Command, CommandSummary};
+use weft_api::commands::{Command, CommandSummary};
 use weft_core::{device::AccountRef, time::Span};
 use weft_registry::{CommandDefinition, DeviceCommands, DeviceName, parse_address};
 use weft_sealed::access::ReceiptLog;

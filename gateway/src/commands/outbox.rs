@@ -17,7 +17,7 @@ use tokio::{
     sync::{Notify, watch},
     time::Instant,
 };
-use weft_client::host::commands::{Command, CommandReport, CommandResult};
+use weft_api::commands::{Command, CommandReport, CommandResult};
 use weft_registry::DeviceName;
 use weft_sealed::access::ReceiptLog;
 

@@ -1,6 +1,6 @@
 //! Refusals of commands, with their codes for programs.
 
-use weft_client::host::commands::{CommandReport, CommandResult};
+use weft_api::commands::{CommandReport, CommandResult};
 
 /// Reason why a command does not leave the gateway, or why a request is not served.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -5,7 +5,6 @@
 
 use std::collections::BTreeMap;
 
-use weft_client::offline::is_from_agreement;
 use weft_core::{
     address::Address,
     codec::{Decode, DecodeError, Encode, Reader, encode_option},
@@ -15,6 +14,7 @@ use weft_core::{
     digest::{BodyId, KeyId},
     time::{Span, Time},
 };
+use weft_device::offline::is_from_agreement;
 use weft_sealed::access::ReceiptLog;
 
 use super::{CommandRefusal, limits::LimitKey};

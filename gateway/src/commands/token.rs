@@ -9,7 +9,7 @@
 use aws_lc_rs::{hmac, rand};
 use data_encoding::BASE64URL_NOPAD;
 use tokio::task::spawn_blocking;
-use weft_client::host::commands::CommandToken;
+use weft_api::commands::CommandToken;
 use weft_core::{
     address::Address,
     digest::{BodyId, KeyId},

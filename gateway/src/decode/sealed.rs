@@ -42,7 +42,6 @@ pub(super) fn check(
 
 #[cfg(test)]
 mod tests {
-    use weft_client::Builder;
     use weft_core::{
         address::Address,
         codec::Encode as _,
@@ -50,6 +49,7 @@ mod tests {
         tx::ContentType,
         units::Sequence,
     };
+    use weft_device::Builder;
 
     use super::*;
 

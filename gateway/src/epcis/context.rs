@@ -4,8 +4,9 @@ use std::{path::PathBuf, sync::Arc};
 
 use parking_lot::Mutex;
 use tokio::sync::OnceCell;
-use weft_client::host::{NodeClient, market::BuyerEndpoint};
+use weft_api::NodeClient;
 use weft_core::{address::Address, keys::Sign as _, time::Time};
+use weft_trade::BuyerEndpoint;
 
 use super::{budget::CommonBudget, trust::TrustedCommittee};
 use crate::{

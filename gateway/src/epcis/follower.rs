@@ -12,7 +12,6 @@ use tokio::{
     task::JoinSet,
     time::{sleep, timeout},
 };
-use weft_client::host::market::BuyerEndpoint;
 use weft_core::{
     address::Address,
     codec::Encode as _,
@@ -29,6 +28,7 @@ use weft_sealed::{
     },
     seal,
 };
+use weft_trade::BuyerEndpoint;
 
 use super::{
     Context, EpcisError, blocking,

@@ -6,7 +6,7 @@
 use std::{sync::Arc, time::Duration};
 
 use tokio::time::{sleep, timeout};
-use weft_client::host::{codes, market::BatchProver};
+use weft_api::codes;
 use weft_core::{
     codec::Encode as _,
     digest::BodyId,
@@ -14,6 +14,7 @@ use weft_core::{
     tx::{ContentType, Data},
 };
 use weft_sealed::ledger_error::LedgerError;
+use weft_trade::BatchProver;
 
 use super::{
     Context, EpcisError, blocking,

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use parking_lot::Mutex;
 use tokio::{sync::OnceCell, task::spawn_blocking};
-use weft_client::host::NodeClient;
+use weft_api::NodeClient;
 use weft_core::epoch::Trust;
 use weft_keys::committee_file;
 use weft_registry::TRUSTED_FILE;

@@ -2,7 +2,7 @@
 
 use serde::Deserialize;
 use serde_json::Value;
-use weft_client::host::{commands::Command, time_text::parse_span};
+use weft_api::{commands::Command, time_text::parse_span};
 
 use crate::commands::CommandRefusal;
 

@@ -6,7 +6,7 @@ use prometheus_client::{
     metrics::{family::Family, gauge::Gauge},
     registry::Registry,
 };
-use weft_client::host::expiry::{self, ExpiryKind};
+use weft_api::expiry::{self, ExpiryKind};
 use weft_core::time::Time;
 use weft_tls::ServedCertificate;
 

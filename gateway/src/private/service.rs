@@ -6,10 +6,7 @@
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 use tokio::{sync::watch, task::JoinSet, time::sleep};
-use weft_client::host::{
-    ClientError, NodeClient,
-    market::{MarketError, SellerEndpoint, ledger_view},
-};
+use weft_api::{ClientError, NodeClient};
 use weft_core::{
     address::{Address, NetworkKind},
     keys::HostVerifier,
@@ -24,6 +21,7 @@ use weft_sealed::{
     ledger_error::{LedgerError, LedgerFuture},
 };
 use weft_tls::wait_until_set;
+use weft_trade::{MarketError, SellerEndpoint, ledger_view};
 
 use super::{
     ChunkConsumer, ChunkStore,

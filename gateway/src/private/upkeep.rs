@@ -12,7 +12,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep, timeout};
-use weft_client::host::codes;
+use weft_api::codes;
 use weft_core::codec::Encode as _;
 use weft_core::device::AccountRef;
 use weft_core::time::{Span, Time};

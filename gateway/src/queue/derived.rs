@@ -1,6 +1,6 @@
 //! Marks of derived streams: the messages that have given their readings, and those readings.
 
-use weft_client::host::derived::is_selector;
+use weft_api::derived::is_selector;
 
 use super::{
     Content, Entry, Store, StoreError, WriteBatch,

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use weft_client::host::NodeClient;
+use weft_api::NodeClient;
 use weft_core::digest::GenesisId;
 
 use crate::upload::delivery_key;

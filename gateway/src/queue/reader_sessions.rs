@@ -5,7 +5,7 @@
 use std::num::NonZeroU16;
 
 use fjall::Readable as _;
-use weft_client::host::LedgerCursor;
+use weft_api::LedgerCursor;
 use weft_core::{
     codec::{Decode, DecodeError, Encode, Reader, encode_blob},
     time::Time,

@@ -9,7 +9,7 @@
 
 use std::{fs, io, path::Path};
 
-use weft_client::host::machine_time;
+use weft_api::machine_time;
 use weft_core::{
     codec::{Decode as _, Encode as _},
     device::AccountRef,

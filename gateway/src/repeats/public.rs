@@ -6,7 +6,7 @@
 use std::{sync::Arc, time::Duration};
 
 use tokio::{task::spawn_blocking, time::timeout};
-use weft_client::host::{NodeClient, TimePage, TimeQuery};
+use weft_api::{NodeClient, TimePage, TimeQuery};
 use weft_core::{address::Address, time::Time};
 use weft_registry::DeviceName;
 use weft_series::repeats::{RepeatFinder, Version};

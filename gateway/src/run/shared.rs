@@ -9,7 +9,7 @@ use tokio::{
     sync::{mpsc, watch},
     task::JoinSet,
 };
-use weft_client::host::NodeClient;
+use weft_api::NodeClient;
 use weft_core::keys::Sign as _;
 use weft_registry::OperatorToken;
 use weft_tls::{ConnectionLimits, ConnectionSlots, bind_tcp, bind_udp, listen, wait_until_set};

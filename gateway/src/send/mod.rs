@@ -29,7 +29,7 @@ use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
-use weft_client::host::{
+use weft_api::{
     Attach, ClientError, ClockComparison, NewReading, NodeClient, Obstacle, Poster, Retry, Tips,
 };
 use weft_core::time::{Backoff, Time};

@@ -16,7 +16,7 @@ use tokio::{
     sync::{oneshot, watch},
     time::{sleep, timeout},
 };
-use weft_client::host::{EventFilter, EventKinds, NodeClient, NodeEvent, TxOutcome};
+use weft_api::{EventFilter, EventKinds, NodeClient, NodeEvent, TxOutcome};
 use weft_core::digest::BodyId;
 use weft_tls::wait_until_set;
 

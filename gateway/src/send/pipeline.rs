@@ -33,12 +33,9 @@ use tokio::{
     task::JoinSet,
     time::sleep,
 };
-use weft_client::{
-    Builder,
-    host::{
-        NodeClient, Posted, Poster, Tips,
-        expiry::{self, GRANTS_MAX},
-    },
+use weft_api::{
+    NodeClient, Posted, Poster, Tips,
+    expiry::{self, GRANTS_MAX},
 };
 use weft_core::{
     address::NetworkKind,
@@ -49,6 +46,7 @@ use weft_core::{
     tx::{CommitRef, SealedBody},
     units::CommitIndex,
 };
+use weft_device::Builder;
 use weft_registry::DeviceName;
 
 use super::{

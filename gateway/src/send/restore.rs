@@ -14,7 +14,7 @@ mod waiting;
 use std::{collections::BTreeMap, ops::Range};
 
 use tokio::task::spawn_blocking;
-use weft_client::host::ClientError;
+use weft_api::ClientError;
 use weft_core::{digest::BodyId, tx::StreamName, units::Sequence};
 use weft_registry::DeviceName;
 use weft_sealed::{

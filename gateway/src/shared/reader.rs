@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use tokio::task::spawn_blocking;
-use weft_client::host::{StreamFilter, StreamOrigin};
+use weft_api::{StreamFilter, StreamOrigin};
 use weft_sealed::access::{PrivateStore, PrivateStream, StreamLayout};
 
 use super::{SharedCopies, unavailable};

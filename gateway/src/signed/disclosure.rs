@@ -6,7 +6,7 @@
 use std::{error::Error, sync::Arc, time::Duration};
 
 use tokio::{task::spawn_blocking, time::sleep};
-use weft_client::host::NodeClient;
+use weft_api::NodeClient;
 
 use super::lookup::sequences;
 use crate::{

@@ -11,7 +11,7 @@ use std::{
 use parking_lot::Mutex;
 use quick_cache::sync::Cache;
 use tokio::{sync::Semaphore, task::JoinHandle, time::timeout};
-use weft_client::host::{ClientError, LedgerAccount, NodeClient, codes};
+use weft_api::{ClientError, LedgerAccount, NodeClient, codes};
 use weft_core::{
     account::Account,
     codec::{Decode as _, Encode as _, encode_list},

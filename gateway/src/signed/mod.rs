@@ -19,7 +19,7 @@ mod queued;
 use std::{fmt, time::Instant};
 
 use serde_json::{Value, json};
-use weft_client::host::codes;
+use weft_api::codes;
 use weft_core::{
     account::Account,
     address::Address,

@@ -165,7 +165,6 @@ fn locate(entry: &Entry) -> Option<(Sender, Place, BodyId)> {
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
-    use weft_client::Builder;
     use weft_core::{
         account::Account,
         codec::Encode as _,
@@ -174,6 +173,7 @@ mod tests {
         time::Time,
         tx::{ContentType, NetworkId},
     };
+    use weft_device::Builder;
 
     use super::*;
 

@@ -7,7 +7,7 @@ use tokio::{
     net::TcpStream,
     time::{sleep, timeout},
 };
-use weft_client::host::machine_time;
+use weft_api::machine_time;
 use weft_gateway::{Gateway, live::LiveQuery};
 
 use crate::{

@@ -2,7 +2,7 @@
 
 use std::{fs, sync::Arc};
 
-use weft_client::host::{Attach, NewReading, NodeClient, Poster, Reading, names::PublishedName};
+use weft_api::{Attach, NewReading, NodeClient, Poster, Reading, names::PublishedName};
 use weft_core::{
     address::NetworkKind,
     device::AccountRef,

@@ -2,14 +2,12 @@
 
 use coap_lite::ResponseType;
 use rumqttc::v5::mqttbytes::v5::PubAckReason;
-use weft_client::{
-    host::{Authorities, ClientError, GatewayClient},
-    pairing::{
-        ClaimRequest, PAIRING_TIME, PairingResponder, PairingTopic, PresenceProof, decode_answer,
-    },
-};
+use weft_api::{Authorities, ClientError, GatewayClient};
 use weft_core::{
     codec::Encode as _, keys::HostVerifier, time::Time, tx::DeviceClaim, units::Sequence,
+};
+use weft_device::pairing::{
+    ClaimRequest, PAIRING_TIME, PairingResponder, PairingTopic, PresenceProof, decode_answer,
 };
 use weft_gateway::{Clock, Gateway};
 use weft_registry::OperatorToken;

@@ -1,6 +1,5 @@
 //! Restarts: each acknowledged message reaches the ledger exactly once.
 
-use weft_client::Builder;
 use weft_core::{
     address::Address,
     codec::Encode as _,
@@ -9,6 +8,7 @@ use weft_core::{
     tx::ContentType,
     units::Sequence,
 };
+use weft_device::Builder;
 
 use crate::support::{TestNetwork, final_receipt, post, readings, texts, unreachable_node};
 

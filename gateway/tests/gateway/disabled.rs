@@ -13,7 +13,7 @@ use axum::{
     response::Response,
 };
 use tokio::net::TcpListener;
-use weft_client::host::TimeQuery;
+use weft_api::TimeQuery;
 use weft_core::{
     device::DisableReason,
     tx::{DeviceOperation, KeyRotate},

@@ -2,10 +2,7 @@
 
 use std::{fs, sync::Arc};
 
-use weft_client::{
-    Builder,
-    host::{Attach, FinalOutcome, NewReading, NodeClient, Poster},
-};
+use weft_api::{Attach, FinalOutcome, NewReading, NodeClient, Poster};
 use weft_core::{
     address::{Address, NetworkKind},
     codec::Encode as _,
@@ -16,6 +13,7 @@ use weft_core::{
     tx::{ContentType, DeviceClaim, DeviceOperation, DeviceUpdate, GovernanceProposal, Payload},
     units::{Amount, Sequence},
 };
+use weft_device::Builder;
 use weft_node::{Clock, Node, config::Readers};
 use weft_testing::WAIT;
 

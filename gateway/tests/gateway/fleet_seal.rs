@@ -2,7 +2,7 @@
 
 use std::{fs, net::UdpSocket};
 
-use weft_client::host::Cursor;
+use weft_api::Cursor;
 use weft_core::{codec::Decode as _, tx::Transaction};
 use weft_gateway::config::SealMode;
 use weft_registry::PrivateDevices;

@@ -2,7 +2,7 @@
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use weft_client::host::NodeClient;
+use weft_api::NodeClient;
 use weft_gateway::Clock;
 
 use crate::support::{TestNetwork, get, post, readings, unreachable_node};

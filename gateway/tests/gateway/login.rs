@@ -2,10 +2,7 @@
 
 use coap_lite::ResponseType;
 use rumqttc::{Packet, v5::mqttbytes::v5::PubAckReason};
-use weft_client::{
-    host::{GatewayLogin, LoginError},
-    peer::{Credentials, Identity, Initiator, PeerError, Refusal, Responder, Target, Verifier},
-};
+use weft_api::{GatewayLogin, LoginError};
 use weft_core::{
     address::Address,
     codec::Encode as _,
@@ -14,6 +11,9 @@ use weft_core::{
     keys::HostVerifier,
     time::Span,
     tx::{DeviceOperation, KeyRotate},
+};
+use weft_device::peer::{
+    Credentials, Identity, Initiator, PeerError, Refusal, Responder, Target, Verifier,
 };
 use weft_gateway::{Clock, Config, Gateway};
 use weft_node::config::Readers;

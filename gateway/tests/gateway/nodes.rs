@@ -7,7 +7,7 @@ use tokio::{
     net::TcpListener,
     time::timeout,
 };
-use weft_client::host::NodeClient;
+use weft_api::NodeClient;
 use weft_core::keys::{HostKey, Scheme};
 use weft_gateway::{Clock, Gateway, hosted::Host};
 use weft_node::Clock as NodeClock;

@@ -1,8 +1,8 @@
 //! Offline devices: a body sealed days ago is delivered through another gateway.
 
-use weft_client::{
-    host::NodeClient,
-    tiny::{Clock as DeviceClock, Device, Flash, FlashError, RECORD_BYTES, SLOTS, Sealed},
+use weft_api::NodeClient;
+use weft_client::tiny::{
+    Clock as DeviceClock, Device, Flash, FlashError, RECORD_BYTES, SLOTS, Sealed,
 };
 use weft_core::{
     codec::Decode as _,

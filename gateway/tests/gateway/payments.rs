@@ -1,7 +1,6 @@
 //! Payments of devices: a transfer goes through the gateway, and its proof comes back in pieces.
 
 use reqwest::Response;
-use weft_client::Builder;
 use weft_core::{
     codec::{Decode as _, Encode as _},
     proof::Proof,
@@ -9,6 +8,7 @@ use weft_core::{
     tx::{ContentType, Output, Payload},
     units::{Amount, Sequence},
 };
+use weft_device::Builder;
 use weft_gateway::Gateway;
 use weft_node::{Clock, config::Readers};
 use weft_testing::WAIT;

@@ -9,7 +9,7 @@ use tokio::{
     task::yield_now,
     time::timeout,
 };
-use weft_client::{Builder, host::machine_time};
+use weft_api::machine_time;
 use weft_core::{
     address::{Address, NetworkKind},
     codec::{Decode as _, Encode as _},
@@ -20,6 +20,7 @@ use weft_core::{
     tx::{ContentType, NetworkId, StreamName},
     units::Sequence,
 };
+use weft_device::Builder;
 use weft_market::store::{FjallStore, StoreError};
 use weft_registry::{PrivateDevices, Token};
 use weft_sealed::access::{PrivateStore, PrivateStream};

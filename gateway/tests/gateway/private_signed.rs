@@ -4,12 +4,9 @@ use std::{fs, sync::Arc};
 
 use rumqttc::v5::mqttbytes::QoS;
 use serde_json::{Value, json};
-use weft_client::{
-    Builder,
-    host::{Cursor, NodeClient, machine_time},
-    tiny::journal::{
-        Geometry, Journal, JournalError, JournalFlash, Progress, Refusal, Sender, buffer_bytes,
-    },
+use weft_api::{Cursor, NodeClient, machine_time};
+use weft_client::tiny::journal::{
+    Geometry, Journal, JournalError, JournalFlash, Progress, Refusal, Sender, buffer_bytes,
 };
 use weft_core::{
     address::NetworkKind,
@@ -21,6 +18,7 @@ use weft_core::{
     tx::{self, ContentType, Output, SealedBody, StreamName},
     units::{Amount, Sequence},
 };
+use weft_device::Builder;
 use weft_formats::signed::{self, Mark};
 use weft_gateway::Gateway;
 use weft_market::seal;

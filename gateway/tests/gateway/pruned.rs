@@ -4,10 +4,7 @@ use std::{fs, sync::Arc};
 
 use serde_json::Value;
 use tokio::time::timeout;
-use weft_client::{
-    Builder,
-    host::{Attach, Poster},
-};
+use weft_api::{Attach, Poster};
 use weft_core::{
     account::Account,
     address::Address,
@@ -19,6 +16,7 @@ use weft_core::{
     tx::{ContentType, SealedBody, Transaction},
     units::Sequence,
 };
+use weft_device::Builder;
 use weft_gateway::{Clock, Gateway};
 use weft_storage::{Config, FjallStore, Store as _};
 use weft_testing::WAIT;

@@ -18,7 +18,7 @@ use tokio::{
     net::TcpStream,
     time::timeout,
 };
-use weft_client::host::machine_time;
+use weft_api::machine_time;
 use weft_gateway::{Clock, Gateway, config::AnonymousReaders};
 use weft_node::{
     Clock as NodeClock,

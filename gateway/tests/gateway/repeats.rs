@@ -5,7 +5,7 @@ use tokio::{
     net::{TcpStream, UdpSocket},
     time::timeout,
 };
-use weft_client::host::machine_time;
+use weft_api::machine_time;
 use weft_gateway::{Clock, Gateway};
 
 use crate::{

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, fs, sync::Arc};
 
-use weft_client::host::{Cursor, NodeClient};
+use weft_api::{Cursor, NodeClient};
 use weft_core::{
     codec::Decode as _, epoch::PROTOCOL_BUNDLES, market::batch::SealedBatch, tx::ContentType,
 };

@@ -5,7 +5,7 @@ use std::io::Read as _;
 use flate2::{Compression, bufread::GzEncoder};
 use serde_json::json;
 use tokio::io::AsyncWriteExt as _;
-use weft_client::host::content::decode;
+use weft_api::content::decode;
 use weft_core::tx::ContentType;
 
 use crate::{

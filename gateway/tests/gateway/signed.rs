@@ -3,7 +3,6 @@
 use futures_util::future::join_all;
 use rumqttc::{Packet, QoS};
 use serde_json::{Value, json};
-use weft_client::Builder;
 use weft_core::{
     codec::Encode as _,
     params::GAPS_MAX,
@@ -11,6 +10,7 @@ use weft_core::{
     tx::{ContentType, DeviceOperation, KeyRotate},
     units::Sequence,
 };
+use weft_device::Builder;
 use weft_gateway::{Clock, Gateway};
 use weft_node::config::Readers;
 use weft_testing::WAIT;

@@ -3,7 +3,7 @@
 use std::{net::SocketAddr, path::PathBuf, sync::Arc};
 
 use tempfile::TempDir;
-use weft_client::host::{Cursor, NodeClient, Reading};
+use weft_api::{Cursor, NodeClient, Reading};
 use weft_core::{
     committee::Committee,
     genesis::Genesis,

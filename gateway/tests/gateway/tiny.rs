@@ -6,7 +6,7 @@ use std::{
 };
 
 use data_encoding::HEXLOWER;
-use weft_client::host::NodeClient;
+use weft_api::NodeClient;
 use weft_core::{codec::Encode as _, tx::choose_parents};
 
 use crate::support::{TestNetwork, readings, texts};

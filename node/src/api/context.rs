@@ -15,7 +15,7 @@ use tokio::sync::broadcast::error::RecvError;
 use tokio::sync::{Semaphore, broadcast, watch};
 use tokio::task::spawn_blocking;
 use tokio::time::timeout_at;
-use weft_client::host::{Currency, TxStatus};
+use weft_api::{Currency, TxStatus};
 use weft_core::address::Address;
 use weft_core::digest::{BodyId, NodeId, TxId};
 use weft_core::genesis::Genesis;

@@ -9,8 +9,8 @@ pub(super) mod tx_status;
 
 use data_encoding::HEXLOWER;
 use serde::Serialize;
-use weft_client::host::{
-    self, BodyView, DecodedContent, ReadingView, TxDetails, TxStatus, payloads::MemberView,
+use weft_api::{
+    self as host, BodyView, DecodedContent, ReadingView, TxDetails, TxStatus, payloads::MemberView,
 };
 use weft_core::{
     address::NetworkKind,

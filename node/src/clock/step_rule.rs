@@ -8,7 +8,7 @@
 //! Trusted are the system clock at the start, a confirmation, and a ledger time that others caused.
 
 use serde::{Deserialize, Serialize};
-use weft_client::host::CLOCK_DIFFERENCE_MAX;
+use weft_api::CLOCK_DIFFERENCE_MAX;
 use weft_core::time::{Span, Time};
 
 /// Sum of the forward steps that a node follows without its operator.

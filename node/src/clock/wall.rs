@@ -17,7 +17,7 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
 use parking_lot::Mutex;
-use weft_client::host::CLOCK_DIFFERENCE_MAX;
+use weft_api::CLOCK_DIFFERENCE_MAX;
 use weft_core::committee::Committee;
 use weft_core::digest::NodeId;
 use weft_core::time::{Span, Time};

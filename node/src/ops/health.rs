@@ -2,7 +2,7 @@
 //!
 //! Invariant: each failed check names the cause and the next step.
 
-use weft_client::host::{Readiness, ReadinessCheck as Check};
+use weft_api::{Readiness, ReadinessCheck as Check};
 use weft_core::committee::{Author, Committee};
 use weft_core::digest::NodeId;
 use weft_core::machine::{

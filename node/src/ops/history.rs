@@ -12,7 +12,7 @@ use std::{
 
 use data_encoding::HEXLOWER;
 use serde::Serialize;
-use weft_client::host::machine_time;
+use weft_api::machine_time;
 use weft_core::{
     codec::Encode as _,
     commit::Signer,

@@ -17,7 +17,7 @@ use aws_lc_rs::constant_time::verify_slices_are_equal;
 use aws_lc_rs::digest::{SHA256, digest};
 use data_encoding::HEXLOWER;
 use serde::{Deserialize, Serialize};
-use weft_client::host::StreamPattern;
+use weft_api::StreamPattern;
 use weft_core::time::Time;
 use weft_keys::key_file::{KeyFileError, create_new};
 

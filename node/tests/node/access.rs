@@ -3,7 +3,7 @@
 use std::fs;
 
 use serde_json::json;
-use weft_client::host::{BodyView, NodeClient};
+use weft_api::{BodyView, NodeClient};
 use weft_core::{
     codec::{Decode as _, Encode as _},
     pow::Search,

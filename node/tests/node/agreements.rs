@@ -9,13 +9,10 @@ use futures_util::{StreamExt as _, TryStreamExt as _, future::join_all};
 use serde_json::json;
 use tokio::time::timeout;
 use wast::{Wat, parser};
-use weft_client::{
-    AttachPoint,
-    host::{
-        NodeClient,
-        agreements::{StepCursor, StepEvent},
-        attach_on_all_cores, machine_time,
-    },
+use weft_api::{
+    NodeClient,
+    agreements::{StepCursor, StepEvent},
+    attach_on_all_cores, machine_time,
 };
 use weft_core::{
     agreement::{Answer, CODE_BYTES_MAX, Effect, Level, Party, Pledge, Source, Spec, Step},
@@ -31,6 +28,7 @@ use weft_core::{
     },
     units::{Amount, Sequence},
 };
+use weft_device::AttachPoint;
 use weft_node::{
     Node,
     config::Readers,

@@ -5,7 +5,7 @@ use std::{assert_matches, collections::BTreeSet};
 use futures_util::StreamExt as _;
 use serde_json::{Value, json};
 use tokio::time::timeout;
-use weft_client::host::{BodyView, Cursor, EventFilter, EventKinds, NodeClient, NodeEvent};
+use weft_api::{BodyView, Cursor, EventFilter, EventKinds, NodeClient, NodeEvent};
 use weft_core::{
     agreement::MemberEvidence,
     codec::{Decode as _, Encode as _},

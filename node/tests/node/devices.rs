@@ -6,7 +6,7 @@ use data_encoding::BASE64URL_NOPAD;
 use futures_util::TryStreamExt as _;
 use serde_json::{Value, json};
 use tokio::time::timeout;
-use weft_client::host::{
+use weft_api::{
     Cursor, EventFilter, EventKinds, NodeClient, devices::TokenRequest, machine_time,
     names::PublishedName,
 };

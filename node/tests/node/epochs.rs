@@ -4,7 +4,7 @@ use std::{assert_matches, sync::Arc};
 
 use serde_json::{Value, json};
 use tokio::time::timeout;
-use weft_client::host::{Attach, NewReading, Poster, market::HttpLedger};
+use weft_api::{Attach, NewReading, Poster};
 use weft_core::{
     codec::{Decode as _, Encode as _},
     digest::{BodyId, TxId},
@@ -18,6 +18,7 @@ use weft_core::{
 use weft_keys::Seed;
 use weft_market::drive::Ledger as _;
 use weft_node::{Node, StopCause};
+use weft_trade::HttpLedger;
 
 use crate::support::{
     World,

@@ -2,7 +2,7 @@
 
 use futures_util::{Stream, StreamExt as _};
 use tokio::time::timeout;
-use weft_client::host::{ClientError, Cursor, EventFilter, EventKinds, NodeClient, NodeEvent};
+use weft_api::{ClientError, Cursor, EventFilter, EventKinds, NodeClient, NodeEvent};
 
 use crate::support::{
     World,

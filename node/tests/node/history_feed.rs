@@ -1,6 +1,6 @@
 //! The history feed: all transactions in ledger order, with the parts of their proofs.
 
-use weft_client::host::{
+use weft_api::{
     NodeClient,
     content::history::{HistoryCommit, HistoryPage, HistoryPosition},
 };

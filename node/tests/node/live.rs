@@ -6,12 +6,7 @@ use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
     net::TcpListener,
 };
-use weft_client::host::{
-    Attach, NodeClient, Poster,
-    market::{
-        HttpLedger, SaleDetails, SaleSettings, SaleStore, SellerEndpoint, SellerSite, StreamSale,
-    },
-};
+use weft_api::{Attach, NodeClient, Poster};
 use weft_core::{
     digest::BodyId,
     keys::{HostKey, Scheme},
@@ -22,6 +17,9 @@ use weft_core::{
 use weft_keys::Seed;
 use weft_market::drive::{Ledger as _, LedgerError, SellerServiceEvent};
 use weft_node::Node;
+use weft_trade::{
+    HttpLedger, SaleDetails, SaleSettings, SaleStore, SellerEndpoint, SellerSite, StreamSale,
+};
 
 use crate::support::{World, account::Account, http::Api};
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use weft_client::host::{Attach, NewReading, Poster};
+use weft_api::{Attach, NewReading, Poster};
 use weft_core::{
     account::Account as State,
     address::Address,

@@ -2,7 +2,7 @@
 
 use std::assert_matches;
 
-use weft_client::host::{
+use weft_api::{
     Readers,
     network::{RecoveryCommand, Trust, TrustError},
 };

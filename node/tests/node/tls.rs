@@ -6,7 +6,7 @@ use data_encoding::BASE64;
 use rcgen::{
     BasicConstraints, Certificate, CertificateParams, CertifiedIssuer, IsCa, KeyPair, date_time_ymd,
 };
-use weft_client::host::{Authorities, ClientError, NodeClient};
+use weft_api::{Authorities, ClientError, NodeClient};
 use weft_node::{Config, Node};
 
 use crate::support::World;

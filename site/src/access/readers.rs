@@ -6,7 +6,7 @@
 use std::{collections::VecDeque, sync::Arc};
 
 use parking_lot::Mutex;
-use weft_client::host::machine_time;
+use weft_api::machine_time;
 use weft_core::address::Address;
 use weft_gateway::hosted::{AccessRules, ReaderRequest, TokenGroup};
 use weft_registry::TokenHash;

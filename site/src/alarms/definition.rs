@@ -4,7 +4,7 @@
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use weft_client::host::StreamFilter;
+use weft_api::StreamFilter;
 use weft_sdk::{Error, SeriesSelector, Tags};
 use weft_text::labels;
 use weft_watch::{OpenAlarm, Rules};

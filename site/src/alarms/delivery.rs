@@ -5,7 +5,7 @@
 
 use std::{slice, time::Duration};
 
-use weft_client::host::webhook::FailedAttempt;
+use weft_api::webhook::FailedAttempt;
 use weft_core::time::Backoff;
 
 use super::{

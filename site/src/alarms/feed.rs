@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use weft_client::host::StreamOrigin;
+use weft_api::StreamOrigin;
 use weft_gateway::{hosted::QueueHandle, live::LiveQuery};
 use weft_registry::DeviceRecord;
 use weft_sdk::Error;

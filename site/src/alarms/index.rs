@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use weft_client::host::StreamFilter;
+use weft_api::StreamFilter;
 use weft_sdk::SeriesSelector;
 
 use super::definition::Definition;

@@ -16,7 +16,7 @@ use tokio::{
     time::timeout,
 };
 use tokio_rustls::TlsConnector;
-use weft_client::host::{content::foreign, webhook::FailedAttempt};
+use weft_api::{content::foreign, webhook::FailedAttempt};
 
 use super::{mail_tls, receiver::REPAIR_PAUSE};
 

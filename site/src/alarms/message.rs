@@ -6,7 +6,7 @@
 use std::{cmp::Reverse, collections::BTreeMap};
 
 use jiff::{Timestamp, civil::DateTime, tz::TimeZone};
-use weft_client::host::content::foreign;
+use weft_api::content::foreign;
 use weft_watch::{
     Event, Finding, Sensor, Side,
     webhook::{CHAT_BYTES_MAX, ChatMessage, Content, shorten},

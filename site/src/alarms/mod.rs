@@ -37,7 +37,7 @@ use std::collections::BTreeSet;
 
 use futures_util::future::join_all;
 use serde_json::{Value, json};
-use weft_client::host::machine_time;
+use weft_api::machine_time;
 use weft_registry::DeviceRecord;
 use weft_sdk::{Error, ErrorKind, site::credentials::LoginRole};
 use weft_text::format::exact_span;

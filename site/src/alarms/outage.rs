@@ -14,7 +14,7 @@ use std::{
 use futures_util::future::join_all;
 use jiff::tz::TimeZone;
 use tokio::time::{Instant, sleep, timeout};
-use weft_client::host::webhook::FailedAttempt;
+use weft_api::webhook::FailedAttempt;
 use weft_durable::DiskSpace;
 use weft_node::DiskLevel;
 

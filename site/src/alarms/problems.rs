@@ -9,7 +9,7 @@ use std::{
 };
 
 use tokio::time::Instant;
-use weft_client::host::codes;
+use weft_api::codes;
 use weft_gateway::hosted::next_tick;
 use weft_sdk::Error;
 use weft_text::format::date;

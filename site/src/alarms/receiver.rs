@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use weft_client::host::{
+use weft_api::{
     Authorities,
     webhook::{FailedAttempt, WebhookSecret, is_exposed},
 };

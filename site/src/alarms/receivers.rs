@@ -11,7 +11,7 @@ use std::{collections::BTreeMap, time::Duration};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use tokio::time::timeout;
-use weft_client::host::webhook::FailedAttempt;
+use weft_api::webhook::FailedAttempt;
 use weft_sdk::{Error, ErrorKind, site::credentials::LoginRole};
 use weft_text::labels::parse_name;
 use weft_watch::{Event, Finding, Report};

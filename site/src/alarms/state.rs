@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
-use weft_client::host::{StreamFilter, StreamOrigin};
+use weft_api::{StreamFilter, StreamOrigin};
 use weft_gateway::device::DeviceProblem;
 use weft_sdk::{Decoded, Error, ErrorKind, SeriesSelector, Tags};
 use weft_watch::{

@@ -3,7 +3,7 @@
 mod defaults;
 
 use serde_json::{Value, json};
-use weft_client::host::content::decode;
+use weft_api::content::decode;
 use weft_sdk::ContentType;
 use weft_watch::{Sample, incidents::Acknowledgement};
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use serde::Serialize;
-use weft_client::host::StreamOrigin;
+use weft_api::StreamOrigin;
 use weft_sdk::{Tags, site::sales::device_of};
 use weft_watch::{OpenAlarm, Rules, Sensor};
 

@@ -15,7 +15,7 @@ use axum::{
 use futures_util::stream;
 use serde::{Deserialize, Serialize};
 use tokio::{sync::mpsc, task::spawn_blocking};
-use weft_client::host::machine_time;
+use weft_api::machine_time;
 use weft_sdk::Error;
 
 use super::{Answer, JsonBody, Refusal};

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::{Json, extract::State};
 use serde::Deserialize;
 use tokio::task::spawn_blocking;
-use weft_client::host::{machine_time, network::NodeClocks};
+use weft_api::{machine_time, network::NodeClocks};
 use weft_core::time::Time;
 use weft_sdk::{Error, ErrorKind};
 use weft_text::format::date;

@@ -9,7 +9,7 @@ use axum::{
     extract::{Path, State},
 };
 use serde::Serialize;
-use weft_client::host::network::ProposalInfo;
+use weft_api::network::ProposalInfo;
 use weft_core::digest::{BodyId, NodeId};
 use weft_sdk::{
     Error, Notes,

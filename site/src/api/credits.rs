@@ -7,7 +7,7 @@ use axum::{
     extract::State,
     http::{HeaderMap, StatusCode},
 };
-use weft_client::host::machine_time;
+use weft_api::machine_time;
 use weft_registry::TokenHash;
 use weft_sdk::{
     Error,

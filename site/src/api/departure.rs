@@ -3,7 +3,7 @@
 //! Invariant: a link ends without a confirmation only if it strands nothing but units that this
 //! site has given as a start, and that have no price.
 
-use weft_client::host::Currency;
+use weft_api::Currency;
 use weft_core::{
     agreement::{Member as Role, Status},
     units::Amount,

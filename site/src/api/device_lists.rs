@@ -11,7 +11,7 @@ use std::{
 
 use axum::{Extension, Json, extract::State};
 use tokio::{task::spawn_blocking, time::Instant};
-use weft_client::host::{machine_time, names::PublishedName};
+use weft_api::{machine_time, names::PublishedName};
 use weft_core::{device::AccountRef, market::terms::offer_bond, units::Amount};
 use weft_registry::{
     Claim, DeviceFiles, DeviceName, NamedEntry, NewEntry, PrivateDevices, Registry, add_entries,

@@ -15,7 +15,7 @@ use axum::{
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use serde::Serialize;
 use tokio::task::spawn_blocking;
-use weft_client::host::{
+use weft_api::{
     content::{
         table::{CellStyle, FIELDS_MAX, WIDE_COLUMNS},
         transfer::{self, CSV_COLUMNS, JsonContent, LINES_END, LINES_HEAD, LineWriter},

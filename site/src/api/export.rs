@@ -14,7 +14,7 @@ use axum::{
     response::Response,
 };
 use serde::Deserialize;
-use weft_client::host::{
+use weft_api::{
     ReadRights, SeriesParams, StreamFilter, codes,
     content::{
         table::{CellStyle, WIDE_COLUMNS, parse_columns},

@@ -1,6 +1,6 @@
 //! Grants of a share or a link: checks their terms, and passes them to the owner's signer.
 
-use weft_client::host::{codes, machine_time};
+use weft_api::{codes, machine_time};
 use weft_core::{
     address::Address,
     device::{AccountRef, Actions, Receiver, Rights, Scope},

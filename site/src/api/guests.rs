@@ -13,7 +13,7 @@ use axum::{
 };
 use serde::Serialize;
 use tokio::time::sleep;
-use weft_client::host::{commands::EXPIRY_DEFAULT, machine_time};
+use weft_api::{commands::EXPIRY_DEFAULT, machine_time};
 use weft_core::{
     address::Address,
     device::{Grant, Scope},

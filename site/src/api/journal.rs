@@ -11,7 +11,7 @@ use axum::{
 };
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use serde::Deserialize;
-use weft_client::host::{
+use weft_api::{
     content::transfer::LINES_END,
     machine_time,
     time_text::{self, TimeZone},

@@ -7,7 +7,7 @@ use axum::{
     extract::{Path, State},
 };
 use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
-use weft_client::host::commands::{CommandQuery, CommandRequest};
+use weft_api::commands::{CommandQuery, CommandRequest};
 use weft_core::{codec::Encode as _, digest::BodyId, keys::Sign as _};
 use weft_keys::{Key, genesis_file};
 use weft_sdk::{

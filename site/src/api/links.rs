@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use axum::{Extension, Json, extract::State};
-use weft_client::host::machine_time;
+use weft_api::machine_time;
 use weft_sdk::{
     Error,
     site::{

@@ -8,7 +8,7 @@ use axum::{
 };
 use data_encoding::HEXLOWER;
 use serde::Deserialize;
-use weft_client::host::machine_time;
+use weft_api::machine_time;
 use weft_registry::TokenHash;
 use weft_sdk::{
     Error,

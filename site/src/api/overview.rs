@@ -13,7 +13,7 @@ use axum::{
     extract::{Path, Query, State, rejection::QueryRejection},
 };
 use serde::{Deserialize, Serialize};
-use weft_client::host::machine_time;
+use weft_api::machine_time;
 use weft_gateway::shared::SharedDevice;
 use weft_registry::{CommandDefinition, CommandName, DeviceRecord};
 use weft_sdk::{

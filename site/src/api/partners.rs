@@ -9,7 +9,7 @@ use axum::{
     extract::{Path, Query, State, rejection::QueryRejection},
 };
 use serde::Deserialize;
-use weft_client::host::machine_time;
+use weft_api::machine_time;
 use weft_registry::{DeviceFiles, TokenHash, parse_address};
 use weft_sdk::{
     Error, ErrorKind,

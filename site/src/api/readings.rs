@@ -13,7 +13,7 @@ use axum::{
 use futures_util::{Stream, StreamExt as _, TryFutureExt as _, future::try_join, stream};
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
-use weft_client::host::{
+use weft_api::{
     SeriesParams, StreamFilter, StreamOrigin, content::signed::Route, machine_time,
     series::Selector,
 };

@@ -6,7 +6,7 @@ use axum::{
     Json,
     extract::{Path, State},
 };
-use weft_client::host::machine_time;
+use weft_api::machine_time;
 use weft_core::{
     address::Address,
     device::{Grant, Receiver},

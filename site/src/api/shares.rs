@@ -10,7 +10,7 @@ use axum::{
 };
 use serde::Deserialize;
 use tokio::time::timeout;
-use weft_client::host::machine_time;
+use weft_api::machine_time;
 use weft_core::{
     device::{Actions, Grant, GrantState, Receiver, Rights},
     time::Time,

@@ -3,7 +3,7 @@
 //! Invariants: no default amount is paid once a unit has a price. No site gets a second starting
 //! balance, whatever its ticket names.
 
-use weft_client::host::machine_time;
+use weft_api::machine_time;
 use weft_sdk::Error;
 
 use crate::{access::OpenCode, join::JoinCard, members::Roster, site::Site};

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State};
-use weft_client::host::machine_time;
+use weft_api::machine_time;
 use weft_durable::DiskSpace;
 use weft_sdk::{
     Error,

@@ -6,7 +6,7 @@ use axum::{
     Extension, Json,
     extract::{Path, State},
 };
-use weft_client::host::machine_time;
+use weft_api::machine_time;
 use weft_node::tokens::{ReaderToken, Scope, TokenFileError, TokenName, TokenStore};
 use weft_sdk::{
     Error, ErrorKind,

@@ -12,7 +12,7 @@ use std::{
 
 use serde::Serialize;
 use tempfile::TempDir;
-use weft_client::host::machine_time;
+use weft_api::machine_time;
 use weft_core::time::Time;
 use weft_gateway::GatewayFiles;
 use weft_sdk::{Error, market::restores};

@@ -10,7 +10,7 @@ use std::{
 
 use tar::{Builder, EntryType, Header};
 use tempfile::NamedTempFile;
-use weft_client::host::machine_time;
+use weft_api::machine_time;
 use weft_durable::{OpenFiles, SnapshotEntry, snapshot_files};
 use weft_sdk::{Error, market::folders};
 use weft_text::files::canonical_path;

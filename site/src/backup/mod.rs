@@ -26,7 +26,7 @@ use tokio::{
     task::spawn_blocking,
     time::{sleep, timeout},
 };
-use weft_client::host::machine_time;
+use weft_api::machine_time;
 use weft_core::time::Time;
 use weft_gateway::{GatewayFiles, hosted::purge_stopped};
 use weft_registry::OperatorToken;

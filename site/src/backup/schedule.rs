@@ -11,7 +11,7 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 use tokio::{sync::oneshot, task::spawn_blocking};
-use weft_client::host::machine_time;
+use weft_api::machine_time;
 use weft_durable::DiskSpace;
 use weft_node::DiskLevel;
 use weft_sdk::Error;

@@ -11,7 +11,7 @@
 mod book;
 
 use serde_json::{Value, json};
-use weft_client::host::machine_time;
+use weft_api::machine_time;
 use weft_core::tx::Body;
 use weft_registry::parse_address;
 use weft_sdk::{

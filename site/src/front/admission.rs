@@ -10,7 +10,7 @@ use axum::{
     response::{IntoResponse as _, Response},
 };
 use serde_json::{Map, Value, json};
-use weft_client::host::{ProblemReason, codes, machine_time};
+use weft_api::{ProblemReason, codes, machine_time};
 use weft_gateway::hosted::{AnonymousRequest, PlainPorts as _, is_device_query, presented_token};
 use weft_node::Visitor;
 use weft_registry::{OperatorToken, TokenHash, parse_address};

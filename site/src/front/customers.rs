@@ -10,7 +10,7 @@ use axum::{
     response::{IntoResponse as _, Response},
 };
 use serde_json::json;
-use weft_client::host::{codes, statement::StatementQuery};
+use weft_api::{codes, statement::StatementQuery};
 use weft_core::{
     address::Address,
     codec::Decode as _,

@@ -3,7 +3,7 @@
 use std::{path::Path, sync::Arc};
 
 use tokio::task::spawn_blocking;
-use weft_client::host::{NodeClient, codes};
+use weft_api::{NodeClient, codes};
 use weft_core::{
     address::Address,
     commit::Leaf,

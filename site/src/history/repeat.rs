@@ -11,7 +11,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use weft_client::host::{
+use weft_api::{
     Attach, ClientError, Cursor, FinalOutcome, NodeClient, Poster, TxOutcome, machine_time,
 };
 use weft_core::{

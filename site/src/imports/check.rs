@@ -5,7 +5,7 @@ use std::{
     fs::File,
 };
 
-use weft_client::host::{
+use weft_api::{
     content::{
         check::{TimeError, check_time},
         decode,

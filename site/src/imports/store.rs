@@ -5,7 +5,7 @@
 use std::{collections::BTreeSet, mem, ops::Range, sync::Arc};
 
 use tokio::task::spawn_blocking;
-use weft_client::host::{
+use weft_api::{
     content::{Decoded, decode},
     machine_time,
 };

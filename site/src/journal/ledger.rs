@@ -7,7 +7,7 @@
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use weft_client::host::{BodyView, Cursor, HistoryEntry, LedgerAccount, TxOutcome, machine_time};
+use weft_api::{BodyView, Cursor, HistoryEntry, LedgerAccount, TxOutcome, machine_time};
 use weft_core::{
     address::Address,
     codec::Decode as _,

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use serde_json::Value;
-use weft_client::host::content::table::CellStyle;
+use weft_api::content::table::CellStyle;
 use weft_text::format::date;
 
 use super::{Entry, ListedEntry};

@@ -7,7 +7,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use data_encoding::{BASE64, HEXLOWER};
 use serde::{Deserialize, Serialize};
-use weft_client::host::FixedPeer;
+use weft_api::FixedPeer;
 use weft_core::{
     codec::{Decode as _, Encode as _},
     digest::{Hasher, KeyId, NodeId},

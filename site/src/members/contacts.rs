@@ -17,9 +17,9 @@ use tokio::{
     task::{JoinSet, spawn_blocking},
     time::{Instant, sleep, sleep_until, timeout},
 };
-use weft_client::host::market::BuyerEndpoint;
 use weft_core::{digest::NodeId, message::PeerAddress, time::Backoff};
 use weft_node::Connection;
+use weft_trade::BuyerEndpoint;
 
 use super::{
     Network, Version,

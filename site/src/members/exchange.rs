@@ -18,7 +18,7 @@ use tokio::{
     task::JoinSet,
     time::{Instant, timeout},
 };
-use weft_client::host::machine_time;
+use weft_api::machine_time;
 use weft_core::{digest::NodeId, time::Time};
 use weft_node::{AlpnConnection, AlpnListener, Connection};
 

@@ -34,7 +34,7 @@ use std::{
 
 use parking_lot::Mutex;
 use tokio::sync::watch;
-use weft_client::host::Currency;
+use weft_api::Currency;
 use weft_core::{address::NetworkKind, digest::NodeId, genesis::Genesis, keys::Sign as _};
 use weft_node::SitePeers;
 use weft_registry::TokenHash;

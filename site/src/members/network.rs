@@ -12,7 +12,7 @@ use tokio::{
     task::JoinSet,
     time::sleep,
 };
-use weft_client::host::{NodeClient, machine_time};
+use weft_api::{NodeClient, machine_time};
 use weft_core::{
     digest::{KeyId, NodeId},
     machine::SubmissionStatus,

@@ -16,11 +16,12 @@ use std::{
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use serde::{Deserialize, Serialize};
 use tokio::{net::TcpStream, time::timeout};
-use weft_client::host::{Authorities, GatewayClient, market::BuyerEndpoint};
+use weft_api::{Authorities, GatewayClient};
 use weft_core::{digest::NodeId, message::PeerAddress};
 use weft_market::drive::Dial as _;
 use weft_sdk::site::code::fingerprint;
 use weft_text::format::url_host;
+use weft_trade::BuyerEndpoint;
 
 use super::{
     ALPN, Member, Network,

@@ -12,7 +12,7 @@ use tokio::{
     sync::{Mutex, MutexGuard},
     task::spawn_blocking,
 };
-use weft_client::host::{Chain, ClientError, FinalOutcome, Poster, codes};
+use weft_api::{Chain, ClientError, FinalOutcome, Poster, codes};
 use weft_core::{
     address::Address,
     device::AccountRef,

@@ -10,7 +10,7 @@
 use std::time::Duration;
 
 use tokio::time::sleep;
-use weft_client::host::{codes, machine_time};
+use weft_api::{codes, machine_time};
 use weft_core::{
     address::Address,
     digest::BodyId,

@@ -14,9 +14,7 @@ use std::{
 
 use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
-use weft_client::host::{
-    BodyView, Cursor, HistoryEntry, LedgerAccount, TxOutcome, codes, machine_time,
-};
+use weft_api::{BodyView, Cursor, HistoryEntry, LedgerAccount, TxOutcome, codes, machine_time};
 use weft_core::{
     codec::Decode as _,
     digest::{BodyId, KeyId},

@@ -33,10 +33,7 @@ use tokio::{
     sync::{Mutex, MutexGuard, Notify, OnceCell, watch},
     time::{Instant, sleep, timeout},
 };
-use weft_client::{
-    Builder,
-    host::{self, Attach, Finding, Poster, codes, machine_time},
-};
+use weft_api::{self as host, Attach, Finding, Poster, codes, machine_time};
 use weft_core::{
     digest::BodyId,
     keys::Sign as _,
@@ -44,6 +41,7 @@ use weft_core::{
     tx::{Body, Payload, SealedBody},
     units::Sequence,
 };
+use weft_device::Builder;
 use weft_gateway::hosted::Rewind;
 use weft_registry::parse_address;
 use weft_sdk::{

@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep, timeout};
-use weft_client::host::machine_time;
+use weft_api::machine_time;
 use weft_core::time::Time;
 use weft_sdk::{
     Error,

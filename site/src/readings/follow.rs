@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
-use weft_client::host::{
+use weft_api::{
     FeedEvent, FinalReadings, LedgerCursor, StreamOrigin, codes, content::signed::SeenReadings,
 };
 use weft_core::tx::ContentType;

@@ -26,7 +26,7 @@ use std::{
 };
 
 use serde::Deserialize;
-use weft_client::host::ReadRights;
+use weft_api::ReadRights;
 use weft_gateway::{
     live::{LiveError, LiveQuery, LiveRow},
     local::{LocalReadings, LocalStream},

@@ -6,7 +6,7 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use futures_util::future::BoxFuture;
-use weft_client::host::{FinalReading, NameScope, SeriesFilter, TimeQuery};
+use weft_api::{FinalReading, NameScope, SeriesFilter, TimeQuery};
 use weft_core::time::Time;
 use weft_gateway::{live::LiveQuery, local::LocalReadings, shared::SharedDevice};
 use weft_registry::DeviceRecord;

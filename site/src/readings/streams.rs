@@ -5,7 +5,7 @@ use std::{
     vec,
 };
 
-use weft_client::host::{
+use weft_api::{
     FinalReading, NameScope, ReadRights, Resolution, StreamFilter, StreamOrigin, StreamPattern,
     StreamSummary,
 };

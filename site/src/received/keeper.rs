@@ -11,7 +11,7 @@ use tokio::{
     task::{AbortHandle, JoinSet},
     time::Instant,
 };
-use weft_client::host::{NameScope, StreamPattern, content::signed::Demand, machine_time};
+use weft_api::{NameScope, StreamPattern, content::signed::Demand, machine_time};
 use weft_core::{digest::BodyId, tx::StreamName};
 use weft_gateway::shared::SharedDevice;
 use weft_sdk::{Error, query::is_sealed, site::api::CopyState};

@@ -6,7 +6,7 @@ use std::{
 };
 
 use tokio::time::Instant;
-use weft_client::host::{FixedPeer, names::PublishedName};
+use weft_api::{FixedPeer, names::PublishedName};
 use weft_core::{
     device::{AccountRef, Actions, Grant},
     digest::BodyId,

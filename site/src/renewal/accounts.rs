@@ -8,7 +8,7 @@ use std::{
     sync::Arc,
 };
 
-use weft_client::host::{Attach, Poster, machine_time};
+use weft_api::{Attach, Poster, machine_time};
 use weft_core::{address::Address, digest::KeyId, tx::SealedBody, units::Sequence};
 use weft_sdk::{
     ChangeResult, Error, ErrorKind,

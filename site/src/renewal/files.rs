@@ -10,7 +10,7 @@ use std::{
 };
 
 use data_encoding::HEXLOWER;
-use weft_client::host::machine_time;
+use weft_api::machine_time;
 use weft_core::{
     address::NetworkKind,
     digest::{KeyId, NodeId},

@@ -1,7 +1,7 @@
 //! Plan of a renewal: the secrets that it replaces, its effects, and what it cannot take back.
 
 use serde::{Deserialize, Serialize};
-use weft_client::host::codes;
+use weft_api::codes;
 use weft_core::keys::Sign as _;
 use weft_gateway::GatewayFiles;
 use weft_sdk::{Error, ErrorKind, account::address_of};

@@ -14,7 +14,7 @@ mod tests;
 
 use std::{collections::BTreeMap, io, path::PathBuf, sync::Arc};
 
-use weft_client::host::machine_time;
+use weft_api::machine_time;
 use weft_core::{
     address::{Address, NetworkKind},
     device::Grant,

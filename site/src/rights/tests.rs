@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use proptest::prelude::*;
-use weft_client::host::{StreamFilter, StreamPattern};
+use weft_api::{StreamFilter, StreamPattern};
 use weft_registry::{Claim, Claims, Device, DeviceName, Profiles, Registry, TokenHash};
 use weft_sdk::site::rights::RightKind;
 

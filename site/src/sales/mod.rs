@@ -15,7 +15,7 @@ mod stream;
 use std::{collections::BTreeMap, sync::Arc};
 
 use tokio::sync::{Notify, watch};
-use weft_client::host::machine_time;
+use weft_api::machine_time;
 use weft_sdk::{
     Error,
     market::pattern_sale::STREAMS_MAX,

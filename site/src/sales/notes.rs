@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use weft_client::host::machine_time;
+use weft_api::machine_time;
 use weft_core::tx::StreamName;
 use weft_sdk::{Notes, market};
 

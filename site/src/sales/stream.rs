@@ -8,13 +8,13 @@ use tokio::{
     sync::{Semaphore, SemaphorePermit, watch},
     time::{sleep, timeout},
 };
-use weft_client::host::market::SaleDetails;
 use weft_core::{outcome::Outcome, time::Backoff, tx::StreamName};
 use weft_gateway::hosted::next_tick;
 use weft_sdk::{
     Error, ErrorKind, Sale, SellOptions, Seller,
     market::{OFFER_EXPIRED, pattern_sale::PatternSource},
 };
+use weft_trade::SaleDetails;
 
 use super::{StreamProgress, await_set, notes::NOTES, stored::StoredSale};
 use crate::{

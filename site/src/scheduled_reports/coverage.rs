@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use weft_client::host::StreamFilter;
+use weft_api::StreamFilter;
 use weft_sdk::{Error, ErrorKind, Tags};
 
 use super::state::{BoundValue, ReportedValue, Schedule};

@@ -3,7 +3,7 @@
 //! Invariant: an e-mail has readings only of the sensors that are values of its schedule. A proof
 //! cannot leave out a reading, so a report whose proof has another sensor goes without it.
 
-use weft_client::host::content::foreign;
+use weft_api::content::foreign;
 use weft_report::{Report, log::Log};
 use weft_sdk::Tags;
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use jiff::tz::TimeZone;
 use tokio::time::Instant;
-use weft_client::host::machine_time;
+use weft_api::machine_time;
 
 use super::state::{Progress, Schedule, Schedules};
 use crate::site::Site;

@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use weft_client::host::content::foreign;
+use weft_api::content::foreign;
 use weft_report::text::counted;
 
 use super::state::{BoundValue, Delivery, Destination, Schedules};

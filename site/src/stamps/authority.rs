@@ -3,7 +3,7 @@
 //! Invariant: no error has more of the URL than its origin, because the rest can be a secret.
 
 use serde::{Deserialize, Serialize};
-use weft_client::host::{Authorities, webhook::WebhookEndpoint};
+use weft_api::{Authorities, webhook::WebhookEndpoint};
 use weft_sdk::{Error, ErrorKind, site::stamps::NewAuthority};
 use weft_stamp::{ANSWER_BYTES_MAX, Batch, Request, StampError, StoredStamp, TrustedAuthorities};
 

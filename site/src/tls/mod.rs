@@ -10,7 +10,7 @@ mod tests;
 
 use std::{net::IpAddr, time::Duration};
 
-use weft_client::host::{Authorities, machine_time};
+use weft_api::{Authorities, machine_time};
 use weft_sdk::Error;
 use weft_text::format::date;
 use weft_tls::{CertificateFiles, ServedCertificate, SiteCertificates};

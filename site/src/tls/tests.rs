@@ -11,7 +11,7 @@ use tokio::{
     net::TcpListener,
     sync::watch,
 };
-use weft_client::host::{GatewayClient, SiteRequest};
+use weft_api::{GatewayClient, SiteRequest};
 use weft_tls::{Client, ConnectionHandler, ConnectionLimits, ConnectionSlots};
 
 use super::{

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use weft_client::host::{StreamFilter, content::foreign};
+use weft_api::{StreamFilter, content::foreign};
 use weft_sdk::{Error, Tags};
 
 /// Maximum length of a name or a word, and of a unit, in characters.

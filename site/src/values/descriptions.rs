@@ -8,7 +8,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
 };
 
-use weft_client::host::{StreamFilter, content::NamedValue, series::Selector};
+use weft_api::{StreamFilter, content::NamedValue, series::Selector};
 use weft_registry::Profiles;
 use weft_sdk::{Tags, site::sales::device_of};
 use weft_watch::has_state;

@@ -2,7 +2,7 @@
 //!
 //! Invariant: no guess states a unit or a meaning, because a report would repeat a wrong one.
 
-use weft_client::host::content::NamedValue;
+use weft_api::content::NamedValue;
 
 use super::api::ValueKind;
 

@@ -1,6 +1,6 @@
 //! Newest readings: one for each series of some streams, from the reading service.
 
-use weft_client::host::content::NamedValue;
+use weft_api::content::NamedValue;
 use weft_gateway::live::LiveQuery;
 use weft_sdk::{Error, site::rows::SiteRow};
 

@@ -91,7 +91,7 @@ pub(crate) async fn answer(
     grants.retain(|grant| {
         grant.giver == owner
             && is_share(grant)
-            && !grant.is_over(weft_client::host::machine_time())
+            && !grant.is_over(weft_api::machine_time())
             && grant.rights.actions.includes(Actions::READ)
             && !access.is_suspended(&grant.id.to_string())
     });

@@ -6,7 +6,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use parking_lot::Mutex;
 use tokio::time::Instant;
-use weft_client::host::{content::NamedValue, machine_time, series::Selector};
+use weft_api::{content::NamedValue, machine_time, series::Selector};
 use weft_gateway::live::LiveQuery;
 use weft_sdk::{Decoded, Error, Tags};
 
@@ -259,7 +259,7 @@ impl Recent {
 
 #[cfg(test)]
 mod tests {
-    use weft_client::host::content::decode;
+    use weft_api::content::decode;
     use weft_sdk::ContentType;
 
     use super::*;

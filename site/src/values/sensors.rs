@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
-use weft_client::host::content::NamedValue;
+use weft_api::content::NamedValue;
 use weft_sdk::Tags;
 
 use super::{

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use serde::Serialize;
-use weft_client::host::content::NamedValue;
+use weft_api::content::NamedValue;
 use weft_registry::{CommandDefinition, CommandName};
 use weft_watch::has_state;
 

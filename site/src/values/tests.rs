@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use proptest::prelude::*;
 use serde_json::{Value, json};
-use weft_client::host::content::{NamedValue, decode};
+use weft_api::content::{NamedValue, decode};
 use weft_core::tx::ContentType;
 use weft_gateway::hosted::FieldVisitor as _;
 use weft_sdk::{SellOptions, Tags};

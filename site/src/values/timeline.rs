@@ -8,7 +8,7 @@ use std::{
 };
 
 use serde::Serialize;
-use weft_client::host::content::NamedValue;
+use weft_api::content::NamedValue;
 use weft_gateway::hosted::FieldVisitor;
 
 use super::ShownValue;

@@ -6,7 +6,7 @@
 use std::{collections::BTreeSet, ptr, time::Duration};
 
 use tokio::time::timeout;
-use weft_client::host::{derived::Field, series::Selector};
+use weft_api::{derived::Field, series::Selector};
 use weft_core::{address::Address, agreement::Member, digest::BodyId};
 use weft_gateway::live::LiveQuery;
 use weft_registry::parse_address;

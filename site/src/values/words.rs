@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
-use weft_client::host::content::NamedValue;
+use weft_api::content::NamedValue;
 use weft_sdk::Error;
 use weft_watch::has_state;
 

@@ -4,7 +4,7 @@
 
 use jiff::Timestamp;
 use serde_json::{Map, Value, json};
-use weft_client::host::{
+use weft_api::{
     Authorities,
     webhook::{WebhookEndpoint, WebhookSecret},
 };

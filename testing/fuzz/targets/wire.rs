@@ -2,8 +2,8 @@
 
 #![no_main]
 
-use weft_client::peer::fuzz as peer;
 use weft_core::fuzz;
+use weft_device::peer::fuzz as peer;
 use weft_market::fuzz as market;
 
 libfuzzer_sys::fuzz_target!(|data: &[u8]| check(data));

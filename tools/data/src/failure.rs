@@ -2,7 +2,7 @@
 
 use std::{fmt::Display, io, process::ExitCode};
 
-use weft_client::host::{ClientError, codes};
+use weft_api::{ClientError, codes};
 
 use crate::output::Output;
 

@@ -3,7 +3,7 @@
 use std::io::{self, Write as _};
 
 use serde_json::{Value, json};
-use weft_client::host::time_text::{self, TimeZone};
+use weft_api::time_text::{self, TimeZone};
 use weft_core::time::Time;
 use weft_formats::foreign;
 

@@ -6,7 +6,7 @@ use rustls::{
     ClientConfig, RootCertStore,
     pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _},
 };
-use weft_client::host::Authorities;
+use weft_api::Authorities;
 use weft_job::{CREDENTIALS_FILE, Remote, parse_credentials};
 
 use crate::failure::Failure;

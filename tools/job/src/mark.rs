@@ -4,7 +4,7 @@
 //! An index alone would then skip final data.
 
 use serde::{Deserialize, Serialize};
-use weft_client::host::{ClientError, Finality, NodeClient};
+use weft_api::{ClientError, Finality, NodeClient};
 use weft_core::commit::CommitRecord;
 
 /// Hexadecimal digits of an id that a mark keeps. As a number, they stay exact in any JSON tool.

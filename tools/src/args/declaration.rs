@@ -1,6 +1,6 @@
 //! Options that declare the tags and the record names of payloads.
 
-use weft_client::host::content::series::Declaration;
+use weft_api::content::series::Declaration;
 use weft_registry::InputSettings;
 
 use crate::failure::Failure;

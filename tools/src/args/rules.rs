@@ -1,7 +1,7 @@
 //! Arguments that say when readings raise an alarm.
 
 use clap::ArgGroup;
-use weft_client::host::time_text;
+use weft_api::time_text;
 use weft_sdk::Tags;
 use weft_site::alarms::Definition;
 use weft_watch::Rules;

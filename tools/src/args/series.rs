@@ -1,7 +1,7 @@
 //! Arguments that select series by tags and fields.
 
 use clap::builder::NonEmptyStringValueParser;
-use weft_client::host::{
+use weft_api::{
     content::table,
     series::{Selector, Tags, TagsError},
 };

@@ -1,6 +1,6 @@
 //! Arguments of `weft read` and `weft export` that summarise series per interval.
 
-use weft_client::host::series::Interval;
+use weft_api::series::Interval;
 
 /// Arguments that replace readings by statistics of their series.
 #[derive(Debug, clap::Args)]

@@ -4,7 +4,7 @@ use std::{path::PathBuf, time::Duration};
 
 use serde_json::json;
 use tokio::time::timeout;
-use weft_client::host::DEFAULT_NODES;
+use weft_api::DEFAULT_NODES;
 use weft_core::address::NetworkKind;
 
 use crate::{

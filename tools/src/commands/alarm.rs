@@ -1,7 +1,7 @@
 //! `weft alarm`: adds, changes, lists, tests and removes the alarm rules of a site.
 
 use serde_json::{Value, json};
-use weft_client::host::content::foreign;
+use weft_api::content::foreign;
 use weft_sdk::{Error, ErrorKind, Settings, Tags, site::SiteClient};
 use weft_site::alarms::{
     Definition, ListedAlarm, ListedReminders, ListedRule, NamedReceiver, NewRule, Pause, Receiver,

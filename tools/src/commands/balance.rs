@@ -1,6 +1,6 @@
 //! `weft balance`: prints the balance and the locks of an account as of the last commit.
 
-use weft_client::host::{
+use weft_api::{
     Account,
     locks::{AccountLocks, Lock, LockKind},
 };

@@ -4,7 +4,7 @@
 
 use std::path::PathBuf;
 
-use weft_client::host::network::{AcceptClock, NodeClocks};
+use weft_api::network::{AcceptClock, NodeClocks};
 use weft_core::time::Time;
 use weft_node::Config;
 use weft_text::format::{date, span};

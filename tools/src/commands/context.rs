@@ -4,7 +4,7 @@ use std::{fs, path::PathBuf};
 
 use clap::builder::{PossibleValuesParser, TypedValueParser as _};
 use serde_json::json;
-use weft_client::host::{Authorities, NodeClient};
+use weft_api::{Authorities, NodeClient};
 use weft_core::address::NetworkKind;
 use weft_sdk::{
     Settings,

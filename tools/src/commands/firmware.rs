@@ -9,13 +9,7 @@ use std::{
 };
 
 use serde_json::json;
-use weft_client::{
-    host::{machine_time, time_text::parse_span},
-    offline::{
-        FirmwarePolicy, Freshness, ImageParts, Manifest, OfflineError, PART_BYTES, PARTS_MAX,
-        ReleaseName,
-    },
-};
+use weft_api::{machine_time, time_text::parse_span};
 use weft_core::{
     address::Address,
     codec::Encode as _,
@@ -23,6 +17,10 @@ use weft_core::{
     epoch::PROTOCOL_RECOVERY,
     keys::HostVerifier,
     time::{Span, Time},
+};
+use weft_device::offline::{
+    FirmwarePolicy, Freshness, ImageParts, Manifest, OfflineError, PART_BYTES, PARTS_MAX,
+    ReleaseName,
 };
 use weft_sdk::{
     Error, addresses,

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use weft_client::host::StreamFilter;
+use weft_api::StreamFilter;
 use weft_job::{Forward, Task};
 
 use crate::{

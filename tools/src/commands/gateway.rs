@@ -15,7 +15,7 @@ use std::{
 };
 
 use serde_json::json;
-use weft_client::host::FixedPeer;
+use weft_api::FixedPeer;
 use weft_core::{address::NetworkKind, keys::Sign as _};
 use weft_gateway::{Addresses, Config, Gateway, GatewayFiles, config::SealMode, hosted::Host};
 use weft_node::config::LogConfig;

@@ -3,7 +3,7 @@
 use std::{fs, path::PathBuf};
 
 use serde::Serialize;
-use weft_client::host::{
+use weft_api::{
     BodyView, ClientError, NodeClient, ReadingView, TxDetails, codes,
     content::{Decoded, decode, foreign},
 };
@@ -198,7 +198,7 @@ fn describe_payload(content: &BodyView, decoded: &[Decoded]) -> (String, String)
             (about, content.or(one_line(text)).or(data.clone()).unwrap_or_default())
         }
         BodyView::Transfer { outputs, text, data } => {
-            let line = |output: &weft_client::host::TransferOutput| {
+            let line = |output: &weft_api::TransferOutput| {
                 format!("pays         {} to {}\n", output.amount, labelled(&output.to))
             };
             (

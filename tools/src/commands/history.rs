@@ -11,9 +11,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use serde::Serialize;
-use weft_client::host::{
-    BodyView, ClientError, Cursor, HistoryEntry, IncomingTransfer, NodeClient, Page,
-};
+use weft_api::{BodyView, ClientError, Cursor, HistoryEntry, IncomingTransfer, NodeClient, Page};
 use weft_core::statement::Cause;
 use weft_core::units::Sequence;
 use weft_sdk::{Client, StatementEntry};

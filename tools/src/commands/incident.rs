@@ -1,6 +1,6 @@
 //! `weft incident`: lists, shows and acknowledges the incidents of a site. Each is one request.
 
-use weft_client::host::{
+use weft_api::{
     content::foreign,
     machine_time,
     time_text::{self, TimeZone},

@@ -1,7 +1,7 @@
 //! `weft network`: shows and changes protocol version, parameters and governors.
 
 use clap::value_parser;
-use weft_client::host::network::NetworkInfo;
+use weft_api::network::NetworkInfo;
 use weft_core::{
     address::{Address, NetworkKind},
     epoch::{ConfigChange, Governors, NetworkConfig, NodePolicy, PROTOCOL_NEWEST},

@@ -7,7 +7,7 @@ use std::{
 };
 
 use serde_json::json;
-use weft_client::host::machine_time;
+use weft_api::machine_time;
 use weft_core::{
     address::Address,
     device::{Actions, Grant, Receiver, Rights, Scope},

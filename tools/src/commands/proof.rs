@@ -3,7 +3,7 @@
 use std::{fs, path::PathBuf, time::Duration};
 
 use serde::Serialize;
-use weft_client::host::{content::history::HistoryPosition, series::Selector};
+use weft_api::{content::history::HistoryPosition, series::Selector};
 use weft_job::{ProofQuery, Task};
 use weft_report::{Choices, Report, ReportOptions};
 use weft_sdk::{ReadOptions, Share, VerifiedRange, site::SiteClient};

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use weft_client::host::{content::foreign, time_text};
+use weft_api::{content::foreign, time_text};
 use weft_core::time::Time;
 use weft_sdk::{ALL_ISSUERS, Client, ReadOptions};
 use weft_text::{

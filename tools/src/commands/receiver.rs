@@ -1,6 +1,6 @@
 //! `weft receiver`: adds, lists, tests and removes the named receivers of a site.
 
-use weft_client::host::content::foreign;
+use weft_api::content::foreign;
 use weft_sdk::{Settings, site::SiteClient};
 use weft_site::alarms::{NamedReceiver, NewReceiver};
 use weft_text::labels::parse_name;

@@ -11,7 +11,7 @@ use std::{
 };
 
 use serde_json::json;
-use weft_client::host::{machine_time, time_text};
+use weft_api::{machine_time, time_text};
 use weft_core::{
     address::Address,
     digest::KeyId,

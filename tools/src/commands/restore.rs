@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use weft_client::host::time_text::{self, TimeZone};
+use weft_api::time_text::{self, TimeZone};
 use weft_core::time::Time;
 use weft_sdk::site::finder::{self, SERVICE_FOLDER};
 use weft_site::{

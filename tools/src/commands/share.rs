@@ -1,7 +1,7 @@
 //! `weft share`: lets a partner or a guest read a device, lists the shares, and ends them.
 
 use clap::ArgGroup;
-use weft_client::host::content::foreign;
+use weft_api::content::foreign;
 use weft_sdk::{Client, NewGrant, Settings};
 use weft_text::format::quote;
 

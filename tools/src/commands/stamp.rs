@@ -9,7 +9,7 @@ use clap::Subcommand;
 use data_encoding::BASE64;
 use jiff::tz::TimeZone;
 use serde_json::json;
-use weft_client::host::{machine_time, time_text};
+use weft_api::{machine_time, time_text};
 use weft_sdk::{Client, Settings};
 use weft_text::format::quote;
 

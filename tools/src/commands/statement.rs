@@ -5,7 +5,7 @@
 use std::{io, path::PathBuf};
 
 use serde_json::json;
-use weft_client::host::{
+use weft_api::{
     statement::StatementQuery,
     time_text::{self, TimeZone},
 };

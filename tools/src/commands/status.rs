@@ -1,7 +1,7 @@
 //! `weft status`: shows the state of a node and its peers.
 
 use serde_json::{Value, json};
-use weft_client::host::{Peer, ReadinessCheck, Status, codes};
+use weft_api::{Peer, ReadinessCheck, Status, codes};
 
 use crate::{
     failure::Failure,

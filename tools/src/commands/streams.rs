@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, path::PathBuf, slice};
 
-use weft_client::host::{StreamPage, StreamSummary, content::Decoded, series::SeriesPage};
+use weft_api::{StreamPage, StreamSummary, content::Decoded, series::SeriesPage};
 use weft_sdk::ReadOptions;
 use weft_text::{
     format::{date, values},

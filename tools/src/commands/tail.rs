@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use weft_client::host::{
+use weft_api::{
     Cursor,
     content::foreign,
     time_text::{self, TimeZone},

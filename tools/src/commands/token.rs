@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 use clap::Subcommand;
 use jiff::tz::TimeZone;
 use serde_json::{Value, json};
-use weft_client::host::{StreamPattern, machine_time, time_text};
+use weft_api::{StreamPattern, machine_time, time_text};
 use weft_core::time::Time;
 use weft_node::Config;
 use weft_node::tokens::{ReaderToken, Scope, TokenFileError, TokenName, TokenStore};

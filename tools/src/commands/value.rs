@@ -2,7 +2,7 @@
 
 use clap::builder::NonEmptyStringValueParser;
 use serde_json::{Value, json};
-use weft_client::host::{
+use weft_api::{
     content::{NamedValue, foreign},
     series::Selector,
 };

@@ -24,7 +24,7 @@ mod witness;
 use std::path::{Path, PathBuf};
 
 use serde_json::json;
-use weft_client::host::{series::Intervals, time_text::TimeZone};
+use weft_api::{series::Intervals, time_text::TimeZone};
 use weft_core::{
     address::NetworkKind,
     authenticity::Authentic,

@@ -5,7 +5,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use weft_client::host::Authorities;
+use weft_api::Authorities;
 use weft_core::address::Address;
 use weft_sdk::{
     Client, Settings,

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use data_encoding::HEXLOWER;
 use serde_json::{Value, json};
-use weft_client::host::TimeQuery;
+use weft_api::TimeQuery;
 use weft_core::{
     address::Address,
     codec::{Decode as _, Encode as _},

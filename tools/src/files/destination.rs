@@ -6,7 +6,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use weft_client::host::content::foreign;
+use weft_api::content::foreign;
 
 use crate::failure::Failure;
 

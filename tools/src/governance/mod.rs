@@ -10,7 +10,7 @@ mod session;
 
 use std::{path::PathBuf, time::Duration};
 
-use weft_client::host::{
+use weft_api::{
     machine_time,
     time_text::{self, TimeTextError, TimeZone},
 };

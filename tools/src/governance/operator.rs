@@ -2,7 +2,7 @@
 
 use std::{path::PathBuf, sync::Arc};
 
-use weft_client::host::NodeClient;
+use weft_api::NodeClient;
 use weft_core::keys::Sign as _;
 use weft_keys::Key;
 use weft_sdk::{

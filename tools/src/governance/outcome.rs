@@ -4,7 +4,7 @@
 //! validator can stop only after a commit of that epoch is certified.
 
 use serde::Serialize;
-use weft_client::host::network::NetworkInfo;
+use weft_api::network::NetworkInfo;
 use weft_core::{
     digest::{BodyId, NodeId},
     epoch::NetworkConfig,

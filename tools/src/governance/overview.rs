@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde::Serialize;
 use tokio::time::Instant;
-use weft_client::host::{NodeClient, network::NetworkInfo};
+use weft_api::{NodeClient, network::NetworkInfo};
 use weft_core::epoch::NodePolicy;
 use weft_sdk::{
     governance::{

@@ -5,7 +5,7 @@
 
 use std::path::PathBuf;
 
-use weft_client::host::{NodeClient, machine_time};
+use weft_api::{NodeClient, machine_time};
 use weft_core::{
     digest::BodyId,
     epoch::{ConfigChange, NetworkConfig, PROPOSALS_MAX},

@@ -11,7 +11,7 @@ use std::{
 
 use serde_json::json;
 use tokio::time::{Instant, sleep, timeout};
-use weft_client::host::content::foreign;
+use weft_api::content::foreign;
 use weft_core::units::Amount;
 use weft_sdk::{
     Error,

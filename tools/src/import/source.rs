@@ -16,7 +16,7 @@ use futures_util::{
     stream::{self, BoxStream},
 };
 use tokio::sync::mpsc;
-use weft_client::host::content::check::check_json;
+use weft_api::content::check::check_json;
 use weft_core::{params::PAYLOAD_BYTES_MAX, tx::ContentType};
 use weft_import::{
     file::{self, Form, ReadingFile},

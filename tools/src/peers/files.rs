@@ -10,7 +10,6 @@
 
 use std::{fs::File, io::Read as _, path::Path};
 
-use weft_client::peer::{Credentials, DelegationToken, Verifier};
 use weft_core::{
     address::Address,
     codec::{Decode, DecodeError, Encode, Reader, encode_list},
@@ -21,6 +20,7 @@ use weft_core::{
     state_proof::StateProof,
     time::{Span, Time},
 };
+use weft_device::peer::{Credentials, DelegationToken, Verifier};
 
 use crate::failure::{Exit, Failure};
 

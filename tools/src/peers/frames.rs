@@ -5,7 +5,7 @@
 //! reply:  kind 1, plus 128 for a repeat | output of the program, or the cause as text
 //! ```
 
-use weft_client::host::commands::TEXT_BYTES_MAX;
+use weft_api::commands::TEXT_BYTES_MAX;
 use weft_core::codec::{DecodeError, Reader, encode_text};
 
 /// Bit of the first byte that marks the reply to an earlier request.

@@ -6,10 +6,8 @@ pub(crate) mod proofs;
 pub(crate) mod request;
 pub(crate) mod uri;
 
-use weft_client::{
-    host::peer::ConnectionError,
-    peer::{PeerError, Refusal},
-};
+use weft_api::peer::ConnectionError;
+use weft_device::peer::{PeerError, Refusal};
 
 use crate::failure::{Exit, Failure};
 

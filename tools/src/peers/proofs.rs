@@ -5,10 +5,7 @@
 
 use std::{collections::BTreeSet, path::Path};
 
-use weft_client::{
-    host::{ClientError, NodeClient, codes, names::PublishedName},
-    peer::Credentials,
-};
+use weft_api::{ClientError, NodeClient, codes, names::PublishedName};
 use weft_core::{
     address::Address,
     codec::Encode as _,
@@ -17,6 +14,7 @@ use weft_core::{
     state_proof::StateProof,
     time::{Span, Time},
 };
+use weft_device::peer::Credentials;
 use weft_sdk::{
     devices::{PAGE, await_proof, for_each},
     files::committee_file,

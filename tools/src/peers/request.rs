@@ -4,19 +4,19 @@
 
 use std::{cmp::Reverse, net::SocketAddr};
 
-use weft_client::{
-    host::{
-        commands::{CommandReport, CommandResult},
-        machine_time,
-        peer::{ConnectionError, LocalPeer, PeerConnection},
-    },
-    offline::is_from_agreement,
-    peer::{Credentials, PeerError, Refusal, Request, Target},
+use weft_api::{
+    commands::{CommandReport, CommandResult},
+    machine_time,
+    peer::{ConnectionError, LocalPeer, PeerConnection},
 };
 use weft_core::{
     address::Address,
     device::{Actions, Device, Grant, GrantLink, Scope, check_access},
     state_proof::StateProof,
+};
+use weft_device::{
+    offline::is_from_agreement,
+    peer::{Credentials, PeerError, Refusal, Request, Target},
 };
 
 use super::{

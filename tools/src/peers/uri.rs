@@ -5,7 +5,7 @@
 use std::net::{IpAddr, SocketAddr};
 
 use tokio::net::lookup_host;
-use weft_client::host::{NodeClient, TimeQuery};
+use weft_api::{NodeClient, TimeQuery};
 use weft_core::address::{Address, NetworkKind};
 use weft_sdk::{Error, addresses, devices::names};
 

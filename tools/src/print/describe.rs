@@ -1,7 +1,7 @@
 //! One-line descriptions of readings, market operations and other payloads, for people.
 
 use serde::Serialize;
-use weft_client::host::{BodyView, NodeClient, ReadingView, content::foreign, describe_operation};
+use weft_api::{BodyView, NodeClient, ReadingView, content::foreign, describe_operation};
 use weft_core::{
     address::NetworkKind,
     codec::Decode as _,

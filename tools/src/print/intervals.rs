@@ -1,7 +1,7 @@
 //! Intervals of series as rows, for `weft read` and `weft export`.
 
 use serde::Serialize;
-use weft_client::host::series::{Interval, Series, Tags};
+use weft_api::series::{Interval, Series, Tags};
 
 /// The note for a result without series.
 pub(crate) const NO_NUMBERS: &str =

@@ -3,7 +3,7 @@
 use std::mem;
 
 use serde::Serialize;
-use weft_client::host::content::foreign;
+use weft_api::content::foreign;
 use weft_text::format::{columns, padded};
 
 use crate::{failure::Failure, output::Output};

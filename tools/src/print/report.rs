@@ -1,6 +1,6 @@
 //! Lines of a report and of the figures of a range proof, for `weft proof` and `weft verify`.
 
-use weft_client::host::content::foreign;
+use weft_api::content::foreign;
 use weft_report::{
     Figures, Report, Settings,
     text::{Clock, duration},

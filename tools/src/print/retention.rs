@@ -1,7 +1,7 @@
 //! Retention status of a node in words, for `weft status` and `weft doctor`.
 
 use serde::Deserialize;
-use weft_client::host::Status;
+use weft_api::Status;
 use weft_node::config::{ByteSize, Retention};
 use weft_text::format::date;
 

@@ -3,7 +3,7 @@
 //! Invariant: the text of a company can add no line.
 
 use jiff::{Timestamp, tz::TimeZone};
-use weft_client::host::content::foreign;
+use weft_api::content::foreign;
 use weft_text::format::{columns, padded};
 use weft_trace::{
     Assessment, Balance, Direction, Id, Shipment, ShipmentKind, Stay, Trace, TracedEvent,

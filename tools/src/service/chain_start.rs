@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use weft_client::host::machine_time;
+use weft_api::machine_time;
 use weft_core::time::Span;
 use weft_keys::genesis_file;
 use weft_node::{ChainMarker, Config};

@@ -10,10 +10,7 @@ use futures_util::{
     future::{join, join_all},
     stream,
 };
-use weft_client::{
-    Builder,
-    host::{Attach, Commit, FinalOutcome, NewReading, Poster, TxOutcome, TxStatus},
-};
+use weft_api::{Attach, Commit, FinalOutcome, NewReading, Poster, TxOutcome, TxStatus};
 use weft_core::{
     address::{Address, NetworkKind},
     digest::{BodyId, KeyId, TxId},
@@ -21,6 +18,7 @@ use weft_core::{
     tx::{NetworkId, Output, SealedBody},
     units::{Amount, Sequence},
 };
+use weft_device::Builder;
 use weft_keys::key_file::Seed;
 
 use crate::support::{DEADLINE, Nodes, run};

@@ -6,7 +6,7 @@ use std::{
 };
 
 use serde_json::Value;
-use weft_client::host::{Attach, machine_time};
+use weft_api::{Attach, machine_time};
 use weft_core::{
     codec::Decode as _,
     digest::NodeId,

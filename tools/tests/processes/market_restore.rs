@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, process::Command};
 
-use weft_client::host::Cursor;
+use weft_api::Cursor;
 use weft_testing::WAIT;
 
 use crate::support::{Nodes, Process, base_port, ended, json, run};
@@ -68,7 +68,7 @@ async fn a_restored_seller_continues_above_its_batches_and_reports_the_gap() {
     assert_eq!((same, &buyer.json()["text"]), (offer, &"e".into()));
     let readings =
         nodes.client(0).readings("s", Cursor::START, 100, Some("all")).await.unwrap().items;
-    let commitment = |one: &weft_client::host::Reading| one.content.bytes().unwrap().split_off(91);
+    let commitment = |one: &weft_api::Reading| one.content.bytes().unwrap().split_off(91);
     assert_eq!(readings.iter().map(commitment).collect::<BTreeSet<_>>().len(), 5);
 }
 

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, time::Instant};
 
 use futures_util::{StreamExt as _, future::join_all, stream};
 use tokio::{sync::watch, task::JoinHandle, time::timeout};
-use weft_client::host::{Attach, NewReading, PostError, Posted, Poster, Retry};
+use weft_api::{Attach, NewReading, PostError, Posted, Poster, Retry};
 use weft_core::digest::{BodyId, TxId};
 
 use crate::support::{DEADLINE, Nodes, Process};

@@ -18,10 +18,7 @@ use std::{env, hint::black_box, process::ExitCode};
 
 use bytes::Bytes;
 use weft_benches::{issuer, transaction};
-use weft_client::{
-    AttachPoint,
-    tiny::{Work, seal, sealed_bytes},
-};
+use weft_client::tiny::{Work, seal, sealed_bytes};
 use weft_core::{
     address::Address,
     admit::{Rules, admit},
@@ -38,6 +35,7 @@ use weft_core::{
     tx::{CommitRef, ContentType, Head, Reading, Transaction},
     units::Sequence,
 };
+use weft_device::AttachPoint;
 
 /// All paths by their names in the baseline.
 const PATHS: &[(&str, fn())] = &[

@@ -16,10 +16,8 @@ use tokio::{
     task::{JoinHandle, JoinSet},
     time::{Duration, Instant, interval},
 };
+use weft_api::{ClientError, EventFilter, EventKinds, NodeClient, NodeEvent, SubmittedBodies};
 use weft_cli::failure::Failure;
-use weft_client::host::{
-    ClientError, EventFilter, EventKinds, NodeClient, NodeEvent, SubmittedBodies,
-};
 use weft_core::{codec::Encode as _, digest::BodyId, genesis::Genesis, tx::SealedBody};
 
 use crate::testnet::Testnet;

@@ -14,8 +14,8 @@ use std::{
 use futures_util::StreamExt as _;
 use parking_lot::Mutex;
 use tokio::{task::JoinSet, time::sleep};
+use weft_api::{EventFilter, EventKinds, FinalReading, NodeClient, NodeEvent, TimeQuery};
 use weft_cli::failure::Failure;
-use weft_client::host::{EventFilter, EventKinds, FinalReading, NodeClient, NodeEvent, TimeQuery};
 use weft_core::{codec::Encode as _, epoch::Trust, keys::HostVerifier, outcome::Outcome};
 
 use super::{deployment::Deployment, sensor};

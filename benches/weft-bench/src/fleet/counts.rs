@@ -2,8 +2,8 @@
 
 use std::{path::Path, sync::Arc, time::Duration};
 
+use weft_api::{Attach, FinalOutcome, Poster};
 use weft_cli::failure::Failure;
-use weft_client::host::{Attach, FinalOutcome, Poster};
 use weft_core::{
     address::Address,
     epoch::PROTOCOL_BUNDLES,

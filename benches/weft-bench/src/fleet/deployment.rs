@@ -8,12 +8,12 @@ use std::{
 };
 
 use tokio::time::sleep;
+use weft_api::NodeClient;
 use weft_cli::{
     failure::Failure,
     network::{Network, Plan},
     ports::loopback,
 };
-use weft_client::host::NodeClient;
 use weft_core::{
     address::Address,
     keys::{HostKey, Sign as _},

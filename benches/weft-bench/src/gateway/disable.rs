@@ -19,8 +19,8 @@ use tokio::{
     task::{JoinHandle, spawn_blocking},
     time::{Duration, Instant, sleep_until},
 };
+use weft_api::{Attach, Poster};
 use weft_cli::{failure::Failure, network::ACCOUNTS, output::Output};
-use weft_client::host::{Attach, Poster};
 use weft_core::epoch::PROTOCOL_DEVICES;
 use weft_keys::key_file::Seed;
 use weft_registry::Claims;

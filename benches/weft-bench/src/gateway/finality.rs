@@ -12,8 +12,8 @@ use std::{
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use parking_lot::Mutex;
 use tokio::time::sleep;
+use weft_api::{EventFilter, EventKinds, NodeClient, NodeEvent};
 use weft_cli::failure::Failure;
-use weft_client::host::{EventFilter, EventKinds, NodeClient, NodeEvent};
 use weft_core::{digest::TxId, epoch::Trust, genesis::Genesis, keys::HostVerifier, tx::Body};
 use weft_testing::Wait;
 

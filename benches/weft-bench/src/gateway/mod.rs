@@ -25,6 +25,7 @@ use std::{
 
 use clap::value_parser;
 use serde_json::{Value, json};
+use weft_api::NodeClient;
 use weft_cli::{
     failure::Failure,
     network::{Network, Plan},
@@ -32,7 +33,6 @@ use weft_cli::{
     ports::loopback,
     time::now_ms,
 };
-use weft_client::host::NodeClient;
 use weft_core::{epoch::PROTOCOL_RELEASED, params::Params};
 use weft_registry::{Device, Quota, Registrar, Token};
 use weft_testing::Wait;

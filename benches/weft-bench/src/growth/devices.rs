@@ -9,7 +9,6 @@ use bytes::Bytes;
 use rayon::prelude::*;
 use serde_json::json;
 use weft_cli::{failure::Failure, network::Network, output::Output};
-use weft_client::Builder;
 use weft_core::{
     address::Address,
     codec::Encode as _,
@@ -18,6 +17,7 @@ use weft_core::{
     tx::{DeviceClaim, Payload, SealedBody},
     units::Sequence,
 };
+use weft_device::Builder;
 use weft_keys::key_file::Seed;
 
 use super::PORTION;

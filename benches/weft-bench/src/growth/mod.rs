@@ -19,7 +19,7 @@ use std::{collections::HashMap, time::Duration};
 
 use bytes::Bytes;
 use clap::value_parser;
-use weft_client::host::machine_time;
+use weft_api::machine_time;
 use weft_core::{
     codec::Decode as _,
     digest::{KeyId, TxId},

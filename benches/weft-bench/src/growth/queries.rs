@@ -11,8 +11,8 @@ use std::{
 
 use serde_json::{Value, json};
 use tokio::time::sleep;
+use weft_api::time_text::{self, TimeZone};
 use weft_cli::failure::Failure;
-use weft_client::host::time_text::{self, TimeZone};
 
 use crate::{
     issuers::{STREAM, Timeline},

@@ -19,10 +19,7 @@ use tokio::{
     task::JoinSet,
     time::{Duration, Instant},
 };
-use weft_client::host::{
-    Attach, NodeClient,
-    market::{BuyerEndpoint, HttpLedger, MarketError},
-};
+use weft_api::{Attach, NodeClient};
 use weft_core::{
     address::Address,
     digest::BodyId,
@@ -43,6 +40,7 @@ use weft_market::{
     ledger::OpenChannel,
     store::{BuyerRecords, FjallStore, Store},
 };
+use weft_trade::{BuyerEndpoint, HttpLedger, MarketError};
 
 use self::tally::{Tally, take};
 use weft_cli::{

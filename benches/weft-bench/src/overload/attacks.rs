@@ -10,7 +10,7 @@ use bytes::Bytes;
 use futures_util::StreamExt as _;
 use parking_lot::Mutex;
 use tokio::time::{Duration, Instant, sleep, sleep_until, timeout};
-use weft_client::host::{EventFilter, NodeClient, NodeEvent};
+use weft_api::{EventFilter, NodeClient, NodeEvent};
 use weft_core::{
     digest::{BodyId, TxId},
     keys::{Scheme, Signature},

@@ -11,12 +11,12 @@ use tokio::{
     time::{Duration, Instant, sleep_until},
 };
 use wast::{Wat, parser};
+use weft_api::machine_time;
 use weft_cli::{
     failure::Failure,
     network::{ACCOUNTS, Network},
     output::Output,
 };
-use weft_client::host::machine_time;
 use weft_core::{
     agreement::{FUEL_MAX, Party, Spec},
     digest::{BodyId, ModuleId},

@@ -16,8 +16,8 @@ use tokio::{
     task::JoinSet,
     time::{Duration, Instant, sleep},
 };
+use weft_api::{ClientError, Cursor, EventFilter, EventKinds, NodeClient, NodeEvent};
 use weft_cli::failure::Failure;
-use weft_client::host::{ClientError, Cursor, EventFilter, EventKinds, NodeClient, NodeEvent};
 use weft_core::{codec::Encode as _, digest::BodyId, genesis::Genesis, tx::SealedBody};
 
 use crate::{attach::Attacher, stats::Latencies};

@@ -26,8 +26,8 @@ use tokio::{
     task::spawn_blocking,
     time::{Duration, Instant, sleep},
 };
+use weft_api::NodeClient;
 use weft_cli::{failure::Failure, network::ACCOUNTS, output::Output};
-use weft_client::host::NodeClient;
 use weft_core::tx::SealedBody;
 use weft_keys::key_file::Seed;
 

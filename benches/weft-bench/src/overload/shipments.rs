@@ -3,8 +3,8 @@
 //! One account posts the readings of all shipments, as a gateway does.
 
 use bytes::Bytes;
+use weft_api::machine_time;
 use weft_cli::{failure::Failure, network::Network};
-use weft_client::host::machine_time;
 use weft_core::{
     agreement::{Party, Source, Spec},
     digest::{BodyId, ModuleId},

@@ -14,9 +14,9 @@ use bytes::Bytes;
 use clap::value_parser;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use serde_json::{Value, json};
+use weft_api::machine_time;
 use weft_benches::cpu::process_time;
 use weft_cli::{failure::Failure, output::Output};
-use weft_client::host::machine_time;
 use weft_core::{
     address::Address,
     params::OUTPUTS_MAX,

@@ -10,10 +10,10 @@ use tokio::{
     task::JoinSet,
     time::{Duration, Instant, sleep_until},
 };
-use weft_cli::failure::Failure;
-use weft_client::host::{
+use weft_api::{
     ClientError, Cursor, EventFilter, EventKinds, NodeClient, NodeEvent, Poster, Retry,
 };
+use weft_cli::failure::Failure;
 use weft_core::{digest::BodyId, tx::SealedBody};
 use weft_sim_kernel::random::Seed;
 

@@ -2,7 +2,7 @@
 
 use std::io::{BufRead as _, BufReader};
 
-use weft_client::host::content::{
+use weft_api::content::{
     decode,
     table::WIDE_COLUMNS,
     transfer::{CSV_COLUMNS, LineReader, Portable, TransferError},

@@ -20,7 +20,7 @@ use std::{
     io::{Read as _, Seek as _},
 };
 
-use weft_client::host::content::{line_protocol::Point, transfer};
+use weft_api::content::{line_protocol::Point, transfer};
 use weft_core::{time::Time, tx::ContentType};
 use weft_sdk::{Error, site::imports::FileFormat};
 

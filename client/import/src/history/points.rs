@@ -2,7 +2,7 @@
 
 use std::io::{BufRead, BufReader};
 
-use weft_client::host::content::line_protocol::{self, Point, Precision};
+use weft_api::content::line_protocol::{self, Point, Precision};
 use weft_core::{params::PAYLOAD_BYTES_MAX, tx::ContentType};
 use weft_influxql::stream_name::policy_topic;
 use weft_sdk::{Error, site::imports::FileFormat};

@@ -16,7 +16,7 @@ use std::{
 
 use data_encoding::HEXLOWER;
 use serde::{Deserialize, Serialize};
-use weft_client::host::content::line_protocol::{self, Point};
+use weft_api::content::line_protocol::{self, Point};
 use weft_core::{market::batch::Reading, time::Time, tx::ContentType};
 use weft_sdk::query::sorter::Sorter;
 

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, io::Write as _};
 
 use proptest::{collection::vec, prelude::*};
-use weft_client::host::content::line_protocol;
+use weft_api::content::line_protocol;
 
 use super::*;
 

@@ -2,7 +2,7 @@
 //!
 //! A unit is posted beside its number as `NAME_unit`, which nodes decode. Names stay as they are.
 
-use weft_client::host::content::unit;
+use weft_api::content::unit;
 use weft_sdk::Error;
 
 use super::{cell::Cell, layout::Layout, records::Record};

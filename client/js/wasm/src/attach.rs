@@ -1,7 +1,7 @@
 //! Attachment: one bounded step of the proof of work, so that the caller can serve its event loop.
 
-use weft_client::{AttachPoint, Attacher};
 use weft_core::{codec::Reader, tx::choose_parents};
+use weft_device::{AttachPoint, Attacher};
 
 use crate::{
     Answer,

@@ -1,7 +1,7 @@
 //! Filters: streams by the wildcards of the command line, and series by tags and fields.
 
-use weft_client::views::StreamFilter;
 use weft_formats::{Decoded, NamedValue, series::Selector};
+use weft_views::StreamFilter;
 
 use crate::{
     Answer,

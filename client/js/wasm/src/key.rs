@@ -1,11 +1,11 @@
 //! Keys from the content of key files, and the addresses of their accounts.
 
-use weft_client::Builder;
 use weft_core::{
     address::{Address, NetworkKind},
     keys::{DeviceKey, Sign as _},
     tx::NetworkId,
 };
+use weft_device::Builder;
 
 use crate::{
     Answer,

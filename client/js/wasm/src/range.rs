@@ -1,7 +1,6 @@
 //! Range proofs: their verification, and the assembly of a file from the answers of a node.
 
 use serde_json::Value;
-use weft_client::views::RangeFigures;
 use weft_core::{
     address::NetworkKind,
     count::{CountedReading, ProvenRange, RangeProof},
@@ -9,6 +8,7 @@ use weft_core::{
     time::Time,
 };
 use weft_formats::signed::{self, Demand, Mark};
+use weft_views::RangeFigures;
 
 use crate::{
     Answer,

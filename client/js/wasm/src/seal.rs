@@ -3,13 +3,13 @@
 //! Invariant: a draft has passed all checks, so an invalid input uses no sequence.
 
 use serde_json::Value;
-use weft_client::{Builder, tiny::REGISTRATION_STREAM};
 use weft_core::{
     address::Address,
     digest::KeyId,
     tx::{Body, CommitRef, ContentType, NetworkId, Output, SealedBody},
     units::{Amount, Sequence},
 };
+use weft_device::{Builder, REGISTRATION_STREAM};
 
 use crate::{
     Answer,

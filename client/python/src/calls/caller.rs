@@ -9,7 +9,7 @@ use tokio::{
     net::{UnixStream, unix::OwnedWriteHalf},
     sync::{Mutex, mpsc},
 };
-use weft_client::host::content::foreign;
+use weft_api::content::foreign;
 use weft_sdk::{ChangeResult, Error, Note, Notes, argument::parse_optional};
 
 /// Size of a request: a group of the longest readings, with a margin. A longer one is refused.

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use serde::Serialize;
-use weft_client::host::{
+use weft_api::{
     content::{Decoded, table::CellStyle},
     series::Selector,
 };
@@ -61,7 +61,7 @@ fn is_number(decoded: &Decoded, cell: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use serde_json::json;
-    use weft_client::host::content::decode;
+    use weft_api::content::decode;
     use weft_core::tx::ContentType;
 
     use super::*;

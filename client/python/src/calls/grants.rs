@@ -1,8 +1,8 @@
 //! Calls for Grants: `grant` and `grants`.
 
 use serde_json::{Value, json};
-use weft_client::views::GrantView;
 use weft_sdk::{Client, Error, GivenGrant, NewGrant, Time};
+use weft_views::GrantView;
 
 pub(crate) async fn give(client: &Client, grant: &NewGrant) -> Result<Value, Error> {
     let GivenGrant { id, expiry, shared, .. } = client.grant(grant).await?;

@@ -25,7 +25,7 @@ use std::{
 
 use futures_util::future::BoxFuture;
 use tokio::time::sleep;
-use weft_client::host::{Attach, NodeClient, Poster};
+use weft_api::{Attach, NodeClient, Poster};
 use weft_core::{
     address::{Address, NetworkKind},
     digest::GenesisId,

@@ -1,6 +1,6 @@
 //! Fields: select the value of each source, and name its unit.
 
-use weft_client::host::{
+use weft_api::{
     content::{self, Decoded, unit},
     derived::{DerivedStream, Field, FieldError},
     machine_time,

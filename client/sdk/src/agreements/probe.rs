@@ -6,7 +6,7 @@
 use std::{collections::BTreeSet, mem, path::Path, time::Duration};
 
 use tokio::time::timeout;
-use weft_client::host::{
+use weft_api::{
     SeriesFilter, TimeQuery,
     content::Decoded,
     derived::{DerivedStream, is_selector},
@@ -419,7 +419,7 @@ fn has_mixed_objects(readings: &[Decoded]) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use weft_client::host::content::decode;
+    use weft_api::content::decode;
 
     use super::*;
 

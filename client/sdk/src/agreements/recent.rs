@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use weft_client::host::{TimeQuery, content::Decoded, series::Tags};
+use weft_api::{TimeQuery, content::Decoded, series::Tags};
 use weft_core::time::{Span, Time};
 
 use super::source::{DefinedSource, LastOf};

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use weft_client::host::content::NamedValue;
+use weft_api::content::NamedValue;
 
 /// Most members that are compared, and most values of each. A member with more values is a
 /// measurement or a time.

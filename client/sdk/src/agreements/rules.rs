@@ -3,7 +3,7 @@
 //! Invariant: any account can publish a module, so each text of a module passes [`clean`].
 
 use serde_json::{Value, json};
-use weft_client::host::{NodeClient, content::foreign};
+use weft_api::{NodeClient, content::foreign};
 use weft_core::{
     agreement::{
         Action, Agreement, Answer, Effect, Event, FUEL_MAX, InvalidStep, Member, RESULT_EXPIRED,

@@ -7,7 +7,7 @@ use std::{
     ptr,
 };
 
-use weft_client::host::{
+use weft_api::{
     content::{Decoded, NamedValue, unit},
     derived::Field,
     series::Tags,
@@ -406,7 +406,7 @@ fn is_date(text: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use weft_client::host::content::decode;
+    use weft_api::content::decode;
 
     use super::*;
     use crate::content::guess;

@@ -5,7 +5,7 @@
 
 use std::{path::Path, time::Duration};
 
-use weft_client::host::NodeClient;
+use weft_api::NodeClient;
 use weft_core::{
     agreement::{Agreement, Effect, Event, Status, Step},
     digest::BodyId,

@@ -3,7 +3,7 @@
 //! Invariant: a published name is a claim of its author, because each account can publish each name
 //! for each gateway. Only the gateway confirms a claim.
 
-use weft_client::host::{
+use weft_api::{
     NameScope, NodeClient, SeriesFilter, TimeQuery, content::Decoded, derived::DerivedStream,
     series::Selector,
 };

@@ -2,7 +2,7 @@
 
 use std::slice;
 
-use weft_client::host::{
+use weft_api::{
     TimeQuery, codes,
     derived::{DerivedStream, Field, is_selector, stream_of},
 };

@@ -3,7 +3,7 @@
 use std::{fmt, ops::Range};
 
 use serde::Serialize;
-use weft_client::host::{content, derived::is_selector};
+use weft_api::{content, derived::is_selector};
 use weft_core::{
     agreement::{Action, Agreement, Answer, Effect, Event, Level, Member, Origin, Step},
     market::batch::Reading,
@@ -13,7 +13,7 @@ use weft_text::format::{date, grouped, minute, missing_text, values};
 
 use super::rules::{Rules, clean};
 
-pub(crate) use weft_client::views::measured;
+pub(crate) use weft_views::measured;
 
 /// Maximum length of a statement or a reading in a line, in characters.
 const QUOTE_CHARS_MAX: usize = 80;

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use weft_client::host::{NodeClient, codes};
+use weft_api::{NodeClient, codes};
 use weft_core::agreement::{Agreement, Step};
 
 use super::session::{STEP_PATIENCE, missing_step};

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
-use weft_client::host::{TimeQuery, content::Decoded, series::Tags};
+use weft_api::{TimeQuery, content::Decoded, series::Tags};
 use weft_core::{
     agreement::{Action, Agreement, Answer, Effect, Event, Origin, Spec, Status, Step},
     market::batch::Reading,

@@ -1,6 +1,6 @@
 //! Parsers for the values of terms: spans, times, numbers, bands and profiles.
 
-use weft_client::host::time_text::{self, TimeZone};
+use weft_api::time_text::{self, TimeZone};
 use weft_core::time::Time;
 use weft_templates::{cold_chain::Profile, metered::Band};
 use weft_text::parse::parse_amount;

@@ -3,7 +3,7 @@
 //! Invariant: proposals, acceptances, alerts and the site's descriptions use this one rule.
 
 use serde::{Deserialize, Serialize};
-use weft_client::host::{content::unit, derived::Field};
+use weft_api::{content::unit, derived::Field};
 use weft_core::{address::Address, agreement::Spec};
 
 use super::{
@@ -114,7 +114,7 @@ pub(super) async fn at_site(
 
 #[cfg(test)]
 mod tests {
-    use weft_client::host::{content::decode, derived::DerivedStream};
+    use weft_api::{content::decode, derived::DerivedStream};
     use weft_core::tx::ContentType;
 
     use super::*;

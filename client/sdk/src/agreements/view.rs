@@ -1,6 +1,6 @@
 //! Overview of an agreement, as text and as JSON: parties, sources, terms, state and warnings.
 
-use weft_client::host::derived::DerivedStream;
+use weft_api::derived::DerivedStream;
 use weft_core::{
     address::{Address, NetworkKind},
     agreement::{Agreement, Member, Status, Topic},

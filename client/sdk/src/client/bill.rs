@@ -5,7 +5,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use weft_client::host::bill::Bill;
+use weft_api::bill::Bill;
 use weft_text::labels;
 
 use super::Client;

@@ -8,15 +8,12 @@ use std::{
     vec,
 };
 
-use weft_client::host::{
-    DetailedOffer, ListedOffer,
-    content::Decoded,
-    machine_time,
-    market::{Budget, PeriodPrice, PurchasedReading},
-    offer_search::OfferSearch,
+use weft_api::{
+    DetailedOffer, ListedOffer, content::Decoded, machine_time, offer_search::OfferSearch,
     time_text::TimeZone,
 };
 use weft_core::{address::NetworkKind, digest::BodyId, time::Time};
+use weft_trade::{Budget, PeriodPrice, PurchasedReading};
 
 use super::{Client, internal::shop::ProofSaver};
 use crate::{

@@ -1,6 +1,6 @@
 //! Counted streams of a client: starts, ends and lists counts, and downloads range proofs.
 
-use weft_client::host::StreamCount;
+use weft_api::StreamCount;
 
 use super::Client;
 use crate::{

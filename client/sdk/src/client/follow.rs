@@ -7,7 +7,7 @@ use std::{
 };
 
 use serde::{Serialize, Serializer};
-use weft_client::host::{
+use weft_api::{
     FeedEvent, FinalFeed, FinalReadings, LedgerCursor,
     content::{
         Decoded,

@@ -1,7 +1,7 @@
 //! Grants of a client: gives, lists and revokes access rights to its devices.
 
 use serde::Deserialize;
-use weft_client::host::devices::GrantInfo;
+use weft_api::devices::GrantInfo;
 use weft_core::device::Purpose;
 use weft_text::parse::{parse_digest, parse_expiry, parse_grant_start, parse_pattern};
 

@@ -22,7 +22,7 @@ use std::{
 };
 
 use tokio::sync::Mutex;
-use weft_client::host::NodeClient;
+use weft_api::NodeClient;
 use weft_core::address::NetworkKind;
 
 use self::{internal::Consent, post::PostState};

@@ -9,8 +9,8 @@ use std::collections::HashSet;
 use std::sync::Arc;
 use std::{iter, slice};
 
-use weft_client::host::time_text::{self, TimeZone};
-use weft_client::host::{Attach, Posted, Poster};
+use weft_api::time_text::{self, TimeZone};
+use weft_api::{Attach, Posted, Poster};
 use weft_core::address::Address;
 use weft_core::keys::Sign as _;
 use weft_core::tx::{ContentType, StreamName};

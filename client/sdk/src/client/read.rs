@@ -2,7 +2,7 @@
 
 use std::mem;
 
-use weft_client::host::{FinalReading, StreamPage, StreamSummary, series::SeriesPage};
+use weft_api::{FinalReading, StreamPage, StreamSummary, series::SeriesPage};
 
 use super::{Client, internal::read::Rows};
 use crate::{

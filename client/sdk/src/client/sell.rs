@@ -2,7 +2,8 @@
 
 use std::path::Path;
 
-use weft_client::host::{ListedOffer, market::ClaimResult};
+use weft_api::ListedOffer;
+use weft_trade::ClaimResult;
 
 use super::Client;
 use crate::{

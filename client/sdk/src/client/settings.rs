@@ -3,7 +3,7 @@
 use std::{env, fmt, path::PathBuf, time::Duration};
 
 use serde::{Deserialize, Deserializer, de::Error as _};
-use weft_client::host::{Authorities, DEFAULT_NODES, NodeClient};
+use weft_api::{Authorities, DEFAULT_NODES, NodeClient};
 use weft_keys::committee_file::watch_recovery;
 
 use crate::{

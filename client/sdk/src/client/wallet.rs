@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use weft_client::host::{statement::Statement, time_text::TimeZone};
+use weft_api::{statement::Statement, time_text::TimeZone};
 
 use super::Client;
 use crate::{

@@ -5,7 +5,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use weft_client::host::StreamCount;
+use weft_api::StreamCount;
 use weft_core::{
     codec::Encode as _,
     count::RangeProof,

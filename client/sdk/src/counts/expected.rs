@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use weft_client::host::{
+use weft_api::{
     StreamCount, TimeQuery, codes,
     content::{CLOCK_AHEAD_MAX, Decoded, Rules},
     machine_time,

@@ -5,7 +5,7 @@
 
 use std::{fs, io, path::Path};
 
-use weft_client::host::{FinalReading, TimeQuery};
+use weft_api::{FinalReading, TimeQuery};
 use weft_core::{
     address::Address,
     tx::{ContentType, StreamName},

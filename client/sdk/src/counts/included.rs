@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, fmt::Display};
 
-use weft_client::host::{
+use weft_api::{
     FinalReading, NodeClient, codes,
     content::{CommitClock, Rules},
 };

@@ -11,7 +11,7 @@ use std::{
 
 use serde::Deserialize;
 use tokio::time::{Instant, sleep};
-use weft_client::host::{NodeClient, StreamCount, codes};
+use weft_api::{NodeClient, StreamCount, codes};
 use weft_core::{
     address::Address,
     epoch::PROTOCOL_BUNDLES,

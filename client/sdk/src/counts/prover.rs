@@ -12,7 +12,7 @@ use std::{
 
 use serde_json::json;
 use tokio::task::JoinSet;
-use weft_client::host::{FinalReading, TimePage};
+use weft_api::{FinalReading, TimePage};
 use weft_core::{digest::TxId, epoch::Trust};
 use weft_text::{format::date, labels::labelled};
 

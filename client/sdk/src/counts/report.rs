@@ -9,7 +9,7 @@
 use std::time::Duration;
 
 use tokio::task::spawn_blocking;
-use weft_client::host::{
+use weft_api::{
     StreamCount, codes,
     content::{CLOCK_AHEAD_MAX, foreign},
     machine_time,

@@ -6,7 +6,7 @@ use std::{
 };
 
 use data_encoding::BASE64;
-use weft_client::host::{
+use weft_api::{
     SeriesFilter, TimeQuery,
     content::{CLOCK_AHEAD_MAX, Decoded, signed},
 };

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use futures_util::future::BoxFuture;
-use weft_client::host::{StreamCount, content::foreign};
+use weft_api::{StreamCount, content::foreign};
 use weft_core::codec::Encode as _;
 use weft_report::{
     Period, Report,

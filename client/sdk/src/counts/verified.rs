@@ -3,13 +3,10 @@
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
-use weft_client::{
-    host::{
-        content::{Decoded, foreign},
-        machine_time,
-        time_text::{self, TimeZone},
-    },
-    views::RangeFigures,
+use weft_api::{
+    content::{Decoded, foreign},
+    machine_time,
+    time_text::{self, TimeZone},
 };
 use weft_core::{
     codec::Decode as _,
@@ -23,6 +20,7 @@ use weft_report::{
     log::{Log, Row, check_halts},
 };
 use weft_text::format::date;
+use weft_views::RangeFigures;
 
 use super::StampCheck;
 use crate::{

@@ -11,7 +11,7 @@ pub mod update;
 
 use std::path::PathBuf;
 
-use weft_client::host::NodeClient;
+use weft_api::NodeClient;
 use weft_core::device::Device;
 use weft_registry::{DeviceName, DeviceNameError};
 

@@ -15,7 +15,7 @@ pub use self::{
     session::{Feature, Ledger, Session},
 };
 
-use weft_client::host::{ClientError, MarketPage};
+use weft_api::{ClientError, MarketPage};
 
 use crate::Error;
 

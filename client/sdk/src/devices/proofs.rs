@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use tokio::time::sleep;
-use weft_client::host::{ClientError, codes};
+use weft_api::{ClientError, codes};
 use weft_core::state_proof::StateProof;
 
 use crate::Error;

@@ -17,7 +17,7 @@ use std::{
 };
 
 use tokio::task::spawn_blocking;
-use weft_client::host::{FixedPeer, machine_time};
+use weft_api::{FixedPeer, machine_time};
 use weft_core::{address::Address, message::PeerAddress};
 use weft_registry::{
     ChangeError, Claim, CommandChange, DeviceChange, DeviceFiles, DeviceName, DeviceRecord,

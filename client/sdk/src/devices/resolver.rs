@@ -6,7 +6,7 @@
 
 use std::path::{Path, PathBuf};
 
-use weft_client::host::{NodeClient, TimeQuery, codes, names::PublishedName};
+use weft_api::{NodeClient, TimeQuery, codes, names::PublishedName};
 use weft_core::{
     address::{Address, NetworkKind},
     device::AccountRef,

@@ -5,7 +5,7 @@
 
 use std::path::Path;
 
-use weft_client::host::{Attach, NodeClient, Poster, codes, machine_time};
+use weft_api::{Attach, NodeClient, Poster, codes, machine_time};
 use weft_core::{
     address::{Address, NetworkKind},
     codec::Encode as _,

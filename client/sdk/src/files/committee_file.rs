@@ -7,7 +7,7 @@
 
 use std::path::{Path, PathBuf};
 
-use weft_client::host::NodeClient;
+use weft_api::NodeClient;
 use weft_core::epoch::Trust;
 use weft_keys::{
     account_file::user_folder,

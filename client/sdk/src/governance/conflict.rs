@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use weft_client::host::{
+use weft_api::{
     NodeClient,
     network::{EpochInfo, NetworkInfo, ProposalInfo},
 };

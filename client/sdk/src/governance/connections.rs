@@ -9,7 +9,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use weft_client::host::{NodeClient, network::NetworkInfo};
+use weft_api::{NodeClient, network::NetworkInfo};
 use weft_core::{committee::Committee, digest::NodeId};
 
 use super::{
@@ -270,7 +270,7 @@ fn forwarding(pairs: &[[NodeId; 2]], sites: &Sites) -> String {
 
 #[cfg(test)]
 mod tests {
-    use weft_client::host::FixedPeer;
+    use weft_api::FixedPeer;
 
     use super::{super::effect::tests::committee, *};
     use crate::governance::SiteNode;

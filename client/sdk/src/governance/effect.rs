@@ -179,7 +179,7 @@ pub fn list(items: impl IntoIterator<Item = impl Display>) -> String {
 
 #[cfg(test)]
 pub(super) mod tests {
-    use weft_client::host::FixedPeer;
+    use weft_api::FixedPeer;
     use weft_core::{
         committee::Validator,
         keys::{HostKey, Scheme, Sign as _},

@@ -1,6 +1,6 @@
 //! Obstacles: reasons why a config can fail to come into force, as one node sees them.
 
-use weft_client::host::{
+use weft_api::{
     NodeClient,
     network::{NetworkInfo, ValidatorInfo},
 };

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use weft_client::host::{Cursor, NodeClient, network::NetworkInfo};
+use weft_api::{Cursor, NodeClient, network::NetworkInfo};
 use weft_core::{
     address::NetworkKind,
     codec::Decode as _,

@@ -5,7 +5,7 @@
 
 use data_encoding::HEXLOWER;
 use serde::{Deserialize, Serialize};
-use weft_client::host::{FixedPeer, NodeClient};
+use weft_api::{FixedPeer, NodeClient};
 use weft_core::{codec::Decode as _, committee::Committee, digest::NodeId, keys::PublicKey};
 use weft_text::ids::short;
 

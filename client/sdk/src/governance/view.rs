@@ -6,7 +6,7 @@ use std::{
 };
 
 use serde::Serialize;
-use weft_client::host::{
+use weft_api::{
     Attach, NodeClient, machine_time,
     network::{NetworkInfo, ProposalInfo},
 };

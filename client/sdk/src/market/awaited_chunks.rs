@@ -15,7 +15,6 @@ use std::{
 };
 
 use tokio::{sync::Mutex, task::spawn_blocking};
-use weft_client::host::market::{HttpLedger, MarketError};
 use weft_core::digest::BodyId;
 use weft_durable::replace_file;
 use weft_market::{
@@ -24,6 +23,7 @@ use weft_market::{
     store::{BuyerRecords, FjallStore, StoreError, SubscriptionRecords},
 };
 use weft_text::files::beside;
+use weft_trade::{HttpLedger, MarketError};
 
 use super::{
     DIRECTORY_LOCKED, await_release,

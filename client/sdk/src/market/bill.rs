@@ -7,16 +7,16 @@ use std::{
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use tokio::task::spawn_blocking;
-use weft_client::host::{
+use weft_api::{
     ChannelState, NodeClient,
     bill::{Bill, BillRow, BillSide},
-    market::MarketError,
 };
 use weft_core::{address::NetworkKind, digest::BodyId};
 use weft_market::{
     bill::{ChannelTally, Entry, Line, Month, Side, sum_lines},
     store::{FjallStore, StoredBill},
 };
+use weft_trade::MarketError;
 
 use super::{restores, stream_lock::typescript_records};
 use crate::{Error, argument::DIRECTORY};

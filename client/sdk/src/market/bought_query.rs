@@ -5,13 +5,13 @@ use std::{
     path::PathBuf,
 };
 
-use weft_client::host::{
+use weft_api::{
     NodeClient, TimeQuery,
     content::{self, Decoded, signed::Mark},
-    market::{BatchProver, MarketError},
 };
 use weft_core::{digest::BodyId, market::batch::Chunk, tx::StreamName};
 use weft_market::purchase::SeenReadings;
+use weft_trade::{BatchProver, MarketError};
 
 use super::{bought_file::BoughtFile, kept_marks::KeptMarks, report_repeats};
 use crate::{

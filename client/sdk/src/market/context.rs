@@ -7,10 +7,7 @@ use std::{
     sync::Arc,
 };
 
-use weft_client::host::{
-    Attach, LedgerChannel, NodeClient,
-    market::{HttpLedger, MarketError},
-};
+use weft_api::{Attach, LedgerChannel, NodeClient};
 use weft_core::{
     digest::{BodyId, Hasher},
     keys::Scheme,
@@ -22,6 +19,7 @@ use weft_text::{
     files::{beside, is_taken},
     format::hex,
 };
+use weft_trade::{HttpLedger, MarketError};
 
 use super::{directory_mark::DirectoryMark, folders::MarketFolders};
 use crate::{

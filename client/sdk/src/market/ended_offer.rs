@@ -1,8 +1,8 @@
 //! End of an offer, for its buyer: names the chunk at which a new offer of the stream continues.
 
-use weft_client::host::market::MarketError;
 use weft_core::digest::BodyId;
 use weft_market::store::BuyerRecords;
+use weft_trade::MarketError;
 
 use super::report_gap;
 use crate::{Error, Notes, argument::FIRST_CHUNK};

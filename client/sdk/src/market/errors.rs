@@ -1,10 +1,6 @@
 //! Maps market errors to exit codes, causes and next steps.
 
-use weft_client::host::{
-    codes,
-    content::signed::SignatureFault,
-    market::{MarketError, SaleDetails},
-};
+use weft_api::{codes, content::signed::SignatureFault};
 use weft_market::{
     buyer::{ChunkFault, EndReason},
     drive::{
@@ -14,6 +10,7 @@ use weft_market::{
     purchase::Repeat,
     store::StoreError,
 };
+use weft_trade::{MarketError, SaleDetails};
 
 use super::{DIRECTORY_LOCKED, SPENDING_LIMIT};
 use crate::{

@@ -18,7 +18,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use weft_client::host::NodeClient;
+use weft_api::NodeClient;
 use weft_core::digest::GenesisId;
 use weft_text::files::canonical_path;
 

@@ -5,10 +5,10 @@ use std::{ops::Range, sync::Arc, time::Duration};
 use parking_lot::{Mutex, MutexGuard};
 use serde_json::{Value, json};
 use tokio::time::timeout;
-use weft_client::host::market::{BuyerEndpoint, locate_gap};
 use weft_core::{market::objects::Listing, time::Time};
 use weft_market::purchase::{ChunkSet, Gap, GapCause, Held, Omission, measured_times};
 use weft_text::format::date;
+use weft_trade::{BuyerEndpoint, locate_gap};
 
 use super::bought_file::BoughtFile;
 use crate::Notes;

@@ -3,12 +3,12 @@
 use std::path::PathBuf;
 
 use tokio::task::spawn_blocking;
-use weft_client::host::market::find_held;
 use weft_core::{market::objects::Listing, time::Time};
 use weft_market::{
     drive::Dial,
     purchase::{ChunkMark, ChunkSet, Held, Holdings, Subscribed},
 };
+use weft_trade::find_held;
 
 use super::bought_file::BoughtFile;
 use crate::Error;

@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use weft_client::host::content::signed::{self, Mark};
+use weft_api::content::signed::{self, Mark};
 use weft_core::{digest::BodyId, keys::HostVerifier, market::batch::Reading};
 
 use super::bought_file::BoughtFile;

@@ -5,7 +5,7 @@
 
 use std::path::{Path, PathBuf};
 
-use weft_client::host::DetailedOffer;
+use weft_api::DetailedOffer;
 use weft_text::files::replace_private_file;
 
 use super::context::file_id;

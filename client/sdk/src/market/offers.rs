@@ -1,6 +1,6 @@
 //! Offers: searches them, and selects those of a seller.
 
-use weft_client::host::{DetailedOffer, ListedOffer, NodeClient, codes, offer_search::OfferSearch};
+use weft_api::{DetailedOffer, ListedOffer, NodeClient, codes, offer_search::OfferSearch};
 use weft_core::tx::StreamName;
 use weft_text::ids::ShortId;
 

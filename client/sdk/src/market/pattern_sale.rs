@@ -7,9 +7,10 @@ use std::{
 };
 
 use parking_lot::{Mutex, MutexGuard};
-use weft_client::host::{StreamFilter, machine_time, market::SaleDetails};
+use weft_api::{StreamFilter, machine_time};
 use weft_core::{time::Time, tx::StreamName};
 use weft_sealed::access::SESSIONS_MAX;
+use weft_trade::SaleDetails;
 
 use super::{
     context::MarketContext,

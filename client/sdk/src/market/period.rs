@@ -3,10 +3,9 @@
 use std::{collections::HashSet, ops::Range, time::Duration};
 
 use tokio::time::{sleep, timeout};
-use weft_client::host::{
+use weft_api::{
     content::signed::{Mark, SignatureFault},
     machine_time,
-    market::{Budget, MarketError, PeriodPrice, post},
     time_text::{self, TimeZone},
 };
 use weft_core::{
@@ -22,6 +21,7 @@ use weft_market::{
     purchase::{PERIOD_READINGS_MAX, PeriodTally, SeenReadings, is_affordable},
 };
 use weft_text::format::grouped;
+use weft_trade::{Budget, MarketError, PeriodPrice, post};
 
 use super::{
     SPENDING_LIMIT,

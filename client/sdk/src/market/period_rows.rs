@@ -5,7 +5,7 @@
 
 use std::{collections::BTreeMap, iter, ops::Range};
 
-use weft_client::host::content::{Decoded, decode};
+use weft_api::content::{Decoded, decode};
 use weft_core::{market::batch::Reading, time::Time};
 
 use super::period::KeptReading;

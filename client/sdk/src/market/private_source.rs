@@ -21,13 +21,11 @@ use std::{
 
 use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
-use weft_client::host::{
-    content::signed::Message,
-    market::{LostChunks, MarketError, StreamSale},
-};
+use weft_api::content::signed::Message;
 use weft_core::time::Time;
 use weft_market::store::{FjallStore, RepeatFilter, SellerRecords, StoreError};
 use weft_text::files::{beside, replace_private_file};
+use weft_trade::{LostChunks, MarketError, StreamSale};
 
 use super::sale_notes::is_repeat;
 use crate::{

@@ -9,13 +9,9 @@ use std::{
 };
 
 use tokio::{sync::OnceCell, task::spawn_blocking, time::sleep};
-use weft_client::host::{
+use weft_api::{
     Currency, NodeClient,
     content::signed::{Demand, SignatureFault},
-    market::{
-        Budget, BuyerEndpoint, HttpLedger, MarketBuyer, MarketError, PeriodPrice, PurchaseEvent,
-        PurchasedReading, StreamPurchase,
-    },
 };
 use weft_core::{digest::BodyId, epoch::Trust, market::objects::Listing, time::Time};
 use weft_market::{
@@ -25,6 +21,10 @@ use weft_market::{
     store::{BuyerRecords, FjallStore, Store},
 };
 use weft_text::ids::ShortId;
+use weft_trade::{
+    Budget, BuyerEndpoint, HttpLedger, MarketBuyer, MarketError, PeriodPrice, PurchaseEvent,
+    PurchasedReading, StreamPurchase,
+};
 
 use super::{
     DIRECTORY_LOCKED,

@@ -5,7 +5,7 @@
 
 use std::{fs, ops::RangeInclusive, path::Path};
 
-use weft_client::host::machine_time;
+use weft_api::machine_time;
 use weft_core::time::Time;
 use weft_market::bill::Month;
 use weft_text::files::replace_private_file;

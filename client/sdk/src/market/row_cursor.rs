@@ -10,7 +10,6 @@ use std::{
 };
 
 use serde::{Deserialize, Serialize};
-use weft_client::host::market::{LostChunks, MarketError, SaleStart};
 use weft_core::{
     digest::{Domain, digest},
     time::Time,
@@ -20,6 +19,7 @@ use weft_text::{
     files::{beside, replace_private_file},
     format::hex,
 };
+use weft_trade::{LostChunks, MarketError, SaleStart};
 
 use super::private_source::stored_readings;
 use crate::{Error, argument::DIRECTORY};

@@ -15,16 +15,14 @@ use tokio::sync::{
     Mutex,
     broadcast::{Receiver, error::RecvError},
 };
-use weft_client::host::{
-    market::{MarketError, StreamSale},
-    time_text::{self, TimeZone},
-};
+use weft_api::time_text::{self, TimeZone};
 use weft_core::{
     digest::BodyId,
     market::{batch::Reading, details::OfferDetails, objects::Listing},
     tx::StreamName,
 };
 use weft_market::{drive::SellerServiceEvent, store::RepeatFilter};
+use weft_trade::{MarketError, StreamSale};
 
 use super::{
     context::MarketContext,

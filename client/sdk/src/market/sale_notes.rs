@@ -1,6 +1,5 @@
 //! Notes for the operator of a seller: gaps, the end of the offer, and unclaimed payments.
 
-use weft_client::host::market::{HttpLedger, MarketError, SaleStart, StreamSale};
 use weft_core::{
     digest::BodyId,
     market::{batch::Reading, terms::Unit},
@@ -9,6 +8,7 @@ use weft_core::{
 };
 use weft_market::{seller::Revenue, store::RepeatFilter};
 use weft_text::format::date;
+use weft_trade::{HttpLedger, MarketError, SaleStart, StreamSale};
 
 use super::{OFFER_EXPIRED, report_gap};
 use crate::{

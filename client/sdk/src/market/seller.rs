@@ -10,9 +10,6 @@ use tokio::{
     sync::Mutex,
     task::{JoinSet, spawn_blocking},
 };
-use weft_client::host::market::{
-    HttpLedger, MarketError, SaleStart, SaleStore, SellerSite, StreamSale, post,
-};
 use weft_core::{
     time::Time,
     tx::{OfferEnd, Payload, StreamName},
@@ -22,6 +19,7 @@ use weft_market::{
     store::{FjallStore, SellerRecords},
 };
 use weft_text::files::replace_private_file;
+use weft_trade::{HttpLedger, MarketError, SaleStart, SaleStore, SellerSite, StreamSale, post};
 
 use super::{
     context::MarketContext,

@@ -5,7 +5,7 @@
 
 use std::path::{Path, PathBuf};
 
-use weft_client::host::NodeClient;
+use weft_api::NodeClient;
 use weft_core::epoch::{PROTOCOL_GENESIS, Trust};
 use weft_keys::genesis_file;
 

@@ -6,10 +6,7 @@
 use std::{collections::HashMap, net::SocketAddr, path::Path, sync::Arc};
 
 use parking_lot::Mutex;
-use weft_client::host::{
-    FixedPeer, NodeClient,
-    market::{MarketError, ledger_view},
-};
+use weft_api::{FixedPeer, NodeClient};
 use weft_core::{
     address::{Address, NetworkKind},
     device::{Device, DeviceState},
@@ -19,6 +16,7 @@ use weft_core::{
 };
 use weft_registry::{DeviceName, PrivateDevices, Profiles};
 use weft_sealed::access::{AccessClientError, ChunkQuery, Query, ReadScope, Request, check_read};
+use weft_trade::{MarketError, ledger_view};
 
 use super::{
     chunks::ChunkReader,

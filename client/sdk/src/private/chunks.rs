@@ -6,7 +6,7 @@
 use std::{iter, mem, ops::Range, sync::Arc, time::Duration};
 
 use tokio::time::sleep;
-use weft_client::host::{
+use weft_api::{
     TimeQuery,
     content::{
         self, Decoded,

@@ -2,15 +2,13 @@
 
 use std::{net::Ipv4Addr, path::Path, sync::Arc};
 
-use weft_client::host::{
-    FixedPeer, NodeClient, codes,
-    market::{BatchProver, BuyerEndpoint, MarketError},
-};
+use weft_api::{FixedPeer, NodeClient, codes};
 use weft_core::{address::Address, digest::BodyId, message::PeerAddress, tx::Data};
 use weft_keys::Key;
 use weft_market::drive::LedgerError;
 use weft_registry::PrivateDevices;
 use weft_sealed::access::{AccessClient, AccessClientError, ChunkQuery, Denial, Query, Request};
+use weft_trade::{BatchProver, BuyerEndpoint, MarketError};
 
 use super::lookup;
 use crate::{

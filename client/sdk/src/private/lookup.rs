@@ -4,7 +4,7 @@
 
 use std::path::Path;
 
-use weft_client::host::{FixedPeer, NodeClient, content::foreign};
+use weft_api::{FixedPeer, NodeClient, content::foreign};
 use weft_core::{address::Address, tx::StreamName};
 use weft_registry::{DeviceName, parse_address};
 

@@ -6,7 +6,7 @@
 use std::{collections::BTreeMap, path::PathBuf, time::Duration};
 
 use tokio::time::sleep;
-use weft_client::host::{NodeClient, content::Decoded};
+use weft_api::{NodeClient, content::Decoded};
 use weft_core::{address::NetworkKind, digest::BodyId, tx::StreamName};
 
 use super::{

@@ -6,7 +6,7 @@
 
 use std::{collections::BTreeMap, path::PathBuf, sync::Arc};
 
-use weft_client::host::{
+use weft_api::{
     BodyPosition, FinalReading, NodeClient, SeriesFilter, TimeQuery,
     content::{
         CLOCK_AHEAD_MAX, Decoded,

@@ -6,7 +6,7 @@
 use std::{collections::BTreeMap, fmt, str::FromStr};
 
 use serde::{Deserialize, Serialize};
-use weft_client::host::FixedPeer;
+use weft_api::FixedPeer;
 use weft_text::{files::SettingsFile, ids::ShortId};
 
 use crate::Error;

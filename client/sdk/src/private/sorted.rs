@@ -2,7 +2,7 @@
 
 use std::{env, io};
 
-use weft_client::host::{FinalReading, TimePage};
+use weft_api::{FinalReading, TimePage};
 use weft_core::address::Address;
 
 use crate::{

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use weft_client::host::{Reading, SignerCache, StreamFilter, TimePage};
+use weft_api::{Reading, SignerCache, StreamFilter, TimePage};
 use weft_core::digest::BodyId;
 use weft_text::labels::labelled;
 
@@ -157,7 +157,7 @@ mod tests {
         thread,
     };
 
-    use weft_client::host::NodeClient;
+    use weft_api::NodeClient;
 
     use super::*;
     use crate::devices::resolver::Issuer;

@@ -7,7 +7,7 @@
 use std::{collections::BTreeMap, sync::Arc, vec};
 
 use futures_util::future::BoxFuture;
-use weft_client::host::{
+use weft_api::{
     FinalReading, StreamFilter, StreamSummary, TimeQuery,
     time_text::{self, TimeZone},
 };

@@ -11,7 +11,7 @@
 use std::{collections::BTreeSet, future::ready, sync::Arc};
 
 use futures_util::future::BoxFuture;
-use weft_client::host::{FinalReading, NameScope, SeriesFilter, TimePage, TimeQuery};
+use weft_api::{FinalReading, NameScope, SeriesFilter, TimePage, TimeQuery};
 use weft_core::{
     address::Address,
     time::{Span, Time},

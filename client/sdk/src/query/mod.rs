@@ -26,13 +26,13 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use weft_client::host::content::series::drop_outdated_probes;
-use weft_client::host::content::signed::Mark;
-use weft_client::host::content::table::{CellStyle, parse_columns};
-use weft_client::host::content::{Decoded, foreign};
-use weft_client::host::series::Intervals;
-use weft_client::host::time_text::{self, TimeZone};
-use weft_client::host::{
+use weft_api::content::series::drop_outdated_probes;
+use weft_api::content::signed::Mark;
+use weft_api::content::table::{CellStyle, parse_columns};
+use weft_api::content::{Decoded, foreign};
+use weft_api::series::Intervals;
+use weft_api::time_text::{self, TimeZone};
+use weft_api::{
     ClientError, CsvDownload, NodeClient, SeriesFilter, StreamSummary, TimePage, TimeQuery, codes,
     machine_time,
 };

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use weft_client::host::{SeriesFilter, content::Decoded, series::Tags};
+use weft_api::{SeriesFilter, content::Decoded, series::Tags};
 
 /// The newest rows of each group, by time and then by arrival.
 pub(crate) struct NewestRows<T> {

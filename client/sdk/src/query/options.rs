@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use weft_client::host::series::Selector;
+use weft_api::series::Selector;
 
 use crate::private::share::Share;
 

@@ -5,7 +5,7 @@
 
 use std::{collections::BTreeSet, mem};
 
-use weft_client::host::{StreamFilter, series::RunningSeries};
+use weft_api::{StreamFilter, series::RunningSeries};
 use weft_core::time::Time;
 use weft_text::format::{date, time_span};
 

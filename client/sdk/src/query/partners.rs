@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use weft_client::host::{Resolution, StreamSummary};
+use weft_api::{Resolution, StreamSummary};
 use weft_text::parse::wildcard_filter;
 
 use super::{Query, is_sealed};

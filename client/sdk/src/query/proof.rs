@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use tokio::time::sleep;
-use weft_client::host::{ClientError, NodeClient, codes};
+use weft_api::{ClientError, NodeClient, codes};
 use weft_core::{digest::TxId, epoch::InclusionProof};
 
 use crate::{Error, ErrorKind};

@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
-use weft_client::host::{
+use weft_api::{
     ClientError, FinalReading, NameScope, NodeClient, Resolution, SeriesFilter, TimePage,
     TimeQuery, codes,
     content::{Decoded, series::drop_outdated_probes},

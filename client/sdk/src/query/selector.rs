@@ -8,7 +8,7 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
-use weft_client::host::{
+use weft_api::{
     ClientError, CsvDownload, NameScope, NodeClient, SeriesFilter, SeriesRequest, StreamFilter,
     StreamPage, StreamPattern, StreamSummary, TimePage, TimeQuery, codes,
     content::table::CellStyle, series::SeriesPage,

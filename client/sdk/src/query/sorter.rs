@@ -14,7 +14,7 @@ use std::{
 };
 
 use serde::{Serialize, de::DeserializeOwned};
-use weft_client::host::content::Decoded;
+use weft_api::content::Decoded;
 use weft_durable::DiskSpace;
 
 /// Size of the rows in memory from which they move to a file, in bytes.

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use weft_client::host::{
+use weft_api::{
     FinalReading, SeriesRequest, codes,
     series::{Intervals, RunningSeries, SeriesPage, SeriesQuery},
 };

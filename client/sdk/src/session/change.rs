@@ -6,7 +6,7 @@ use std::{fmt::Display, mem, sync::Arc, time::Duration};
 
 use serde_json::json;
 use tokio::time::{Instant, sleep, timeout_at};
-use weft_client::host::{ClientError, FinalOutcome, Finding, Poster, codes, machine_time};
+use weft_api::{ClientError, FinalOutcome, Finding, Poster, codes, machine_time};
 use weft_core::{
     digest::{BodyId, TxId},
     outcome::Outcome,

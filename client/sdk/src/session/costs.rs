@@ -4,7 +4,7 @@
 
 use std::fmt;
 
-use weft_client::host::{NodeClient, locks::LockKind};
+use weft_api::{NodeClient, locks::LockKind};
 use weft_core::{
     address::Address,
     agreement::{self, RESULT_LIFETIME, StoredModule},

@@ -8,7 +8,7 @@ use std::{
 };
 
 use tokio::{sync::Mutex, time::sleep};
-use weft_client::host::{NodeClient, locks::LockKind};
+use weft_api::{NodeClient, locks::LockKind};
 use weft_core::{
     address::{Address, NetworkKind},
     tx::Payload,

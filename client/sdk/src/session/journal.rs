@@ -17,7 +17,7 @@ use std::{
 use data_encoding::HEXLOWER;
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, timeout_at};
-use weft_client::host::{Finding, NodeClient, Poster, TxOutcome, TxStatus};
+use weft_api::{Finding, NodeClient, Poster, TxOutcome, TxStatus};
 use weft_core::{
     codec::{Decode, Encode},
     digest::{BodyId, GenesisId, KeyId, TxId},

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
-use weft_client::host::NodeClient;
+use weft_api::NodeClient;
 use weft_core::{
     address::{Address, NetworkKind},
     digest::KeyId,

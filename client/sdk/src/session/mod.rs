@@ -27,7 +27,7 @@ pub mod shared_key;
 pub mod unanswered;
 
 use serde_json::Value;
-use weft_client::host::NodeClient;
+use weft_api::NodeClient;
 use weft_core::{
     digest::{BodyId, TxId},
     time::{Span, Time},

@@ -3,16 +3,14 @@
 use std::mem;
 
 use serde_json::json;
-use weft_client::{
-    Builder,
-    host::{Attach, ClientError, NodeClient, Poster},
-};
+use weft_api::{Attach, ClientError, NodeClient, Poster};
 use weft_core::{
     keys::Sign as _,
     time::Time,
     tx::{Output as Paid, Payload, SealedBody},
     units::{Amount, Sequence},
 };
+use weft_device::Builder;
 
 use super::{
     Applied,

@@ -12,7 +12,7 @@ use tokio::{
     task::JoinSet,
     time::{Instant, sleep, timeout},
 };
-use weft_client::host::{Cursor, NodeClient, Posted, TxOutcome, TxStatus, codes};
+use weft_api::{Cursor, NodeClient, Posted, TxOutcome, TxStatus, codes};
 use weft_core::{digest::BodyId, outcome::Outcome};
 
 use crate::{ChangeResult, Error, ErrorKind};

@@ -2,7 +2,7 @@
 //!
 //! Invariant: a replacement has the sequence of its original, so it takes effect at most once.
 
-use weft_client::host::NodeClient;
+use weft_api::NodeClient;
 use weft_core::{
     address::{Address, NetworkKind},
     tx::{Body, Output, Payload, Transfer},

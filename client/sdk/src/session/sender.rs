@@ -9,10 +9,7 @@ use std::{
 };
 
 use rayon::prelude::*;
-use weft_client::{
-    Builder,
-    host::{Chain, ClientError, NewReading, NodeClient, Posted, Poster, content::batch},
-};
+use weft_api::{Chain, ClientError, NewReading, NodeClient, Posted, Poster, content::batch};
 use weft_core::{
     digest::{BodyId, TxId},
     keys::Sign,
@@ -20,6 +17,7 @@ use weft_core::{
     tx::SealedBody,
     units::Sequence,
 };
+use weft_device::Builder;
 
 use super::{owner::OwnerSigner, readings::ReadingOutcomes};
 use crate::{ChangeResult, Error, account::Account};

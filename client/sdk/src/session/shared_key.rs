@@ -7,13 +7,14 @@ use std::{collections::VecDeque, path::PathBuf, sync::Arc};
 
 use parking_lot::MutexGuard;
 use tokio::{sync::Mutex, time::sleep};
-use weft_client::host::{Poster, market::SealGuard};
+use weft_api::Poster;
 use weft_core::{
     digest::BodyId,
     tx::{Payload, SealedBody},
     units::{Amount, Sequence},
 };
 use weft_market::drive::{FailedBody, LedgerError, LedgerFuture};
+use weft_trade::SealGuard;
 
 use super::{
     change::{Change, signed_before},

@@ -26,7 +26,7 @@ use std::{
 
 use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
-use weft_client::host::{NodeClient, Poster, codes};
+use weft_api::{NodeClient, Poster, codes};
 use weft_core::{
     digest::Hasher,
     tx::{Body, Payload},

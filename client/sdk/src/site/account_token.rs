@@ -6,7 +6,7 @@
 //! Invariant: no ledger can apply that payment. It has expired, and names another network.
 
 use data_encoding::BASE64URL_NOPAD;
-use weft_client::{Builder, host::ClientError};
+use weft_api::ClientError;
 use weft_core::{
     address::Address,
     codec::{Decode as _, Encode as _},
@@ -16,6 +16,7 @@ use weft_core::{
     tx::{NetworkId, SealedBody},
     units::Sequence,
 };
+use weft_device::Builder;
 
 use crate::{Error, session::refill::filler};
 

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use weft_client::host::{
+use weft_api::{
     FixedPeer, StreamPattern,
     content::{Decoded, foreign},
 };

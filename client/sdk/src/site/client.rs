@@ -7,7 +7,7 @@ use std::{path::Path, thread, time::Duration};
 use futures_util::future::BoxFuture;
 use serde::{Serialize, de::DeserializeOwned};
 use tokio::time::{sleep, timeout};
-use weft_client::host::{
+use weft_api::{
     ClientError, GatewayClient, SiteAnswer, SiteRequest,
     content::signed::{MessageCopy, Route, SeenReadings},
 };
@@ -83,7 +83,7 @@ impl SiteClient {
     }
 
     /// The node of the site, with the same login.
-    pub const fn node(&self) -> &weft_client::host::NodeClient {
+    pub const fn node(&self) -> &weft_api::NodeClient {
         self.0.site_node()
     }
 

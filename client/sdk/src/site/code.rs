@@ -12,7 +12,7 @@
 use std::{fmt, str::FromStr};
 
 use data_encoding::{BASE32_NOPAD, HEXLOWER};
-use weft_client::host::{Authorities, GatewayClient, SiteRequest};
+use weft_api::{Authorities, GatewayClient, SiteRequest};
 use weft_core::{
     address::NetworkKind,
     digest::{GenesisId, Hasher, NodeId},

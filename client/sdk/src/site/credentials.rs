@@ -3,7 +3,7 @@
 use std::{fmt, str::FromStr};
 
 use serde::{Deserialize, Serialize};
-use weft_client::host::content::foreign;
+use weft_api::content::foreign;
 
 use crate::DeviceToken;
 

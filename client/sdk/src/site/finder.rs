@@ -12,7 +12,7 @@ use std::{
 };
 
 use data_encoding::HEXLOWER;
-use weft_client::host::{Authorities, GatewayClient, guard_url};
+use weft_api::{Authorities, GatewayClient, guard_url};
 use weft_keys::account_file::user_folder;
 use weft_registry::RunFile;
 

@@ -1,7 +1,7 @@
 //! JSON types of the routes for reports, and for the proofs that an erasure destroys.
 
 use serde::{Deserialize, Serialize};
-use weft_client::host::series::Tags;
+use weft_api::series::Tags;
 
 /// The subject of a report.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]

@@ -1,7 +1,7 @@
 //! JSON types of the routes `/site/v1/devices/{name}/rights`.
 
 use serde::{Deserialize, Serialize};
-use weft_client::host::content::foreign;
+use weft_api::content::foreign;
 
 /// Answer of both routes, and request of `POST`, which extends each listed right to the device.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]

@@ -6,7 +6,7 @@ use std::{collections::BTreeMap, time::Duration, vec};
 
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
-use weft_client::host::{BodyPosition, FinalReading, SiteAnswer, content::Decoded};
+use weft_api::{BodyPosition, FinalReading, SiteAnswer, content::Decoded};
 
 use super::{
     SiteClient,

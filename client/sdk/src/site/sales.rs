@@ -3,7 +3,7 @@
 use std::ops::Not;
 
 use serde::{Deserialize, Serialize};
-use weft_client::host::{DetailedOffer, StreamFilter};
+use weft_api::{DetailedOffer, StreamFilter};
 use weft_core::{
     market::{
         details::OfferDetails,

@@ -2,7 +2,7 @@
 
 use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
-use weft_client::host::content::foreign;
+use weft_api::content::foreign;
 use weft_core::codec::Decode as _;
 use weft_report::{
     stamp_list::{Stamp, StampList},

@@ -18,7 +18,6 @@ mod step_view;
 
 use data_encoding::BASE64;
 use serde::Serialize;
-use weft_client::offline::OfflineError;
 use weft_core::{
     address::NetworkKind,
     agreement::{Agreement, AgreementProof, RESULT_RESERVED, ReplayError, Status, Step, Topic},
@@ -28,6 +27,7 @@ use weft_core::{
     object::{Object, ObjectKey},
     time::Time,
 };
+use weft_device::offline::OfflineError;
 
 use self::{object_view::AgreementView, step_view::StepView};
 use crate::{

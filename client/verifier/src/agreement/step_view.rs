@@ -4,7 +4,6 @@
 
 use data_encoding::BASE64;
 use serde::Serialize;
-use weft_client::views::measured;
 use weft_core::{
     address::NetworkKind,
     agreement::{Action, Agreement, Effect, Event, Member, Origin, Step},
@@ -12,6 +11,7 @@ use weft_core::{
     market::batch::Reading,
     time::Time,
 };
+use weft_views::measured;
 
 use super::object_view::account;
 use crate::body_view;

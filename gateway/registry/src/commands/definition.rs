@@ -4,7 +4,7 @@
 //! a quote, a bracket or a separator, so a value cannot change the structure of a payload.
 
 use serde::{Deserialize, Serialize, de::IgnoredAny};
-use weft_client::host::commands::TEXT_BYTES_MAX;
+use weft_api::commands::TEXT_BYTES_MAX;
 
 use super::{CommandName, Decimal, ValueRange};
 use crate::DeviceName;

@@ -7,7 +7,7 @@ use std::{
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use tokio::time::Instant;
-use weft_client::host::network::LastCommit;
+use weft_api::network::LastCommit;
 use weft_core::{
     address::Address,
     device::{Actions, Device, Grant, GrantState},

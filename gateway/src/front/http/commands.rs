@@ -21,7 +21,7 @@ use axum::{
 };
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
-use weft_client::host::{commands::CommandReport, time_text::parse_span};
+use weft_api::{commands::CommandReport, time_text::parse_span};
 use weft_formats::form;
 use weft_tls::{Accepted, wait_until_set};
 

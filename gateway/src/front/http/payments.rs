@@ -19,7 +19,7 @@ use axum::{
 use bytes::Bytes;
 use data_encoding::HEXLOWER_PERMISSIVE;
 use quick_cache::sync::Cache;
-use weft_client::host::{ClientError, Cursor, NodeClient, codes};
+use weft_api::{ClientError, Cursor, NodeClient, codes};
 use weft_core::{
     address::Address,
     codec::{Decode as _, Encode as _},

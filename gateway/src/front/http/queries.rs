@@ -16,7 +16,7 @@ use axum::{
     response::{IntoResponse as _, Response},
     routing::{any, get},
 };
-use weft_client::host::{SeriesParams, StreamFilter};
+use weft_api::{SeriesParams, StreamFilter};
 use weft_influxql::{Answer, OTHER_LANGUAGE, OTHER_LANGUAGE_PATHS, REQUEST_BYTES_MAX, Request};
 
 use super::{

@@ -15,7 +15,7 @@ use tokio::{
     sync::watch,
     time::{Instant, interval},
 };
-use weft_client::host::commands::{Command, CommandReport, CommandResult};
+use weft_api::commands::{Command, CommandReport, CommandResult};
 use weft_tls::wait_until_set;
 
 use super::{

@@ -5,7 +5,7 @@
 
 use std::{cell::RefCell, collections::BTreeSet, ops::Range, rc::Rc, sync::Arc};
 
-use weft_client::host::StreamFilter;
+use weft_api::StreamFilter;
 use weft_core::{device::AccountRef, time::Time, tx::StreamName};
 use weft_registry::parse_address;
 use weft_sealed::access::{ReadableStream, TokenSession};

@@ -22,7 +22,7 @@ use tokio::{
     task::spawn_blocking,
     time::{sleep, timeout},
 };
-use weft_client::host::{ClientError, FinalOutcome, Finding, Posted, Resumption, TxStatus};
+use weft_api::{ClientError, FinalOutcome, Finding, Posted, Resumption, TxStatus};
 use weft_core::{
     codec::Encode as _,
     digest::TxId,

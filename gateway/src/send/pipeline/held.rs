@@ -14,7 +14,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
 use tokio::{sync::Notify, time::timeout};
-use weft_client::host::{ClientError, codes};
+use weft_api::{ClientError, codes};
 use weft_core::{
     address::Address,
     codec::Decode as _,

@@ -8,9 +8,7 @@
 use std::{collections::BTreeSet, future::pending, mem, sync::Arc, time::Duration};
 
 use tokio::{task::spawn_blocking, time::timeout};
-use weft_client::host::{
-    ClientError, FinalOutcome, codes, devices::DeviceEvent, names::PublishedName,
-};
+use weft_api::{ClientError, FinalOutcome, codes, devices::DeviceEvent, names::PublishedName};
 use weft_core::{
     digest::BodyId,
     time::Backoff,

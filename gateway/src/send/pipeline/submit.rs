@@ -13,7 +13,7 @@ use tokio::{
     task::{JoinSet, spawn_blocking},
     time::sleep,
 };
-use weft_client::host::{Attach, ClientError, Obstacle, Posted, Problem, Submitted, codes};
+use weft_api::{Attach, ClientError, Obstacle, Posted, Problem, Submitted, codes};
 use weft_core::time::{Backoff, Span, Time};
 
 use super::{

@@ -3,9 +3,7 @@
 use std::{collections::BTreeSet, ops::Range, time::Duration};
 
 use tokio::{task::spawn_blocking, time::sleep};
-use weft_client::host::{
-    BodyView, ClientError, Cursor, HistoryEntry, NodeClient, ReadingView, TxOutcome,
-};
+use weft_api::{BodyView, ClientError, Cursor, HistoryEntry, NodeClient, ReadingView, TxOutcome};
 use weft_core::{
     codec::Decode as _,
     digest::BodyId,

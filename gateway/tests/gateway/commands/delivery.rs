@@ -2,7 +2,7 @@
 
 use serde_json::json;
 use tokio::join;
-use weft_client::host::commands::{CommandQuery, CommandReport, CommandResult};
+use weft_api::commands::{CommandQuery, CommandReport, CommandResult};
 use weft_testing::WAIT;
 
 use super::{Connection, Home, RELAY, command, outcome, send, sign};

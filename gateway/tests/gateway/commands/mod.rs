@@ -12,7 +12,7 @@ use tokio::{
     net::TcpStream,
     time::timeout,
 };
-use weft_client::host::{
+use weft_api::{
     ClientError,
     commands::{Command, CommandQuery, CommandReport, CommandRequest, SignedCommandRequest},
 };

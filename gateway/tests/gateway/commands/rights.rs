@@ -5,7 +5,7 @@ use std::sync::Arc;
 use futures_util::future::join_all;
 use serde_json::json;
 use tokio::join;
-use weft_client::host::{
+use weft_api::{
     Attach, Poster,
     commands::{CommandLogPage, CommandQuery, CommandReport},
     machine_time,

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use serde_json::Value;
-use weft_client::host::commands::CommandQuery;
+use weft_api::commands::CommandQuery;
 use weft_core::keys::{HostKey, Scheme};
 use weft_gateway::{
     Gateway,

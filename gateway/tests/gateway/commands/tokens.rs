@@ -1,7 +1,7 @@
 //! Tokens: programs send over HTTP and MQTT, for as long as one Grant lasts.
 
 use serde_json::Value;
-use weft_client::host::commands::{CommandQuery, CommandToken};
+use weft_api::commands::{CommandQuery, CommandToken};
 
 use super::{Connection, GUEST, Home, ask};
 use crate::{

@@ -1,6 +1,6 @@
 //! Rows, series and the feed of the local readings obey the same rights.
 
-use weft_client::host::{ReadRights, SeriesParams, StreamOrigin, StreamPattern};
+use weft_api::{ReadRights, SeriesParams, StreamOrigin, StreamPattern};
 use weft_gateway::{local::LocalReadings, shared::SharedCopies};
 
 use super::*;

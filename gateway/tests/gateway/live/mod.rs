@@ -12,7 +12,7 @@ pub(crate) mod union;
 use std::{fs, sync::Arc};
 
 use tokio::{task::spawn_blocking, time::timeout};
-use weft_client::host::machine_time;
+use weft_api::machine_time;
 use weft_core::{
     address::{Address, NetworkKind},
     device::AccountRef,

@@ -4,7 +4,7 @@ use std::fs;
 
 use serde_json::json;
 use tokio::io::AsyncWriteExt as _;
-use weft_client::host::{TimeQuery, machine_time};
+use weft_api::{TimeQuery, machine_time};
 use weft_core::{digest::BodyId, time::Time};
 use weft_gateway::{Gateway, live::LiveQuery};
 use weft_market::store::{Store as _, Table, WriteBatch};

@@ -1,6 +1,6 @@
 //! A restore keeps the private readings that waited in its copy, also if the lost run sealed them.
 
-use weft_client::host::machine_time;
+use weft_api::machine_time;
 use weft_gateway::{Gateway, live::LiveQuery};
 use weft_sealed::access::Response;
 

@@ -8,7 +8,7 @@ use tokio::{
     task::spawn_blocking,
     time::{sleep, timeout},
 };
-use weft_client::host::expiry::{self, ExpiryKind, GRANTS_MAX};
+use weft_api::expiry::{self, ExpiryKind, GRANTS_MAX};
 use weft_core::{
     address::Address,
     digest::KeyId,

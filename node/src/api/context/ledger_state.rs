@@ -9,7 +9,7 @@ use axum::{
     response::{IntoResponse as _, Response},
 };
 use data_encoding::HEXLOWER;
-use weft_client::host::codes;
+use weft_api::codes;
 use weft_core::{
     address::NetworkKind,
     codec::Encode,

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use axum::http::StatusCode;
 use serde::Serialize;
-use weft_client::host::codes;
+use weft_api::codes;
 use weft_core::{
     time::Span,
     tx::{Body, ContentType},

@@ -5,7 +5,7 @@
 //! bytes are the same for all clients.
 
 use axum::{extract::FromRequestParts, http::request::Parts};
-use weft_client::host::codes::PROTOCOL_HEADER;
+use weft_api::codes::PROTOCOL_HEADER;
 use weft_core::epoch::PROTOCOL_BUNDLES;
 
 /// The protocol that a request states; 0 for a client that states none.

@@ -13,7 +13,7 @@ use bytes::{Bytes, BytesMut};
 use data_encoding::HEXLOWER;
 use futures_util::StreamExt as _;
 use serde::{Deserialize, Serialize, Serializer, de::DeserializeOwned};
-use weft_client::host;
+use weft_api as host;
 use weft_core::{admit::Refusal, params::TRANSACTION_BYTES_MAX, tx::StreamName, units::Position};
 
 use super::problem::Problem;

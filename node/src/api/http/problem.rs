@@ -8,7 +8,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use serde::Serialize;
-use weft_client::host::{ProblemReason, codes};
+use weft_api::{ProblemReason, codes};
 use weft_core::{address::AddressError, admit::Refusal, digest::TxId, machine::SubmitRefusal};
 
 use crate::pipeline::submit::SubmitError;

@@ -9,7 +9,7 @@ use axum::{
     response::{IntoResponse as _, Response},
 };
 use tokio::time::timeout;
-use weft_client::host::network::{RECOVERY_REPORTED, WARNING_HEADER};
+use weft_api::network::{RECOVERY_REPORTED, WARNING_HEADER};
 
 use crate::api::{
     context::SharedApi,

@@ -3,7 +3,7 @@
 use axum::{Extension, Json, extract::State, http::StatusCode};
 use serde::Serialize;
 use tokio::task::spawn_blocking;
-use weft_client::host::{
+use weft_api::{
     codes,
     devices::{GrantToken, TokenRequest},
 };

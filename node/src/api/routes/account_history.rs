@@ -4,7 +4,7 @@
 
 use axum::{Json, extract::State};
 use serde::Serialize;
-use weft_client::host::{HistoryEntry, IncomingTransfer, TxStatus};
+use weft_api::{HistoryEntry, IncomingTransfer, TxStatus};
 use weft_core::{
     address::{Address, NetworkKind},
     codec::Decode as _,

@@ -2,7 +2,7 @@
 
 use axum::{Json, extract::State, http::StatusCode};
 use tokio::task::spawn_blocking;
-use weft_client::host::network::{AcceptClock, NodeClocks};
+use weft_api::network::{AcceptClock, NodeClocks};
 
 use super::table::{Routes, routes};
 use crate::{

@@ -9,7 +9,7 @@ use axum::{Extension, Json, extract::State, http::StatusCode, response::Response
 use data_encoding::HEXLOWER;
 use serde::Deserialize;
 use tokio::time::{Instant, timeout_at};
-use weft_client::host::{
+use weft_api::{
     CountPage, StreamCount, codes,
     time_text::{self, TimeZone},
 };

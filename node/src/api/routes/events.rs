@@ -97,7 +97,7 @@ enum EventData {
     /// `attached`.
     Attached(Box<Reading>),
     /// `committed`.
-    Committed(weft_client::host::Committed),
+    Committed(weft_api::Committed),
     /// `certified`: a quorum signed this commit and thereby all earlier ones.
     Certified {
         /// Index of the commit.
@@ -114,11 +114,11 @@ enum EventData {
         epoch: u32,
     },
     /// `devices`.
-    Devices(Box<weft_client::host::devices::DeviceEvent>),
+    Devices(Box<weft_api::devices::DeviceEvent>),
     /// `agreements`.
     Agreements(Box<StepView>),
     /// `readings`.
-    Readings(Box<weft_client::host::FinalReadings>),
+    Readings(Box<weft_api::FinalReadings>),
 }
 
 /// Streams server-sent events. `attached`: a reading, each body once. `committed`: a transaction of

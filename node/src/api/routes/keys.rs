@@ -3,7 +3,7 @@
 use axum::{Json, extract::State, http::StatusCode};
 use data_encoding::HEXLOWER;
 use serde::Serialize;
-use weft_client::host::codes;
+use weft_api::codes;
 use weft_core::{codec::Decode as _, digest::KeyId, keys::PublicKey};
 
 use super::table::{Routes, routes};

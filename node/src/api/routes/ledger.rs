@@ -2,7 +2,7 @@
 
 use axum::{Extension, Json, extract::State};
 use data_encoding::HEXLOWER;
-use weft_client::host::{Account, Commit, CommitLeaf, LedgerAccount, RestartInfo, SequenceGap};
+use weft_api::{Account, Commit, CommitLeaf, LedgerAccount, RestartInfo, SequenceGap};
 use weft_core::{codec::Encode as _, machine::Archive, units::CommitIndex};
 
 use super::table::{Routes, routes};

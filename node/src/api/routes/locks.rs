@@ -5,7 +5,7 @@
 use std::{collections::BTreeSet, ops::Bound};
 
 use axum::{Extension, Json, extract::State};
-use weft_client::host::{
+use weft_api::{
     derived::is_selector,
     locks::{AccountLocks, Lock, LockKind},
     names::PublishedName,

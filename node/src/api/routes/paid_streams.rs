@@ -23,13 +23,13 @@ use data_encoding::{BASE64, HEXLOWER};
 use futures_util::{Stream, stream};
 use serde::Serialize;
 use tokio::sync::{OwnedSemaphorePermit, broadcast};
-use weft_client::host::market::PurchasedReading;
 use weft_core::{
     digest::BodyId,
     machine::Archive,
     market::{details::OfferDetails, objects::Listing, terms::GRACE_MIN},
 };
 use weft_tls::Client;
+use weft_trade::PurchasedReading;
 
 use super::table::{Routes, routes};
 use crate::api::{

@@ -9,7 +9,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use serde::Serialize;
-use weft_client::host::{Readiness, expiry::ExpiryKind};
+use weft_api::{Readiness, expiry::ExpiryKind};
 
 use super::table::{Routes, routes};
 use crate::{

@@ -13,7 +13,7 @@ use axum::{
 };
 use serde::Deserialize;
 use tokio::time::{Instant, timeout_at};
-use weft_client::host::codes;
+use weft_api::codes;
 use weft_core::{
     codec::Encode as _,
     committee::Committee,

@@ -12,7 +12,7 @@ use axum::{
     response::{IntoResponse as _, Response},
 };
 use serde::Deserialize;
-use weft_client::host::{
+use weft_api::{
     statement::{Statement, StatementEntry, parse_cause},
     time_text::{self, TimeZone},
 };

@@ -2,7 +2,7 @@
 
 use axum::{Json, extract::State};
 use serde::Serialize;
-use weft_client::host::Finality;
+use weft_api::Finality;
 use weft_core::{
     machine::{By, Status, SyncStatus, WaitsFor},
     time::Time,

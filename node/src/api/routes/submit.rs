@@ -14,7 +14,7 @@ use std::{
 use axum::{Extension, Json, extract::State, http::StatusCode};
 use bytes::Bytes;
 use tokio::sync::{Semaphore, SemaphorePermit};
-use weft_client::host::codes;
+use weft_api::codes;
 use weft_core::{
     address::Address,
     admit::{Candidate, Refusal, check_signatures},

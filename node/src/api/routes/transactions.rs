@@ -9,7 +9,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use serde::Deserialize;
-use weft_client::host::{BodyPosition, LogLine, LogPage, TipsAnswer, TxDetails};
+use weft_api::{BodyPosition, LogLine, LogPage, TipsAnswer, TxDetails};
 use weft_core::{
     codec::Decode as _,
     digest::{BodyId, TxId},

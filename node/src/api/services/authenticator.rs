@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use axum::http::StatusCode;
 use parking_lot::Mutex;
 use tokio::task::spawn_blocking;
-use weft_client::host::codes;
+use weft_api::codes;
 use weft_core::time::Time;
 use weft_keys::Seed;
 

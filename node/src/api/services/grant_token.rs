@@ -16,7 +16,7 @@ use std::sync::Arc;
 use aws_lc_rs::{hkdf, hmac};
 use axum::http::StatusCode;
 use data_encoding::HEXLOWER;
-use weft_client::host::codes;
+use weft_api::codes;
 use weft_core::{
     address::Address,
     codec::{self, Decode, DecodeError, Encode as _},

@@ -12,7 +12,7 @@ use std::{
     sync::Arc,
 };
 
-use weft_client::host::offer_search::{OfferSearch, OfferTraits, stem, unit_key, words};
+use weft_api::offer_search::{OfferSearch, OfferTraits, stem, unit_key, words};
 use weft_core::{
     address::Address,
     digest::{BodyId, StreamId},

@@ -6,7 +6,7 @@ use std::{
 };
 
 use axum::http::StatusCode;
-use weft_client::host::{ReadRights, codes};
+use weft_api::{ReadRights, codes};
 use weft_core::{
     address::Address,
     tx::{ContentType, Data},

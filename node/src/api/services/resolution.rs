@@ -8,7 +8,7 @@
 
 use std::sync::Arc;
 
-use weft_client::host::names::{PublishedName, is_device_name};
+use weft_api::names::{PublishedName, is_device_name};
 use weft_core::{
     address::{Address, NetworkKind},
     device::{AccountRef, Device},

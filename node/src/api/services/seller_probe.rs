@@ -19,9 +19,9 @@ use std::{
 use futures_util::future::{BoxFuture, FutureExt as _, Shared, select_all};
 use parking_lot::Mutex;
 use tokio::time::timeout;
-use weft_client::host::market::BuyerEndpoint;
 use weft_core::{digest::BodyId, market::objects::Listing};
 use weft_market::drive::request_quote;
+use weft_trade::BuyerEndpoint;
 
 use crate::ops::config::Config;
 

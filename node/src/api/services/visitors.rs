@@ -11,7 +11,6 @@ use std::{
     time::{Duration, Instant},
 };
 
-use weft_client::tiny::REGISTRATION_STREAM;
 use weft_core::{
     address::Address,
     digest::BodyId,
@@ -19,6 +18,7 @@ use weft_core::{
     tx::{Body, Payload},
     units::Sequence,
 };
+use weft_device::REGISTRATION_STREAM;
 
 use super::quota::Quota;
 

@@ -11,7 +11,6 @@ use std::{
 };
 
 use tokio::{task::spawn_blocking, time::sleep};
-use weft_client::Builder;
 use weft_core::{
     address::Address,
     epoch::{ConfigChange, PROTOCOL_EPOCHS},
@@ -21,6 +20,7 @@ use weft_core::{
     tx::{GovernanceApproval, GovernanceProposal, Payload},
     units::Sequence,
 };
+use weft_device::Builder;
 use weft_keys::Key;
 
 use crate::api::context::{Api, SharedApi};

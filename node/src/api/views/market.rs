@@ -4,7 +4,7 @@
 //! ledger times in ms since the Unix epoch.
 
 use data_encoding::HEXLOWER;
-use weft_client::host::{ChannelTerms, OfferTerms};
+use weft_api::{ChannelTerms, OfferTerms};
 use weft_core::{
     address::NetworkKind,
     market::details::OfferDetails,

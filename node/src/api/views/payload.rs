@@ -2,7 +2,7 @@
 //!
 //! A reading for an agreement is shown as a reading.
 
-use weft_client::host::{
+use weft_api::{
     BodyView, TransferOutput, describe_operation,
     payloads::{
         AgreementPayload, ApprovalPayload, BundlePayload, CountPayload, DescribedOfferPayload,

@@ -3,7 +3,7 @@
 //! Invariant: the outcome of a body is that of the attachment that consumed its sequence. Further
 //! attachments do not change it.
 
-use weft_client::host::{TxOutcome, TxState, TxStatus};
+use weft_api::{TxOutcome, TxState, TxStatus};
 use weft_core::{
     codec::Decode as _,
     digest::TxId,

@@ -3,7 +3,7 @@
 //! A text that [`Currency::checked`] would drop is refused when the settings are read.
 
 use serde::{Deserialize, Deserializer, Serialize, de::Error as _};
-use weft_client::host::Currency;
+use weft_api::Currency;
 
 /// Keys of `[currency]`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

@@ -41,8 +41,8 @@ pub use period::{ParsePeriodError, Period};
 pub use retention::{ParseRetentionError, Retention};
 pub use tls::TlsConfig;
 pub(crate) use tls::unusable;
-pub use weft_client::host::Readers;
-pub use weft_client::host::{FixedPeer, ParsePeerError};
+pub use weft_api::Readers;
+pub use weft_api::{FixedPeer, ParsePeerError};
 
 /// The settings of a node.
 ///

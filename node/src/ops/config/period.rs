@@ -3,7 +3,7 @@
 use std::{fmt, str::FromStr};
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error};
-use weft_client::host::time_text::parse_span;
+use weft_api::time_text::parse_span;
 use weft_core::time::Span;
 
 const SECONDS_MAX: u64 = 100 * 365 * 24 * 3_600;

@@ -7,7 +7,7 @@ use prometheus_client::{
     metrics::{family::Family, gauge::Gauge},
     registry::Registry,
 };
-use weft_client::host::expiry::ExpiryKind;
+use weft_api::expiry::ExpiryKind;
 use weft_mldsa::CacheStats;
 use weft_net::LinkUsage;
 

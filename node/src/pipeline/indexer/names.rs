@@ -11,7 +11,7 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use weft_client::host::names::PublishedName;
+use weft_api::names::PublishedName;
 use weft_core::{
     address::Address,
     digest::BodyId,

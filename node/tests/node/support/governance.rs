@@ -1,6 +1,6 @@
 //! Proposals of validators, and waits for epochs.
 
-use weft_client::host::NodeClient;
+use weft_api::NodeClient;
 use weft_core::{
     committee::Committee,
     epoch::ConfigChange,

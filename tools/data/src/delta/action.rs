@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, ops::Range};
 use percent_encoding::percent_decode_str;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use weft_client::host::{
+use weft_api::{
     machine_time,
     time_text::{TimeZone, parse_past},
 };

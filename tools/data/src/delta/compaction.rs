@@ -3,7 +3,7 @@
 //! Invariant: the size of the log is linear in its entries, although a checkpoint names all files.
 
 use serde_json::json;
-use weft_client::host::machine_time;
+use weft_api::machine_time;
 
 use super::{
     DeltaLog,

@@ -17,7 +17,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use serde_json::json;
-use weft_client::host::machine_time;
+use weft_api::machine_time;
 
 use self::action::{
     Action, Add, DeletionVector, Domain, Format, Metadata, Properties, Protocol, Remove, Txn,

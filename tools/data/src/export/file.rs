@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use arrow_array::{Int64Array, RecordBatch, TimestampMicrosecondArray};
 use parquet::file::metadata::KeyValue;
 use serde_json::{Value, json};
-use weft_client::host::machine_time;
+use weft_api::machine_time;
 use weft_core::time::Time;
 use weft_job::CommitMark;
 

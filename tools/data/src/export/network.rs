@@ -1,6 +1,6 @@
 //! Network files of a history: the genesis and the handovers, which proofs need besides the tables.
 
-use weft_client::host::{NodeClient, network::EpochInfo};
+use weft_api::{NodeClient, network::EpochInfo};
 use weft_core::{
     codec::{Decode, Encode as _},
     epoch::Handover,

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use weft_client::host::machine_time;
+use weft_api::machine_time;
 
 use super::table::{Progress, TableSettings, TableWriter};
 use crate::{

@@ -9,7 +9,7 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 use serde_json::json;
-use weft_client::host::StreamSigner;
+use weft_api::StreamSigner;
 use weft_formats::{Rules, series::Tags};
 use weft_job::{CommitMark, CursorFile};
 

@@ -12,7 +12,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use weft_client::host::{NameScope, NodeClient, StreamFilter, StreamSigner, TimeQuery};
+use weft_api::{NameScope, NodeClient, StreamFilter, StreamSigner, TimeQuery};
 use weft_core::{address::Address, digest::KeyId, time::Time};
 
 use super::{cursor::Cursor, message::Message};

@@ -20,7 +20,7 @@ mod webhook;
 use std::{cell::Cell, time::Duration};
 
 use serde_json::json;
-use weft_client::host::{StreamFilter, machine_time};
+use weft_api::{StreamFilter, machine_time};
 use weft_core::{time::Span, units::CommitIndex};
 use weft_formats::history::HistoryPosition;
 use weft_job::{CommitMark, Forward};

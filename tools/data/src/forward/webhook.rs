@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures_util::future::try_join_all;
-use weft_client::host::webhook::{DeliveryError, WebhookEndpoint, WebhookRetry};
+use weft_api::webhook::{DeliveryError, WebhookEndpoint, WebhookRetry};
 
 use super::{
     endpoint::{Endpoint, SendError},

@@ -5,7 +5,7 @@
 
 use std::time::{Duration, Instant};
 
-use weft_client::host::NodeClient;
+use weft_api::NodeClient;
 use weft_core::commit::CommitRecord;
 use weft_job::{CommitMark, NodeHistory};
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep, sleep_until};
-use weft_client::host::{NodeClient, codes};
+use weft_api::{NodeClient, codes};
 use weft_core::units::CommitIndex;
 use weft_formats::history::{HistoryCommit, HistoryPosition};
 

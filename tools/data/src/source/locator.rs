@@ -4,7 +4,7 @@
 
 use std::{path::Path, time::Duration};
 
-use weft_client::host::{NodeClient, codes, machine_time};
+use weft_api::{NodeClient, codes, machine_time};
 use weft_core::{
     address::Address,
     digest::{BodyId, TxId},

@@ -15,7 +15,7 @@ mod site;
 use std::{sync::Arc, time::Duration};
 
 use data_encoding::HEXLOWER;
-use weft_client::host::{ClientError, NodeClient};
+use weft_api::{ClientError, NodeClient};
 use weft_core::{
     address::Address,
     codec::Encode as _,

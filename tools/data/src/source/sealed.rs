@@ -3,7 +3,7 @@
 use std::{path::Path, sync::Arc, time::Duration};
 
 use tokio::time::timeout;
-use weft_client::host::{NodeClient, market::BuyerEndpoint};
+use weft_api::NodeClient;
 use weft_core::{
     address::{Address, NetworkKind},
     device::AccountRef,
@@ -17,6 +17,7 @@ use weft_keys::{Fault, Key};
 use weft_sealed::access::{
     AccessClient, AccessClientError, ChunkEvent, ChunkQuery, Denial, FLEET_DEVICE, Query, Request,
 };
+use weft_trade::BuyerEndpoint;
 
 use super::{
     Feed, Record,

@@ -7,7 +7,7 @@ use std::{collections::VecDeque, path::PathBuf, time::Duration};
 
 use data_encoding::BASE64;
 use serde::{Deserialize, de::DeserializeOwned};
-use weft_client::host::{GatewayClient, NodeClient, SiteRequest, machine_time};
+use weft_api::{GatewayClient, NodeClient, SiteRequest, machine_time};
 use weft_core::{
     address::Address, codec::Decode as _, device::AccountRef, digest::KeyId, genesis::Genesis,
     tx::StreamName,

@@ -7,7 +7,7 @@ use std::{collections::BTreeMap, path::Path};
 
 use clap::{Arg, Id, builder::Resettable};
 use serde_json::value::{RawValue, to_raw_value};
-use weft_client::host::{
+use weft_api::{
     content::{
         self, Decoded,
         series::{Declaration, DeclarationError},

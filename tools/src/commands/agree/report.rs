@@ -16,7 +16,7 @@ use data_encoding::HEXLOWER_PERMISSIVE;
 use futures_util::future::try_join_all;
 use serde::Deserialize;
 use serde_json::Value;
-use weft_client::host::{
+use weft_api::{
     TimeQuery,
     agreements::member_body_id,
     time_text::{self, TimeZone},

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use data_encoding::HEXLOWER_PERMISSIVE;
 use serde_json::json;
-use weft_client::host::{codes, content::foreign};
+use weft_api::{codes, content::foreign};
 use weft_core::{
     codec::{Decode as _, Encode as _},
     digest::ModuleId,

@@ -6,7 +6,7 @@
 use std::path::PathBuf;
 
 use serde_json::json;
-use weft_client::host::{derived::Field, machine_time, time_text};
+use weft_api::{derived::Field, machine_time, time_text};
 use weft_core::{
     address::{Address, NetworkKind},
     agreement::{Action, Agreement, Event, Origin, STATEMENT_BYTES_MAX, Source, Status, Topic},

@@ -14,7 +14,7 @@ use std::{path::PathBuf, sync::Arc};
 use data_encoding::HEXLOWER;
 use serde::de::DeserializeOwned;
 use serde_json::json;
-use weft_client::host::{
+use weft_api::{
     commands::{
         Command, CommandEntry, CommandLogPage, CommandQuery, CommandReport, CommandResult,
         CommandSummary, CommandToken,

@@ -5,15 +5,13 @@
 use std::{path::Path, sync::Arc, time::Duration};
 
 use tokio::time::{Instant, timeout};
-use weft_client::{
-    host::{
-        commands::{Command, CommandReport, CommandResult, GENERATED_ID},
-        machine_time,
-        peer::{LocalPeer, PeerConnection},
-    },
-    peer::Request,
+use weft_api::{
+    commands::{Command, CommandReport, CommandResult, GENERATED_ID},
+    machine_time,
+    peer::{LocalPeer, PeerConnection},
 };
 use weft_core::{address::Address, time::Span};
+use weft_device::peer::Request;
 use weft_keys::Key;
 use weft_text::{files::is_taken, format::hex};
 

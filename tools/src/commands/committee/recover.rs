@@ -14,7 +14,7 @@ use std::{
 
 use clap::ArgGroup;
 use serde_json::json;
-use weft_client::host::{
+use weft_api::{
     NodeClient,
     network::{DismissReports, NetworkInfo, RecoveryCommand},
 };

@@ -7,7 +7,7 @@ use std::{error::Error, path::Path};
 
 use data_encoding::HEXLOWER;
 use serde::Deserialize;
-use weft_client::host::{NodeClient, network::TrustError};
+use weft_api::{NodeClient, network::TrustError};
 use weft_core::{
     codec::{Decode as _, Encode as _},
     epoch::{Handover, Trust},

@@ -12,7 +12,7 @@ use std::{
 };
 
 use serde_json::{Map, Value, json};
-use weft_client::host::{NodeClient, network::TrustError};
+use weft_api::{NodeClient, network::TrustError};
 use weft_core::epoch::{Handover, Trust};
 use weft_keys::committee_file::VARIABLE;
 use weft_sdk::{

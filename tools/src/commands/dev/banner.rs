@@ -5,7 +5,7 @@
 use std::{env, net::IpAddr, time::Duration};
 
 use serde_json::json;
-use weft_client::host::NodeClient;
+use weft_api::NodeClient;
 use weft_core::digest::BodyId;
 use weft_gateway::Addresses;
 use weft_node::{Node, config::ByteSize};

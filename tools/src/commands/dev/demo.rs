@@ -21,10 +21,7 @@ use tokio::{
     task::spawn_blocking,
     time::{MissedTickBehavior, interval},
 };
-use weft_client::host::{
-    NodeClient,
-    market::{SaleDetails, SaleSettings, SaleStore, SellerEndpoint, SellerSite, StreamSale},
-};
+use weft_api::NodeClient;
 use weft_core::{
     digest::BodyId,
     market::{batch::Reading, terms::Sample},
@@ -40,6 +37,7 @@ use weft_sdk::{
     market::{context::MarketContext, folders::MarketFolders},
     session::payment::Payment,
 };
+use weft_trade::{SaleDetails, SaleSettings, SaleStore, SellerEndpoint, SellerSite, StreamSale};
 
 use super::{folder::MARKET, reach::api_url};
 use crate::{

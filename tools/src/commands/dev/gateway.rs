@@ -9,7 +9,7 @@
 
 use std::{env, net::SocketAddr, path::Path, sync::Arc};
 
-use weft_client::host::NodeClient;
+use weft_api::NodeClient;
 use weft_core::keys::Scheme;
 use weft_gateway::{Addresses, Config, Gateway};
 use weft_keys::Seed;

@@ -27,7 +27,7 @@ use tokio::{
     sync::{mpsc, watch},
     time::{Instant, interval, sleep_until, timeout},
 };
-use weft_client::host::{EventFilter, EventKinds, NodeClient, NodeEvent};
+use weft_api::{EventFilter, EventKinds, NodeClient, NodeEvent};
 use weft_core::{epoch::PROTOCOL_NEWEST, keys::Scheme};
 use weft_keys::genesis_file;
 use weft_node::{

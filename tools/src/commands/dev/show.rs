@@ -6,7 +6,7 @@ use std::{
 };
 
 use serde_json::json;
-use weft_client::host::{Committed, Reading};
+use weft_api::{Committed, Reading};
 use weft_core::tx::ContentType;
 use weft_text::format::clock;
 

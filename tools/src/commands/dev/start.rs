@@ -4,7 +4,7 @@ use std::{pin::pin, time::Duration};
 
 use futures_util::future::try_join_all;
 use tokio::time::{Instant, sleep, timeout};
-use weft_client::host::NodeClient;
+use weft_api::NodeClient;
 use weft_core::{
     address::Address,
     digest::KeyId,

@@ -1,7 +1,7 @@
 //! `weft device rename`, `remove` and `set --private`: corrections of a first choice.
 
 use serde_json::json;
-use weft_client::host::content::foreign;
+use weft_api::content::foreign;
 use weft_registry::{DeviceName, DeviceRecord};
 use weft_sdk::Client;
 

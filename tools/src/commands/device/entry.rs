@@ -5,7 +5,7 @@ use std::{net::SocketAddr, path::Path};
 use clap::{ArgGroup, builder::NonEmptyStringValueParser};
 use jiff::tz::TimeZone;
 use serde_json::json;
-use weft_client::host::NodeClient;
+use weft_api::NodeClient;
 use weft_core::{address::NetworkKind, tx::NetworkId};
 use weft_registry::{
     DeviceName, DeviceRecord, InputSettings, Quota, QuotaChange, RetainMode, TopicPattern,

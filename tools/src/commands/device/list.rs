@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use serde_json::json;
-use weft_client::host::{Authorities, ClientError, NodeClient};
+use weft_api::{Authorities, ClientError, NodeClient};
 use weft_registry::{DeviceName, Quota};
 use weft_sdk::ListedDevice;
 use weft_text::format::{UNKNOWN_STATE, date};

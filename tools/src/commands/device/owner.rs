@@ -5,7 +5,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use weft_client::host::machine_time;
+use weft_api::machine_time;
 use weft_core::{
     device::{Actions, Device, Sale, Scope},
     keys::Sign as _,

@@ -9,20 +9,20 @@ use std::path::PathBuf;
 
 use serde_json::json;
 use tokio::time::{Duration, Instant, sleep};
-use weft_client::{
-    host::{Authorities, ClientError, GatewayClient, LoginError, codes, machine_time},
-    pairing::{
-        ClaimRequest, Nonce, PAIRING_TIME, PairingResponder, PairingTopic, PresenceProof,
-        decode_answer,
-    },
-    peer::{PeerError, Refusal},
-};
+use weft_api::{Authorities, ClientError, GatewayClient, LoginError, codes, machine_time};
 use weft_core::{
     address::Address,
     codec::{Decode, Encode as _},
     digest::KeyId,
     keys::{HostVerifier, Verify as _},
     tx::{DeviceClaim, Payload},
+};
+use weft_device::{
+    pairing::{
+        ClaimRequest, Nonce, PAIRING_TIME, PairingResponder, PairingTopic, PresenceProof,
+        decode_answer,
+    },
+    peer::{PeerError, Refusal},
 };
 use weft_registry::{Claim, DeviceName};
 use weft_sdk::{

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 
 use serde_json::json;
-use weft_client::host::{content::foreign, machine_time, time_text};
+use weft_api::{content::foreign, machine_time, time_text};
 use weft_core::time::Time;
 use weft_registry::{DeviceName, ErasedSpan, RetentionChange};
 use weft_sdk::Client;

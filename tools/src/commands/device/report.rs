@@ -8,7 +8,7 @@ use std::{
 };
 
 use serde_json::json;
-use weft_client::host::NodeClient;
+use weft_api::NodeClient;
 use weft_core::{
     address::{Address, NetworkKind},
     agreement::{FUEL_MAX, Status},

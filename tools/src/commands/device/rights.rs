@@ -1,7 +1,7 @@
 //! `weft device rights`: the sales, tokens and shares that reach a device of a site.
 
 use serde_json::json;
-use weft_client::host::content::foreign;
+use weft_api::content::foreign;
 use weft_sdk::Client;
 
 use crate::{failure::Failure, output::Output};

@@ -6,12 +6,9 @@ use std::{
 };
 
 use serde_json::{Value, json};
-use weft_client::{
-    host::{
-        BodyView, ClientError, Cursor, NodeClient, Page, devices::DeviceEvent, machine_time,
-        names::PublishedName,
-    },
-    views::DeviceView,
+use weft_api::{
+    BodyView, ClientError, Cursor, NodeClient, Page, devices::DeviceEvent, machine_time,
+    names::PublishedName,
 };
 use weft_core::{
     address::Address,
@@ -32,6 +29,7 @@ use weft_text::{
     format::{date, device_state, minute, span, until_text},
     labels::labelled,
 };
+use weft_views::DeviceView;
 
 use super::correct::{privacy_line, record_fields, record_lines};
 use crate::{

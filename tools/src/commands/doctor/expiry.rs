@@ -1,6 +1,6 @@
 //! Expiry checks for `weft doctor`: a coming expiry is a warning, and an expired certificate fails.
 
-use weft_client::host::{
+use weft_api::{
     ClientError,
     expiry::{self, ExpiryKind, WARNING_TIME},
     machine_time,

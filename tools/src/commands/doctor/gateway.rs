@@ -1,6 +1,6 @@
 //! Check of a running gateway for `weft doctor`: its health check, its queue, and what expires.
 
-use weft_client::host::GatewayClient;
+use weft_api::GatewayClient;
 use weft_text::format::span;
 
 use super::{Finding, expiry, running::from_node};

@@ -1,7 +1,7 @@
 //! Check of the links to peers for `weft doctor`: names each link that limits the node.
 
 use serde::Deserialize;
-use weft_client::host::{NodeClient, Peer};
+use weft_api::{NodeClient, Peer};
 use weft_text::ids::short;
 
 use super::Finding;

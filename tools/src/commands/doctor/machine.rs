@@ -9,7 +9,7 @@ use std::{
 
 use sysinfo::Disks;
 use tokio::time::timeout;
-use weft_client::host::NodeClient;
+use weft_api::NodeClient;
 use weft_core::{genesis::Genesis, keys::Sign as _};
 use weft_keys::genesis_file;
 use weft_node::Config;

@@ -18,7 +18,7 @@ mod site;
 use std::path::PathBuf;
 
 use serde::Serialize;
-use weft_client::host::GatewayClient;
+use weft_api::GatewayClient;
 
 use crate::{
     failure::{Exit, Failure},

@@ -3,7 +3,7 @@
 use std::net::ToSocketAddrs as _;
 
 use tokio::task::spawn_blocking;
-use weft_client::host::NodeClient;
+use weft_api::NodeClient;
 use weft_node::config::FixedPeer;
 use weft_text::ids::short;
 

@@ -2,7 +2,7 @@
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use weft_client::host::{ClientError, Finality, NodeClient};
+use weft_api::{ClientError, Finality, NodeClient};
 use weft_text::{format::span, ids::short};
 
 use super::{Finding, expiry, links};

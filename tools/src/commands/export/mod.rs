@@ -12,7 +12,7 @@ mod summaries;
 use std::{io::Write, path::PathBuf};
 
 use serde_json::json;
-use weft_client::host::content::table::{self, CellStyle};
+use weft_api::content::table::{self, CellStyle};
 use weft_job::ExportedReading;
 use weft_sdk::query::{MergedQuery, Query, is_sealed};
 

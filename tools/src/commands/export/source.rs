@@ -10,7 +10,7 @@ use std::{
 
 use clap::value_parser;
 use csv::{ByteRecord, Reader, Writer};
-use weft_client::host::{
+use weft_api::{
     FinalReading,
     content::table::CellStyle,
     series::{RunningSeries, SeriesPage},

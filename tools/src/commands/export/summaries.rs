@@ -5,7 +5,7 @@ use std::{
     io::{self, BufWriter, Write},
 };
 
-use weft_client::host::{content::table::FIELDS_MAX, series::Series};
+use weft_api::{content::table::FIELDS_MAX, series::Series};
 
 use super::{Format, Summary};
 use crate::print::table::rows::{CellFormat, io_error};

@@ -10,14 +10,11 @@ use std::{
 
 use serde::Serialize;
 use serde_json::json;
-use weft_client::{
-    host::{
-        FixedPeer,
-        content::Decoded,
-        devices::GrantInfo,
-        time_text::{self, TimeZone},
-    },
-    views::GrantView,
+use weft_api::{
+    FixedPeer,
+    content::Decoded,
+    devices::GrantInfo,
+    time_text::{self, TimeZone},
 };
 use weft_core::{
     address::{Address, NetworkKind},
@@ -47,6 +44,7 @@ use weft_text::{
     ids::ShortId,
     parse::parse_pattern,
 };
+use weft_views::GrantView;
 
 use crate::{
     devices::{

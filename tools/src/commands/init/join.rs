@@ -7,7 +7,7 @@
 use std::path::{Path, PathBuf};
 
 use serde_json::json;
-use weft_client::host::{Authorities, NodeClient};
+use weft_api::{Authorities, NodeClient};
 use weft_core::{
     digest::NodeId,
     epoch::PROTOCOL_GENESIS,

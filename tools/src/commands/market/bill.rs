@@ -3,7 +3,7 @@
 use std::{io, path::PathBuf};
 
 use serde_json::json;
-use weft_client::host::{Currency, content::foreign};
+use weft_api::{Currency, content::foreign};
 use weft_sdk::{Bill, BillOptions, BillRow, BillSide};
 use weft_text::format::{columns, padded};
 

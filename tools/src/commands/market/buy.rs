@@ -15,13 +15,7 @@ use clap::value_parser;
 use serde::Serialize;
 use serde_json::json;
 use tokio::time::{Instant, sleep_until};
-use weft_client::host::{
-    Currency,
-    content::foreign,
-    machine_time,
-    market::{Budget, PurchasedReading},
-    time_text::TimeZone,
-};
+use weft_api::{Currency, content::foreign, machine_time, time_text::TimeZone};
 use weft_core::{
     address::NetworkKind,
     market::batch::{Reading, SealLevel},
@@ -46,6 +40,7 @@ use weft_text::{
     ids::ShortId,
     parse::{parse_level, time_zone},
 };
+use weft_trade::{Budget, PurchasedReading};
 
 use super::offers::with_money;
 use crate::{

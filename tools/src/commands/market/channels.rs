@@ -3,7 +3,7 @@
 //! Each change returns after its transaction is final.
 
 use serde_json::json;
-use weft_client::host::{ChannelState, LedgerChannel};
+use weft_api::{ChannelState, LedgerChannel};
 use weft_core::{time::Span, units::Amount};
 use weft_text::{format::date, ids::ShortId, labels::labelled};
 

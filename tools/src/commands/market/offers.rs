@@ -6,7 +6,7 @@ use futures_util::future::join_all;
 use serde::Serialize;
 use serde_json::json;
 use tokio::time::timeout;
-use weft_client::host::{
+use weft_api::{
     Currency, DetailedOffer, ListedOffer, OfferActivity, StreamFilter, content::foreign,
 };
 use weft_core::{address::NetworkKind, units::Amount};

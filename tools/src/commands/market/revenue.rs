@@ -6,7 +6,7 @@ use std::{
 };
 
 use serde_json::json;
-use weft_client::host::{LedgerChannel, statement::StatementQuery};
+use weft_api::{LedgerChannel, statement::StatementQuery};
 use weft_core::statement::{Cause, EntryKind};
 use weft_sdk::{Client, StatementEntry};
 use weft_text::format::date;

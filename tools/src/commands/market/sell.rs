@@ -26,9 +26,8 @@ use futures_util::{
 };
 use serde_json::json;
 use tokio::time::{Instant, MissedTickBehavior, interval};
-use weft_client::host::{
+use weft_api::{
     NodeClient, StreamFilter,
-    market::SaleDetails,
     time_text::{self, TimeZone},
 };
 use weft_core::{
@@ -58,6 +57,7 @@ use weft_text::{
     format::{price_unit, quote, url_host},
     parse::{Item, parse_content_type, parse_start, wildcard_filter},
 };
+use weft_trade::SaleDetails;
 
 use super::sale_events::{show_event, show_summary};
 use crate::{

@@ -3,11 +3,9 @@
 use std::path::PathBuf;
 
 use serde_json::json;
-use weft_client::{
-    host::commands::{Command, EXPIRY_MAX},
-    peer::{Policy, Request, Session},
-};
+use weft_api::commands::{Command, EXPIRY_MAX};
 use weft_core::device::{Actions, Scope};
+use weft_device::peer::{Policy, Request, Session};
 use weft_text::{
     format::{span, text_or_hex},
     labels::labelled,

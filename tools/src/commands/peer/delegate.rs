@@ -3,15 +3,13 @@
 use std::path::PathBuf;
 
 use serde_json::json;
-use weft_client::{
-    host::{codes, machine_time},
-    peer::{DelegationToken, TokenError},
-};
+use weft_api::{codes, machine_time};
 use weft_core::{
     codec::Encode as _,
     device::{AccountRef, Actions, Receiver, Rights, Scope},
     time::Span,
 };
+use weft_device::peer::{DelegationToken, TokenError};
 use weft_text::{
     files::create_file,
     format::until_text,

@@ -11,7 +11,7 @@ use std::{
 };
 
 use tokio::time::sleep;
-use weft_client::peer::{Request, Session};
+use weft_device::peer::{Request, Session};
 
 /// Time after which the program is killed: half of the time for which the peer waits.
 const RUN_TIME_MAX: Duration = Duration::from_secs(30);

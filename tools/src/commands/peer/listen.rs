@@ -14,14 +14,12 @@ use tokio::{
     sync::{Mutex, Semaphore},
     task::JoinSet,
 };
-use weft_client::{
-    host::peer::{ConnectionError, IncomingPeer, LocalPeer, PeerConnection, PeerListener},
-    peer::{Credentials, Policy, Request},
-};
+use weft_api::peer::{ConnectionError, IncomingPeer, LocalPeer, PeerConnection, PeerListener};
 use weft_core::{
     address::{Address, NetworkKind},
     device::{Actions, Scope},
 };
+use weft_device::peer::{Credentials, Policy, Request};
 use weft_sdk::advertise::Advertiser;
 use weft_text::{files::beside, format::text_or_hex, labels::labelled, parse::parse_pattern};
 

@@ -10,11 +10,9 @@ mod refresh;
 
 use std::{path::PathBuf, sync::Arc};
 
-use weft_client::{
-    host::{peer::LocalPeer, time_text::parse_span},
-    peer::Policy,
-};
+use weft_api::{peer::LocalPeer, time_text::parse_span};
 use weft_core::{address::Address, keys::Sign, time::Span};
+use weft_device::peer::Policy;
 use weft_sdk::{
     account::{address_of, default_key_file},
     key_source,

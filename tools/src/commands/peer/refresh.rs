@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use serde_json::json;
-use weft_client::host::machine_time;
+use weft_api::machine_time;
 use weft_text::{
     format::{device_state, span},
     ids::ShortId,

@@ -9,7 +9,7 @@
 use std::{io, ops::Range, time::Duration};
 
 use tokio::time::{sleep, timeout};
-use weft_client::host::{NodeClient, Poster, TimePage, TimeQuery};
+use weft_api::{NodeClient, Poster, TimePage, TimeQuery};
 use weft_core::{time::Time, units::Sequence};
 use weft_import::{file::ReadingFile, known_rows::KnownRows};
 use weft_sdk::{

@@ -14,7 +14,7 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 use siphasher::sip128::{Hasher128 as _, SipHasher24};
-use weft_client::host::NewReading;
+use weft_api::NewReading;
 use weft_text::files::beside;
 
 /// Maximum number of imports in the journal. Beyond it, the oldest one is dropped.

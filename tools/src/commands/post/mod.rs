@@ -20,7 +20,7 @@ use futures_util::{
 };
 use serde_json::json;
 use tokio::time::{Instant, timeout_at};
-use weft_client::host::{Attach, Posted, Poster, content::batch::READINGS_MAX};
+use weft_api::{Attach, Posted, Poster, content::batch::READINGS_MAX};
 use weft_core::{
     digest::KeyId,
     keys::Sign as _,

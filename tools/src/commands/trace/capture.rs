@@ -8,7 +8,7 @@ use std::{
 };
 
 use serde_json::json;
-use weft_client::host::{CaptureJob, EpcisClient, EpcisCompany, EventState};
+use weft_api::{CaptureJob, EpcisClient, EpcisCompany, EventState};
 use weft_trace::{Event, Record};
 
 use super::{

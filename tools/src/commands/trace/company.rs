@@ -6,7 +6,7 @@
 use std::{env, fmt};
 
 use tokio::time::{Duration, Instant, sleep};
-use weft_client::host::{CaptureJob, ClientError, EpcisClient};
+use weft_api::{CaptureJob, ClientError, EpcisClient};
 use weft_sdk::{
     Client,
     files::contexts::{self, Contexts},

@@ -13,7 +13,7 @@ use std::{
 };
 
 use serde_json::json;
-use weft_client::host::codes;
+use weft_api::codes;
 use weft_core::{
     device::{Actions, Grant, Receiver, Rights, Scope},
     digest::BodyId,

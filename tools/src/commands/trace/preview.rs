@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use serde_json::json;
-use weft_client::host::{EpcisClient, EventPreview, EventState};
+use weft_api::{EpcisClient, EventPreview, EventState};
 use weft_trace::{Record, derived_id, format_time};
 
 use super::company::{self, requests};

@@ -1,6 +1,6 @@
 //! Recall list: the rows of a trace as CSV, and the number of its empty cells.
 
-use weft_client::host::content::table::CellStyle;
+use weft_api::content::table::CellStyle;
 use weft_trace::{Assessment, RECALL_COLUMNS, Trace};
 
 use crate::failure::Failure;

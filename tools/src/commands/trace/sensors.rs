@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use serde::Serialize;
-use weft_client::host::{NodeClient, TimeQuery, content::Decoded};
+use weft_api::{NodeClient, TimeQuery, content::Decoded};
 use weft_sdk::{
     Client, ReadOptions,
     query::{is_sealed, retry},

@@ -10,7 +10,7 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
-use weft_client::host::{
+use weft_api::{
     machine_time,
     time_text::{self, TimeZone},
 };

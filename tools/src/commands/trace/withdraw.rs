@@ -4,7 +4,7 @@
 //! shares nothing by itself, because the mistake can be the customer.
 
 use serde_json::json;
-use weft_client::host::EpcisClient;
+use weft_api::EpcisClient;
 use weft_trace::{Event, Record};
 
 use super::company::{self, CompanyArgs};

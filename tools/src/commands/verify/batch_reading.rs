@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use serde::Serialize;
-use weft_client::host::content::foreign;
+use weft_api::content::foreign;
 use weft_core::{
     codec::Decode as _,
     market::batch::Reading,

@@ -1,7 +1,7 @@
 //! Verification of a range proof: prints its readings, its figures and its statement.
 
 use serde::Serialize;
-use weft_client::host::{
+use weft_api::{
     content::{Decoded, foreign},
     time_text::{self, TimeZone},
 };

@@ -1,7 +1,7 @@
 //! Verification of a report: computes the whole file again from its proof, and prints the result.
 
 use serde::Serialize;
-use weft_client::host::{
+use weft_api::{
     content::Decoded,
     machine_time,
     time_text::{TimeZone, parse_past},

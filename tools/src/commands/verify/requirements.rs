@@ -1,6 +1,6 @@
 //! Requirements of an auditor: the choices that a report must have, and the limits that must hold.
 
-use weft_client::host::content::foreign;
+use weft_api::content::foreign;
 use weft_report::{Choices, Report, ReportError, RequiredLimits, Shortfall};
 
 use crate::{

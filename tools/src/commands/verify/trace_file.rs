@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, path::Path};
 
 use jiff::tz::TimeZone;
 use serde_json::json;
-use weft_client::host::content::foreign;
+use weft_api::content::foreign;
 use weft_core::{epoch::Trust, keys::HostVerifier};
 use weft_trace::{NOT_COVERED, TraceFile, Verification};
 

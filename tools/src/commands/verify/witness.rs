@@ -9,7 +9,7 @@ use std::{collections::BTreeSet, time::Duration};
 
 use serde::Serialize;
 use tokio::time::timeout;
-use weft_client::host::{ClientError, NodeClient, Status, codes};
+use weft_api::{ClientError, NodeClient, Status, codes};
 use weft_core::{
     checkpoint::Vote, codec::Decode as _, count::RangeProof, digest::GenesisId,
     epoch::InclusionProof,

@@ -14,7 +14,7 @@ use tokio::{
     sync::mpsc::{Receiver, Sender, channel},
     time::{Instant, sleep},
 };
-use weft_client::host::codes;
+use weft_api::codes;
 use weft_job::{CommitMark, NodeHistory};
 use weft_sdk::{
     Client, Decoded, ErrorKind, FollowCursor, FollowEvent, FollowOptions, Follower, ReadOptions,

@@ -7,7 +7,7 @@ use std::{
     mem,
 };
 
-use weft_client::host::content::transfer::{self, CSV_COLUMNS, LINES_END, LINES_HEAD, LineWriter};
+use weft_api::content::transfer::{self, CSV_COLUMNS, LINES_END, LINES_HEAD, LineWriter};
 use weft_job::ExportedReading;
 
 use super::{

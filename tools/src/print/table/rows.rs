@@ -3,7 +3,7 @@
 use std::io::{self, BufWriter, Write};
 
 use serde::Serialize;
-use weft_client::host::{
+use weft_api::{
     content::{
         table::{CellStyle, LONG_COLUMNS, Origin},
         transfer::JsonContent,

@@ -10,7 +10,7 @@ use std::{
 };
 
 use csv::{ByteRecord, ReaderBuilder, Writer, WriterBuilder};
-use weft_client::host::{
+use weft_api::{
     content::table::{CellStyle, FIELDS_MAX, WIDE_COLUMNS},
     series::Selector,
     time_text::TimeZone,

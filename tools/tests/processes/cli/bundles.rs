@@ -1,6 +1,6 @@
 //! The commands that read, and the follower of the library, with the members of a bundle.
 
-use weft_client::host::Attach;
+use weft_api::Attach;
 use weft_core::{
     time::Time,
     tx::{Bundle, BundleMember, ContentType, Data, Payload, StreamName},

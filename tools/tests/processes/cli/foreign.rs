@@ -5,7 +5,7 @@ use std::{
     sync::Arc,
 };
 
-use weft_client::host::{Attach, NewReading, Poster};
+use weft_api::{Attach, NewReading, Poster};
 use weft_core::tx::ContentType;
 use weft_keys::Seed;
 

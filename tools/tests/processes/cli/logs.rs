@@ -3,7 +3,7 @@
 use std::{fs, sync::Arc};
 
 use serde_json::{Value, json};
-use weft_client::host::{Attach, Poster, machine_time};
+use weft_api::{Attach, Poster, machine_time};
 use weft_core::tx::{Bundle, BundleMember, ContentType, Data, Payload, StreamName};
 use weft_keys::Seed;
 

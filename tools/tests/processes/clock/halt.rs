@@ -3,7 +3,7 @@
 use std::assert_matches;
 
 use data_encoding::BASE64;
-use weft_client::host::{Attach, machine_time};
+use weft_api::{Attach, machine_time};
 use weft_core::{
     agreement::{Action, Agreement, Step},
     codec::Decode,

@@ -63,7 +63,7 @@ fn a_grant_has_a_start_and_the_owner_erases_and_expires_readings() {
     let new = "device new lab --batch --private --devices devices.toml --json";
     let new = json(&dev.local(&format!("{new} --listen {address}")).ok());
     let token = new["token"].as_str().unwrap().to_owned();
-    let start = weft_client::host::machine_time().as_millis() / 1_000 - 48 * HOUR_S;
+    let start = weft_api::machine_time().as_millis() / 1_000 - 48 * HOUR_S;
     let site = Site { dev, address, token, start };
     // All five readings wait in the queue, and so share a chunk.
     let gateway = site.start_gateway(60_000);

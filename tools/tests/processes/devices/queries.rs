@@ -83,7 +83,7 @@ impl Site {
 #[ignore = "long"]
 fn a_query_token_opens_only_what_the_ledger_allows_and_leaves_receipts() {
     let (dev, address) = (Dev::start(), format!("127.0.0.1:{}", base_port()));
-    let start = weft_client::host::machine_time().as_millis() / 1_000 - 48 * HOUR_S;
+    let start = weft_api::machine_time().as_millis() / 1_000 - 48 * HOUR_S;
     let [lab, yard, shed] = DEVICES.map(|(name, _)| {
         let new = format!("device new {name} --batch --private --devices devices.toml");
         let new = json(&dev.local(&format!("{new} --listen {address} --json")).ok());

@@ -10,7 +10,6 @@ use std::{
 };
 
 use weft_cli::time::now_ms;
-use weft_client::Builder;
 use weft_core::{
     address::Address,
     agreement::{Party, Spec},
@@ -21,6 +20,7 @@ use weft_core::{
     tx::{AgreementCall, AgreementProposal, Body, CallInput, NetworkId, Output, Payload},
     units::{Amount, Sequence},
 };
+use weft_device::Builder;
 use weft_keys::{
     Key,
     agent::{MESSAGE_BYTES_MAX, Response},

@@ -6,7 +6,7 @@ use rumqttc::{AsyncClient, Event, EventLoop, MqttOptions, Packet, QoS};
 use serde_json::Value;
 use tokio::time::timeout;
 use wast::{Wat, parser};
-use weft_client::host::Cursor;
+use weft_api::Cursor;
 use weft_core::agreement::{Action, Event as ModuleEvent};
 use weft_testing::WAIT;
 

@@ -9,7 +9,7 @@ use std::{
 
 use proptest::{prelude::*, strategy::ValueTree as _, test_runner::TestRunner};
 use serde_json::Value;
-use weft_client::host::machine_time;
+use weft_api::machine_time;
 use weft_testing::WAIT;
 
 use super::Shipment;

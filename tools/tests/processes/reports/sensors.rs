@@ -3,7 +3,7 @@
 use std::fs;
 
 use serde_json::Value;
-use weft_client::host::machine_time;
+use weft_api::machine_time;
 use weft_testing::WAIT;
 
 use crate::{

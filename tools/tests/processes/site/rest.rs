@@ -1,6 +1,6 @@
 //! Idle sites rest under the polls of their parts, partners and metrics, and wake for a client.
 
-use weft_client::host::machine_time;
+use weft_api::machine_time;
 
 use super::*;
 use crate::clock::wrong_clock;

@@ -142,7 +142,7 @@ fn a_backup_has_no_erased_or_expired_chunk_of_an_ended_sale_and_sells_the_others
     site.publish(&site.add_sensor("kept"), "22");
     let expired = site.add_sensor("expired");
     site.run("device set expired --time-field at").ok();
-    let earlier_s = weft_client::host::machine_time().as_millis() / 1_000 - 7_200;
+    let earlier_s = weft_api::machine_time().as_millis() / 1_000 - 7_200;
     site.publish(&expired, &format!(r#"{{"a":33,"at":{earlier_s}}}"#));
     let visitor = Visitor::of(&site);
     let sell = |site: &TestSite, stream| {
@@ -181,7 +181,7 @@ fn a_retry_is_not_sold_and_costs_no_reading_across_a_kill() {
     let meter = site.add_sensor("meter");
     site.run("device set meter --time-field at").ok();
     let visitor = Visitor::of(&site);
-    let start_s = weft_client::host::machine_time().as_millis() / 1_000 - 600;
+    let start_s = weft_api::machine_time().as_millis() / 1_000 - 600;
     let send = |site: &TestSite, values: &[u64]| {
         for value in values {
             site.publish(&meter, &format!(r#"{{"a":{value},"at":{}}}"#, start_s + value));

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, path::Path, pin::pin, sync::Arc};
 use futures_util::StreamExt as _;
 use tempfile::TempDir;
 use tokio::time::{Instant, timeout_at};
-use weft_client::host::{Attach, Cursor, EventFilter, NodeClient, NodeEvent, Poster, Retry};
+use weft_api::{Attach, Cursor, EventFilter, NodeClient, NodeEvent, Poster, Retry};
 use weft_core::{
     digest::{BodyId, TxId},
     keys::{HostKey, Scheme},

@@ -8,8 +8,8 @@ use std::time::{Duration, Instant};
 use serde::Deserialize;
 use serde_json::json;
 use tokio::time::sleep;
+use weft_api::FinalReading;
 use weft_cli::failure::Failure;
-use weft_client::host::FinalReading;
 use weft_core::{epoch::Trust, time::Time};
 use weft_keys::genesis_file;
 

@@ -16,8 +16,8 @@ use std::{
 
 use serde_json::{Value, json};
 use tokio::time::sleep;
+use weft_api::{NameScope, SeriesParams, SeriesRequest};
 use weft_cli::{failure::Failure, output::Output, time::now_ms};
-use weft_client::host::{NameScope, SeriesParams, SeriesRequest};
 use weft_core::{digest::BodyId, market::batch::Reading, time::Time, tx::ContentType};
 use weft_market::store::{FjallStore, MemoryStore, Store, StoreError, Table, WriteBatch};
 use weft_sealed::access::PrivateStore;

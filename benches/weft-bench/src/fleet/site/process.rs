@@ -8,8 +8,8 @@ use std::{
 };
 
 use serde_json::Value;
+use weft_api::{Authorities, GatewayClient, NodeClient, SiteRequest};
 use weft_cli::{failure::Failure, ports::loopback};
-use weft_client::host::{Authorities, GatewayClient, NodeClient, SiteRequest};
 use weft_testing::Wait;
 
 use crate::process::{Service, reserve_ports, weft};

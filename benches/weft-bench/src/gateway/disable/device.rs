@@ -3,11 +3,8 @@
 use futures_util::future::try_join_all;
 use rumqttc::{AsyncClient, Event, EventLoop, MqttOptions, Packet};
 use tokio::time::{Duration, Instant, sleep, timeout};
+use weft_api::{FinalOutcome, NodeClient, Poster};
 use weft_cli::failure::Failure;
-use weft_client::{
-    Builder,
-    host::{FinalOutcome, NodeClient, Poster},
-};
 use weft_core::{
     address::Address,
     device::DisableReason,
@@ -16,6 +13,7 @@ use weft_core::{
     tx::{ContentType, DeviceClaim, DeviceOperation, DeviceUpdate, Payload},
     units::Sequence,
 };
+use weft_device::Builder;
 use weft_keys::key_file::Seed;
 
 use crate::testnet::Testnet;

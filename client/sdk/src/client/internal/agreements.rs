@@ -2,7 +2,7 @@
 
 use data_encoding::HEXLOWER_PERMISSIVE;
 use tokio::sync::MutexGuard;
-use weft_client::host::codes;
+use weft_api::codes;
 use weft_core::{
     address::{Address, NetworkKind},
     agreement::{Action, Agreement, Event},

@@ -5,7 +5,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use weft_client::host::FixedPeer;
+use weft_api::FixedPeer;
 use weft_core::device::DisableReason;
 use weft_registry::{
     CommandChange, DeviceChange, DeviceName, DeviceRecord, InputSettings, Quota, QuotaChange,

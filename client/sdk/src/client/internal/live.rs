@@ -9,7 +9,7 @@ use std::{
 };
 
 use tokio::sync::Notify;
-use weft_client::host::{
+use weft_api::{
     SeriesRequest,
     content::signed::{MessageCopy, Route},
     series::SeriesPage,
@@ -68,7 +68,7 @@ impl Internal<'_> {
     /// The newest reading of each private stream of the site that matches; none without a site.
     pub async fn newest_live(&self, pattern: &str) -> Result<Vec<SiteReading>, Error> {
         match self.site() {
-            Some(site) if pattern.parse::<weft_client::host::StreamFilter>().is_ok() => {
+            Some(site) if pattern.parse::<weft_api::StreamFilter>().is_ok() => {
                 Ok(newest(&site, pattern).await?.readings)
             }
             _ => Ok(Vec::new()),

@@ -3,10 +3,7 @@
 
 use std::path::{Path, PathBuf};
 
-use weft_client::host::{
-    ChannelState, LedgerChannel, ListedOffer, machine_time,
-    market::{ClaimResult, claim, close, post, sample},
-};
+use weft_api::{ChannelState, LedgerChannel, ListedOffer, machine_time};
 use weft_core::{
     time::Span,
     tx::{ChannelTopUp, OfferEnd, Payload, StreamName},
@@ -14,6 +11,7 @@ use weft_core::{
 };
 use weft_market::{bill::Month, drive::SellerTerms};
 use weft_text::ids::ShortId;
+use weft_trade::{ClaimResult, claim, close, post, sample};
 
 use super::Internal;
 use crate::{

@@ -22,7 +22,7 @@ pub mod wallet;
 
 use std::sync::OnceLock;
 
-use weft_client::host::{DEFAULT_NODES, NodeClient};
+use weft_api::{DEFAULT_NODES, NodeClient};
 
 use crate::{Client, Error, Settings, advertise::saved_host, devices::registry::RegistryAccess};
 

@@ -4,7 +4,7 @@
 //!
 //! Invariant: a check that fails permits no post.
 
-use weft_client::host::{FinalReading, TimeQuery};
+use weft_api::{FinalReading, TimeQuery};
 use weft_registry::DeviceName;
 
 use super::Internal;

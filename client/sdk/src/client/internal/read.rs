@@ -4,7 +4,7 @@
 
 use std::{path::Path, time::Duration};
 
-use weft_client::host::{FinalReading, StreamFilter, StreamPage, TimeQuery, series::SeriesPage};
+use weft_api::{FinalReading, StreamFilter, StreamPage, TimeQuery, series::SeriesPage};
 use weft_core::epoch::Trust;
 use weft_registry::{DeviceName, ErasedSpan};
 use weft_report::ReportOptions;

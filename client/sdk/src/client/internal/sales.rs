@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use weft_client::host::{ListedOffer, StreamFilter};
+use weft_api::{ListedOffer, StreamFilter};
 use weft_text::format::quote;
 
 use super::Internal;

@@ -20,7 +20,7 @@ use tokio::{
     task::JoinSet,
     time::{sleep, timeout},
 };
-use weft_client::host::{NodeClient, statement::StatementQuery};
+use weft_api::{NodeClient, statement::StatementQuery};
 use weft_core::{
     address::NetworkKind,
     codec::{Decode as _, Encode as _},

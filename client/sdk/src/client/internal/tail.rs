@@ -9,7 +9,7 @@ use std::pin::pin;
 use futures_util::StreamExt as _;
 use serde::Serialize;
 use serde_json::Value;
-use weft_client::host::{
+use weft_api::{
     Cursor, EventFilter, NodeEvent, Reading, ReadingView,
     content::{
         Decoded, senml,

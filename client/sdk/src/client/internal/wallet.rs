@@ -3,8 +3,8 @@
 use std::{collections::VecDeque, path::Path, time::Duration};
 
 use serde::Serialize;
-use weft_client::host::{
-    self, Attach,
+use weft_api::{
+    self as host, Attach,
     locks::AccountLocks,
     machine_time,
     statement::{Statement, StatementEntry, StatementQuery},

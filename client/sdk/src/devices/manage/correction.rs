@@ -3,7 +3,7 @@
 //! Invariant: no correction deletes a reading, or disables a device on the ledger, which would
 //! close its private readings.
 
-use weft_client::host::machine_time;
+use weft_api::machine_time;
 use weft_core::device::{Device, DeviceState};
 use weft_registry::{
     DeviceChange, DeviceName, DeviceRecord, EventStream, PrivacyChange, ProfileChange, Token,

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use serde::Serialize;
-use weft_client::host::{codes, names::PublishedName};
+use weft_api::{codes, names::PublishedName};
 use weft_core::{
     address::Address,
     device::{Device, DeviceState},

@@ -6,7 +6,7 @@
 //! as the device until its owner sets another key.
 
 use serde::Serialize;
-use weft_client::host::{codes, names::PublishedName};
+use weft_api::{codes, names::PublishedName};
 use weft_core::{
     address::Address,
     device::{AccountRef, Device},

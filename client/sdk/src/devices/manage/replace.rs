@@ -4,7 +4,7 @@
 
 use std::path::Path;
 
-use weft_client::host::codes;
+use weft_api::codes;
 use weft_core::{
     device::{Device, DeviceState},
     tx::DeviceOperation,

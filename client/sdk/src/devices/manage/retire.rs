@@ -1,6 +1,6 @@
 //! Retirement: ends a device, unless money or other devices depend on it.
 
-use weft_client::host::locks::LockKind;
+use weft_api::locks::LockKind;
 use weft_core::{
     address::Address,
     agreement::{Agreement, Source, Status},

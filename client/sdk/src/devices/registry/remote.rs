@@ -7,7 +7,7 @@ use std::{env, path::Path, time::Duration};
 
 use serde::{Deserialize, de::DeserializeOwned};
 use tokio::time::sleep;
-use weft_client::host::{Authorities, ClientError, GatewayClient, codes};
+use weft_api::{Authorities, ClientError, GatewayClient, codes};
 use weft_core::{address::Address, message::PeerAddress};
 use weft_registry::{
     ChangeError, DeviceName, DevicePage, DeviceRecord, OperatorToken, QuotaRequest,

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use futures_util::{Stream, stream};
 use tokio::time::sleep;
-use weft_client::host::{ListedOffer, NodeClient, StreamFilter};
+use weft_api::{ListedOffer, NodeClient, StreamFilter};
 use weft_core::{address::NetworkKind, market::objects::Listing, units::Amount};
 use weft_market::subscription::OfferTerms;
 

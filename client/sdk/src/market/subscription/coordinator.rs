@@ -10,9 +10,8 @@ use tokio::{
     task::{JoinSet, spawn_blocking},
     time::{Instant, MissedTickBehavior, interval},
 };
-use weft_client::host::{
+use weft_api::{
     StreamFilter, machine_time,
-    market::{BuyerEndpoint, HttpLedger, MarketError},
     time_text::{self, TimeZone},
 };
 use weft_core::{digest::BodyId, time::Time};
@@ -22,6 +21,7 @@ use weft_market::{
     subscription::{Action, BudgetMonth, Funds, Planner, STREAMS_MAX, TaskEnd},
 };
 use weft_text::{files::beside, format::date};
+use weft_trade::{BuyerEndpoint, HttpLedger, MarketError};
 
 use super::{
     DeliveredChunk, SubscribeOptions,

@@ -26,7 +26,7 @@ use tokio::{
     sync::{mpsc, oneshot, watch},
     task::JoinSet,
 };
-use weft_client::host::{content::decode, market::PurchasedReading};
+use weft_api::content::decode;
 use weft_core::{
     market::{
         batch::{Reading, SealLevel},
@@ -35,6 +35,7 @@ use weft_core::{
     units::Amount,
 };
 use weft_market::subscription::SubscriptionTerms;
+use weft_trade::PurchasedReading;
 
 use self::{
     coordinator::Coordinator,

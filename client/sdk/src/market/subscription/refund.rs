@@ -5,12 +5,12 @@
 use std::{path::PathBuf, sync::Arc};
 
 use tokio::task::spawn_blocking;
-use weft_client::host::market::{BuyerEndpoint, MarketBuyer, MarketError};
 use weft_core::digest::BodyId;
 use weft_market::{
     drive::GroupCommitWriter,
     store::{FjallStore, Store, StoreError, SubscriptionRecords},
 };
+use weft_trade::{BuyerEndpoint, MarketBuyer, MarketError};
 
 use crate::{
     Error,

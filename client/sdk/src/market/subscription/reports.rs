@@ -10,7 +10,7 @@ use std::{
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 use tokio::sync::broadcast::{self, error::RecvError};
-use weft_client::host::Currency;
+use weft_api::Currency;
 use weft_core::{market::terms::Unit, units::Amount};
 use weft_market::{
     purchase::Repeat,

@@ -2,7 +2,6 @@
 
 use std::ops::Range;
 
-use weft_client::host::market::MarketError;
 use weft_core::{market::objects::Listing, time::Time};
 use weft_market::{
     drive::{Inquirer, request_quote},
@@ -10,6 +9,7 @@ use weft_market::{
     purchase::{ChunkSet, Held, Subscribed},
     subscription::Backlog,
 };
+use weft_trade::MarketError;
 
 use super::task::{TaskContext, TaskError};
 use crate::market::held_chunks::StreamFiles;

@@ -15,12 +15,9 @@ use tokio::{
     task::spawn_blocking,
     time::{sleep, timeout},
 };
-use weft_client::host::{
+use weft_api::{
     content::signed::{Demand, SignatureFault},
     machine_time,
-    market::{
-        Budget, BuyerEndpoint, HttpLedger, MarketBuyer, MarketError, PurchaseEvent, StreamPurchase,
-    },
 };
 use weft_core::{
     digest::BodyId,
@@ -36,6 +33,9 @@ use weft_market::{
     purchase::{Gap, Held, Repeat},
     store::{BuyerRecords, StoreError, SubscriptionRecords},
     subscription::{Funds, OfferTerms, TaskEnd},
+};
+use weft_trade::{
+    Budget, BuyerEndpoint, HttpLedger, MarketBuyer, MarketError, PurchaseEvent, StreamPurchase,
 };
 
 use super::{

@@ -13,7 +13,7 @@ use std::{
 use futures_util::{StreamExt as _, future::try_join_all};
 use parking_lot::Mutex;
 use tokio::{sync::watch, task::AbortHandle, time::timeout};
-use weft_client::host::{
+use weft_api::{
     Access, ClientError, EventFilter, EventKinds, NodeClient, NodeEvent, Reading, SignerCache,
     StreamOrigin, content::Decoded, machine_time,
 };

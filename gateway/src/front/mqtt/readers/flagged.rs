@@ -6,9 +6,7 @@
 use std::sync::{Arc, Weak};
 
 use tokio::task::spawn_blocking;
-use weft_client::host::{
-    ClientError, ReadRights, SignerCache, StreamOrigin, StreamPattern, machine_time,
-};
+use weft_api::{ClientError, ReadRights, SignerCache, StreamOrigin, StreamPattern, machine_time};
 use weft_registry::RetainMode;
 
 use super::{ReadingMessage, feed::Feed, issuers::Origin, message::TopicForm};

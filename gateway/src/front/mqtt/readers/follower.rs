@@ -7,7 +7,7 @@ use std::{mem, sync::Arc};
 
 use futures_util::future::try_join_all;
 use tokio::sync::mpsc;
-use weft_client::host::{
+use weft_api::{
     ClientError, FeedEvent, FinalFeed, FinalReadings, LedgerCursor, NodeClient, SignerCache,
     StreamOrigin,
 };

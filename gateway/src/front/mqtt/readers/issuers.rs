@@ -6,7 +6,7 @@
 use std::{sync::Arc, time::Duration};
 
 use tokio::time::sleep;
-use weft_client::host::{
+use weft_api::{
     ClientError, FinalReading, NameScope, NodeClient, SignerCache, StreamSummary, TimePage,
     TimeQuery, codes,
 };

@@ -5,7 +5,7 @@
 
 use bytes::Bytes;
 use data_encoding::HEXUPPER;
-use weft_client::host::{
+use weft_api::{
     Reading, StreamOrigin, StreamPattern,
     content::{CommitClock, Decoded, decode_final},
     machine_time,

@@ -35,7 +35,7 @@ use std::{
 
 use parking_lot::Mutex;
 use tokio::sync::{Mutex as AsyncMutex, OwnedMutexGuard, Semaphore, SemaphorePermit};
-use weft_client::host::{self, Access, ClientError, NodeClient, ReadRights};
+use weft_api::{self as host, Access, ClientError, NodeClient, ReadRights};
 use weft_durable::OpenFiles;
 
 pub(super) use self::message::ReadingMessage;

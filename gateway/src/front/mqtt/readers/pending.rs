@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use weft_client::host::Reading;
+use weft_api::Reading;
 use weft_core::digest::BodyId;
 
 /// Maximum size of the pending readings of a feed, in bytes. Above it, the oldest are evicted.

@@ -13,7 +13,7 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use weft_client::host::{ClientError, NodeClient, StreamOrigin, StreamPattern, content::Decoded};
+use weft_api::{ClientError, NodeClient, StreamOrigin, StreamPattern, content::Decoded};
 use weft_core::{device::AccountRef, tx::ContentType};
 use weft_formats::signed::{MessageCopy, SeenReadings};
 

@@ -2,9 +2,7 @@
 
 use std::{cmp::Reverse, collections::BTreeSet, vec};
 
-use weft_client::host::{
-    ClientError, FinalReading, NameScope, StreamPattern, StreamSummary, TimeQuery,
-};
+use weft_api::{ClientError, FinalReading, NameScope, StreamPattern, StreamSummary, TimeQuery};
 
 use super::{ReadingMessage, feed::Feed, flagged, message::TopicForm};
 use crate::front::mqtt::packets::DisconnectReason;

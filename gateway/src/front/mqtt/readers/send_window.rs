@@ -5,7 +5,7 @@
 
 use std::{collections::VecDeque, num::NonZeroU16};
 
-use weft_client::host::StreamOrigin;
+use weft_api::StreamOrigin;
 
 use super::follower::Place;
 use crate::queue::ReaderProgress;
@@ -70,7 +70,7 @@ mod tests {
     use std::collections::BTreeMap;
 
     use proptest::{prelude::*, sample::Index};
-    use weft_client::host::LedgerCursor;
+    use weft_api::LedgerCursor;
 
     use super::*;
 

@@ -11,7 +11,7 @@ use tokio::{
     sync::{mpsc, watch},
     time::{Instant, timeout},
 };
-use weft_client::host::StreamPattern;
+use weft_api::StreamPattern;
 use weft_tls::wait_until_set;
 
 use super::{

@@ -15,7 +15,7 @@ use tokio::{
     sync::{SemaphorePermit, mpsc},
     time::{Instant, sleep_until},
 };
-use weft_client::host::{LedgerCursor, NodeClient, codes};
+use weft_api::{LedgerCursor, NodeClient, codes};
 use weft_core::time::Time;
 
 use super::{

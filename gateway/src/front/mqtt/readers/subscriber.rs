@@ -133,7 +133,7 @@ impl Drop for Subscriber {
 
 #[cfg(test)]
 mod tests {
-    use weft_client::host::content::Decoded;
+    use weft_api::content::Decoded;
 
     use super::*;
 

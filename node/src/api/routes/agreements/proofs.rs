@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use axum::{extract::State, http::StatusCode, response::Response};
 use tokio::time::{Instant, timeout_at};
-use weft_client::host::codes;
+use weft_api::codes;
 use weft_core::{
     digest::{BodyId, TxId},
     machine::Archive,

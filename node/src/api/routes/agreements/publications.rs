@@ -2,7 +2,7 @@
 
 use axum::{Json, extract::State};
 use serde::Serialize;
-use weft_client::host::derived::is_selector;
+use weft_api::derived::is_selector;
 use weft_core::{
     agreement::StoredSelector,
     digest::ModuleId,

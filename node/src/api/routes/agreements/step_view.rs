@@ -2,7 +2,6 @@
 
 use data_encoding::HEXLOWER;
 use serde::Serialize;
-use weft_client::views::measured;
 use weft_core::{
     address::NetworkKind,
     agreement::{Action, Answer, Effect, Event, Member, Origin, Step},
@@ -10,6 +9,7 @@ use weft_core::{
     machine::Archive,
     time::Time,
 };
+use weft_views::measured;
 
 use super::{base64, is_last_step};
 use crate::api::views::text_or_hex;

@@ -2,8 +2,8 @@
 //!
 //! Transfers and Grants can also be effects of the steps of an agreement, without a payload.
 
-use weft_client::host::devices::{DeviceChange, DeviceEvent};
-use weft_client::host::payloads::DevicePayload;
+use weft_api::devices::{DeviceChange, DeviceEvent};
+use weft_api::payloads::DevicePayload;
 use weft_core::address::NetworkKind;
 use weft_core::agreement::{Action, Answer, Effect, Spec, Step};
 use weft_core::digest::{BodyId, TxId};

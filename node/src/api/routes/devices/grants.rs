@@ -4,12 +4,13 @@ use std::collections::BTreeMap;
 
 use axum::{Json, extract::State};
 use serde::{Deserialize, Serialize};
-use weft_client::{host::names::PublishedName, views::GrantView};
+use weft_api::names::PublishedName;
 use weft_core::{
     address::Address,
     device::{AccountRef, Grant},
     digest::BodyId,
 };
+use weft_views::GrantView;
 
 use super::LedgerState;
 use crate::api::{

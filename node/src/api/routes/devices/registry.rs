@@ -2,16 +2,14 @@
 
 use axum::{Json, extract::State, http::StatusCode};
 use serde::{Deserialize, Serialize};
-use weft_client::{
-    host::{codes, devices::DeviceEvent, names::PublishedName},
-    views::DeviceView,
-};
+use weft_api::{codes, devices::DeviceEvent, names::PublishedName};
 use weft_core::{
     address::Address,
     device::Device,
     digest::KeyId,
     machine::{Archive, Table},
 };
+use weft_views::DeviceView;
 
 use super::{LedgerState, posted_event};
 use crate::api::{

@@ -1,6 +1,6 @@
 //! Events of one ordered transaction: `committed` with its outcome, `readings` with its content.
 
-use weft_client::host::{Committed, FinalReadings};
+use weft_api::{Committed, FinalReadings};
 use weft_core::{outcome::Outcome, tx::BodyReading};
 use weft_formats::{BodyItems, CommitClock, decode_final};
 

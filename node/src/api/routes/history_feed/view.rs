@@ -1,7 +1,7 @@
 //! JSON view of a history page.
 
 use serde::Serialize;
-use weft_client::host::BodyView;
+use weft_api::BodyView;
 use weft_core::{address::NetworkKind, tx::Body};
 use weft_formats::history::{HistoryCommit, HistoryPage, HistoryPosition, HistoryTransaction};
 

@@ -1,7 +1,7 @@
 //! Payment channels: deposits, claims and results.
 
 use axum::{Extension, Json, extract::State, http::StatusCode};
-use weft_client::host::{ChannelEnd, ChannelPage, ChannelState, LedgerChannel, codes};
+use weft_api::{ChannelEnd, ChannelPage, ChannelState, LedgerChannel, codes};
 use weft_core::{
     address::NetworkKind,
     digest::BodyId,

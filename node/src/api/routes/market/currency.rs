@@ -1,7 +1,7 @@
 //! Currency: the name and the value of the base unit, and who sells it, from the settings.
 
 use axum::{Json, extract::State};
-use weft_client::host::Currency;
+use weft_api::Currency;
 
 use crate::api::{
     context::{Api, SharedApi},

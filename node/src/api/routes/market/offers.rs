@@ -5,7 +5,7 @@ use std::fmt::Display;
 use axum::{Extension, Json, extract::State};
 use data_encoding::HEXLOWER;
 use serde::{Deserialize, Serialize};
-use weft_client::host::{
+use weft_api::{
     DetailedOffer, ListedOffer,
     offer_search::{OfferSearch, words},
 };

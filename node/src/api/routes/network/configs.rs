@@ -1,7 +1,7 @@
 //! Network configs of all epochs, with the handovers that prove them.
 
 use axum::{Json, extract::State, http::StatusCode};
-use weft_client::host::network::EpochInfo;
+use weft_api::network::EpochInfo;
 use weft_core::{
     epoch::Handover,
     machine::{Archive, Epoch},

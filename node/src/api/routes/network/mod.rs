@@ -6,7 +6,7 @@ mod validators;
 
 use axum::{Extension, Json, extract::State};
 use data_encoding::HEXLOWER;
-use weft_client::host::network::{ConfigInfo, LastCommit, NetworkInfo, PendingInfo, ProposalInfo};
+use weft_api::network::{ConfigInfo, LastCommit, NetworkInfo, PendingInfo, ProposalInfo};
 use weft_core::machine::{Archive, Phase};
 
 use self::{recovery::describe_report, validators::describe_validators};

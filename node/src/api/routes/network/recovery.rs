@@ -3,7 +3,7 @@
 use axum::{Json, extract::State, http::StatusCode};
 use serde::Serialize;
 use tokio::task::spawn_blocking;
-use weft_client::host::network::{DismissReports, RecoveryCommand, RecoveryReportInfo};
+use weft_api::network::{DismissReports, RecoveryCommand, RecoveryReportInfo};
 use weft_core::{
     digest::CommitId,
     machine::{Input, Recovery, RecoveryReport},

@@ -1,6 +1,6 @@
 //! State of the validators, from their checkpoints and reports.
 
-use weft_client::host::network::{CommitInfo, ValidatorInfo};
+use weft_api::network::{CommitInfo, ValidatorInfo};
 use weft_core::{
     committee::Author,
     digest::NodeId,

@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use weft_client::host::OfferActivity;
+use weft_api::OfferActivity;
 use weft_core::{
     digest::BodyId,
     market::{batch::SealedBatch, details::OfferDetails, objects::Listing, terms::Unit},

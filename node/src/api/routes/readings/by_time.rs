@@ -1,7 +1,7 @@
 //! Query by time: one page of the final readings of a stream.
 
 use serde::Serialize;
-use weft_client::host::Resolution;
+use weft_api::Resolution;
 use weft_core::tx::StreamName;
 use weft_storage::time_index::{LedgerPosition, RowOrder};
 

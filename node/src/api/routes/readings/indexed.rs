@@ -5,7 +5,7 @@ use std::{collections::HashMap, fmt::Display, sync::Arc, time::Duration};
 use axum::http::StatusCode;
 use serde::Serialize;
 use tokio::time::timeout;
-use weft_client::host::{BodyPosition, FinalReading, IssuerSummary, codes};
+use weft_api::{BodyPosition, FinalReading, IssuerSummary, codes};
 use weft_core::{
     address::{Address, NetworkKind},
     digest::{StreamId, TxId},

@@ -17,7 +17,7 @@ use axum::{
     extract::{Request, State},
 };
 use serde::{Deserialize, Serialize};
-use weft_client::host::FinalReading;
+use weft_api::FinalReading;
 
 #[cfg(test)]
 pub(in crate::api) use self::selection::{EVERY_MAX_MS, LAST_MAX};

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, ops::Range};
 
 use serde::Deserialize;
-use weft_client::host::{
+use weft_api::{
     SeriesParams, StreamFilter,
     time_text::{self, TimeZone},
 };

@@ -2,7 +2,7 @@
 
 use std::{iter, ops::Range};
 
-use weft_client::host::{Resolution, StreamSigner};
+use weft_api::{Resolution, StreamSigner};
 use weft_core::{address::Address, machine::Archive, time::Time, units::CommitIndex};
 use weft_storage::time_index::{IndexError, Row, RowOrder, Series};
 

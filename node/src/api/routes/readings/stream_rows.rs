@@ -2,7 +2,7 @@
 
 use std::{ops::Range, sync::Arc};
 
-use weft_client::host::FinalReading;
+use weft_api::FinalReading;
 use weft_core::{digest::TxId, time::Time};
 use weft_storage::time_index::{IndexError, LedgerPosition, Row, RowOrder};
 

@@ -2,7 +2,7 @@
 
 use axum::{Extension, Json, extract::State};
 use serde::Deserialize;
-use weft_client::host::{StreamPage, StreamPattern, StreamSummary, omits_journal};
+use weft_api::{StreamPage, StreamPattern, StreamSummary, omits_journal};
 use weft_core::time::Time;
 use weft_storage::time_index::{Row, RowOrder};
 

@@ -8,7 +8,7 @@ use std::{sync::Arc, time::Duration};
 
 use axum::http::StatusCode;
 use tokio::time::{Instant, timeout_at};
-use weft_client::host::codes;
+use weft_api::codes;
 use weft_core::{
     admit::{Candidate, Refusal},
     authenticity::Authentic,

@@ -20,15 +20,15 @@ use axum::http::HeaderMap;
 use futures_util::FutureExt as _;
 use parking_lot::Mutex;
 use tokio::{sync::broadcast, task::spawn_blocking, time::sleep};
-use weft_client::host::{
-    Attach, NodeClient, Obstacle, Poster,
-    market::{self, Budget, HttpLedger, MarketError, PurchasedReading, StreamPurchase},
-};
+use weft_api::{Attach, NodeClient, Obstacle, Poster};
 use weft_core::{
     digest::BodyId,
     keys::{KeyError, Sign as _},
 };
 use weft_keys::{BackendError, Key, Location, key_file::KeyFileError};
+use weft_trade::{
+    self as market, Budget, HttpLedger, MarketError, PurchasedReading, StreamPurchase,
+};
 
 use self::token::Token;
 use crate::{

@@ -5,7 +5,7 @@ use futures_util::TryStreamExt as _;
 use object_store::{ObjectStoreExt as _, path::Path};
 use proptest::{collection::vec, prelude::*};
 use serde_json::json;
-use weft_client::host::machine_time;
+use weft_api::machine_time;
 use weft_core::{
     address::{Address, NetworkKind},
     digest::KeyId,

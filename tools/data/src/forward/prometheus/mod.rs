@@ -13,7 +13,7 @@ use prometheus_remote_write::{
     WriteRequest,
 };
 use reqwest::{Client, header, redirect::Policy};
-use weft_client::host::machine_time;
+use weft_api::machine_time;
 
 use self::losses::Cause;
 pub(super) use self::losses::Losses;

@@ -13,7 +13,7 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 use tokio::time::sleep;
-use weft_client::host::{ClientError, NodeClient, agreements::StepCursor};
+use weft_api::{ClientError, NodeClient, agreements::StepCursor};
 use weft_job::{CommitMark, CursorFile, NodeHistory};
 
 use crate::{failure::Failure, output::Output};

@@ -22,7 +22,7 @@ use clap::ArgGroup;
 use futures_util::TryStreamExt as _;
 use serde_json::json;
 use tokio::time::sleep;
-use weft_client::host::{
+use weft_api::{
     ClientError, NodeClient,
     agreements::{FinalStep, StepCursor},
     codes,

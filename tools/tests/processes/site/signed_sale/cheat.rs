@@ -4,15 +4,11 @@ use std::sync::Arc;
 
 use data_encoding::HEXLOWER;
 use tokio::runtime::Runtime;
-use weft_client::host::{
+use weft_api::{
     Attach, NodeClient, Poster,
     content::{
         offer::Sensor as OfferSensor,
         signed::{self, Message},
-    },
-    market::{
-        HttpLedger, NetPrice, SaleDetails, SaleSettings, SaleStore, SellerEndpoint, SellerSite,
-        StreamSale,
     },
 };
 use weft_core::{
@@ -24,6 +20,10 @@ use weft_core::{
     tx::ContentType,
 };
 use weft_market::drive::SellerServiceEvent;
+use weft_trade::{
+    HttpLedger, NetPrice, SaleDetails, SaleSettings, SaleStore, SellerEndpoint, SellerSite,
+    StreamSale,
+};
 
 use super::*;
 

@@ -8,7 +8,7 @@ mod cheat;
 
 use std::{env, fs, ops::Range, time::SystemTime};
 
-use weft_client::host::time_text::{self, TimeZone};
+use weft_api::time_text::{self, TimeZone};
 use weft_core::time::Time;
 
 use self::{

@@ -9,7 +9,7 @@ use std::{
 };
 
 use csv::Writer;
-use weft_client::host::{
+use weft_api::{
     FinalReading,
     time_text::{self, TimeZone},
 };

@@ -18,7 +18,7 @@ use axum::{
 use futures_util::{StreamExt as _, stream};
 use serde::Deserialize;
 use tokio::sync::OwnedSemaphorePermit;
-use weft_client::host::time_text::{self, TimeZone};
+use weft_api::time_text::{self, TimeZone};
 use weft_core::time::Time;
 use weft_formats::table::{self, CellStyle};
 use weft_storage::time_index::RowOrder;

@@ -8,7 +8,7 @@ use std::{
     sync::Arc,
 };
 
-use weft_client::host::{FinalReading, StreamFilter};
+use weft_api::{FinalReading, StreamFilter};
 use weft_core::time::Time;
 use weft_storage::time_index::RowOrder;
 

@@ -11,7 +11,7 @@ use std::time::Duration;
 use axum::{Extension, Json, extract::State};
 use serde::Deserialize;
 use tokio::time::timeout;
-use weft_client::host::{SeriesParams, SeriesParamsError, StreamFilter};
+use weft_api::{SeriesParams, SeriesParamsError, StreamFilter};
 use weft_series::{SeriesError, SeriesPage, Source as _};
 
 pub(super) use self::picker::{Limit, Picked, Picker};

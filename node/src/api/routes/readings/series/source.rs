@@ -2,7 +2,7 @@
 
 use std::{cell::RefCell, collections::BTreeSet, iter, ops::Range};
 
-use weft_client::host::omits_journal;
+use weft_api::omits_journal;
 use weft_core::{address::Address, machine::Archive, time::Time, units::Sequence};
 use weft_series::{Blocks, KeptSequences, RowId, SeriesGroup, Source};
 use weft_storage::time_index::LedgerPosition;

@@ -6,7 +6,7 @@
 
 use std::{cell::RefCell, collections::BTreeSet, iter, ops::Range, sync::Arc};
 
-use weft_client::host::{ReadRights, StreamOrigin};
+use weft_api::{ReadRights, StreamOrigin};
 use weft_series::{
     Block, Blocks, FurtherError, FurtherSensor, FurtherSource, KeptSequences, SeriesGroup, Source,
     Tags, TimeSpan,
