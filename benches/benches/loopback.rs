@@ -42,14 +42,14 @@ use weft_core::{
 };
 use weft_market::{
     buyer::{self, Event, PurchaseOptions},
-    drive::{
-        BuyerChannel, BuyerSession, BuyerSessionEvent, Dial as _, GroupCommitWriter, Ledger,
-        LedgerFuture, SellerService, SellerServiceSettings, ServiceOptions,
-    },
     frame::{Key, SealedChunk, Tick, ToBuyer, ToSeller},
     ledger::OpenChannel,
     seal::{ChunkLimits, StreamSecret},
     store::{FjallStore, SellerRecords, Store, Table, WriteBatch},
+};
+use weft_trade::drive::{
+    BuyerChannel, BuyerSession, BuyerSessionEvent, Dial as _, GroupCommitWriter, Ledger,
+    LedgerFuture, SellerService, SellerServiceSettings, ServiceOptions,
 };
 use weft_trade::{BuyerEndpoint, SellerEndpoint};
 

@@ -11,7 +11,6 @@
 //!  bill      paid ticks by month, partner and stream                       (no I/O)
 //!  subscription  one monthly budget for the purchases of many streams      (no I/O, no clock)
 //!  store     durable records                                               (disk)
-//!  drive     runs the state machines over network, disk and ledger         (all I/O)
 //! ```
 //!
 //! **Invariants.** The state machines access no clock, socket, disk or random source, so the
@@ -23,12 +22,10 @@
 //! A build for WebAssembly has the buyer and the purchase machine, for the TypeScript client.
 //!
 //! Left out on purpose: the ledger's rules for channels (`weft-core`), the cipher and private
-//! streams (`weft-sealed`), and access to a ledger (`weft-client`).
+//! streams (`weft-sealed`), and the drivers (`weft-trade`).
 
 pub mod bill;
 pub mod buyer;
-#[cfg(not(target_family = "wasm"))]
-pub mod drive;
 pub mod frame;
 #[cfg(not(target_family = "wasm"))]
 pub mod fuzz;

@@ -1,12 +1,12 @@
 //! The calls of a client can run in tasks of their own, and their errors have typed results.
 
 use weft_core::digest::BodyId;
-use weft_market::drive::{FailedBody, LedgerError, OpenError};
 use weft_sdk::{
     AcceptOptions, BuyOptions, ChangeResult, Client, Error, ErrorKind, FollowOptions, NewGrant,
     Proposal, ReadOptions, SellOptions, Settings, Settlement, SubscribeOptions, Terms, Transfer,
 };
 use weft_trade::MarketError;
+use weft_trade::drive::{FailedBody, LedgerError, OpenError};
 
 #[tokio::test]
 async fn each_call_can_be_spawned_and_reports_a_missing_node() {

@@ -1,12 +1,12 @@
 //! Ledger state for the readers of private streams, read from a trusted node.
 
+use crate::drive::LedgerError;
 use weft_core::{
     address::{Address, NetworkKind},
     device::{Grant, GrantLink},
     digest::BodyId,
     time::Time,
 };
-use weft_market::drive::LedgerError;
 use weft_sealed::access::{LedgerView, Request};
 
 use super::ledger::{found_or_none, ledger_error, refused};

@@ -5,6 +5,9 @@
 
 use std::{collections::VecDeque, mem, path::Path, sync::Arc};
 
+use crate::drive::{
+    BuyerChannel, BuyerSession, BuyerSessionEvent, Dial, GroupCommitWriter, Ledger,
+};
 use futures_util::{
     FutureExt as _, Stream,
     future::{BoxFuture, OptionFuture},
@@ -23,7 +26,6 @@ use weft_formats::{
 };
 use weft_market::{
     buyer::{EndReason, Event, PurchaseOptions, SignatureTerms},
-    drive::{BuyerChannel, BuyerSession, BuyerSessionEvent, Dial, GroupCommitWriter, Ledger},
     purchase::{Answer, End, Goal, Order, PurchaseMachine, Selection, SessionPlan, Step},
     store::{BuyerRecords, FjallStore, Store},
 };

@@ -2,10 +2,10 @@
 
 use std::{ops::Range, sync::Arc};
 
+use crate::drive::{ChannelSurvey, Dial, GroupCommitWriter, Inquirer, Ledger};
 use weft_core::{digest::BodyId, keys::Sign, market::objects::Listing, time::Time, units::Amount};
 use weft_formats::signed::Demand;
 use weft_market::{
-    drive::{ChannelSurvey, Dial, GroupCommitWriter, Inquirer, Ledger},
     frame::Supply,
     purchase::{End, Goal, Held, RepeatGuard},
     store::BuyerRecords,

@@ -2,12 +2,12 @@
 
 use std::{sync::Arc, time::Duration};
 
+use crate::drive::{Ledger, extend_channel};
 use tokio::{sync::oneshot, time::sleep};
 use weft_core::{
     digest::BodyId,
     market::objects::{Channel, Listing},
 };
-use weft_market::drive::{Ledger, extend_channel};
 
 /// Interval between two checks of the expiry of a channel in use.
 const EXTENSION_INTERVAL: Duration = Duration::from_secs(60);

@@ -2,16 +2,14 @@
 
 use std::{path::Path, sync::Arc};
 
+use crate::drive::{Ledger, SellerServiceError};
 use tokio::task::spawn_blocking;
 use weft_core::{
     digest::BodyId,
     tx::{ChannelClaim, ChannelClose, Payload},
     units::Amount,
 };
-use weft_market::{
-    drive::{Ledger, SellerServiceError},
-    store::{FjallStore, SellerRecords},
-};
+use weft_market::store::{FjallStore, SellerRecords};
 
 use super::{HttpLedger, MarketError};
 

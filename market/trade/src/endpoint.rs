@@ -5,9 +5,9 @@ use std::{
     sync::Arc,
 };
 
+use crate::drive::{Dial, DialError, DialFuture};
 use tokio::{net::lookup_host, sync::OnceCell};
 use weft_core::{digest::NodeId, message::PeerAddress};
-use weft_market::drive::{Dial, DialError, DialFuture};
 use weft_net::{AlpnEndpoint, AlpnListener, Identity, NetConfig};
 
 use super::MarketError;

@@ -5,9 +5,9 @@
 
 use std::{ops::Range, time::Duration};
 
+use crate::drive::LedgerError;
 use tokio::time::{Instant, sleep};
 use weft_core::{codec::Decode as _, market::batch::SealedBatch, time::Time, tx::ContentType};
-use weft_market::drive::LedgerError;
 
 use super::ledger::ledger_error;
 use weft_api::{
@@ -145,7 +145,7 @@ pub(crate) async fn has_chunk(
     Ok(None)
 }
 
-/// Implements [`weft_market::drive::Ledger::first_unpruned`] for the account at `source`.
+/// Implements [`crate::drive::Ledger::first_unpruned`] for the account at `source`.
 pub(crate) async fn first_unpruned(
     node: &NodeClient,
     source: &str,

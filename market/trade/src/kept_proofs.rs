@@ -6,6 +6,7 @@
 //! Invariant: a proof counts only under the trusted committee or one of its verified successors,
 //! and only for a commit below the node's history. A recovery ends the power of a committee.
 
+use crate::drive::LedgerError;
 use tokio::sync::Mutex;
 use weft_core::{
     address::Address,
@@ -15,10 +16,7 @@ use weft_core::{
     keys::HostVerifier,
     tx::Data,
 };
-use weft_market::{
-    drive::LedgerError,
-    purchase::{batch_id, is_valid_kept_proof},
-};
+use weft_market::purchase::{batch_id, is_valid_kept_proof};
 
 use super::ledger::{found_or_none, ledger_error, refused};
 use weft_api::{NodeClient, codes, network::TrustError};
@@ -32,7 +30,7 @@ pub(crate) struct KeptProofVerifier {
     last: Mutex<Option<(u32, Trust)>>,
 }
 
-/// Implements [`weft_market::drive::Ledger::batch_proof`].
+/// Implements [`crate::drive::Ledger::batch_proof`].
 pub(crate) async fn fetch(node: &NodeClient, body: BodyId) -> Result<Option<Vec<u8>>, LedgerError> {
     let epoch = node.network().await.map_err(ledger_error)?.config.decoded().number;
     match node.inclusion_proof(TxId(body.0), epoch).await {
@@ -54,7 +52,7 @@ impl KeptProofVerifier {
         Self { anchor: Some(anchor), last: Mutex::default() }
     }
 
-    /// Implements [`weft_market::drive::Ledger::verify_proof`].
+    /// Implements [`crate::drive::Ledger::verify_proof`].
     pub(crate) async fn verify(
         &self,
         node: &NodeClient,

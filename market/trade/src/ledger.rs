@@ -12,6 +12,7 @@ use std::{
     time::Duration,
 };
 
+use crate::drive::{FailedBody, Ledger, LedgerError, LedgerFuture, Resumption};
 use tokio::{
     sync::{Mutex, Semaphore},
     time::{Instant, sleep},
@@ -29,10 +30,7 @@ use weft_core::{
     units::{Amount, Sequence},
 };
 use weft_formats::offer::Sensor;
-use weft_market::{
-    drive::{FailedBody, Ledger, LedgerError, LedgerFuture, Resumption},
-    ledger::OpenChannel,
-};
+use weft_market::ledger::OpenChannel;
 
 use super::{
     convert, history,

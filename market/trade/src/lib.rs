@@ -27,6 +27,7 @@ mod buyer;
 mod channel_watch;
 mod claims;
 mod convert;
+pub mod drive;
 mod endpoint;
 mod history;
 mod kept_proofs;
@@ -45,16 +46,16 @@ mod signers;
 mod site;
 mod web;
 
+use crate::drive::{
+    BuyerSessionError, Ledger as _, LedgerError, OpenError, SellerServiceError, SellerTerms,
+    TermsRequestError, request_terms,
+};
 use tokio::task::spawn_blocking;
 use weft_core::digest::BodyId;
 use weft_core::keys::KeyError;
 use weft_core::market::batch::SealLevel;
 use weft_core::tx::Payload;
 use weft_market::buyer::EndReason;
-use weft_market::drive::{
-    BuyerSessionError, Ledger as _, LedgerError, OpenError, SellerServiceError, SellerTerms,
-    TermsRequestError, request_terms,
-};
 use weft_market::store::StoreError;
 use weft_net::{IdentityError, NetError};
 

@@ -5,6 +5,7 @@
 //! - The seller stores `Unlisted` before it ends an offer or sends one. An offer that is missing
 //!   before its stored expiry has therefore been ended by its owner.
 
+use crate::drive::Ledger as _;
 use weft_core::{
     digest::BodyId,
     epoch::PROTOCOL_BUNDLES,
@@ -17,7 +18,6 @@ use weft_core::{
     tx::{DescribedOffer, Offer, OfferEnd, OfferUpdate, Payload, SealedBody},
 };
 use weft_market::{
-    drive::Ledger as _,
     seal::ChunkLimits,
     store::{ListingState, SellerRecords},
 };

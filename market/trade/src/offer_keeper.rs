@@ -5,6 +5,7 @@
 
 use std::{future::pending, sync::Arc, time::Duration};
 
+use crate::drive::{Ledger as _, SellerService, retry_transient};
 use parking_lot::Mutex;
 use tokio::{
     sync::{Notify, watch},
@@ -16,7 +17,6 @@ use weft_core::{
     tx::{OfferUpdate, Payload},
 };
 use weft_market::{
-    drive::{Ledger as _, SellerService, retry_transient},
     frame::PeriodRequest,
     seal::{self, StreamSecret},
     store::{ListingState, SellerRecords},

@@ -14,6 +14,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
+use crate::drive::LedgerError;
 use parking_lot::{Mutex, MutexGuard};
 use tokio::time::{Instant, sleep};
 use weft_core::address::Address;
@@ -22,7 +23,6 @@ use weft_core::epoch::{EpochProof, InclusionProof, Trust};
 use weft_core::keys::{HostVerifier, PublicKey, Signature, SignatureError, Verify};
 use weft_core::outcome::Outcome;
 use weft_core::tx::Data;
-use weft_market::drive::LedgerError;
 
 use super::ledger::{ledger_error, refused};
 use weft_api::{ClientError, NodeClient, codes};

@@ -6,17 +6,17 @@
 
 use std::{collections::BTreeMap, ops::Range, sync::Arc, time::Duration};
 
+use crate::drive::{
+    BuyerChannel, ChannelSettings, ChannelSurvey, Dial, Inquirer, Ledger, OpenError,
+    TermsRequestError, extend_channel, open_channel, request_quote, request_refund,
+    retry_transient,
+};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 use weft_core::{
     digest::BodyId, market::objects::Listing, outcome::Outcome, time::Time, units::Amount,
 };
 use weft_market::{
     buyer::EndReason,
-    drive::{
-        BuyerChannel, ChannelSettings, ChannelSurvey, Dial, Inquirer, Ledger, OpenError,
-        TermsRequestError, extend_channel, open_channel, request_quote, request_refund,
-        retry_transient,
-    },
     frame::{Code, PeriodRequest},
     purchase::{
         Answer, ChunkMark, End, Gap, Goal, Held, Holdings, PurchaseMachine, RUNS_MAX, Repeat, Step,

@@ -9,6 +9,7 @@
 
 use std::{ops::Range, sync::Arc, time::Duration};
 
+use crate::drive::{Ledger as _, STREAM_BATCHES_MAX};
 use futures_util::future::join_all;
 use tokio::time::{Instant, sleep, timeout};
 use weft_core::{
@@ -17,10 +18,7 @@ use weft_core::{
     time::{Span, Time},
     units::Sequence,
 };
-use weft_market::{
-    drive::{Ledger as _, STREAM_BATCHES_MAX},
-    store::{SellerRecords, StoreError, StoredChunk},
-};
+use weft_market::store::{SellerRecords, StoreError, StoredChunk};
 
 use super::{
     HttpLedger, MarketError, SaleDetails, blocking,

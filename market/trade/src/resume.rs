@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
+use crate::drive::{LedgerError, Resumption};
 use weft_core::{
     outcome::Outcome,
     tx::{Body, Payload, SealedBody},
 };
-use weft_market::drive::{LedgerError, Resumption};
 
 use super::{
     HttpLedger,
@@ -41,7 +41,7 @@ fn refuse(obstacle: Option<Obstacle>) -> Result<(), LedgerError> {
     obstacle.map_or(Ok(()), |obstacle| Err(refused(obstacle.code(), &obstacle.to_string())))
 }
 
-/// Implements [`weft_market::drive::Ledger::resume`].
+/// Implements [`crate::drive::Ledger::resume`].
 pub(crate) async fn decide(
     ledger: &HttpLedger,
     body: &SealedBody,

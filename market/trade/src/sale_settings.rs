@@ -2,6 +2,7 @@
 
 use std::{ops::Range, path::Path, time::Duration};
 
+use crate::drive::{Ledger as _, SharedStore};
 use weft_core::{
     market::{
         batch::SealLevel,
@@ -11,11 +12,7 @@ use weft_core::{
     tx::{Offer, StreamName, Title},
     units::Amount,
 };
-use weft_market::{
-    drive::{Ledger as _, SharedStore},
-    seal::ChunkLimits,
-    seller::Limits,
-};
+use weft_market::{seal::ChunkLimits, seller::Limits};
 
 use super::{MarketError, SellerSite};
 use weft_api::{content::offer::Profile, machine_time};

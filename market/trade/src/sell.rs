@@ -10,6 +10,10 @@ use std::{
     time::Duration,
 };
 
+use crate::drive::{
+    Ledger, SellerService, SellerServiceEvent, SellerServiceSettings, ServiceOptions,
+    request_period, settle_channels,
+};
 use futures_util::{Stream, StreamExt as _};
 use tokio::{
     sync::{broadcast, watch},
@@ -24,10 +28,6 @@ use weft_core::{
 };
 use weft_formats::signed::Message;
 use weft_market::{
-    drive::{
-        Ledger, SellerService, SellerServiceEvent, SellerServiceSettings, ServiceOptions,
-        request_period, settle_channels,
-    },
     frame::PeriodRequest,
     seal::StreamSecret,
     seller::Revenue,

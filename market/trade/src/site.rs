@@ -7,6 +7,7 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
+use crate::drive::{Lapse, LapseReceiver, Ledger as _, SellerPort, SellerRouter};
 use parking_lot::Mutex;
 use tokio::{net::TcpListener, sync::watch, task::JoinHandle};
 use weft_core::{
@@ -15,7 +16,6 @@ use weft_core::{
     market::{details::OfferDetails, objects::Listing},
     tx::{NetworkId, StreamName},
 };
-use weft_market::drive::{Lapse, LapseReceiver, Ledger as _, SellerPort, SellerRouter};
 use weft_net::{AlpnEndpoint, AlpnListener};
 use weft_tls::{ServedCertificate, bind_tcp};
 

@@ -16,9 +16,9 @@ use weft_core::{
     units::Round,
 };
 use weft_keys::Seed;
-use weft_market::drive::Ledger as _;
 use weft_node::{Node, StopCause};
 use weft_trade::HttpLedger;
+use weft_trade::drive::Ledger as _;
 
 use crate::support::{
     World,

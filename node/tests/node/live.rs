@@ -15,8 +15,8 @@ use weft_core::{
     tx::{ContentType, Payload},
 };
 use weft_keys::Seed;
-use weft_market::drive::{Ledger as _, LedgerError, SellerServiceEvent};
 use weft_node::Node;
+use weft_trade::drive::{Ledger as _, LedgerError, SellerServiceEvent};
 use weft_trade::{
     HttpLedger, SaleDetails, SaleSettings, SaleStore, SellerEndpoint, SellerSite, StreamSale,
 };

@@ -6,9 +6,9 @@ use weft_core::{
     time::{Span, Time},
     tx::StreamName,
 };
-use weft_market::drive::copy_without_erased;
 use weft_registry::{Retention, Retentions};
 use weft_sdk::Error;
+use weft_trade::drive::copy_without_erased;
 
 use super::{SCRATCH, remove_scratch};
 use crate::{archive::Backup, folder::Folder};

@@ -33,12 +33,12 @@ use weft_core::{
 };
 use weft_market::{
     buyer::{Event, Exposure, PurchaseOptions},
-    drive::{
-        BuyerSession, BuyerSessionEvent, ChannelSettings, GroupCommitWriter, Ledger, LedgerError,
-        LedgerFuture, open_channel, request_terms,
-    },
     ledger::OpenChannel,
     store::{BuyerRecords, FjallStore, Store},
+};
+use weft_trade::drive::{
+    BuyerSession, BuyerSessionEvent, ChannelSettings, GroupCommitWriter, Ledger, LedgerError,
+    LedgerFuture, open_channel, request_terms,
 };
 use weft_trade::{BuyerEndpoint, HttpLedger, MarketError};
 

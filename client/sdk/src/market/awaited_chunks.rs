@@ -18,11 +18,11 @@ use tokio::{sync::Mutex, task::spawn_blocking};
 use weft_core::digest::BodyId;
 use weft_durable::replace_file;
 use weft_market::{
-    drive::Ledger as _,
     purchase::ChunkSet,
     store::{BuyerRecords, FjallStore, StoreError, SubscriptionRecords},
 };
 use weft_text::files::beside;
+use weft_trade::drive::Ledger as _;
 use weft_trade::{HttpLedger, MarketError};
 
 use super::{

@@ -3,12 +3,11 @@
 use weft_api::{codes, content::signed::SignatureFault};
 use weft_market::{
     buyer::{ChunkFault, EndReason},
-    drive::{
-        BuyerSessionError, FailedBody, LedgerError, OpenError, SellerServiceError,
-        TermsRequestError,
-    },
     purchase::Repeat,
     store::StoreError,
+};
+use weft_trade::drive::{
+    BuyerSessionError, FailedBody, LedgerError, OpenError, SellerServiceError, TermsRequestError,
 };
 use weft_trade::{MarketError, SaleDetails};
 

@@ -4,10 +4,8 @@ use std::path::PathBuf;
 
 use tokio::task::spawn_blocking;
 use weft_core::{market::objects::Listing, time::Time};
-use weft_market::{
-    drive::Dial,
-    purchase::{ChunkMark, ChunkSet, Held, Holdings, Subscribed},
-};
+use weft_market::purchase::{ChunkMark, ChunkSet, Held, Holdings, Subscribed};
+use weft_trade::drive::Dial;
 use weft_trade::find_held;
 
 use super::bought_file::BoughtFile;

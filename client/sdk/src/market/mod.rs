@@ -37,8 +37,8 @@ use std::{
 };
 
 use tokio::time::sleep;
-pub use weft_market::drive::Lapse;
 use weft_market::purchase::{Gap, SeenReadings};
+pub use weft_trade::drive::Lapse;
 
 use self::gap_notes::GapNote;
 use crate::{Error, Notes};

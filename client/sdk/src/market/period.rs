@@ -16,11 +16,11 @@ use weft_core::{
     units::Amount,
 };
 use weft_market::{
-    drive::Ledger as _,
     frame::Supply,
     purchase::{PERIOD_READINGS_MAX, PeriodTally, SeenReadings, is_affordable},
 };
 use weft_text::format::grouped;
+use weft_trade::drive::Ledger as _;
 use weft_trade::{Budget, MarketError, PeriodPrice, post};
 
 use super::{

@@ -16,11 +16,11 @@ use weft_api::{
 use weft_core::{digest::BodyId, epoch::Trust, market::objects::Listing, time::Time};
 use weft_market::{
     buyer::EndReason,
-    drive::{GroupCommitWriter, Ledger as _, LedgerError, OpenError},
     purchase::{ChunkSet, Gap, Held},
     store::{BuyerRecords, FjallStore, Store},
 };
 use weft_text::ids::ShortId;
+use weft_trade::drive::{GroupCommitWriter, Ledger as _, LedgerError, OpenError};
 use weft_trade::{
     Budget, BuyerEndpoint, HttpLedger, MarketBuyer, MarketError, PeriodPrice, PurchaseEvent,
     PurchasedReading, StreamPurchase,

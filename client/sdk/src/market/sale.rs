@@ -21,7 +21,8 @@ use weft_core::{
     market::{batch::Reading, details::OfferDetails, objects::Listing},
     tx::StreamName,
 };
-use weft_market::{drive::SellerServiceEvent, store::RepeatFilter};
+use weft_market::store::RepeatFilter;
+use weft_trade::drive::SellerServiceEvent;
 use weft_trade::{MarketError, StreamSale};
 
 use super::{

@@ -14,11 +14,9 @@ use weft_core::{
     time::Time,
     tx::{OfferEnd, Payload, StreamName},
 };
-use weft_market::{
-    drive::{Ledger as _, SharedStore},
-    store::{FjallStore, SellerRecords},
-};
+use weft_market::store::{FjallStore, SellerRecords};
 use weft_text::files::replace_private_file;
+use weft_trade::drive::{Ledger as _, SharedStore};
 use weft_trade::{HttpLedger, MarketError, SaleStart, SaleStore, SellerSite, StreamSale, post};
 
 use super::{

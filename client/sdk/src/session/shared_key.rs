@@ -13,8 +13,8 @@ use weft_core::{
     tx::{Payload, SealedBody},
     units::{Amount, Sequence},
 };
-use weft_market::drive::{FailedBody, LedgerError, LedgerFuture};
 use weft_trade::SealGuard;
+use weft_trade::drive::{FailedBody, LedgerError, LedgerFuture};
 
 use super::{
     change::{Change, signed_before},

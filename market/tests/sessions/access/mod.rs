@@ -30,7 +30,6 @@ use weft_core::{
     units::Amount,
 };
 use weft_market::{
-    drive::LedgerFuture,
     hello::Exporter,
     store::{MemoryStore, Store, StoreError, Table, WriteBatch},
 };
@@ -39,6 +38,7 @@ use weft_sealed::access::{
     PrivateStream, Query, Receipt, ReceiptAudit, ReceiptLog, ReceiptRoot, Request, Response,
     SignedRequest,
 };
+use weft_trade::drive::LedgerFuture;
 
 const NOW: Time = Time::from_millis(1_760_000_000_000);
 const EXPORTER: Exporter = [0xee; 32];

@@ -12,6 +12,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use crate::drive::{SellerPort, SellerSession};
 use axum::{
     Json, Router,
     body::{Body, to_bytes},
@@ -34,7 +35,6 @@ use tokio::{
 };
 use weft_core::{codec::Decode as _, time::Time};
 use weft_market::{
-    drive::{SellerPort, SellerSession},
     frame::{Ask, Inquiry, InquiryAnswer, PeriodRequest, Splitter, Supply, ToSeller},
     hello::{http_exporter, request_commitment},
 };

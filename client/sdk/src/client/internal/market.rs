@@ -9,8 +9,9 @@ use weft_core::{
     tx::{ChannelTopUp, OfferEnd, Payload, StreamName},
     units::Amount,
 };
-use weft_market::{bill::Month, drive::SellerTerms};
+use weft_market::bill::Month;
 use weft_text::ids::ShortId;
+use weft_trade::drive::SellerTerms;
 use weft_trade::{ClaimResult, claim, close, post, sample};
 
 use super::Internal;

@@ -16,11 +16,11 @@ use weft_api::{
 };
 use weft_core::{digest::BodyId, time::Time};
 use weft_market::{
-    drive::GroupCommitWriter,
     store::{FjallStore, Store, StoreError, SubscriptionRecords, SubscriptionState},
     subscription::{Action, BudgetMonth, Funds, Planner, STREAMS_MAX, TaskEnd},
 };
 use weft_text::{files::beside, format::date};
+use weft_trade::drive::GroupCommitWriter;
 use weft_trade::{BuyerEndpoint, HttpLedger, MarketError};
 
 use super::{

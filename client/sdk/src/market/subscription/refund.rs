@@ -6,10 +6,8 @@ use std::{path::PathBuf, sync::Arc};
 
 use tokio::task::spawn_blocking;
 use weft_core::digest::BodyId;
-use weft_market::{
-    drive::GroupCommitWriter,
-    store::{FjallStore, Store, StoreError, SubscriptionRecords},
-};
+use weft_market::store::{FjallStore, Store, StoreError, SubscriptionRecords};
+use weft_trade::drive::GroupCommitWriter;
 use weft_trade::{BuyerEndpoint, MarketBuyer, MarketError};
 
 use crate::{

@@ -4,12 +4,12 @@ use std::ops::Range;
 
 use weft_core::{market::objects::Listing, time::Time};
 use weft_market::{
-    drive::{Inquirer, request_quote},
     frame::{PeriodQuote, PeriodRequest},
     purchase::{ChunkSet, Held, Subscribed},
     subscription::Backlog,
 };
 use weft_trade::MarketError;
+use weft_trade::drive::{Inquirer, request_quote};
 
 use super::task::{TaskContext, TaskError};
 use crate::market::held_chunks::StreamFiles;

@@ -29,10 +29,12 @@ use weft_core::{
 use weft_keys::Key;
 use weft_market::{
     buyer::EndReason,
-    drive::{ChannelSurvey, GroupCommitWriter, Ledger as _, OpenError, TermsRequestError},
     purchase::{Gap, Held, Repeat},
     store::{BuyerRecords, StoreError, SubscriptionRecords},
     subscription::{Funds, OfferTerms, TaskEnd},
+};
+use weft_trade::drive::{
+    ChannelSurvey, GroupCommitWriter, Ledger as _, OpenError, TermsRequestError,
 };
 use weft_trade::{
     Budget, BuyerEndpoint, HttpLedger, MarketBuyer, MarketError, PurchaseEvent, StreamPurchase,

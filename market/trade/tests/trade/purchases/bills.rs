@@ -14,9 +14,9 @@ use tempfile::{TempDir, tempdir};
 use weft_core::market::terms::Unit;
 use weft_market::{
     bill::{Entry, Line, Ticks, sum_lines},
-    drive::{ChannelSurvey, settle_channels},
     store::{BuyerRecords, FjallStore, Store, StoreError, StoredBill, Table, WriteBatch},
 };
+use weft_trade::drive::{ChannelSurvey, settle_channels};
 use weft_trade::{Budget, PurchaseEvent};
 
 use super::{DAY, FROM_START, run, sale::Sale};

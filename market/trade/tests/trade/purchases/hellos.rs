@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use weft_core::{codec::Decode as _, digest::BodyId, keys::Sign as _, market::terms::Unit};
 use weft_market::{
-    drive::{ChannelSurvey, Ledger as _, SellerService, SellerSession},
     frame::{Code, Hello, Refusal, ToBuyer, ToSeller},
     hello::hello_digest,
     store::BuyerRecords,
 };
+use weft_trade::drive::{ChannelSurvey, Ledger as _, SellerService, SellerSession};
 
 use super::{
     FROM_START, run,

@@ -11,9 +11,11 @@ use weft_core::{
     tx::ContentType,
 };
 use weft_market::{
-    drive::{GroupCommitWriter, Inquirer, SellerService, request_period, request_terms},
     frame::{PeriodRequest, Supply},
     store::{BuyerRecords, Table, WriteBatch},
+};
+use weft_trade::drive::{
+    GroupCommitWriter, Inquirer, SellerService, request_period, request_terms,
 };
 use weft_trade::{Budget, BuyerEndpoint, MarketBuyer, PeriodPrice};
 

@@ -15,10 +15,8 @@ use weft_core::{
     tx::{Body, CommitRef, Data, NetworkId, Offer, Payload, Seal, SealedBody},
     units::{Amount, Sequence},
 };
-use weft_market::{
-    drive::{Ledger, LedgerError, LedgerFuture},
-    ledger::OpenChannel,
-};
+use weft_market::ledger::OpenChannel;
+use weft_trade::drive::{Ledger, LedgerError, LedgerFuture};
 
 pub(crate) const DUST: u64 = 100;
 

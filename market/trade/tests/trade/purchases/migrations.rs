@@ -3,10 +3,10 @@
 use std::{path::Path, sync::Arc};
 
 use weft_core::{market::terms::Unit, tx::Payload};
-use weft_market::{
-    drive::Ledger as _,
-    store::{BuyerRecords, FjallStore, ListingState, SellerRecords, Store, Table, WriteBatch},
+use weft_market::store::{
+    BuyerRecords, FjallStore, ListingState, SellerRecords, Store, Table, WriteBatch,
 };
+use weft_trade::drive::Ledger as _;
 
 use super::{FROM_START, run, sale::Sale};
 

@@ -14,7 +14,8 @@ mod stored_chunks;
 use std::assert_matches;
 
 use weft_core::market::{batch::SealLevel, terms::Unit};
-use weft_market::{buyer::EndReason, drive::request_terms, store::Table};
+use weft_market::{buyer::EndReason, store::Table};
+use weft_trade::drive::request_terms;
 use weft_trade::{Budget, BuyerEndpoint, MarketError, PurchaseEvent, StreamPurchase};
 
 use self::sale::Sale;

@@ -3,10 +3,8 @@
 use std::assert_matches;
 
 use weft_core::{codec::Encode as _, market::terms::Unit, time::Span};
-use weft_market::{
-    drive::TermsRequestError,
-    frame::{Code, Quote, Refusal, ToBuyer},
-};
+use weft_market::frame::{Code, Quote, Refusal, ToBuyer};
+use weft_trade::drive::TermsRequestError;
 use weft_trade::{MarketError, SellerEndpoint};
 
 use super::{FROM_START, run, sale::Sale};

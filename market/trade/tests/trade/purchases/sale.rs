@@ -17,14 +17,14 @@ use weft_core::{
     units::Amount,
 };
 use weft_market::{
-    drive::{
-        GroupCommitWriter, Ledger as _, SellerService, SellerServiceEvent, SellerServiceSettings,
-        ServiceOptions,
-    },
     seal::ChunkLimits,
     store::{BuyerRecords, MemoryStore, SellerRecords, Store, Table, WriteBatch},
 };
 use weft_testing::{DEADLINE, Wait};
+use weft_trade::drive::{
+    GroupCommitWriter, Ledger as _, SellerService, SellerServiceEvent, SellerServiceSettings,
+    ServiceOptions,
+};
 use weft_trade::{Budget, BuyerEndpoint, MarketError, SellerEndpoint, StreamPurchase};
 
 use super::ledger::MemoryLedger;

@@ -3,11 +3,9 @@
 use std::time::Duration;
 
 use weft_core::{codec::Reader, market::terms::Unit, time::Time};
-use weft_market::{
-    drive::{LapseReceiver, SellerServiceEvent, settle_channels},
-    store::{ListingState, Table, WriteBatch},
-};
+use weft_market::store::{ListingState, Table, WriteBatch};
 use weft_trade::Budget;
+use weft_trade::drive::{LapseReceiver, SellerServiceEvent, settle_channels};
 
 use super::{
     DAY, FROM_START, receive, run,

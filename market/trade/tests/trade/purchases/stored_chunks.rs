@@ -9,13 +9,13 @@ use weft_core::{
     tx::{Body, ContentType},
 };
 use weft_market::{
-    drive::{
-        STREAM_BATCHES_MAX, SellerService, SellerServiceEvent, SellerServiceSettings,
-        ServiceOptions, SharedStore,
-    },
     frame::{Ask, PeriodRequest, ToSeller},
     seal::ChunkLimits,
     store::{MemoryStore, SellerRecords, Store},
+};
+use weft_trade::drive::{
+    STREAM_BATCHES_MAX, SellerService, SellerServiceEvent, SellerServiceSettings, ServiceOptions,
+    SharedStore,
 };
 
 use super::{

@@ -19,7 +19,7 @@ use weft_core::{
     time::Time,
     tx::ContentType,
 };
-use weft_market::drive::SellerServiceEvent;
+use weft_trade::drive::SellerServiceEvent;
 use weft_trade::{
     HttpLedger, NetPrice, SaleDetails, SaleSettings, SaleStore, SellerEndpoint, SellerSite,
     StreamSale,

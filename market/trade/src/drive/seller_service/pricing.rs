@@ -2,7 +2,7 @@
 
 use weft_core::market::{details::OfferDetails, terms::Unit};
 
-use crate::{seller::ListedChunk, store::StoredChunk};
+use weft_market::{seller::ListedChunk, store::StoredChunk};
 
 /// The unit of an offer, and the blinding of its chunks.
 #[derive(Clone, Copy)]

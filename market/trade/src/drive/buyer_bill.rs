@@ -7,7 +7,7 @@ use tokio::time::sleep;
 use weft_core::digest::BodyId;
 
 use super::{clock, group_commit::GroupCommitWriter};
-use crate::{
+use weft_market::{
     PaidChunk,
     bill::{Entry, Month, Side, Trade, payment_delay},
     buyer::{Counter, Event, Input, Settings},

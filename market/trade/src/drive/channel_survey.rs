@@ -18,7 +18,7 @@ use super::{
     ledger::Ledger,
     retry::{post_sealed, retry_transient},
 };
-use crate::store::{BuyerRecords, StoredChannel};
+use weft_market::store::{BuyerRecords, StoredChannel};
 
 /// The open channels of one offer.
 pub struct ChannelSurvey {

@@ -23,7 +23,7 @@ use super::{
     batch_publisher::BatchPublisher, chunk_sealer::ChunkSealerError, clock, ledger::LedgerError,
     retry::retry_transient, shared_store::KeyFailure,
 };
-use crate::{
+use weft_market::{
     seal::random,
     store::{SharedRecords, StoreError, StoredChunk, WriteBatch},
 };

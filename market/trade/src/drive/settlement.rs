@@ -17,7 +17,7 @@ use super::{
     retry::post_sealed,
     seller_service::SellerServiceError,
 };
-use crate::{
+use weft_market::{
     bill::Entry,
     seller::{Collected, Write},
     store::{SellerRecords, StoreError, WriteBatch, write_items},

@@ -20,7 +20,7 @@ use super::{
     ledger::Ledger,
     seller_service::LedgerPermits,
 };
-use crate::store::{SellerRecords, SharedRecords, Store};
+use weft_market::store::{SellerRecords, SharedRecords, Store};
 
 /// The failure of the key that has ended a task, which sets it before it closes its queue.
 pub(super) type KeyFailure = Arc<OnceLock<KeyError>>;

@@ -21,7 +21,7 @@ use super::{
     ledger::{Ledger, LedgerError},
     link::{EitherFrame, LinkError, Receiver},
 };
-use crate::{
+use weft_market::{
     buyer::{EndReason, TermsRequest, TermsResponse},
     frame::{PeriodQuote, PeriodRequest, Quote, ToBuyer},
 };

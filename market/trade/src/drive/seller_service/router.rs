@@ -10,11 +10,11 @@ use tokio::{sync::Semaphore, time::timeout};
 use weft_core::{codec::Encode as _, digest::BodyId};
 
 use super::port::{Inbound, Outbound, SellerPort, SellerSession};
-use crate::{
-    drive::{
-        ledger::Ledger,
-        link::{EitherFrame, LinkError, Receiver},
-    },
+use crate::drive::{
+    ledger::Ledger,
+    link::{EitherFrame, LinkError, Receiver},
+};
+use weft_market::{
     frame::{Code, Inquiry, PeriodRequest, Refusal, ToBuyer, ToSeller},
     hello::{EXPORTER_LABEL, Exporter},
     seller::RETRY,
@@ -97,7 +97,7 @@ impl SellerRouter {
 }
 
 impl SellerRouter {
-    /// Serves a connection with the protocol [`ALPN`](crate::ALPN), and drops `guard` at its end.
+    /// Serves a connection with the protocol [`ALPN`](weft_market::ALPN), and drops `guard` at its end.
     pub async fn serve(&self, quic: Connection, guard: Box<dyn Any + Send>) {
         quic.set_send_window(SEND_BYTES);
         quic.set_max_concurrent_bi_streams(VarInt::from_u32(1));

@@ -17,7 +17,7 @@ use weft_core::{
 use weft_formats::offer::Sensor;
 pub use weft_sealed::ledger_error::{FailedBody, LedgerError, LedgerFuture};
 
-use crate::ledger::OpenChannel;
+use weft_market::ledger::OpenChannel;
 
 /// Access to the ledger with one account.
 pub trait Ledger: Send + Sync {

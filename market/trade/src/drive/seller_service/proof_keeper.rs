@@ -17,11 +17,11 @@ use tokio::{
 use weft_core::{digest::BodyId, tx::Offer};
 
 use super::SellerServiceError;
-use crate::{
-    drive::{
-        group_commit::GroupCommitWriter,
-        ledger::{Ledger, LedgerError},
-    },
+use crate::drive::{
+    group_commit::GroupCommitWriter,
+    ledger::{Ledger, LedgerError},
+};
+use weft_market::{
     frame::{InquiryAnswer, PROOF_BYTES_MAX},
     store::{SellerRecords, StoreError, WriteBatch},
 };
@@ -261,8 +261,8 @@ mod tests {
     };
 
     use super::*;
-    use crate::{
-        drive::ledger::LedgerFuture,
+    use crate::drive::ledger::LedgerFuture;
+    use weft_market::{
         ledger::OpenChannel,
         seal,
         store::{MemoryStore, StoredChunk, finish_chunk},

@@ -9,7 +9,7 @@ use super::{
     link::{LinkError, Receiver},
     terms_request::{RESPONSE_TIMEOUT, TermsRequestError},
 };
-use crate::{
+use weft_market::{
     buyer::EndReason,
     frame::{Code, Hello, Refusal, ToBuyer, ToSeller},
     hello::{EXPORTER_LABEL, Exporter, hello_digest},

@@ -4,7 +4,7 @@ use tokio::sync::{mpsc, oneshot};
 use weft_core::{digest::BodyId, tx::ChannelClose};
 
 use super::port::ConnectionCommand;
-use crate::{
+use weft_market::{
     frame::{PeriodQuote, PeriodRequest, Supply},
     hello::Exporter,
     ledger::OpenChannel,

@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use weft_core::market::terms::Sample;
 
 use super::chunk_sealer::IN_FLIGHT_MAX;
-use crate::{
+use weft_market::{
     seller::SampleRoom,
     store::{WriteBatch, drop_chunk, put_dropped},
 };

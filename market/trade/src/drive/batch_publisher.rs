@@ -15,7 +15,7 @@ use super::{
     ledger::{Ledger, LedgerError, Resumption},
     retry::{post_sealed, retry_transient},
 };
-use crate::store::WriteBatch;
+use weft_market::store::WriteBatch;
 
 /// Pause after a refusal, before the ledger is asked again.
 const PAUSE: Duration = Duration::from_secs(1);

@@ -1,6 +1,6 @@
 //! Supply of a seller: tells whether all readings of a finite source are for sale.
 
-use crate::frame::Supply;
+use weft_market::frame::Supply;
 
 /// Counts the readings of one run.
 pub(super) struct SupplyCounter {

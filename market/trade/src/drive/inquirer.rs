@@ -18,7 +18,7 @@ use super::{
     retry::retry_transient,
     terms_request::TermsRequestError,
 };
-use crate::{
+use weft_market::{
     buyer::EndReason,
     frame::{Code, Inquiry, InquiryAnswer, PeriodQuote, PeriodRequest, Supply, ToBuyer},
     purchase::stated_batch,

@@ -53,7 +53,7 @@ use super::{
     retention::Retention,
     shared_store::{KeyFailure, SharedStore},
 };
-use crate::{
+use weft_market::{
     seal::{ChunkLimits, Chunker, ChunkerError, StreamSecret},
     seller::{self, Input, Limits, Out, Revenue, Seller},
     store::{
@@ -215,7 +215,7 @@ impl SellerService {
         self.send(ServiceCommand::Announce(readings)).await
     }
 
-    /// Serves a connection with the protocol [`ALPN`](crate::ALPN), and drops `guard` at its end.
+    /// Serves a connection with the protocol [`ALPN`](weft_market::ALPN), and drops `guard` at its end.
     pub async fn serve(
         &self,
         connection: quinn::Connection,

@@ -24,7 +24,7 @@ use super::{
     SellerServiceError, ciphertext_cache::CiphertextCache, proof_keeper::ProofKeeper,
     task_event::TaskEvent,
 };
-use crate::{
+use weft_market::{
     frame::{
         Inquiry, InquiryAnswer, PeriodQuote, PeriodRequest, Refusal, Sample, SealedChunk, ToBuyer,
         ToSeller,

@@ -32,7 +32,7 @@ use super::{
     retention::Retention,
     retry::retry_transient,
 };
-use crate::{
+use weft_market::{
     seal::{self, Chunker, ChunkerError, Sealed, StreamSecret},
     store::{
         MeasuredChunk, Scope, StoreError, StoredChunk, Table, WriteBatch, finish_chunk, put_chunk,

@@ -9,7 +9,7 @@ use aws_lc_rs::hmac;
 use weft_core::digest::Salt;
 
 use super::channel::{OpenError, blocking};
-use crate::store::BuyerRecords;
+use weft_market::store::BuyerRecords;
 
 /// Length of the random part of a salt, in bytes.
 const RANDOM_BYTES: usize = 20;

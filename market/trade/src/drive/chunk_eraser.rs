@@ -10,7 +10,7 @@ use tokio::task::spawn_blocking;
 use weft_core::{time::Time, tx::StreamName};
 use weft_sealed::access::is_outside;
 
-use crate::{
+use weft_market::{
     seal::{self, StreamSecret},
     store::{
         FjallStore, SellerRecords, SharedRecords, StoreError, StoredChunk, WriteBatch, erase_chunk,
@@ -123,7 +123,7 @@ mod tests {
     };
 
     use super::*;
-    use crate::store::put_chunk;
+    use weft_market::store::put_chunk;
 
     fn any_body() -> SealedBody {
         let key = HostKey::from_seed(Scheme::MlDsa44, &[1; 32]).unwrap();

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::task::spawn_blocking;
 
-use crate::store::SellerRecords;
+use weft_market::store::SellerRecords;
 
 /// Provides the ciphertexts of chunks. All buyers share one ciphertext per chunk.
 pub(super) struct CiphertextCache {

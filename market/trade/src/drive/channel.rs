@@ -25,7 +25,7 @@ use super::{
     ledger::{Ledger, LedgerError},
     retry::{post_sealed, retry_transient},
 };
-use crate::{
+use weft_market::{
     buyer::Counter,
     store::{BuyerRecords, Purchase, StoreError},
 };

@@ -22,13 +22,11 @@ use weft_core::{
 };
 
 use super::task_event::TaskEvent;
-use crate::{
-    drive::{
-        ledger::{Ledger, LedgerError},
-        retry::{post_sealed, retry_transient},
-    },
-    seller::Input,
+use crate::drive::{
+    ledger::{Ledger, LedgerError},
+    retry::{post_sealed, retry_transient},
 };
+use weft_market::seller::Input;
 
 /// Maximum number of lookups in flight, and of claims and closes.
 const REQUESTS_MAX: usize = 32;

@@ -39,7 +39,7 @@ use super::{
     link::{LinkError, Receiver, Sender},
     retry::retry_transient,
 };
-use crate::{
+use weft_market::{
     buyer::{Buyer, Counter, Event, Input, Out, PurchaseOptions, Settings, SignatureTerms, Ticket},
     frame::ToBuyer,
     hello::{EXPORTER_LABEL, Exporter},

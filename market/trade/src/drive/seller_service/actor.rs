@@ -18,14 +18,14 @@ use super::{
     supply::SupplyCounter,
     task_event::TaskEvent,
 };
-use crate::{
+use crate::drive::{
+    chunk_sealer::SealerEvent,
+    clock,
+    group_commit::GroupCommitWriter,
+    settlement::{Lapse, LapseReceiver},
+};
+use weft_market::{
     bill::Entry,
-    drive::{
-        chunk_sealer::SealerEvent,
-        clock,
-        group_commit::GroupCommitWriter,
-        settlement::{Lapse, LapseReceiver},
-    },
     seller::{
         Collected, Connection, Input, LedgerRequest, Out, OutboundFrame, Revenue, Seller, Ticket,
         Write, Writes,
