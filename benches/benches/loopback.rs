@@ -47,11 +47,14 @@ use weft_market::{
     seal::{ChunkLimits, StreamSecret},
     store::{FjallStore, SellerRecords, Store, Table, WriteBatch},
 };
-use weft_trade::drive::{
-    BuyerChannel, BuyerSession, BuyerSessionEvent, Dial as _, GroupCommitWriter, Ledger,
-    LedgerFuture, SellerService, SellerServiceSettings, ServiceOptions,
-};
 use weft_trade::{BuyerEndpoint, SellerEndpoint};
+use weft_trade::{
+    drive::{
+        BuyerChannel, BuyerSession, BuyerSessionEvent, Dial as _, GroupCommitWriter, Ledger,
+        LedgerFuture,
+    },
+    sell::{SellerService, SellerServiceSettings, ServiceOptions},
+};
 
 const NETWORK: NetworkId = NetworkId(*b"bnch");
 

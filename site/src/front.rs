@@ -35,7 +35,7 @@ use weft_node::{AtSite, ForeignRequest, Visitor};
 use weft_registry::OperatorToken;
 use weft_sdk::{Error, ErrorKind};
 use weft_tls::Accepted;
-use weft_trade::BuyerRoutes;
+use weft_trade::sell::BuyerRoutes;
 
 pub(crate) use self::admission::no_hook;
 use crate::{

@@ -31,7 +31,7 @@ use weft_sdk::{
         api::{SitePorts, SiteStatus},
     },
 };
-use weft_trade::BuyerRoutes;
+use weft_trade::sell::BuyerRoutes;
 
 use crate::{
     access::{

@@ -144,7 +144,7 @@ pub use weft_core::{
     device::DisableReason, digest::BodyId, market::terms::Unit, time::Time, tx::ContentType,
 };
 pub use weft_registry::{InputSettings, Quota, RetainMode, TopicPattern, TopicRule};
-pub use weft_trade::{Budget, ClaimResult, PeriodPrice};
+pub use weft_trade::{Budget, PeriodPrice, sell::ClaimResult};
 
 pub use self::{
     agreements::{

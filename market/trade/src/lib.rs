@@ -4,9 +4,6 @@
 //!  sell      a stream of readings -> an offer, chunks on the ledger, buyers served
 //!  buy       an offer and a budget -> readings, each verified against the ledger
 //!  buyer     prices of periods, and refunds; `purchase_driver` does the I/O for it and for `buy`
-//!  site      one port for one sale or many; `web` takes payments over HTTP
-//!  listing   the offer at which a seller continues; `offer_keeper` follows and renews that offer
-//!  restart   the chunk at which a seller continues; `lost_chunks` finds the reading
 //!  resume    seller and buyer under a key that is not in force, or without a membership
 //!  ledger    ledger interface of both
 //!  history   lookups whose answer depends on the history that a node has
@@ -25,31 +22,23 @@ mod budget;
 mod buy;
 mod buyer;
 mod channel_watch;
-mod claims;
 mod convert;
 pub mod drive;
 mod endpoint;
 mod history;
 mod kept_proofs;
 mod ledger;
-mod listing;
-mod lost_chunks;
-mod offer_keeper;
 mod other_work;
 mod prove;
 mod purchase_driver;
-mod restart;
 mod resume;
-mod sale_settings;
-mod sell;
-mod signers;
-mod site;
-mod web;
+pub mod sell;
 
 use crate::drive::{
-    BuyerSessionError, Ledger as _, LedgerError, OpenError, SellerServiceError, SellerTerms,
-    TermsRequestError, request_terms,
+    BuyerSessionError, Ledger as _, LedgerError, OpenError, SellerTerms, TermsRequestError,
+    request_terms,
 };
+use crate::sell::SellerServiceError;
 use tokio::task::spawn_blocking;
 use weft_core::digest::BodyId;
 use weft_core::keys::KeyError;
@@ -66,19 +55,11 @@ pub use self::{
     budget::{Budget, PurchaseEvent, PurchasedReading},
     buy::StreamPurchase,
     buyer::{MarketBuyer, PeriodPrice},
-    claims::{ClaimResult, claim, close},
     endpoint::{BuyerEndpoint, SellerEndpoint},
     ledger::{HttpLedger, SealGuard},
     prove::BatchProver,
-    restart::SaleStart,
-    sale_settings::{NetPrice, SaleDetails, SaleSettings, SaleStore},
-    sell::StreamSale,
-    site::SellerSite,
-    web::BuyerRoutes,
 };
 
-#[doc(hidden)]
-pub use self::lost_chunks::{EndSearch, LostChunks};
 #[doc(hidden)]
 pub use self::purchase_driver::{find_held, locate_gap};
 

@@ -16,9 +16,13 @@ use weft_core::{
 };
 use weft_keys::Seed;
 use weft_node::Node;
-use weft_trade::drive::{Ledger as _, LedgerError, SellerServiceEvent};
 use weft_trade::{
-    HttpLedger, SaleDetails, SaleSettings, SaleStore, SellerEndpoint, SellerSite, StreamSale,
+    HttpLedger, SellerEndpoint,
+    sell::{SaleDetails, SaleSettings, SaleStore, SellerSite, StreamSale},
+};
+use weft_trade::{
+    drive::{Ledger as _, LedgerError},
+    sell::SellerServiceEvent,
 };
 
 use crate::support::{World, account::Account, http::Api};

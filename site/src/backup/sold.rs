@@ -8,7 +8,7 @@ use weft_core::{
 };
 use weft_registry::{Retention, Retentions};
 use weft_sdk::Error;
-use weft_trade::drive::copy_without_erased;
+use weft_trade::sell::copy_without_erased;
 
 use super::{SCRATCH, remove_scratch};
 use crate::{archive::Backup, folder::Folder};

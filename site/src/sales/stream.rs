@@ -14,7 +14,7 @@ use weft_sdk::{
     Error, ErrorKind, Sale, SellOptions, Seller,
     market::{OFFER_EXPIRED, pattern_sale::PatternSource},
 };
-use weft_trade::SaleDetails;
+use weft_trade::sell::SaleDetails;
 
 use super::{StreamProgress, await_set, notes::NOTES, stored::StoredSale};
 use crate::{

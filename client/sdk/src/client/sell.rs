@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use weft_api::ListedOffer;
-use weft_trade::ClaimResult;
+use weft_trade::sell::ClaimResult;
 
 use super::Client;
 use crate::{

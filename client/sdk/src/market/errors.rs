@@ -6,10 +6,11 @@ use weft_market::{
     purchase::Repeat,
     store::StoreError,
 };
-use weft_trade::drive::{
-    BuyerSessionError, FailedBody, LedgerError, OpenError, SellerServiceError, TermsRequestError,
+use weft_trade::{MarketError, sell::SaleDetails};
+use weft_trade::{
+    drive::{BuyerSessionError, FailedBody, LedgerError, OpenError, TermsRequestError},
+    sell::SellerServiceError,
 };
-use weft_trade::{MarketError, SaleDetails};
 
 use super::{DIRECTORY_LOCKED, SPENDING_LIMIT};
 use crate::{

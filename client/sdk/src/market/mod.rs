@@ -38,7 +38,7 @@ use std::{
 
 use tokio::time::sleep;
 use weft_market::purchase::{Gap, SeenReadings};
-pub use weft_trade::drive::Lapse;
+pub use weft_trade::sell::Lapse;
 
 use self::gap_notes::GapNote;
 use crate::{Error, Notes};

@@ -10,7 +10,7 @@ use parking_lot::{Mutex, MutexGuard};
 use weft_api::{StreamFilter, machine_time};
 use weft_core::{time::Time, tx::StreamName};
 use weft_sealed::access::SESSIONS_MAX;
-use weft_trade::SaleDetails;
+use weft_trade::sell::SaleDetails;
 
 use super::{
     context::MarketContext,

@@ -25,7 +25,10 @@ use weft_api::content::signed::Message;
 use weft_core::time::Time;
 use weft_market::store::{FjallStore, RepeatFilter, SellerRecords, StoreError};
 use weft_text::files::{beside, replace_private_file};
-use weft_trade::{LostChunks, MarketError, StreamSale};
+use weft_trade::{
+    MarketError,
+    sell::{LostChunks, StreamSale},
+};
 
 use super::sale_notes::is_repeat;
 use crate::{

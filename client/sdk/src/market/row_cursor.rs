@@ -19,7 +19,10 @@ use weft_text::{
     files::{beside, replace_private_file},
     format::hex,
 };
-use weft_trade::{LostChunks, MarketError, SaleStart};
+use weft_trade::{
+    MarketError,
+    sell::{LostChunks, SaleStart},
+};
 
 use super::private_source::stored_readings;
 use crate::{Error, argument::DIRECTORY};

@@ -22,8 +22,8 @@ use weft_core::{
     tx::StreamName,
 };
 use weft_market::store::RepeatFilter;
-use weft_trade::drive::SellerServiceEvent;
-use weft_trade::{MarketError, StreamSale};
+use weft_trade::sell::SellerServiceEvent;
+use weft_trade::{MarketError, sell::StreamSale};
 
 use super::{
     context::MarketContext,

@@ -8,7 +8,10 @@ use weft_core::{
 };
 use weft_market::{seller::Revenue, store::RepeatFilter};
 use weft_text::format::date;
-use weft_trade::{HttpLedger, MarketError, SaleStart, StreamSale};
+use weft_trade::{
+    HttpLedger, MarketError,
+    sell::{SaleStart, StreamSale},
+};
 
 use super::{OFFER_EXPIRED, report_gap};
 use crate::{

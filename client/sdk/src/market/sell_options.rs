@@ -12,7 +12,7 @@ use weft_core::{
 };
 use weft_market::{seal::ChunkLimits, seller::Limits};
 use weft_text::parse::parse_start;
-use weft_trade::{NetPrice, SaleDetails, SaleSettings};
+use weft_trade::sell::{NetPrice, SaleDetails, SaleSettings};
 
 use crate::{Error, Share, argument::parse_required, site::sales::SaleTerms};
 
@@ -106,7 +106,7 @@ pub struct SellOptions {
     pub is_site: bool,
     /// The market page of that site and its routes, for the port of the seller.
     #[doc(hidden)]
-    pub shop: Option<weft_trade::BuyerRoutes>,
+    pub shop: Option<weft_trade::sell::BuyerRoutes>,
     /// The time of the backup from which that site was last restored.
     #[doc(hidden)]
     pub restored_from: Option<Time>,

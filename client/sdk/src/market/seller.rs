@@ -16,8 +16,11 @@ use weft_core::{
 };
 use weft_market::store::{FjallStore, SellerRecords};
 use weft_text::files::replace_private_file;
-use weft_trade::drive::{Ledger as _, SharedStore};
-use weft_trade::{HttpLedger, MarketError, SaleStart, SaleStore, SellerSite, StreamSale, post};
+use weft_trade::{
+    HttpLedger, MarketError, post,
+    sell::{SaleStart, SaleStore, SellerSite, StreamSale},
+};
+use weft_trade::{drive::Ledger as _, sell::SharedStore};
 
 use super::{
     context::MarketContext,

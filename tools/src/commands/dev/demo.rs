@@ -37,7 +37,10 @@ use weft_sdk::{
     market::{context::MarketContext, folders::MarketFolders},
     session::payment::Payment,
 };
-use weft_trade::{SaleDetails, SaleSettings, SaleStore, SellerEndpoint, SellerSite, StreamSale};
+use weft_trade::{
+    SellerEndpoint,
+    sell::{SaleDetails, SaleSettings, SaleStore, SellerSite, StreamSale},
+};
 
 use super::{folder::MARKET, reach::api_url};
 use crate::{

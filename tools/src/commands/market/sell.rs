@@ -57,7 +57,7 @@ use weft_text::{
     format::{price_unit, quote, url_host},
     parse::{Item, parse_content_type, parse_start, wildcard_filter},
 };
-use weft_trade::SaleDetails;
+use weft_trade::sell::SaleDetails;
 
 use super::sale_events::{show_event, show_summary};
 use crate::{

@@ -12,7 +12,10 @@ use weft_core::{
 use weft_market::bill::Month;
 use weft_text::ids::ShortId;
 use weft_trade::drive::SellerTerms;
-use weft_trade::{ClaimResult, claim, close, post, sample};
+use weft_trade::{
+    post, sample,
+    sell::{ClaimResult, claim, close},
+};
 
 use super::Internal;
 use crate::{

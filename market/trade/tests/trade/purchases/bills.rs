@@ -16,8 +16,8 @@ use weft_market::{
     bill::{Entry, Line, Ticks, sum_lines},
     store::{BuyerRecords, FjallStore, Store, StoreError, StoredBill, Table, WriteBatch},
 };
-use weft_trade::drive::{ChannelSurvey, settle_channels};
 use weft_trade::{Budget, PurchaseEvent};
+use weft_trade::{drive::ChannelSurvey, sell::settle_channels};
 
 use super::{DAY, FROM_START, run, sale::Sale};
 

@@ -8,7 +8,10 @@ use weft_market::{
     hello::hello_digest,
     store::BuyerRecords,
 };
-use weft_trade::drive::{ChannelSurvey, Ledger as _, SellerService, SellerSession};
+use weft_trade::{
+    drive::{ChannelSurvey, Ledger as _},
+    sell::{SellerService, SellerSession},
+};
 
 use super::{
     FROM_START, run,

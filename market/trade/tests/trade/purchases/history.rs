@@ -14,10 +14,11 @@ use weft_market::{
     frame::{PeriodRequest, Supply},
     store::{BuyerRecords, Table, WriteBatch},
 };
-use weft_trade::drive::{
-    GroupCommitWriter, Inquirer, SellerService, request_period, request_terms,
-};
 use weft_trade::{Budget, BuyerEndpoint, MarketBuyer, PeriodPrice};
+use weft_trade::{
+    drive::{GroupCommitWriter, Inquirer, request_period, request_terms},
+    sell::SellerService,
+};
 
 use super::{
     FROM_START,

@@ -5,7 +5,7 @@ use weft_core::{
     market::batch::{SealLevel, SealedBatch},
     time::Time,
 };
-use weft_trade::LostChunks;
+use weft_trade::sell::LostChunks;
 
 /// The batches of blinded chunks with readings at these times.
 fn batches(chunks: &[Vec<u64>]) -> Vec<SealedBatch> {

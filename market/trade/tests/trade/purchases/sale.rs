@@ -21,11 +21,11 @@ use weft_market::{
     store::{BuyerRecords, MemoryStore, SellerRecords, Store, Table, WriteBatch},
 };
 use weft_testing::{DEADLINE, Wait};
-use weft_trade::drive::{
-    GroupCommitWriter, Ledger as _, SellerService, SellerServiceEvent, SellerServiceSettings,
-    ServiceOptions,
-};
 use weft_trade::{Budget, BuyerEndpoint, MarketError, SellerEndpoint, StreamPurchase};
+use weft_trade::{
+    drive::{GroupCommitWriter, Ledger as _},
+    sell::{SellerService, SellerServiceEvent, SellerServiceSettings, ServiceOptions},
+};
 
 use super::ledger::MemoryLedger;
 

@@ -13,7 +13,7 @@ use weft_market::{
     seal::ChunkLimits,
     store::{MemoryStore, SellerRecords, Store},
 };
-use weft_trade::drive::{
+use weft_trade::sell::{
     STREAM_BATCHES_MAX, SellerService, SellerServiceEvent, SellerServiceSettings, ServiceOptions,
     SharedStore,
 };

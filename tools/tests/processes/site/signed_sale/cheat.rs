@@ -19,10 +19,10 @@ use weft_core::{
     time::Time,
     tx::ContentType,
 };
-use weft_trade::drive::SellerServiceEvent;
+use weft_trade::sell::SellerServiceEvent;
 use weft_trade::{
-    HttpLedger, NetPrice, SaleDetails, SaleSettings, SaleStore, SellerEndpoint, SellerSite,
-    StreamSale,
+    HttpLedger, SellerEndpoint,
+    sell::{NetPrice, SaleDetails, SaleSettings, SaleStore, SellerSite, StreamSale},
 };
 
 use super::*;

@@ -8,8 +8,6 @@ use std::{ops::Range, path::Path, sync::Arc};
 
 use tokio::task::spawn_blocking;
 use weft_core::{time::Time, tx::StreamName};
-use weft_sealed::access::is_outside;
-
 use weft_market::{
     seal::{self, StreamSecret},
     store::{
@@ -17,6 +15,7 @@ use weft_market::{
         put_examined,
     },
 };
+use weft_sealed::access::is_outside;
 
 /// Copies the store of a stopped seller with many streams from `from` to `to`, without the chunks
 /// that have a reading in the erased spans of their stream. Changes `from`. Blocks.

@@ -2,8 +2,6 @@
 
 use tokio::sync::{mpsc, oneshot};
 use weft_core::{digest::BodyId, tx::ChannelClose};
-
-use super::port::ConnectionCommand;
 use weft_market::{
     frame::{PeriodQuote, PeriodRequest, Supply},
     hello::Exporter,
@@ -11,6 +9,8 @@ use weft_market::{
     seller::{Connection, Input, Ticket},
     store::StoreError,
 };
+
+use super::port::ConnectionCommand;
 
 /// Event of a connection, a ledger request or a write.
 #[derive(Debug)]

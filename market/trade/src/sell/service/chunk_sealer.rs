@@ -21,17 +21,6 @@ use weft_core::{
     tx::{ContentType, Data, Payload, SealedBody, StreamName},
 };
 use weft_formats::signed::{Message, Signatures};
-
-use super::{
-    batch_bundler::{BatchRequest, BundlerQueue, Caller},
-    batch_publisher::BatchPublisher,
-    chunk_eraser::ChunkEraser,
-    clock,
-    group_commit::GroupCommitWriter,
-    ledger::{Ledger, LedgerError},
-    retention::Retention,
-    retry::retry_transient,
-};
 use weft_market::{
     seal::{self, Chunker, ChunkerError, Sealed, StreamSecret},
     store::{
@@ -39,6 +28,14 @@ use weft_market::{
         put_times, replace_body,
     },
 };
+
+use super::{
+    batch_bundler::{BatchRequest, BundlerQueue, Caller},
+    batch_publisher::BatchPublisher,
+    chunk_eraser::ChunkEraser,
+    retention::Retention,
+};
+use crate::drive::{GroupCommitWriter, Ledger, LedgerError, clock, retry_transient};
 
 /// Maximum number of batches in flight. If a batch is final after one second, this is also the
 /// maximum number of chunks per second.

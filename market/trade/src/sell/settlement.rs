@@ -11,17 +11,14 @@ use weft_core::{
     digest::BodyId,
     tx::{ChannelClaim, ChannelClose, Payload},
 };
-
-use super::{
-    ledger::{Ledger, LedgerError},
-    retry::post_sealed,
-    seller_service::SellerServiceError,
-};
 use weft_market::{
     bill::Entry,
     seller::{Collected, Write},
     store::{SellerRecords, StoreError, WriteBatch, write_items},
 };
+
+use super::SellerServiceError;
+use crate::drive::{Ledger, LedgerError, post_sealed};
 
 /// Maximum number of channels whose requests are in flight.
 const CHANNELS_MAX: usize = 32;

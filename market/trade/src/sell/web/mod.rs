@@ -12,7 +12,6 @@ use std::{
     time::{Duration, Instant},
 };
 
-use crate::drive::{SellerPort, SellerSession};
 use axum::{
     Json, Router,
     body::{Body, to_bytes},
@@ -49,7 +48,8 @@ use self::{
     sessions::{IDLE_TIME, Sessions},
     x402::{Hex, Payment, Requirements},
 };
-use super::site::Offers;
+use super::sockets::Offers;
+use crate::sell::{SellerPort, SellerSession};
 
 /// Longest wait of a request for a frame: below the buyer's timeout for a key.
 const PATIENCE: Duration = Duration::from_secs(8);

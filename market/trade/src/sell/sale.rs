@@ -10,10 +10,6 @@ use std::{
     time::Duration,
 };
 
-use crate::drive::{
-    Ledger, SellerService, SellerServiceEvent, SellerServiceSettings, ServiceOptions,
-    request_period, settle_channels,
-};
 use futures_util::{Stream, StreamExt as _};
 use tokio::{
     sync::{broadcast, watch},
@@ -35,14 +31,19 @@ use weft_market::{
 };
 
 use super::{
-    BuyerEndpoint, HttpLedger, MarketError, SaleDetails, SaleSettings, SaleStore, SellerSite,
-    blocking,
-    ledger::refused,
+    SaleDetails, SaleSettings, SaleStore, SellerService, SellerServiceEvent, SellerServiceSettings,
+    SellerSite, ServiceOptions,
     listing::{WantedOffer, end_own_offer, put_listing_state, time_of_updates},
     offer_keeper::{Observations, OfferKeeper, OfferState},
     restart::{SaleStart, find_start, keep_recording, record_sequences},
     sale_settings::span,
+    settle_channels,
     signers::{Signers, join_statements},
+};
+use crate::{
+    BuyerEndpoint, HttpLedger, MarketError, blocking,
+    drive::{Ledger, request_period},
+    ledger::refused,
 };
 
 /// Longest wait for the ledger to show the claims of a sale that stops.
@@ -102,7 +103,7 @@ impl StreamSale {
         // The holder of another copy of the directory could derive the keys of all further chunks.
         if wanted.details.is_moved {
             let from = start.next;
-            let fresh = super::random_secret()?;
+            let fresh = crate::random_secret()?;
             blocking(&records, move |records| records.renew_secret(from, fresh)).await?;
             secret.renew(from, fresh);
         }
@@ -422,7 +423,7 @@ async fn open_records(
             blocking(&dir.to_owned(), |dir| FjallStore::open(&dir)).await?,
         )),
     };
-    let fresh = super::random_secret()?;
+    let fresh = crate::random_secret()?;
     blocking(&records, move |records| {
         let secret = records.open(&stream, fresh)?;
         let offer = records.offer()?;

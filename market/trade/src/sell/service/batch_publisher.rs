@@ -8,14 +8,12 @@ use std::{sync::Arc, time::Duration};
 
 use tokio::time::sleep;
 use weft_core::{digest::BodyId, tx::SealedBody};
-
-use super::{
-    chunk_sealer::ChunkSealerError,
-    group_commit::GroupCommitWriter,
-    ledger::{Ledger, LedgerError, Resumption},
-    retry::{post_sealed, retry_transient},
-};
 use weft_market::store::WriteBatch;
+
+use super::chunk_sealer::ChunkSealerError;
+use crate::drive::{
+    GroupCommitWriter, Ledger, LedgerError, Resumption, post_sealed, retry_transient,
+};
 
 /// Pause after a refusal, before the ledger is asked again.
 const PAUSE: Duration = Duration::from_secs(1);

@@ -1,7 +1,6 @@
 //! Pricing: the ticks and the readings with which a stored chunk is listed.
 
 use weft_core::market::{details::OfferDetails, terms::Unit};
-
 use weft_market::{seller::ListedChunk, store::StoredChunk};
 
 /// The unit of an offer, and the blinding of its chunks.

@@ -20,13 +20,10 @@ use weft_core::{
     time::Time,
     tx::{ChannelClaim, ChannelClose, Payload},
 };
+use weft_market::seller::Input;
 
 use super::task_event::TaskEvent;
-use crate::drive::{
-    ledger::{Ledger, LedgerError},
-    retry::{post_sealed, retry_transient},
-};
-use weft_market::seller::Input;
+use crate::drive::{Ledger, LedgerError, post_sealed, retry_transient};
 
 /// Maximum number of lookups in flight, and of claims and closes.
 const REQUESTS_MAX: usize = 32;

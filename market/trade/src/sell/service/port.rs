@@ -19,11 +19,6 @@ use tokio::{
     time::{Instant, timeout_at},
 };
 use weft_core::{codec::Encode as _, digest::BodyId};
-
-use super::{
-    SellerServiceError, ciphertext_cache::CiphertextCache, proof_keeper::ProofKeeper,
-    task_event::TaskEvent,
-};
 use weft_market::{
     frame::{
         Inquiry, InquiryAnswer, PeriodQuote, PeriodRequest, Refusal, Sample, SealedChunk, ToBuyer,
@@ -31,6 +26,11 @@ use weft_market::{
     },
     hello::Exporter,
     seller::{Connection, Input},
+};
+
+use super::{
+    SellerServiceError, ciphertext_cache::CiphertextCache, proof_keeper::ProofKeeper,
+    task_event::TaskEvent,
 };
 
 /// Maximum number of queued commands. A full queue means that the buyer does not read, and ends the

@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::task::spawn_blocking;
-
 use weft_market::store::SellerRecords;
 
 /// Provides the ciphertexts of chunks. All buyers share one ciphertext per chunk.

@@ -5,12 +5,12 @@
 
 use std::{future::pending, sync::Arc, time::Duration};
 
-use crate::drive::{Ledger as _, SellerService, retry_transient};
 use parking_lot::Mutex;
 use tokio::{
     sync::{Notify, watch},
     time::{sleep, timeout},
 };
+use weft_api::content::offer::{Profile, ProfileObserver, Sensor};
 use weft_core::{
     market::{batch::Reading, objects::Listing},
     time::{Backoff, Span, Time},
@@ -23,12 +23,15 @@ use weft_market::{
 };
 
 use super::{
-    HttpLedger, MarketError, blocking,
-    ledger::{found_or_none, ledger_error},
+    SellerService,
     listing::{WantedOffer, record_end, time_of_updates},
-    site::Offers,
+    sockets::Offers,
 };
-use weft_api::content::offer::{Profile, ProfileObserver, Sensor};
+use crate::{
+    HttpLedger, MarketError, blocking,
+    drive::{Ledger as _, retry_transient},
+    ledger::{found_or_none, ledger_error},
+};
 
 /// Pause between two requests for the offer.
 const FOLLOW_PAUSE: Duration = Duration::from_secs(1);

@@ -15,16 +15,13 @@ use tokio::{
     time::{Instant, sleep, timeout},
 };
 use weft_core::{digest::BodyId, tx::Offer};
-
-use super::SellerServiceError;
-use crate::drive::{
-    group_commit::GroupCommitWriter,
-    ledger::{Ledger, LedgerError},
-};
 use weft_market::{
     frame::{InquiryAnswer, PROOF_BYTES_MAX},
     store::{SellerRecords, StoreError, WriteBatch},
 };
+
+use super::SellerServiceError;
+use crate::drive::{GroupCommitWriter, Ledger, LedgerError};
 
 /// Maximum number of proofs per write.
 const ROUND_MAX: usize = 64;
@@ -261,7 +258,7 @@ mod tests {
     };
 
     use super::*;
-    use crate::drive::ledger::LedgerFuture;
+    use crate::drive::LedgerFuture;
     use weft_market::{
         ledger::OpenChannel,
         seal,

@@ -18,15 +18,15 @@ use weft_core::{
     digest::BodyId,
     tx::{Bundle, BundleMember, Data, Payload, SealedBody},
 };
-
-use super::{
-    batch_publisher::BatchPublisher, chunk_sealer::ChunkSealerError, clock, ledger::LedgerError,
-    retry::retry_transient, shared_store::KeyFailure,
-};
 use weft_market::{
     seal::random,
     store::{SharedRecords, StoreError, StoredChunk, WriteBatch},
 };
+
+use super::{
+    batch_publisher::BatchPublisher, chunk_sealer::ChunkSealerError, shared_store::KeyFailure,
+};
+use crate::drive::{LedgerError, clock, retry_transient};
 
 /// Maximum number of bodies in flight.
 const IN_FLIGHT_MAX: usize = 32;

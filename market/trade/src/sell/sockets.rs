@@ -7,7 +7,6 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
-use crate::drive::{Lapse, LapseReceiver, Ledger as _, SellerPort, SellerRouter};
 use parking_lot::Mutex;
 use tokio::{net::TcpListener, sync::watch, task::JoinHandle};
 use weft_core::{
@@ -19,7 +18,8 @@ use weft_core::{
 use weft_net::{AlpnEndpoint, AlpnListener};
 use weft_tls::{ServedCertificate, bind_tcp};
 
-use super::{HttpLedger, MarketError, SellerEndpoint, random_secret, web};
+use super::{Lapse, LapseReceiver, SellerPort, SellerRouter, web};
+use crate::{HttpLedger, MarketError, SellerEndpoint, drive::Ledger as _, random_secret};
 
 /// The sockets of a seller. Dropping the site closes them.
 pub struct SellerSite {

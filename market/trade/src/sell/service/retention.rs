@@ -3,12 +3,12 @@
 use std::collections::VecDeque;
 
 use weft_core::market::terms::Sample;
-
-use super::chunk_sealer::IN_FLIGHT_MAX;
 use weft_market::{
     seller::SampleRoom,
     store::{WriteBatch, drop_chunk, put_dropped},
 };
+
+use super::chunk_sealer::IN_FLIGHT_MAX;
 
 /// Maximum number of deleted chunks per new chunk, which limits the size of a write.
 const DROPS_MAX: usize = 1_024;

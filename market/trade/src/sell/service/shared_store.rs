@@ -11,16 +11,15 @@ use tokio::{
     task::JoinHandle,
 };
 use weft_core::{keys::KeyError, tx::StreamName};
+use weft_market::store::{SellerRecords, SharedRecords, Store};
 
 use super::{
+    LedgerPermits,
     batch_bundler::{BatchBundler, BatchRequest, BundlerQueue, QUEUE_MAX},
     batch_publisher::BatchPublisher,
     chunk_sealer::ChunkSealerError,
-    group_commit::GroupCommitWriter,
-    ledger::Ledger,
-    seller_service::LedgerPermits,
 };
-use weft_market::store::{SellerRecords, SharedRecords, Store};
+use crate::drive::{GroupCommitWriter, Ledger};
 
 /// The failure of the key that has ended a task, which sets it before it closes its queue.
 pub(super) type KeyFailure = Arc<OnceLock<KeyError>>;

@@ -8,17 +8,15 @@ use parking_lot::{Mutex, MutexGuard};
 use quinn::{Connection, SendStream, VarInt};
 use tokio::{sync::Semaphore, time::timeout};
 use weft_core::{codec::Encode as _, digest::BodyId};
-
-use super::port::{Inbound, Outbound, SellerPort, SellerSession};
-use crate::drive::{
-    ledger::Ledger,
-    link::{EitherFrame, LinkError, Receiver},
-};
 use weft_market::{
     frame::{Code, Inquiry, PeriodRequest, Refusal, ToBuyer, ToSeller},
     hello::{EXPORTER_LABEL, Exporter},
     seller::RETRY,
 };
+use weft_sealed::link::{EitherFrame, LinkError, Receiver};
+
+use super::port::{Inbound, Outbound, SellerPort, SellerSession};
+use crate::drive::Ledger;
 
 /// Maximum number of channel lookups in flight.
 const LOOKUPS_MAX: usize = 32;

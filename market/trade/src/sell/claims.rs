@@ -2,7 +2,6 @@
 
 use std::{path::Path, sync::Arc};
 
-use crate::drive::{Ledger, SellerServiceError};
 use tokio::task::spawn_blocking;
 use weft_core::{
     digest::BodyId,
@@ -11,7 +10,8 @@ use weft_core::{
 };
 use weft_market::store::{FjallStore, SellerRecords};
 
-use super::{HttpLedger, MarketError};
+use super::SellerServiceError;
+use crate::{HttpLedger, MarketError, drive::Ledger};
 
 /// Result of a claim.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,7 +38,7 @@ pub async fn claim(
         let before = ledger.channel(channel).await?;
         let after = match before {
             Some(found) if found.channel.claimed < index => {
-                super::post(ledger, Payload::ChannelClaim(claim)).await?;
+                crate::post(ledger, Payload::ChannelClaim(claim)).await?;
                 ledger.channel(channel).await?
             }
             before => before,
@@ -53,7 +53,7 @@ pub async fn claim(
 /// returns to the buyer.
 pub async fn close(dir: &Path, channel: BodyId, ledger: &HttpLedger) -> Result<(), MarketError> {
     let claim = unclaimed(dir, Some(channel)).await?.pop().map(|claim| claim.claim);
-    super::post(ledger, Payload::ChannelClose(ChannelClose { channel, claim })).await
+    crate::post(ledger, Payload::ChannelClose(ChannelClose { channel, claim })).await
 }
 
 async fn unclaimed(dir: &Path, only: Option<BodyId>) -> Result<Vec<ChannelClaim>, MarketError> {

@@ -12,12 +12,18 @@
 //! buyers, disk and ledger are bounded.
 
 mod actor;
+mod batch_bundler;
+mod batch_publisher;
+mod chunk_eraser;
+mod chunk_sealer;
 mod ciphertext_cache;
 mod ledger_tasks;
 mod port;
 mod pricing;
 mod proof_keeper;
+mod retention;
 mod router;
+mod shared_store;
 mod supply;
 mod task_event;
 
@@ -39,20 +45,6 @@ use weft_core::{
     units::Amount,
 };
 use weft_formats::signed::{Message, Signatures};
-
-use self::{
-    actor::SellerActor, ciphertext_cache::CiphertextCache, ledger_tasks::LedgerTasks,
-    pricing::Pricing, proof_keeper::ProofKeeper, supply::SupplyCounter, task_event::TaskEvent,
-};
-use super::{
-    chunk_eraser::ChunkEraser,
-    chunk_sealer::{ChunkSealer, ChunkSealerError, SealerEvent, SealerInput},
-    clock,
-    group_commit::GroupCommitWriter,
-    ledger::{Ledger, LedgerError},
-    retention::Retention,
-    shared_store::{KeyFailure, SharedStore},
-};
 use weft_market::{
     seal::{ChunkLimits, Chunker, ChunkerError, StreamSecret},
     seller::{self, Input, Limits, Out, Revenue, Seller},
@@ -61,10 +53,28 @@ use weft_market::{
     },
 };
 
-pub(super) use self::ledger_tasks::LedgerPermits;
+use self::{
+    actor::SellerActor,
+    chunk_eraser::ChunkEraser,
+    chunk_sealer::{ChunkSealer, SealerEvent, SealerInput},
+    ciphertext_cache::CiphertextCache,
+    ledger_tasks::{LedgerPermits, LedgerTasks},
+    pricing::Pricing,
+    proof_keeper::ProofKeeper,
+    retention::Retention,
+    shared_store::KeyFailure,
+    supply::SupplyCounter,
+    task_event::TaskEvent,
+};
+use crate::drive::{GroupCommitWriter, Ledger, LedgerError, clock};
+
 pub use self::{
+    batch_bundler::STREAM_BATCHES_MAX,
+    chunk_eraser::copy_without_erased,
+    chunk_sealer::ChunkSealerError,
     port::{SellerPort, SellerSession},
     router::SellerRouter,
+    shared_store::SharedStore,
 };
 
 /// Maximum number of queued readings. Publishers wait while the queue is full.
@@ -309,7 +319,7 @@ pub struct ServiceOptions<'a> {
     /// The erased spans of the stream. Their chunks are deleted before the first buyer is served.
     pub erased: &'a [Range<Time>],
     /// Without a receiver, a lapse is a [`Trouble`](super::SellerServiceEvent::Trouble).
-    pub lapses: Option<&'a crate::drive::LapseReceiver>,
+    pub lapses: Option<&'a super::LapseReceiver>,
 }
 
 impl SellerService {

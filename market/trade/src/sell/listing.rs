@@ -5,7 +5,10 @@
 //! - The seller stores `Unlisted` before it ends an offer or sends one. An offer that is missing
 //!   before its stored expiry has therefore been ended by its owner.
 
-use crate::drive::Ledger as _;
+use weft_api::{
+    content::offer::{self, Profile, Sensor},
+    machine_time,
+};
 use weft_core::{
     digest::BodyId,
     epoch::PROTOCOL_BUNDLES,
@@ -22,14 +25,8 @@ use weft_market::{
     store::{ListingState, SellerRecords},
 };
 
-use super::{
-    HttpLedger, MarketError, NetPrice, SaleDetails, blocking, ledger::ledger_error, post,
-    signers::join_statements,
-};
-use weft_api::{
-    content::offer::{self, Profile, Sensor},
-    machine_time,
-};
+use super::{NetPrice, SaleDetails, signers::join_statements};
+use crate::{HttpLedger, MarketError, blocking, drive::Ledger as _, ledger::ledger_error, post};
 
 /// The offer that a seller asks for.
 #[derive(Clone)]

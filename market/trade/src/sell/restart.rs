@@ -9,9 +9,9 @@
 
 use std::{ops::Range, sync::Arc, time::Duration};
 
-use crate::drive::{Ledger as _, STREAM_BATCHES_MAX};
 use futures_util::future::join_all;
 use tokio::time::{Instant, sleep, timeout};
+use weft_api::{LedgerAccount, machine_time};
 use weft_core::{
     digest::BodyId,
     market::{batch::SealedBatch, objects::Listing},
@@ -20,14 +20,13 @@ use weft_core::{
 };
 use weft_market::store::{SellerRecords, StoreError, StoredChunk};
 
-use super::{
-    HttpLedger, MarketError, SaleDetails, blocking,
+use super::{STREAM_BATCHES_MAX, SaleDetails, listing::WantedOffer, lost_chunks::LostChunks};
+use crate::{
+    HttpLedger, MarketError, blocking,
+    drive::Ledger as _,
     history::{BatchSearch, Coverage, POLL, indexed_batches, newest_batches},
     ledger::refused,
-    listing::WantedOffer,
-    lost_chunks::LostChunks,
 };
-use weft_api::{LedgerAccount, machine_time};
 
 /// Age of the newest commit up to which a node is current, if the account has nothing in flight.
 const LAG_MAX: Span = Span::from_secs(10);

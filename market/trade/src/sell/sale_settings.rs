@@ -2,7 +2,7 @@
 
 use std::{ops::Range, path::Path, time::Duration};
 
-use crate::drive::{Ledger as _, SharedStore};
+use weft_api::{content::offer::Profile, machine_time};
 use weft_core::{
     market::{
         batch::SealLevel,
@@ -14,8 +14,8 @@ use weft_core::{
 };
 use weft_market::{seal::ChunkLimits, seller::Limits};
 
-use super::{MarketError, SellerSite};
-use weft_api::{content::offer::Profile, machine_time};
+use super::{SellerSite, SharedStore};
+use crate::{MarketError, drive::Ledger as _};
 
 /// Settings of an offer.
 #[derive(Clone, Debug)]

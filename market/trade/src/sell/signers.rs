@@ -4,10 +4,10 @@
 //! follows seconds later, and a buyer loses a chunk to a promise that a crash has left there.
 
 use tokio::sync::Mutex;
+use weft_api::content::offer::Sensor;
 use weft_market::store::SellerRecords;
 
-use super::{MarketError, blocking};
-use weft_api::content::offer::Sensor;
+use crate::{MarketError, blocking};
 
 pub(crate) struct Signers {
     records: SellerRecords,
@@ -114,7 +114,7 @@ mod tests {
 
     #[test]
     fn the_sample_of_a_sensor_is_read() {
-        let sample = include_bytes!("../../../testing/compat/files/seller-sensor.record");
+        let sample = include_bytes!("../../../../testing/compat/files/seller-sensor.record");
         let mut writes = WriteBatch::default();
         writes.put(Table::Single, b"sensor", sample.to_vec());
         let store = MemoryStore::default();

@@ -8,22 +8,6 @@ use tokio::{
     time::{Instant, sleep_until},
 };
 use weft_core::{digest::BodyId, tx::ChannelClose};
-
-use super::{
-    SellerServiceEvent, ServiceCommand,
-    ciphertext_cache::CiphertextCache,
-    ledger_tasks::{HELLOS_MAX, LedgerTasks},
-    port::ConnectionCommand,
-    pricing::Pricing,
-    supply::SupplyCounter,
-    task_event::TaskEvent,
-};
-use crate::drive::{
-    chunk_sealer::SealerEvent,
-    clock,
-    group_commit::GroupCommitWriter,
-    settlement::{Lapse, LapseReceiver},
-};
 use weft_market::{
     bill::Entry,
     seller::{
@@ -31,6 +15,21 @@ use weft_market::{
         Write, Writes,
     },
     store::{put_closing, put_collected, write_items},
+};
+
+use super::{
+    SellerServiceEvent, ServiceCommand,
+    chunk_sealer::SealerEvent,
+    ciphertext_cache::CiphertextCache,
+    ledger_tasks::{HELLOS_MAX, LedgerTasks},
+    port::ConnectionCommand,
+    pricing::Pricing,
+    supply::SupplyCounter,
+    task_event::TaskEvent,
+};
+use crate::{
+    drive::{GroupCommitWriter, clock},
+    sell::settlement::{Lapse, LapseReceiver},
 };
 
 /// Maximum number of events per group. The outputs of a group share one sync and one packet.

@@ -11,9 +11,10 @@ use std::{
     time::{Duration, Instant},
 };
 
-use crate::drive::SellerSession;
 use parking_lot::Mutex;
 use weft_core::digest::BodyId;
+
+use crate::sell::SellerSession;
 
 /// Time after which a session without a request ends: above the timeout for a payment.
 pub(super) const IDLE_TIME: Duration = Duration::from_secs(75);
