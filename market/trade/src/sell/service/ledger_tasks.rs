@@ -40,7 +40,7 @@ const WATCH_PAUSE: Duration = Duration::from_secs(30);
 
 /// Limits the ledger requests of all services that have a clone.
 #[derive(Clone)]
-pub(in crate::drive) struct LedgerPermits {
+pub(super) struct LedgerPermits {
     hellos: Arc<Semaphore>,
     lookups: Arc<Semaphore>,
     changes: Arc<Semaphore>,
@@ -70,7 +70,7 @@ type Change = (Payload, u32);
 type WaitingRequests = HashMap<(BodyId, RequestKind), Option<Change>>;
 
 impl LedgerPermits {
-    pub(in crate::drive) fn new() -> Self {
+    pub(super) fn new() -> Self {
         let [hellos, lookups, changes, proofs] =
             [HELLOS_MAX, REQUESTS_MAX, REQUESTS_MAX, PROOFS_MAX]
                 .map(|max| Arc::new(Semaphore::new(max)));
