@@ -8,6 +8,9 @@
 //! The documentation is compiled only in the unit tests of a server, because its code would be a
 //! fifth of that package. A test compares the document with the file that the server embeds.
 
+pub mod audiences;
+#[cfg(feature = "openapi")]
+pub mod document;
 mod principal;
 
 use axum::{
@@ -29,9 +32,9 @@ pub struct Route<S, A> {
     pub access: A,
     /// Answers the method, and refuses all others.
     pub handler: MethodRouter<S>,
-    /// Returns a document with only this operation. `None` outside of the server's unit tests.
+    /// Returns the documentation. `None` for a page, and outside of the server's unit tests.
     #[cfg(feature = "openapi")]
-    pub describe: Option<fn() -> utoipa::openapi::OpenApi>,
+    pub describe: Option<fn() -> document::Description>,
 }
 
 impl<S: Clone + Send + Sync + 'static, A> Route<S, A> {
@@ -45,8 +48,7 @@ impl<S: Clone + Send + Sync + 'static, A> Route<S, A> {
         handler: impl Handler<T, S>,
         access: A,
     ) -> Self {
-        let method: Method = method.to_uppercase().parse().expect("a method is one word");
-        let filter = MethodFilter::try_from(method.clone()).expect("a route has a standard method");
+        let (method, filter) = parse_method(method);
         Self {
             method,
             path,
@@ -71,7 +73,8 @@ pub fn router<S: Clone + Send + Sync + 'static, A>(routes: Vec<Route<S, A>>) -> 
 ///
 /// The doc comment is the operation's summary and description. The parentheses have the remaining
 /// arguments of `utoipa::path`, which cannot see the handler: a struct of parameters states
-/// `parameter_in = Query`, and a body is named with `request_body`.
+/// `parameter_in = Query`, and a body is named with `request_body`. The operation id is the name
+/// of the handler, unless they state an `operation_id`.
 ///
 /// ```text
 /// routes! {
@@ -88,24 +91,32 @@ pub fn router<S: Clone + Send + Sync + 'static, A>(routes: Vec<Route<S, A>>) -> 
 macro_rules! routes {
     (tag $tag:tt; $(
         $(#[doc = $doc:tt])+
-        $method:ident $path:tt => $handler:ident, $access:expr, ($($openapi:tt)*);
+        $method:ident $path:tt => $handler:path, $access:expr, ($($openapi:tt)*);
     )+) => {
         vec![$({
             let route = $crate::Route::new(stringify!($method), $path, $handler, $access);
             #[cfg(test)]
             let route = {
+                struct DocumentedRoute;
+
                 $(#[doc = $doc])+
-                #[utoipa::path($method, path = $path, tag = $tag, $($openapi)*)]
-                #[expect(dead_code, reason = "only carries the documentation")]
-                fn $handler() {}
+                #[utoipa::path(
+                    $method, path = $path, tag = $tag, impl_for = DocumentedRoute,
+                    operation_id = stringify!($handler), $($openapi)*
+                )]
+                fn _documentation() {}
 
-                #[derive(utoipa::OpenApi)]
-                #[openapi(paths($handler))]
-                struct Operation;
-
-                $crate::Route { describe: Some(<Operation as utoipa::OpenApi>::openapi), ..route }
+                let describe = $crate::document::Description::of::<DocumentedRoute>;
+                $crate::Route { describe: Some(describe), ..route }
             };
             route
         }),+]
     };
+}
+
+/// Not generic, so that it is compiled once and not for each handler.
+fn parse_method(name: &str) -> (Method, MethodFilter) {
+    let method: Method = name.to_uppercase().parse().expect("a method is one word");
+    let filter = MethodFilter::try_from(method.clone()).expect("a route has a standard method");
+    (method, filter)
 }

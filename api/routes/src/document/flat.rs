@@ -1,6 +1,6 @@
 //! Flattens schemas: one object with all properties instead of an `allOf`.
 //!
-//! The macros describe flattened fields and tagged enums with `allOf`. Many client generators
+//! utoipa describes flattened fields and tagged enums with `allOf`. Many client generators
 //! ignore such schemas or lose properties.
 
 use serde_json::{Map, Value, json};
