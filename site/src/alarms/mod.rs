@@ -59,7 +59,7 @@ pub use self::{
     },
     incidents::{IncidentPage, ListedIncident, NewAcknowledgement, ShownReading},
     mail::Mailbox,
-    receiver::Receiver,
+    receiver::{Receiver, ReceiverKind},
     receivers::{NamedReceiver, NewReceiver},
 };
 pub(crate) use self::{

@@ -70,6 +70,18 @@ pub enum Receiver {
     },
 }
 
+/// The member `kind` of a receiver.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum ReceiverKind {
+    Webhook,
+    Slack,
+    Discord,
+    Ntfy,
+    Email,
+    Named,
+}
+
 /// The means to reach a receiver.
 pub(super) enum Transport<'a> {
     Http(Box<Target>),
@@ -116,15 +128,14 @@ impl Receiver {
         }
     }
 
-    /// The member `kind` of its JSON.
-    pub(super) const fn kind(&self) -> &'static str {
+    pub(super) const fn kind(&self) -> ReceiverKind {
         match self {
-            Self::Webhook { .. } => "webhook",
-            Self::Slack { .. } => "slack",
-            Self::Discord { .. } => "discord",
-            Self::Ntfy { .. } => "ntfy",
-            Self::Email(_) => "email",
-            Self::Named { .. } => "named",
+            Self::Webhook { .. } => ReceiverKind::Webhook,
+            Self::Slack { .. } => ReceiverKind::Slack,
+            Self::Discord { .. } => ReceiverKind::Discord,
+            Self::Ntfy { .. } => ReceiverKind::Ntfy,
+            Self::Email(_) => ReceiverKind::Email,
+            Self::Named { .. } => ReceiverKind::Named,
         }
     }
 

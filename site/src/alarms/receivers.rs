@@ -23,7 +23,7 @@ use super::{
     message::Writer,
     now,
     outbox::{Entry, Notification},
-    receiver::Receiver,
+    receiver::{Receiver, ReceiverKind},
     state::RECEIVERS_MAX,
 };
 use crate::{
@@ -58,7 +58,7 @@ pub struct NewReceiver {
 #[derive(Debug, Serialize, Deserialize)]
 pub struct NamedReceiver {
     pub name: String,
-    pub kind: String,
+    pub kind: ReceiverKind,
     /// The kind, with the e-mail address or the server.
     pub description: String,
     /// The alarm rules that name it.
@@ -340,7 +340,7 @@ fn describe(site: &Site, name: &str, receiver: &Receiver) -> NamedReceiver {
     let outbox = state.outboxes.listed(&named);
     NamedReceiver {
         name: name.to_owned(),
-        kind: receiver.kind().to_owned(),
+        kind: receiver.kind(),
         description: receiver.name(),
         rules: rules.map(|rule| rule.definition.name.clone()).collect(),
         gets_alarms: state.outboxes.general().any(|it| *it == named),

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde::Serialize;
 use weft_api::StreamOrigin;
 use weft_sdk::{Tags, site::sales::device_of};
-use weft_watch::{OpenAlarm, Rules, Sensor};
+use weft_watch::{AlarmCause, OpenAlarm, Rules, Sensor};
 
 use super::definition::{ListedAlarm, ListedRule};
 use crate::{site::Site, values::Descriptions};
@@ -71,7 +71,9 @@ pub(crate) fn open_alarms(site: &Site, prefix: &str) -> OpenAlarms {
     let devices = all.iter().map(|it| it.device.clone()).collect();
     let sensors = all.iter().map(|it| &it.listed.alarm.sensor);
     let series = sensors.map(|it| (it.stream.clone(), it.tags.clone())).collect();
-    all.sort_by_key(|it| (it.listed.acknowledged_by.is_some(), it.listed.alarm.cause == "silence"));
+    all.sort_by_key(|it| {
+        (it.listed.acknowledged_by.is_some(), it.listed.alarm.cause == AlarmCause::Silence)
+    });
     all.truncate(ALARMS_MAX);
     if count > 0 {
         let descriptions = Descriptions::of(site);
@@ -87,14 +89,16 @@ impl AlarmWithConditions {
         self.title =
             if field.is_some() { value.title() } else { descriptions.sensor(stream, tags) };
         let words = |states: &[String]| Vec::from_iter(states.iter().map(|it| value.state(it)));
-        self.text = match (cause.as_str(), &self.when) {
-            ("above", Rules { above: Some(limit), .. })
-            | ("below", Rules { below: Some(limit), .. }) => {
+        self.text = match (*cause, &self.when) {
+            (AlarmCause::Above, Rules { above: Some(limit), .. })
+            | (AlarmCause::Below, Rules { below: Some(limit), .. }) => {
                 format!("{cause} {}", value.number(*limit))
             }
-            ("state", Rules { is, .. }) if !is.is_empty() => words(is).join(" or "),
-            ("state", Rules { is_not, .. }) => format!("not {}", words(is_not).join(" or ")),
-            ("clock", _) => "on a wrong clock".to_owned(),
+            (AlarmCause::State, Rules { is, .. }) if !is.is_empty() => words(is).join(" or "),
+            (AlarmCause::State, Rules { is_not, .. }) => {
+                format!("not {}", words(is_not).join(" or "))
+            }
+            (AlarmCause::Clock, _) => "on a wrong clock".to_owned(),
             _ => "silent".to_owned(),
         };
     }

@@ -34,7 +34,7 @@ pub use self::{
     clock::{Clock, LedgerTime},
     monitor::{Erasures, Monitor},
     presence::{Overdue, Quiet},
-    report::{Event, Finding, OpenAlarm, Peak, Report, Sensor, Side, subject},
+    report::{AlarmCause, Event, Finding, OpenAlarm, Peak, Report, Sensor, Side, subject},
     rules::{Rules, has_state},
     sample::{Sample, selectors_per_field},
     sensors::SERIES_MAX,

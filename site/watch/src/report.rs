@@ -1,5 +1,7 @@
 //! Report of a watch: an alarm, a recovery or a notice, as JSON and as text.
 
+use std::fmt;
+
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use weft_formats::{foreign, series::Tags};
@@ -122,8 +124,7 @@ pub struct OpenAlarm {
     #[serde(flatten)]
     pub sensor: Sensor,
     pub field: Option<String>,
-    /// `above`, `below`, `state`, `silence` or `clock`.
-    pub cause: String,
+    pub cause: AlarmCause,
 }
 
 /// The series of a stream that have the same tags.
@@ -140,14 +141,32 @@ pub enum Side {
     Below,
 }
 
-/// The causes of an [`OpenAlarm`] besides the sides of a limit.
-pub(crate) const STATE: &str = "state";
-pub(crate) const SILENCE: &str = "silence";
-pub(crate) const CLOCK: &str = "clock";
+/// The cause of an alarm or of an incident.
+// Lists of alarms follow the order of the variants.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum AlarmCause {
+    Above,
+    /// Only of an incident: readings of long ago had excursions.
+    Backlog,
+    Below,
+    Clock,
+    Silence,
+    /// Only of an incident: a problem of the site.
+    #[default]
+    Site,
+    State,
+}
 
 impl OpenAlarm {
-    pub(crate) fn new(sensor: &Sensor, field: Option<&String>, cause: &str) -> Self {
-        Self { sensor: sensor.clone(), field: field.cloned(), cause: cause.to_owned() }
+    pub(crate) fn new(sensor: &Sensor, field: Option<&String>, cause: AlarmCause) -> Self {
+        Self { sensor: sensor.clone(), field: field.cloned(), cause }
+    }
+}
+
+impl fmt::Display for AlarmCause {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.serialize(f)
     }
 }
 
@@ -182,10 +201,10 @@ impl Side {
         }
     }
 
-    pub(crate) const fn name(self) -> &'static str {
+    pub(crate) const fn cause(self) -> AlarmCause {
         match self {
-            Self::Above => "above",
-            Self::Below => "below",
+            Self::Above => AlarmCause::Above,
+            Self::Below => AlarmCause::Below,
         }
     }
 }
@@ -275,7 +294,7 @@ impl Report {
     fn recovery_text(&self) -> Option<String> {
         Some(match &self.finding {
             Finding::Limit { field, value, side, limit, .. } => {
-                format!("{field}={value} is no longer {} {limit}", side.name())
+                format!("{field}={value} is no longer {} {limit}", side.cause())
             }
             Finding::State { field, state, .. } => format!("{field} is now \"{state}\""),
             Finding::Silence { .. } => "sends again".into(),
@@ -298,7 +317,7 @@ impl Report {
         let verb = if self.event == Event::Notice { "arrived late, and was" } else { "is" };
         match &self.finding {
             Finding::Limit { field, value, side, limit, .. } => {
-                format!("{field}={value} {verb} {} {limit}", side.name())
+                format!("{field}={value} {verb} {} {limit}", side.cause())
             }
             Finding::State { field, state, .. } => format!("{field} {verb} \"{state}\""),
             Finding::Silence { last_reading, .. } => {

@@ -11,7 +11,7 @@ use crate::{
     incidents::Correction,
     monitor::Erasures,
     presence::{Overdue, Presence, Quiet},
-    report::{CLOCK, Event, Finding, OpenAlarm, Report, SILENCE, STATE, Sensor, Side},
+    report::{AlarmCause, Event, Finding, OpenAlarm, Report, Sensor, Side},
     rules::{Rules, STATE_BYTES_MAX},
     sample::Sample,
     skew::{Skew, Stamp},
@@ -240,9 +240,9 @@ impl Sensors {
         rules: &Rules,
     ) -> Option<Report> {
         let sensor = &alarm.sensor;
-        match alarm.cause.as_str() {
-            CLOCK => Some(self.skews.get(sensor)?.alarm(sensor)),
-            SILENCE => {
+        match alarm.cause {
+            AlarmCause::Clock => Some(self.skews.get(sensor)?.alarm(sensor)),
+            AlarmCause::Silence => {
                 self.presence.get(sensor)?.alarm(sensor, alarm.field.as_ref(), clock.ledger.time)
             }
             _ => {
@@ -276,13 +276,16 @@ impl Sensors {
     pub(crate) fn open_alarms(&self) -> impl Iterator<Item = OpenAlarm> {
         let raised = self.triggers.iter().filter(|(_, trigger)| trigger.is_raised);
         let raised = raised.map(|(check, _)| {
-            OpenAlarm::new(&check.sensor, Some(&check.field), check.side.map_or(STATE, Side::name))
+            let cause = check.side.map_or(AlarmCause::State, Side::cause);
+            OpenAlarm::new(&check.sensor, Some(&check.field), cause)
         });
         let silent = self.presence.iter().flat_map(|(sensor, presence)| {
-            presence.silent().map(move |field| OpenAlarm::new(sensor, field, SILENCE))
+            presence.silent().map(move |field| OpenAlarm::new(sensor, field, AlarmCause::Silence))
         });
         let skewed = self.skews.iter().filter(|(_, skew)| skew.is_raised);
-        raised.chain(silent).chain(skewed.map(|(sensor, _)| OpenAlarm::new(sensor, None, CLOCK)))
+        raised
+            .chain(silent)
+            .chain(skewed.map(|(sensor, _)| OpenAlarm::new(sensor, None, AlarmCause::Clock)))
     }
 
     /// Whether a reading has the time of the newest one, as a broker's replay has. A clock that has
@@ -425,8 +428,8 @@ impl Sensors {
 
 impl Check {
     fn of(alarm: &OpenAlarm) -> Option<Self> {
-        let side = [Side::Above, Side::Below].into_iter().find(|side| side.name() == alarm.cause);
-        if side.is_none() && alarm.cause != STATE {
+        let side = [Side::Above, Side::Below].into_iter().find(|side| side.cause() == alarm.cause);
+        if side.is_none() && alarm.cause != AlarmCause::State {
             return None;
         }
         Some(Self { sensor: alarm.sensor.clone(), field: alarm.field.clone()?, side })

@@ -2,7 +2,10 @@
 
 use serde::{Deserialize, Serialize};
 use weft_sdk::{Decoded, Error, Tags};
-use weft_watch::incidents::{Acknowledgement, Ending, Facts};
+use weft_watch::{
+    AlarmCause,
+    incidents::{Acknowledgement, Ending, Facts},
+};
 
 use super::{
     history::Gathered,
@@ -30,7 +33,7 @@ pub struct ListedIncident {
     /// The cause in words, such as `above 8 °C`.
     pub text: String,
     pub rule: Option<String>,
-    pub cause: String,
+    pub cause: AlarmCause,
     /// `PARTNER/DEVICE` for a shared one.
     pub device: Option<String>,
     pub stream: Option<String>,
@@ -161,7 +164,7 @@ fn cause_text(facts: &Facts, value: Option<&ShownValue>, peak: Option<&ShownRead
     match (facts.limit.zip(value), peak) {
         (Some((limit, value)), _) => format!("{} {}", facts.cause, value.number(limit)),
         (None, Some(state)) => state.text.clone(),
-        (None, None) if facts.cause == "silence" => "silent".to_owned(),
+        (None, None) if facts.cause == AlarmCause::Silence => "silent".to_owned(),
         (None, None) => "in an alarm state".to_owned(),
     }
 }

@@ -5,7 +5,10 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use weft_gateway::live::LiveQuery;
 use weft_sdk::{Decoded, Error, SeriesSelector, Tags, site::sales::device_of};
-use weft_watch::incidents::{Evidence, Facts};
+use weft_watch::{
+    AlarmCause,
+    incidents::{Evidence, Facts},
+};
 
 use super::history::Readings;
 use crate::{
@@ -127,5 +130,5 @@ impl<'a> Lookup<'a> {
 
 /// Whether the incident is about a value.
 pub(super) fn has_peak(facts: &Facts) -> bool {
-    ["above", "below", "state"].contains(&facts.cause.as_str())
+    matches!(facts.cause, AlarmCause::Above | AlarmCause::Below | AlarmCause::State)
 }

@@ -23,7 +23,7 @@ pub use self::record::{Acknowledgement, Action, Correction, Ending, Evidence, Fa
 use crate::{
     clock::Clock,
     monitor::Monitor,
-    report::{CLOCK, Event, Finding, OpenAlarm, Report, SILENCE, STATE},
+    report::{AlarmCause, Event, Finding, OpenAlarm, Report},
     rules::Rules,
     sample::Sample,
     sensors::{from_pairs, to_pairs},
@@ -115,7 +115,7 @@ impl Incidents {
             if !rules.has_states() || !rules.is_bad_state(value) {
                 continue;
             }
-            let alarm = OpenAlarm::new(&sample.sensor, Some(field), STATE);
+            let alarm = OpenAlarm::new(&sample.sensor, Some(field), AlarmCause::State);
             let subject = Subject::Series(alarm.clone());
             if self.open.get(&subject).is_some_and(|it| it.acknowledgement.is_some()) {
                 let recovery = monitor.confirm_recovery(&alarm, sample.time, rules);
@@ -221,11 +221,11 @@ impl Incidents {
             if let Some(report) = watch.restate(&alarm) {
                 incident.describe(&report);
             }
-            if alarm.cause != SILENCE {
+            if alarm.cause != AlarmCause::Silence {
                 incident.facts.start = context.now;
                 incident.facts.began_earlier = true;
                 let mut limits = watch.rules.limits();
-                incident.facts.limit = limits.find(|it| it.0.name() == alarm.cause).map(|it| it.1);
+                incident.facts.limit = limits.find(|it| it.0.cause() == alarm.cause).map(|it| it.1);
             }
             context.log.push(incident.record(Some(&alarm), Action::Opened, context.now));
             self.open.insert(subject, incident);
@@ -260,7 +260,9 @@ impl Incidents {
         let now = context.now;
         let alarm = subject.alarm();
         let has_wrong_clock = alarm.zip(monitor).is_some_and(|(alarm, monitor)| {
-            alarm.cause != CLOCK && alarm.cause != SILENCE && monitor.has_wrong_clock(&alarm.sensor)
+            alarm.cause != AlarmCause::Clock
+                && alarm.cause != AlarmCause::Silence
+                && monitor.has_wrong_clock(&alarm.sensor)
         });
         let mut incident = match self.open.remove(&subject) {
             Some(mut open) if open.acknowledgement.is_none() => {
@@ -369,10 +371,12 @@ impl Subject {
         let series = |sensor, field, cause| Self::Series(OpenAlarm::new(sensor, field, cause));
         let site = |name: &str| Self::Site(name.to_owned());
         Some(match finding {
-            Finding::Limit { sensor, field, side, .. } => series(sensor, Some(field), side.name()),
-            Finding::State { sensor, field, .. } => series(sensor, Some(field), STATE),
-            Finding::Silence { sensor, field, .. } => series(sensor, field.as_ref(), SILENCE),
-            Finding::Clock { sensor, .. } => series(sensor, None, CLOCK),
+            Finding::Limit { sensor, field, side, .. } => series(sensor, Some(field), side.cause()),
+            Finding::State { sensor, field, .. } => series(sensor, Some(field), AlarmCause::State),
+            Finding::Silence { sensor, field, .. } => {
+                series(sensor, field.as_ref(), AlarmCause::Silence)
+            }
+            Finding::Clock { sensor, .. } => series(sensor, None, AlarmCause::Clock),
             Finding::Standstill => site("standstill"),
             Finding::SecondHistory => site("second history"),
             Finding::Queue { .. } => site("queue"),
@@ -394,7 +398,9 @@ impl Subject {
     /// The silence of a sensor names a field while the rule knows only one, which can change.
     fn is_same_silence(&self, other: &Self) -> bool {
         self.alarm().zip(other.alarm()).is_some_and(|(one, other)| {
-            one.cause == SILENCE && other.cause == SILENCE && one.sensor == other.sensor
+            one.cause == AlarmCause::Silence
+                && other.cause == AlarmCause::Silence
+                && one.sensor == other.sensor
         })
     }
 }
@@ -404,7 +410,7 @@ impl Incident {
         let facts = Facts {
             incident: context.log.next_id(context.now),
             rule: context.rule.map(str::to_owned),
-            cause: alarm.map_or("site", |alarm| &alarm.cause).to_owned(),
+            cause: alarm.map_or(AlarmCause::Site, |alarm| alarm.cause),
             stream: alarm.map(|alarm| alarm.sensor.stream.clone()),
             field: alarm.and_then(|alarm| alarm.field.clone()),
             ..Facts::default()
@@ -442,7 +448,7 @@ impl Incident {
                 self.reading = Some(*last_reading);
             }
             Finding::Backlog { .. } => {
-                "backlog".clone_into(&mut self.facts.cause);
+                self.facts.cause = AlarmCause::Backlog;
                 self.facts.text = Some(report.text());
             }
             _ => self.facts.text = Some(lasting_text(report)),

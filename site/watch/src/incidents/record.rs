@@ -8,7 +8,7 @@ use std::collections::VecDeque;
 use serde::{Deserialize, Serialize};
 use weft_formats::series::Tags;
 
-use crate::monitor::Erasures;
+use crate::{monitor::Erasures, report::AlarmCause};
 
 /// Maximum number of records that wait. Beyond it, the oldest one is dropped.
 const WAITING_MAX: usize = 50_000;
@@ -24,8 +24,7 @@ pub struct Facts {
     /// `None` for a problem of the site.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rule: Option<String>,
-    /// The cause of an [`OpenAlarm`](crate::OpenAlarm), `backlog` or `site`.
-    pub cause: String,
+    pub cause: AlarmCause,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub stream: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -285,7 +285,7 @@ fn readings_of_long_ago_give_one_summary_and_no_alarm_about_the_clock() {
         rule.pass(10 * MINUTE);
         let told = rule.told();
         assert!(told.len() == 1 && told[0].contains("more than a day late"), "{told:?}");
-        assert_eq!(rule.history()[0].facts.cause, "backlog");
+        assert_eq!(rule.history()[0].facts.cause, AlarmCause::Backlog);
     }
 }
 
