@@ -45,9 +45,9 @@ use weft_market::{
     frame::{Key, SealedChunk, Tick, ToBuyer, ToSeller},
     ledger::OpenChannel,
     seal::{ChunkLimits, StreamSecret},
-    store::{FjallStore, SellerRecords, Store, Table, WriteBatch},
+    store::{MarketStore, SellerRecords, Store, Table, WriteBatch},
 };
-use weft_trade::{BuyerEndpoint, SellerEndpoint};
+use weft_readings::{BuyerEndpoint, SellerEndpoint};
 use weft_trade::{
     drive::{
         BuyerChannel, BuyerSession, BuyerSessionEvent, Dial as _, GroupCommitWriter, Ledger,
@@ -236,7 +236,7 @@ async fn seller_endpoint() -> SellerEndpoint {
 }
 
 fn store(dir: &Path) -> Arc<dyn Store> {
-    Arc::new(FjallStore::open(dir).expect("a fresh folder"))
+    Arc::new(MarketStore::open(dir).expect("a fresh folder"))
 }
 
 fn folder() -> TempDir {

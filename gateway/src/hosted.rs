@@ -28,9 +28,8 @@ use weft_core::{
     digest::{BodyId, NodeId},
     tx::StreamName,
 };
-use weft_market::store::FjallStore;
 use weft_registry::{Claims, DeviceName, Registry, RetainMode};
-use weft_sealed::access::PrivateStore;
+use weft_sealed::{access::PrivateStore, store::FjallStore};
 
 pub use weft_sealed::access::TokenRules;
 

@@ -1,16 +1,20 @@
 //! QUIC endpoints of buyers and sellers, with certificates of node keys.
+//!
+//! The reader of a private stream uses the endpoint of a buyer, and a gateway that of a seller.
 
 use std::{
     net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket},
     sync::Arc,
 };
 
-use crate::drive::{Dial, DialError, DialFuture};
 use tokio::{net::lookup_host, sync::OnceCell};
 use weft_core::{digest::NodeId, message::PeerAddress};
-use weft_net::{AlpnEndpoint, AlpnListener, Identity, NetConfig};
-
-use super::MarketError;
+use weft_net::{AlpnEndpoint, AlpnListener, Identity, IdentityError, NetConfig, NetError};
+use weft_sealed::{
+    dial::{Dial, DialError, DialFuture},
+    frame::ALPN,
+};
+use weft_text::{Error, argument::LISTEN};
 
 /// Unread bytes of one buyer or reader. A hello with all its leaves fits. QUIC takes no credit
 /// back, so the handshake must already state this window.
@@ -20,6 +24,32 @@ const RECEIVE_BYTES: u32 = 42 * 1024;
 /// each stream. Further ones are refused.
 const CONNECTIONS_PER_PREFIX: usize = 2_048;
 const HANDSHAKES_PER_PREFIX: usize = 64;
+
+/// Failure to open an endpoint.
+#[derive(Debug, thiserror::Error)]
+pub enum EndpointError {
+    /// No socket could be opened.
+    #[error(transparent)]
+    Net(#[from] NetError),
+    /// The key cannot be used for a certificate.
+    #[error(transparent)]
+    Identity(#[from] IdentityError),
+    /// The operating system returned no random bytes.
+    #[error("the operating system returned no random bytes")]
+    NoRandomness,
+}
+
+impl From<EndpointError> for Error {
+    fn from(error: EndpointError) -> Self {
+        let failure = Self::failed(&error);
+        match error {
+            EndpointError::Net(_) => {
+                failure.next(format!("choose another address with {LISTEN:#}"))
+            }
+            EndpointError::Identity(_) | EndpointError::NoRandomness => failure,
+        }
+    }
+}
 
 /// Endpoint of a buyer. It opens connections and accepts none.
 #[derive(Debug)]
@@ -32,7 +62,7 @@ pub struct BuyerEndpoint {
 impl BuyerEndpoint {
     /// Opens a socket on any free port, with a new key. The buyer is identified by its account, not
     /// by this key.
-    pub async fn open() -> Result<Arc<Self>, MarketError> {
+    pub async fn open() -> Result<Arc<Self>, EndpointError> {
         let door = open_door(Ipv4Addr::UNSPECIFIED.into()).await?;
         Ok(Arc::new(Self { door, door_ipv6: OnceCell::new() }))
     }
@@ -43,12 +73,11 @@ impl BuyerEndpoint {
     }
 
     /// The choice of [`Self::resolve`] among the addresses of one name.
-    #[doc(hidden)]
     pub fn choose(found: impl Iterator<Item = SocketAddr>) -> Option<SocketAddr> {
         found.min_by_key(|address| (!has_route(*address), address.is_ipv6()))
     }
 
-    async fn door_for(&self, address: SocketAddr) -> Result<&AlpnEndpoint, MarketError> {
+    async fn door_for(&self, address: SocketAddr) -> Result<&AlpnEndpoint, EndpointError> {
         if address.is_ipv4() {
             return Ok(&self.door);
         }
@@ -70,10 +99,12 @@ impl Dial for BuyerEndpoint {
     }
 }
 
-async fn open_door(any: IpAddr) -> Result<AlpnEndpoint, MarketError> {
-    let identity = Identity::from_seed(super::random_secret()?)?;
+async fn open_door(any: IpAddr) -> Result<AlpnEndpoint, EndpointError> {
+    let mut seed = [0; 32];
+    getrandom::fill(&mut seed).map_err(|_| EndpointError::NoRandomness)?;
+    let identity = Identity::from_seed(seed)?;
     let config = NetConfig { listen: (any, 0).into(), ..NetConfig::default() };
-    let (door, _guests) = AlpnEndpoint::open(config, &identity, weft_market::ALPN).await?;
+    let (door, _guests) = AlpnEndpoint::open(config, &identity, ALPN).await?;
     Ok(door)
 }
 
@@ -99,7 +130,7 @@ pub struct SellerEndpoint {
 
 impl SellerEndpoint {
     /// Returns the node id of the endpoint that [`Self::open`] creates from `seed`.
-    pub fn id_of(seed: [u8; 32]) -> Result<NodeId, MarketError> {
+    pub fn id_of(seed: [u8; 32]) -> Result<NodeId, EndpointError> {
         Ok(Identity::from_seed(seed)?.node_id())
     }
 
@@ -109,7 +140,7 @@ impl SellerEndpoint {
         listen: SocketAddr,
         advertised: Vec<SocketAddr>,
         seed: [u8; 32],
-    ) -> Result<Self, MarketError> {
+    ) -> Result<Self, EndpointError> {
         let identity = Identity::from_seed(seed)?;
         let config = NetConfig {
             listen,
@@ -118,7 +149,7 @@ impl SellerEndpoint {
             handshakes_per_prefix: HANDSHAKES_PER_PREFIX,
             ..NetConfig::default()
         };
-        let (door, guests) = AlpnEndpoint::open(config, &identity, weft_market::ALPN).await?;
+        let (door, guests) = AlpnEndpoint::open(config, &identity, ALPN).await?;
         let own = door.local_addr()?;
         let addresses = if advertised.is_empty() { vec![own] } else { advertised };
         Ok(Self { guests, endpoint: identity.node_id(), addresses, door: Some(door) })

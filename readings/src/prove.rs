@@ -14,18 +14,18 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use crate::drive::LedgerError;
 use parking_lot::{Mutex, MutexGuard};
 use tokio::time::{Instant, sleep};
+use weft_api::{ClientError, NodeClient, codes};
 use weft_core::address::Address;
 use weft_core::digest::{BodyId, KeyId, TxId};
 use weft_core::epoch::{EpochProof, InclusionProof, Trust};
 use weft_core::keys::{HostVerifier, PublicKey, Signature, SignatureError, Verify};
 use weft_core::outcome::Outcome;
 use weft_core::tx::Data;
+use weft_sealed::ledger_error::LedgerError;
 
-use super::ledger::{ledger_error, refused};
-use weft_api::{ClientError, NodeClient, codes};
+use crate::ledger_error;
 
 /// Interval and time limit of polls for the proof of an uncertified commit. The caller decides on
 /// further tries.
@@ -121,7 +121,7 @@ impl BatchProver {
 }
 
 /// Verifies the certificate of a commit once for all batches in that commit.
-pub(crate) struct RecentVerifier(Mutex<VecDeque<ValidSignature>>);
+struct RecentVerifier(Mutex<VecDeque<ValidSignature>>);
 
 struct ValidSignature {
     key: KeyId,
@@ -130,7 +130,7 @@ struct ValidSignature {
 }
 
 impl RecentVerifier {
-    pub(crate) const fn new() -> Self {
+    const fn new() -> Self {
         Self(Mutex::new(VecDeque::new()))
     }
 
@@ -162,7 +162,8 @@ impl Verify for RecentVerifier {
 }
 
 fn not_proven(body: BodyId, cause: impl std::fmt::Display) -> LedgerError {
-    refused(codes::NOT_PROVEN, &format!("the node's proof of batch {body} does not hold: {cause}"))
+    let cause = format!("the node's proof of batch {body} does not hold: {cause}");
+    LedgerError::refused(codes::NOT_PROVEN, cause)
 }
 
 #[cfg(test)]

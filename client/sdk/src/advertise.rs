@@ -16,8 +16,8 @@ use weft_api::{DEFAULT_NODES, FixedPeer, NodeClient};
 use weft_core::address::NetworkKind;
 use weft_core::market::terms::REACH_MAX;
 use weft_core::message::PeerAddress;
+use weft_readings::SellerEndpoint;
 use weft_text::format::quote;
-use weft_trade::SellerEndpoint;
 
 use crate::argument::{ADVERTISE, LISTEN};
 use crate::files::contexts;

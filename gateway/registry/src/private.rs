@@ -15,7 +15,7 @@ use aws_lc_rs::rand;
 use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
 use serde::{Deserialize, Serialize};
 use weft_core::message::PeerAddress;
-use weft_trade::{MarketError, SellerEndpoint};
+use weft_readings::{EndpointError, SellerEndpoint};
 
 use crate::{DeviceName, RegistryError, Token, TokenHash, registry::load_secret};
 
@@ -62,7 +62,7 @@ impl PrivateDevices {
     }
 
     /// Returns the node id and the address of the endpoint for readers.
-    pub fn endpoint(&self) -> Result<PeerAddress, MarketError> {
+    pub fn endpoint(&self) -> Result<PeerAddress, EndpointError> {
         Ok(PeerAddress { id: SellerEndpoint::id_of(self.seed.0)?, address: self.listen })
     }
 

@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 use tokio::sync::OnceCell;
 use weft_api::NodeClient;
 use weft_core::{address::Address, keys::Sign as _, time::Time};
-use weft_trade::BuyerEndpoint;
+use weft_readings::BuyerEndpoint;
 
 use super::{budget::CommonBudget, trust::TrustedCommittee};
 use crate::{

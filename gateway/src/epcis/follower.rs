@@ -20,6 +20,7 @@ use weft_core::{
     time::{Backoff, Time},
 };
 use weft_keys::{Key, Location};
+use weft_readings::BuyerEndpoint;
 use weft_registry::{DeviceName, SourceTarget};
 use weft_sealed::{
     access::{
@@ -28,7 +29,6 @@ use weft_sealed::{
     },
     seal,
 };
-use weft_trade::BuyerEndpoint;
 
 use super::{
     Context, EpcisError, blocking,

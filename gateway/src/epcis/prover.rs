@@ -13,8 +13,8 @@ use weft_core::{
     time::Backoff,
     tx::{ContentType, Data},
 };
+use weft_readings::BatchProver;
 use weft_sealed::ledger_error::LedgerError;
-use weft_trade::BatchProver;
 
 use super::{
     Context, EpcisError, blocking,

@@ -7,8 +7,7 @@ use std::path::Path;
 
 use bytes::Bytes;
 use parking_lot::RwLock;
-use weft_market::store::FjallStore;
-use weft_sealed::store::{Store, StoreError, Table, WriteBatch};
+use weft_sealed::store::{FjallStore, Store, StoreError, Table, WriteBatch};
 
 #[derive(Default)]
 pub(super) struct StoreFiles(RwLock<State>);

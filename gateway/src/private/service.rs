@@ -12,6 +12,7 @@ use weft_core::{
     keys::HostVerifier,
     time::{Span, Time},
 };
+use weft_readings::{EndpointError, SellerEndpoint, ledger_view};
 use weft_registry::EndpointSeed;
 use weft_sealed::{
     access::{
@@ -21,7 +22,6 @@ use weft_sealed::{
     ledger_error::{LedgerError, LedgerFuture},
 };
 use weft_tls::wait_until_set;
-use weft_trade::{MarketError, SellerEndpoint, ledger_view};
 
 use super::{
     ChunkConsumer, ChunkStore,
@@ -166,7 +166,7 @@ async fn accept_readers(
     seed: EndpointSeed,
     service: &Arc<AccessService>,
     chunks: &ChunkStore,
-) -> Result<(), MarketError> {
+) -> Result<(), EndpointError> {
     let mut endpoint = SellerEndpoint::open(address, Vec::new(), seed.0).await?;
     *chunks.readers_problem.lock() = None;
     tracing::info!(endpoint = %format_args!("{}@{address}", endpoint.endpoint), "serving readers");

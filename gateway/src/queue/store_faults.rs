@@ -37,7 +37,7 @@ impl Subject for weft_storage::FjallStore {
     }
 }
 
-impl Subject for market::FjallStore {
+impl Subject for market::MarketStore {
     fn try_open(dir: &Path) -> Option<Self> {
         Self::open(dir).ok()
     }
@@ -162,7 +162,7 @@ macro_rules! for_each_store {
 
             #[test]
             fn market() {
-                super::$fault::<weft_market::store::FjallStore>();
+                super::$fault::<weft_market::store::MarketStore>();
             }
 
             #[test]

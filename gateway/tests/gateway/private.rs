@@ -21,9 +21,9 @@ use weft_core::{
     units::Sequence,
 };
 use weft_device::Builder;
-use weft_market::store::{FjallStore, StoreError};
 use weft_registry::{PrivateDevices, Token};
 use weft_sealed::access::{PrivateStore, PrivateStream};
+use weft_sealed::store::{FjallStore, StoreError};
 
 use crate::{
     mqtt::{next, v4_client},
@@ -202,7 +202,7 @@ async fn a_shutdown_unlocks_the_private_store_although_a_handle_remains() {
 pub(crate) async fn closed_store(network: &TestNetwork) -> FjallStore {
     let open = async {
         loop {
-            match FjallStore::open(&network.path("gateway/private")) {
+            match FjallStore::open_without_bill(&network.path("gateway/private")) {
                 Err(StoreError::Locked { .. }) => yield_now().await,
                 opened => return opened.unwrap(),
             }

@@ -21,9 +21,9 @@ use weft_core::{
 use weft_device::Builder;
 use weft_formats::signed::{self, Mark};
 use weft_gateway::Gateway;
-use weft_market::seal;
 use weft_node::{Clock, Node, config::Readers};
 use weft_sealed::access::{PrivateStore, PrivateStream, Response};
+use weft_sealed::seal;
 use weft_testing::WAIT;
 
 use crate::{

@@ -10,14 +10,15 @@
 //!
 //! Invariant: the write that deletes a tally adds its ticks to the lines.
 
-use std::{collections::BTreeMap, io, path::Path};
+use std::{io, path::Path};
 
 use weft_core::{
     codec::{Decode, Encode as _, Reader, encode_option},
     digest::BodyId,
 };
+use weft_sealed::store::BillRecords;
 
-use super::{FjallStore, StoreError, bill_file};
+use super::{MarketStore, StoreError, bill_file};
 use crate::bill::{ChannelTally, Entry, Line, Month};
 
 const START: u8 = 0;
@@ -25,9 +26,6 @@ const TALLY: u8 = 1;
 const LINE: u8 = 2;
 
 const DAMAGED: StoreError = StoreError::Damaged { what: "the bill" };
-
-/// Values by key. In a change, an empty value removes the record.
-pub(super) type BillRecords = BTreeMap<Vec<u8>, Vec<u8>>;
 
 /// The bill of one store.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -54,7 +52,7 @@ impl StoredBill {
         let mut records = bill_file::read(dir);
         if records.as_ref().is_err_and(|error| error.kind() == io::ErrorKind::InvalidData) {
             // A loss of power can damage the file, which each open writes anew.
-            FjallStore::open(dir)?;
+            MarketStore::open(dir)?;
             records = bill_file::read(dir);
         }
         match records {

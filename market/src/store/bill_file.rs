@@ -19,8 +19,7 @@ use weft_core::{
     codec::{Reader, encode_blob},
     digest::Hasher,
 };
-
-use super::bill::BillRecords;
+use weft_sealed::store::BillRecords;
 
 const MAGIC: &[u8] = b"weft-bill 1\n";
 const HEAD_BYTES: usize = 16;

@@ -1,6 +1,6 @@
 //! Market store: durable records of sellers and buyers (chunks, payments, secrets and counters).
 //!
-//! [`FjallStore`] keeps the records in a directory, [`MemoryStore`] in memory for tests. One
+//! [`MarketStore`] keeps the records in a directory, [`MemoryStore`] in memory for tests. One
 //! contract suite tests both. A [`Store`] handles keys and bytes only. [`SellerRecords`] and
 //! [`BuyerRecords`] define the keys and the encoding of each record.
 
@@ -8,7 +8,6 @@ mod bill;
 mod bill_file;
 mod buyer;
 mod disk;
-mod disk_error;
 mod migrations;
 mod seller;
 mod seller_repeats;
@@ -22,7 +21,7 @@ pub use weft_sealed::store::{MemoryStore, Store, StoreError, Table, WriteBatch};
 pub use self::bill::StoredBill;
 pub use self::{
     buyer::{BuyerRecords, Position, Purchase},
-    disk::FjallStore,
+    disk::MarketStore,
     seller::{ListingState, SellerRecords, StoredChunk},
 };
 pub(crate) use self::{

@@ -11,7 +11,6 @@
 //! - `purchase_rules`: deposits, starts and periods, as properties.
 //! - `subscriptions`: one budget for many streams, in virtual time.
 //! - `purchases`: the purchase machine, over random histories of a business.
-//! - `access`: readers of private streams and their receipts, with a crash at each write.
 //! - `stores`: the contract of all stores, and the format of their directory.
 
 #![allow(
@@ -21,7 +20,6 @@
     reason = "a test may panic"
 )]
 
-mod access;
 mod buyers;
 mod hostile_seller;
 mod ledgers;

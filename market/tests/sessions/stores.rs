@@ -13,7 +13,7 @@ use weft_core::{
 };
 use weft_market::{
     bill::{Entry, Month, Side, Trade},
-    store::{FjallStore, MemoryStore, Store, StoreError, StoredBill, Table, WriteBatch},
+    store::{MarketStore, MemoryStore, Store, StoreError, StoredBill, Table, WriteBatch},
 };
 
 /// Store under test that can be restarted.
@@ -39,12 +39,12 @@ impl Subject for Memory {
     }
 }
 
-struct Disk(Arc<FjallStore>, tempfile::TempDir);
+struct Disk(Arc<MarketStore>, tempfile::TempDir);
 
 impl Subject for Disk {
     fn new() -> Self {
         let dir = tempfile::tempdir().unwrap();
-        Self(Arc::new(FjallStore::open(dir.path()).unwrap()), dir)
+        Self(Arc::new(MarketStore::open(dir.path()).unwrap()), dir)
     }
 
     fn store(&self) -> Arc<dyn Store> {
@@ -54,7 +54,7 @@ impl Subject for Disk {
     fn restart(self) -> Self {
         let Self(store, dir) = self;
         drop(store);
-        Self(Arc::new(FjallStore::open(dir.path()).unwrap()), dir)
+        Self(Arc::new(MarketStore::open(dir.path()).unwrap()), dir)
     }
 }
 
@@ -168,14 +168,14 @@ fn lists_are_ordered_limited_and_from_one_table<S: Subject>() {
 #[test]
 fn a_directory_is_locked_and_has_one_format() {
     let dir = tempfile::tempdir().unwrap();
-    let store = FjallStore::open(dir.path()).unwrap();
-    assert_matches!(FjallStore::open(dir.path()), Err(StoreError::Locked { .. }));
+    let store = MarketStore::open(dir.path()).unwrap();
+    assert_matches!(MarketStore::open(dir.path()), Err(StoreError::Locked { .. }));
     drop(store);
     fs::write(dir.path().join("format"), "weft-shelf 1\n").unwrap();
-    drop(FjallStore::open(dir.path()).unwrap());
+    drop(MarketStore::open(dir.path()).unwrap());
     assert_eq!(fs::read(dir.path().join("format")).unwrap(), b"weft-shelf 2\n");
     fs::write(dir.path().join("format"), "weft-shelf 9\n").unwrap();
-    let refused = FjallStore::open(dir.path()).unwrap_err().to_string();
+    let refused = MarketStore::open(dir.path()).unwrap_err().to_string();
     assert!(refused.contains("weft-shelf 9") && refused.contains("weft-shelf 2"), "{refused}");
 }
 
@@ -183,7 +183,7 @@ fn a_directory_is_locked_and_has_one_format() {
 fn a_directory_with_other_files_is_not_changed() {
     let dir = tempfile::tempdir().unwrap();
     fs::write(dir.path().join("thesis.tex"), "..").unwrap();
-    let refused = FjallStore::open(dir.path()).unwrap_err().to_string();
+    let refused = MarketStore::open(dir.path()).unwrap_err().to_string();
     assert!(refused.contains("thesis.tex"), "{refused}");
     assert!(!dir.path().join("format").exists() && !dir.path().join("data").exists());
 }
@@ -191,7 +191,7 @@ fn a_directory_with_other_files_is_not_changed() {
 #[test]
 fn the_bill_file_stays_small_and_has_each_payment() {
     let dir = tempfile::tempdir().unwrap();
-    let store = FjallStore::open(dir.path()).unwrap();
+    let store = MarketStore::open(dir.path()).unwrap();
     let trade = Trade {
         network: NetworkId([1; 4]),
         side: Side::Seller,
@@ -221,6 +221,6 @@ fn the_bill_file_stays_small_and_has_each_payment() {
     assert!(bill.open.iter().map(|(_, tally)| tally.paid()).eq((1..100).step_by(2)));
     assert_eq!(bill.lines[0].ticks.paid, 2_550);
     drop(store);
-    FjallStore::open(dir.path()).unwrap();
+    MarketStore::open(dir.path()).unwrap();
     assert_eq!(StoredBill::read(dir.path()).unwrap(), Some(bill), "the store has the same");
 }

@@ -27,16 +27,17 @@ use weft_formats::{
 use weft_market::{
     buyer::{EndReason, Event, PurchaseOptions, SignatureTerms},
     purchase::{Answer, End, Goal, Order, PurchaseMachine, Selection, SessionPlan, Step},
-    store::{BuyerRecords, FjallStore, Store},
+    store::{BuyerRecords, MarketStore, Store},
 };
 
 use super::{
-    Budget, BuyerEndpoint, HttpLedger, MarketBuyer, MarketError, PeriodPrice, PurchaseEvent,
-    PurchasedReading, blocking,
+    Budget, HttpLedger, MarketBuyer, MarketError, PeriodPrice, PurchaseEvent, PurchasedReading,
+    blocking,
     channel_watch::{is_outdated, keep_open},
     ledger::refused,
     purchase_driver::PurchaseDriver,
 };
+use weft_readings::BuyerEndpoint;
 
 /// Purchase in progress. Requesting the next event confirms that the previous one was processed.
 /// After a crash, an unconfirmed reading is delivered again without a second payment.
@@ -85,7 +86,7 @@ impl StreamPurchase {
         ledger: Arc<HttpLedger>,
     ) -> Result<Self, MarketError> {
         ledger.require_key().await?;
-        let store = blocking(&dir.to_owned(), |dir| FjallStore::open(&dir)).await?;
+        let store = blocking(&dir.to_owned(), |dir| MarketStore::open(&dir)).await?;
         let store: Arc<dyn Store> = Arc::new(store);
         let caller = BuyerEndpoint::open().await?;
         let records = BuyerRecords::new(store.clone());

@@ -9,11 +9,11 @@ use crate::drive::LedgerError;
 use tokio::time::{Instant, sleep};
 use weft_core::{codec::Decode as _, market::batch::SealedBatch, time::Time, tx::ContentType};
 
-use super::ledger::ledger_error;
 use weft_api::{
     BodyView, ClientError, Cursor, HistoryEntry, NodeClient, Status, TimeQuery, TxOutcome,
     machine_time,
 };
+use weft_readings::ledger_error;
 
 /// Number of transactions per request.
 const PAGE: u16 = 1_000;

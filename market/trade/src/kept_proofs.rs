@@ -18,8 +18,9 @@ use weft_core::{
 };
 use weft_market::purchase::{batch_id, is_valid_kept_proof};
 
-use super::ledger::{found_or_none, ledger_error, refused};
+use super::ledger::refused;
 use weft_api::{NodeClient, codes, network::TrustError};
+use weft_readings::{found_or_none, ledger_error};
 
 /// Verifies the proofs of sellers.
 #[derive(Default)]

@@ -12,7 +12,7 @@ use std::{
     time::Duration,
 };
 
-use crate::drive::{FailedBody, Ledger, LedgerError, LedgerFuture, Resumption};
+use crate::drive::{Ledger, LedgerError, LedgerFuture, Resumption};
 use tokio::{
     sync::{Mutex, Semaphore},
     time::{Instant, sleep},
@@ -31,12 +31,12 @@ use weft_core::{
 };
 use weft_formats::offer::Sensor;
 use weft_market::ledger::OpenChannel;
+use weft_readings::{BatchProver, found_or_none, ledger_error};
 
 use super::{
     convert, history,
     kept_proofs::{self, KeptProofVerifier},
     other_work::{self, SoldStreams},
-    prove::BatchProver,
     resume,
 };
 use weft_api::{ClientError, FinalOutcome, NodeClient, Poster, machine_time};
@@ -417,34 +417,6 @@ impl Ledger for HttpLedger {
 
     fn post_anew<'a>(&'a self, sealed: &'a SealedBody) -> LedgerFuture<'a, ()> {
         Box::pin(resume::post_anew(&self.poster, sealed, FINAL_TIME))
-    }
-}
-
-/// Maps "not found" to `None`.
-pub(crate) fn found_or_none<T>(answer: Result<T, ClientError>) -> Result<Option<T>, LedgerError> {
-    match answer {
-        Ok(found) => Ok(Some(found)),
-        Err(ClientError::Refused(problem)) if matches!(problem.status, 404 | 410) => Ok(None),
-        Err(error) => Err(ledger_error(error)),
-    }
-}
-
-/// Converts a client error.
-pub(crate) fn ledger_error(error: ClientError) -> LedgerError {
-    let problem = error.problem();
-    let retry_after = problem.and_then(|problem| problem.retry_after);
-    let code = problem.map_or("client", |problem| problem.code.as_str()).to_owned();
-    let cause = error.to_string();
-    let body = match &error {
-        ClientError::Draft(weft_device::DraftError::Key(error)) => {
-            return LedgerError::Key(error.clone());
-        }
-        ClientError::Late { body, .. } => Some(FailedBody::Open(*body)),
-        _ => None,
-    };
-    match error.is_transient() {
-        true => LedgerError::Passing { cause, retry_after, body },
-        false => LedgerError::Refused { code, cause, body },
     }
 }
 

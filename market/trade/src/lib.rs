@@ -7,9 +7,7 @@
 //!  resume    seller and buyer under a key that is not in force, or without a membership
 //!  ledger    ledger interface of both
 //!  history   lookups whose answer depends on the history that a node has
-//!  prove     proofs of batches by the committee; `kept_proofs` has those that sellers keep
-//!  endpoint  sockets
-//!  access    ledger state for the readers of private streams
+//!  kept_proofs  the proofs of batches that sellers keep
 //! ```
 //! Invariant: all state that must survive a crash is stored in the directory that the caller names.
 //! Another call with the same directory resumes there: nothing is paid twice, and no acknowledged
@@ -17,19 +15,16 @@
 //!
 //! Left out on purpose: choosing offers, and encryption of stored keys.
 
-mod access;
 mod budget;
 mod buy;
 mod buyer;
 mod channel_watch;
 mod convert;
 pub mod drive;
-mod endpoint;
 mod history;
 mod kept_proofs;
 mod ledger;
 mod other_work;
-mod prove;
 mod purchase_driver;
 mod resume;
 pub mod sell;
@@ -46,18 +41,15 @@ use weft_core::market::batch::SealLevel;
 use weft_core::tx::Payload;
 use weft_market::buyer::EndReason;
 use weft_market::store::StoreError;
-use weft_net::{IdentityError, NetError};
+use weft_readings::{BuyerEndpoint, EndpointError};
 
 use weft_api::{ClientError, PostError};
 
 pub use self::{
-    access::ledger_view,
     budget::{Budget, PurchaseEvent, PurchasedReading},
     buy::StreamPurchase,
     buyer::{MarketBuyer, PeriodPrice},
-    endpoint::{BuyerEndpoint, SellerEndpoint},
     ledger::{HttpLedger, SealGuard},
-    prove::BatchProver,
 };
 
 #[doc(hidden)]
@@ -95,10 +87,7 @@ pub enum MarketError {
     Ended(#[from] EndReason),
     /// No socket could be opened.
     #[error(transparent)]
-    Net(#[from] NetError),
-    /// The key cannot be used for a certificate.
-    #[error(transparent)]
-    Identity(#[from] IdentityError),
+    Endpoint(#[from] EndpointError),
     /// The offer is not listed.
     #[error("offer not found: it never existed, was withdrawn, or has expired")]
     NoOffer,

@@ -8,13 +8,9 @@ use weft_core::{
     tx::{Body, Payload, SealedBody},
 };
 
-use super::{
-    HttpLedger,
-    history::has_chunk,
-    ledger::{ledger_error, refused},
-    other_work,
-};
+use super::{HttpLedger, history::has_chunk, ledger::refused, other_work};
 use weft_api::{self as host, ClientError, Obstacle, Poster};
+use weft_readings::ledger_error;
 
 /// Refuses a payload that the ledger would refuse, so that no signed body stays open. A batch is
 /// signed anyway, because its chunk waits on disk. An outsider may still claim and close.

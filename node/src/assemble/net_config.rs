@@ -4,7 +4,7 @@ use futures_util::future::join_all;
 use tokio::net::lookup_host;
 use weft_core::message::PeerAddress;
 use weft_net::NetConfig;
-use weft_trade::BuyerEndpoint;
+use weft_readings::BuyerEndpoint;
 
 use super::queue_limits;
 use crate::{Config, ops::config::FixedPeer};

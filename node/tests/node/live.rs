@@ -16,8 +16,9 @@ use weft_core::{
 };
 use weft_keys::Seed;
 use weft_node::Node;
+use weft_readings::SellerEndpoint;
 use weft_trade::{
-    HttpLedger, SellerEndpoint,
+    HttpLedger,
     sell::{SaleDetails, SaleSettings, SaleStore, SellerSite, StreamSale},
 };
 use weft_trade::{

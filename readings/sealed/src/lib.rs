@@ -3,14 +3,13 @@
 //! ```text
 //!  seal          readings -> chunks -> ciphertexts, and back               (no I/O)
 //!  frame         tags and lengths of the frames of a session               (no I/O)
-//!  store         the interface to durable records, and group commits       (disk)
+//!  store         durable records, and group commits                        (disk)
 //!  link, dial    frames over a QUIC stream                                 (network)
 //!  ledger_error  failures of ledger requests
 //!  access        the private store, and its readers with access receipts   (see its modules)
 //! ```
 //!
-//! `weft-market` builds paid streams from the same parts. Applications use these items under the
-//! paths of that package, which are the stable ones.
+//! `weft-market` builds paid streams from the same parts.
 //!
 //! A build for WebAssembly opens chunks and splits frames.
 

@@ -19,7 +19,7 @@ use tokio::{
 };
 use weft_core::{digest::NodeId, message::PeerAddress, time::Backoff};
 use weft_node::Connection;
-use weft_trade::BuyerEndpoint;
+use weft_readings::BuyerEndpoint;
 
 use super::{
     Network, Version,

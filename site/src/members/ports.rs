@@ -18,9 +18,9 @@ use serde::{Deserialize, Serialize};
 use tokio::{net::TcpStream, time::timeout};
 use weft_api::{Authorities, GatewayClient};
 use weft_core::{digest::NodeId, message::PeerAddress};
+use weft_readings::BuyerEndpoint;
 use weft_sdk::site::code::fingerprint;
 use weft_text::format::url_host;
-use weft_trade::BuyerEndpoint;
 use weft_trade::drive::Dial as _;
 
 use super::{

@@ -18,7 +18,7 @@ use weft_core::{
     tx::{ContentType, DescribedOffer, Offer, Payload, StreamName, Title, Transaction},
     units::Amount,
 };
-use weft_market::store::{FjallStore, Store as _, Table};
+use weft_market::store::{MarketStore, Store as _, Table};
 
 use crate::support::{DEADLINE, Ended, Nodes, Process, base_port, json, run};
 
@@ -79,7 +79,7 @@ impl Market {
         let dirs = std::fs::read_dir(self.dir().join("seller")).unwrap();
         let mut names = dirs.map(|dir| dir.unwrap().path());
         let is_book = |path: &PathBuf| path.is_dir() && path.to_string_lossy().contains("/sell-");
-        let shelf = FjallStore::open(&names.find(is_book).unwrap()).unwrap();
+        let shelf = MarketStore::open(&names.find(is_book).unwrap()).unwrap();
         let stored = shelf.list(Table::Ciphertext, &[], 10_000).unwrap();
         stored.into_iter().map(|(key, _)| key).collect()
     }

@@ -3,7 +3,7 @@
 use super::Mutant;
 use super::change::Change::{Body, If, Swap, Without};
 
-const SESSIONS: &str = "--test sessions -- access::";
+const SESSIONS: &str = "--test access";
 const GATEWAY: &str = "--test gateway -- private::";
 
 pub(super) const MUTANTS: &[Mutant] = &[

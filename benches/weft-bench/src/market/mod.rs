@@ -34,13 +34,14 @@ use weft_core::{
 use weft_market::{
     buyer::{Event, Exposure, PurchaseOptions},
     ledger::OpenChannel,
-    store::{BuyerRecords, FjallStore, Store},
+    store::{BuyerRecords, MarketStore, Store},
 };
+use weft_readings::BuyerEndpoint;
 use weft_trade::drive::{
     BuyerSession, BuyerSessionEvent, ChannelSettings, GroupCommitWriter, Ledger, LedgerError,
     LedgerFuture, open_channel, request_terms,
 };
-use weft_trade::{BuyerEndpoint, HttpLedger, MarketError};
+use weft_trade::{HttpLedger, MarketError};
 
 use self::tally::{Tally, take};
 use weft_cli::{
@@ -138,7 +139,7 @@ impl Purchase {
             offers.push((wanted, node.offer(*id).await?.offer.is_net()));
         }
         let listing = &offers.first().ok_or(MarketError::NoOffer)?.0.listing;
-        let store = FjallStore::open(&order.dir).map_err(MarketError::from)?;
+        let store = MarketStore::open(&order.dir).map_err(MarketError::from)?;
         let store: Arc<dyn Store> = Arc::new(store);
         let endpoint = BuyerEndpoint::open().await?;
 

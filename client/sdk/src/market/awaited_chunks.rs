@@ -19,7 +19,7 @@ use weft_core::digest::BodyId;
 use weft_durable::replace_file;
 use weft_market::{
     purchase::ChunkSet,
-    store::{BuyerRecords, FjallStore, StoreError, SubscriptionRecords},
+    store::{BuyerRecords, MarketStore, StoreError, SubscriptionRecords},
 };
 use weft_text::files::beside;
 use weft_trade::drive::Ledger as _;
@@ -102,11 +102,11 @@ fn read_awaited(store: &Path, offer: BodyId) -> Result<Vec<(BodyId, Range<u64>)>
     let name = store.file_name().unwrap_or_default().to_string_lossy();
     let is_of_offer = name.strip_prefix(BUYER_PREFIX) == Some(file_prefix(&offer.to_string()));
     let records = if is_of_offer && BoughtFile::exists(store) {
-        FjallStore::open(store).map(|store| BuyerRecords::new(Arc::new(store)))
+        MarketStore::open(store).map(|store| BuyerRecords::new(Arc::new(store)))
     } else if name.starts_with(SUBSCRIPTION_PREFIX)
         && BoughtFile::exists(&subscribed_stem(store, offer))
     {
-        let opened = FjallStore::open_small(store);
+        let opened = MarketStore::open_small(store);
         opened.map(|store| SubscriptionRecords::new(Arc::new(store)).of_offer(offer))
     } else {
         return Ok(Vec::new());
@@ -139,7 +139,7 @@ mod tests {
     fn the_open_store_of_a_purchase_is_never_passed_over() {
         let market = tempfile::tempdir().unwrap();
         let dir = market.path().join(format!("{BUYER_PREFIX}{}", file_prefix(&OFFER.to_string())));
-        let open = FjallStore::open(&dir).unwrap();
+        let open = MarketStore::open(&dir).unwrap();
         fs::write(beside(&dir, ".readings"), []).unwrap();
         assert!(is_refused(&dir));
         drop(open);
@@ -150,7 +150,7 @@ mod tests {
     fn the_open_store_of_a_subscription_is_passed_over_only_without_its_mark() {
         let market = tempfile::tempdir().unwrap();
         let dir = market.path().join(format!("{SUBSCRIPTION_PREFIX}1"));
-        let open = SubscriptionRecords::new(Arc::new(FjallStore::open_small(&dir).unwrap()));
+        let open = SubscriptionRecords::new(Arc::new(MarketStore::open_small(&dir).unwrap()));
         fs::write(beside(&subscribed_stem(&dir, OFFER), ".readings"), []).unwrap();
         let mark = AwaitedMark::of(&dir, OFFER);
         mark.set().unwrap();

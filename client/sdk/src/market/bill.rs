@@ -14,8 +14,9 @@ use weft_api::{
 use weft_core::{address::NetworkKind, digest::BodyId};
 use weft_market::{
     bill::{ChannelTally, Entry, Line, Month, Side, sum_lines},
-    store::{FjallStore, StoredBill},
+    store::StoredBill,
 };
+use weft_sealed::store::FjallStore;
 use weft_trade::MarketError;
 
 use super::{restores, stream_lock::typescript_records};

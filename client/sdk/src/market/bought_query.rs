@@ -11,7 +11,8 @@ use weft_api::{
 };
 use weft_core::{digest::BodyId, market::batch::Chunk, tx::StreamName};
 use weft_market::purchase::SeenReadings;
-use weft_trade::{BatchProver, MarketError};
+use weft_readings::BatchProver;
+use weft_trade::MarketError;
 
 use super::{bought_file::BoughtFile, kept_marks::KeptMarks, report_repeats};
 use crate::{

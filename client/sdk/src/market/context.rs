@@ -14,7 +14,7 @@ use weft_core::{
     tx::StreamName,
 };
 use weft_keys::{Key, Seed};
-use weft_market::store::{FjallStore, ListingState, SellerRecords, StoreError};
+use weft_market::store::{ListingState, MarketStore, SellerRecords, StoreError};
 use weft_text::{
     files::{beside, is_taken},
     format::hex,
@@ -149,7 +149,7 @@ impl MarketContext {
         let mut of_offer = None;
         let mut with_claim = None;
         for dir in dirs {
-            let records = match FjallStore::open(&dir) {
+            let records = match MarketStore::open(&dir) {
                 // A running seller of many streams can have newer payments of any channel.
                 Err(StoreError::Locked { .. }) if !dir.ends_with(SHARED_STORE) => continue,
                 store => SellerRecords::new(Arc::new(store?)),
@@ -170,7 +170,7 @@ impl MarketContext {
     pub fn record_end(&self, offer: BodyId, stream: &StreamName) -> Result<(), MarketError> {
         let Some(dir) = self.store_of(stream) else { return Ok(()) };
         let is_shared = dir.ends_with(SHARED_STORE);
-        let records = match FjallStore::open(&dir) {
+        let records = match MarketStore::open(&dir) {
             // A running seller follows its offers.
             Err(StoreError::Locked { .. }) => return Ok(()),
             store if is_shared => SellerRecords::in_shared(Arc::new(store?), stream),

@@ -16,7 +16,7 @@ use super::{DIRECTORY_LOCKED, SPENDING_LIMIT};
 use crate::{
     ChangeResult, Error, ErrorKind,
     argument::{
-        DIRECTORY, EXPOSURE, FIRST_CHUNK, KEY, LISTEN, MAX_SPEND, NODES, SENSOR_SIGNATURE, SINCE,
+        DIRECTORY, EXPOSURE, FIRST_CHUNK, KEY, MAX_SPEND, NODES, SENSOR_SIGNATURE, SINCE,
         SOLD_UNTIL,
     },
     session::shared_key::{INVALID_CALL, LOCAL_FAILURE},
@@ -50,14 +50,11 @@ impl From<MarketError> for Error {
             }
             MarketError::TermsRequest(_) => Self::new(ErrorKind::Unreachable, cause)
                 .next("the seller may be offline: retry later, or choose another offer"),
-            MarketError::Net(_) => {
-                Self::failed(cause).next(format!("choose another address with {LISTEN:#}"))
-            }
+            MarketError::Endpoint(error) => error.into(),
             MarketError::Terms { .. } => Self::usage(cause),
-            MarketError::Open(_)
-            | MarketError::Seller(_)
-            | MarketError::Identity(_)
-            | MarketError::NoRandomness => Self::failed(cause),
+            MarketError::Open(_) | MarketError::Seller(_) | MarketError::NoRandomness => {
+                Self::failed(cause)
+            }
         }
     }
 }

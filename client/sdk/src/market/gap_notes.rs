@@ -7,8 +7,9 @@ use serde_json::{Value, json};
 use tokio::time::timeout;
 use weft_core::{market::objects::Listing, time::Time};
 use weft_market::purchase::{ChunkSet, Gap, GapCause, Held, Omission, measured_times};
+use weft_readings::BuyerEndpoint;
 use weft_text::format::date;
-use weft_trade::{BuyerEndpoint, locate_gap};
+use weft_trade::locate_gap;
 
 use super::bought_file::BoughtFile;
 use crate::Notes;

@@ -23,7 +23,7 @@ use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
 use weft_api::content::signed::Message;
 use weft_core::time::Time;
-use weft_market::store::{FjallStore, RepeatFilter, SellerRecords, StoreError};
+use weft_market::store::{MarketStore, RepeatFilter, SellerRecords, StoreError};
 use weft_text::files::{beside, replace_private_file};
 use weft_trade::{
     MarketError,
@@ -156,7 +156,7 @@ pub(super) fn cursor_file(dir: &Path) -> PathBuf {
 impl PrivateSource {
     /// Finds the first reading that the records in `dir` lack.
     pub(super) fn open(access: StreamAccess, dir: &Path) -> Result<Self, Error> {
-        let store = dir.exists().then(|| FjallStore::open(dir)).transpose();
+        let store = dir.exists().then(|| MarketStore::open(dir)).transpose();
         let records = store.map_err(MarketError::from)?.map(|it| SellerRecords::new(Arc::new(it)));
         Self::with_records(access, dir, records.as_ref())
     }

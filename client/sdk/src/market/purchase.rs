@@ -17,13 +17,14 @@ use weft_core::{digest::BodyId, epoch::Trust, market::objects::Listing, time::Ti
 use weft_market::{
     buyer::EndReason,
     purchase::{ChunkSet, Gap, Held},
-    store::{BuyerRecords, FjallStore, Store},
+    store::{BuyerRecords, MarketStore, Store},
 };
+use weft_readings::BuyerEndpoint;
 use weft_text::ids::ShortId;
 use weft_trade::drive::{GroupCommitWriter, Ledger as _, LedgerError, OpenError};
 use weft_trade::{
-    Budget, BuyerEndpoint, HttpLedger, MarketBuyer, MarketError, PeriodPrice, PurchaseEvent,
-    PurchasedReading, StreamPurchase,
+    Budget, HttpLedger, MarketBuyer, MarketError, PeriodPrice, PurchaseEvent, PurchasedReading,
+    StreamPurchase,
 };
 
 use super::{
@@ -126,7 +127,8 @@ impl OfferBuyer {
         let dir = args.buyer_dir(offer);
         let dial = BuyerEndpoint::open().await?;
         let path = dir.clone();
-        let store = spawn_blocking(move || FjallStore::open(&path)).await.map_err(Error::failed)?;
+        let store =
+            spawn_blocking(move || MarketStore::open(&path)).await.map_err(Error::failed)?;
         let store: Arc<dyn Store> = Arc::new(store.map_err(MarketError::from)?);
         let mut lock = None;
         let mut is_subscribed = false;

@@ -14,7 +14,7 @@ use weft_core::{
     time::Time,
     tx::{OfferEnd, Payload, StreamName},
 };
-use weft_market::store::{FjallStore, SellerRecords};
+use weft_market::store::{MarketStore, SellerRecords};
 use weft_text::files::replace_private_file;
 use weft_trade::{
     HttpLedger, MarketError, post,
@@ -336,7 +336,7 @@ impl SellerParts {
 
 async fn open_shared(dir: PathBuf, ledger: &Arc<HttpLedger>) -> Result<SharedStore, Error> {
     ledger.require_key().await.map_err(MarketError::from)?;
-    let store = spawn_blocking(move || FjallStore::open(&dir)).await.map_err(Error::failed)?;
+    let store = spawn_blocking(move || MarketStore::open(&dir)).await.map_err(Error::failed)?;
     let store = Arc::new(store.map_err(MarketError::from)?);
     SharedStore::open(store, ledger.clone()).await.map_err(Error::failed)
 }

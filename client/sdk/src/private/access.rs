@@ -14,9 +14,10 @@ use weft_core::{
     time::Time,
     tx::StreamName,
 };
+use weft_readings::ledger_view;
 use weft_registry::{DeviceName, PrivateDevices, Profiles};
 use weft_sealed::access::{AccessClientError, ChunkQuery, Query, ReadScope, Request, check_read};
-use weft_trade::{MarketError, ledger_view};
+use weft_trade::MarketError;
 
 use super::{
     chunks::ChunkReader,

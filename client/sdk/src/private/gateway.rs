@@ -5,10 +5,11 @@ use std::{net::Ipv4Addr, path::Path, sync::Arc};
 use weft_api::{FixedPeer, NodeClient, codes};
 use weft_core::{address::Address, digest::BodyId, message::PeerAddress, tx::Data};
 use weft_keys::Key;
+use weft_readings::{BatchProver, BuyerEndpoint};
 use weft_registry::PrivateDevices;
 use weft_sealed::access::{AccessClient, AccessClientError, ChunkQuery, Denial, Query, Request};
+use weft_trade::MarketError;
 use weft_trade::drive::LedgerError;
-use weft_trade::{BatchProver, BuyerEndpoint, MarketError};
 
 use super::lookup;
 use crate::{

@@ -7,7 +7,7 @@ use tokio::io::AsyncWriteExt as _;
 use weft_api::{TimeQuery, machine_time};
 use weft_core::{digest::BodyId, time::Time};
 use weft_gateway::{Gateway, live::LiveQuery};
-use weft_market::store::{Store as _, Table, WriteBatch};
+use weft_sealed::store::{Store as _, Table, WriteBatch};
 use weft_testing::WAIT;
 
 use super::{closed_store, flush, read, send, site, stream, text_reading, with_store};

@@ -8,7 +8,7 @@ use weft_core::{
     tx::{ChannelClaim, ChannelClose, Payload},
     units::Amount,
 };
-use weft_market::store::{FjallStore, SellerRecords};
+use weft_market::store::{MarketStore, SellerRecords};
 
 use super::SellerServiceError;
 use crate::{HttpLedger, MarketError, drive::Ledger};
@@ -59,7 +59,7 @@ pub async fn close(dir: &Path, channel: BodyId, ledger: &HttpLedger) -> Result<(
 async fn unclaimed(dir: &Path, only: Option<BodyId>) -> Result<Vec<ChannelClaim>, MarketError> {
     let dir = dir.to_owned();
     let read = move || {
-        let records = SellerRecords::new(Arc::new(FjallStore::open(&dir)?));
+        let records = SellerRecords::new(Arc::new(MarketStore::open(&dir)?));
         records.claims(only.as_ref())
     };
     Ok(spawn_blocking(read).await.map_err(|_| SellerServiceError::Closed)??)

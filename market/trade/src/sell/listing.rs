@@ -26,7 +26,8 @@ use weft_market::{
 };
 
 use super::{NetPrice, SaleDetails, signers::join_statements};
-use crate::{HttpLedger, MarketError, blocking, drive::Ledger as _, ledger::ledger_error, post};
+use crate::{HttpLedger, MarketError, blocking, drive::Ledger as _, post};
+use weft_readings::ledger_error;
 
 /// The offer that a seller asks for.
 #[derive(Clone)]

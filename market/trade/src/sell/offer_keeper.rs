@@ -30,8 +30,8 @@ use super::{
 use crate::{
     HttpLedger, MarketError, blocking,
     drive::{Ledger as _, retry_transient},
-    ledger::{found_or_none, ledger_error},
 };
+use weft_readings::{found_or_none, ledger_error};
 
 /// Pause between two requests for the offer.
 const FOLLOW_PAUSE: Duration = Duration::from_secs(1);

@@ -27,7 +27,7 @@ use weft_market::{
     frame::PeriodRequest,
     seal::StreamSecret,
     seller::Revenue,
-    store::{FjallStore, ListingState, SellerRecords},
+    store::{ListingState, MarketStore, SellerRecords},
 };
 
 use super::{
@@ -41,10 +41,11 @@ use super::{
     signers::{Signers, join_statements},
 };
 use crate::{
-    BuyerEndpoint, HttpLedger, MarketError, blocking,
+    HttpLedger, MarketError, blocking,
     drive::{Ledger, request_period},
     ledger::refused,
 };
+use weft_readings::BuyerEndpoint;
 
 /// Longest wait for the ledger to show the claims of a sale that stops.
 const CLAIM_TIME: Duration = Duration::from_secs(30);
@@ -420,7 +421,7 @@ async fn open_records(
     let records = match store {
         SaleStore::Shared(shared) => shared.records(&stream),
         SaleStore::Directory(dir) => SellerRecords::new(Arc::new(
-            blocking(&dir.to_owned(), |dir| FjallStore::open(&dir)).await?,
+            blocking(&dir.to_owned(), |dir| MarketStore::open(&dir)).await?,
         )),
     };
     let fresh = crate::random_secret()?;

@@ -19,7 +19,8 @@ use weft_net::{AlpnEndpoint, AlpnListener};
 use weft_tls::{ServedCertificate, bind_tcp};
 
 use super::{Lapse, LapseReceiver, SellerPort, SellerRouter, web};
-use crate::{HttpLedger, MarketError, SellerEndpoint, drive::Ledger as _, random_secret};
+use crate::{HttpLedger, MarketError, drive::Ledger as _, random_secret};
+use weft_readings::SellerEndpoint;
 
 /// The sockets of a seller. Dropping the site closes them.
 pub struct SellerSite {

@@ -20,7 +20,7 @@ use futures_util::future::{BoxFuture, FutureExt as _, Shared, select_all};
 use parking_lot::Mutex;
 use tokio::time::timeout;
 use weft_core::{digest::BodyId, market::objects::Listing};
-use weft_trade::BuyerEndpoint;
+use weft_readings::BuyerEndpoint;
 use weft_trade::drive::request_quote;
 
 use crate::ops::config::Config;

@@ -1,35 +1,25 @@
-//! Market store on disk: one fjall database with one keyspace, so that batches are atomic.
+//! Store on disk: one fjall database with one keyspace, so that batches are atomic.
 //!
 //! ```text
 //! lock      locked by the process that uses the directory
 //! format    the line `weft-shelf 2`
 //! data/     the database
-//! bill      a copy of the bill, which needs no lock
 //! ```
 //!
 //! Invariant: the store changes no file in the directory before it holds the lock and has checked
 //! the format.
+//!
+//! Left out on purpose: the meaning of the records of a bill, and the migrations of sellers and
+//! buyers. `MarketStore` of `weft-market` adds both.
 
-use std::{
-    fmt,
-    ops::Range,
-    path::Path,
-    sync::{Arc, OnceLock},
-};
+use std::{collections::BTreeMap, fmt, io, ops::Range, path::Path, sync::OnceLock};
 
 use bytes::Bytes;
-use fjall::{Keyspace, KeyspaceCreateOptions, KvSeparationOptions, OwnedWriteBatch, Readable as _};
+use fjall::{Keyspace, KeyspaceCreateOptions, KvSeparationOptions, Readable as _};
 use parking_lot::Mutex;
 use weft_durable::{Database, DirectoryError, LockedDirectory};
 
-use super::{
-    Store, StoreError, Table, WriteBatch,
-    bill::{BillChange, BillRecords},
-    bill_file::BillFile,
-    disk_error::describe,
-    migrations,
-};
-use crate::{bill::Month, drive::clock};
+use super::{Store, StoreError, Table, WriteBatch, disk_error::describe};
 
 /// Format of the directory. Every change of a record needs a new number. The name is fixed, because
 /// it is part of existing directories.
@@ -42,63 +32,41 @@ const FORMAT_UNPACKED: &str = "weft-shelf 1";
 /// newest are in memory anyway.
 const CACHE_BYTES: u64 = 16 << 20;
 
-/// Size of a memtable, in bytes: fjall's default, with which all stores were created.
-const MEMTABLE_BYTES: u64 = 64 << 20;
-
 /// Size of a memtable for a private store, in bytes. A start reads that much back into memory.
 const PRIVATE_MEMTABLE_BYTES: u64 = 8 << 20;
 
 /// First byte of the keys of the bill. No [`Table`] has it, so earlier versions ignore them.
 const BILL_TABLE: u8 = 8;
 
-/// Size of a memtable for a store without chunks, in bytes.
-const SMALL_MEMTABLE_BYTES: u64 = 2 << 20;
-
 /// Bytes of records that a copy writes at once.
 const COPY_BATCH_BYTES: usize = 4 << 20;
+
+/// Records of a bill by key. In a change, an empty value removes the record.
+pub type BillRecords = BTreeMap<Vec<u8>, Vec<u8>>;
 
 /// Store in a directory.
 pub struct FjallStore {
     database: Database,
     records: Keyspace,
-    /// Locked during write and sync, so that batches are written one after the other. Has the
-    /// file of the bill, if the store keeps one.
-    writing: Mutex<Option<BillFile>>,
+    /// Locked during write and sync, so that batches are written one after the other.
+    writing: Mutex<()>,
     failure: OnceLock<String>,
     /// The last field, because the lock must outlive the database.
     directory: LockedDirectory,
 }
 
 impl FjallStore {
-    /// Opens the store in `dir`, or creates one in an empty or missing directory.
-    pub fn open(dir: &Path) -> Result<Self, StoreError> {
-        Self::open_with_bill(dir, MEMTABLE_BYTES)
-    }
+    /// Size of a memtable, in bytes: fjall's default, with which all stores were created.
+    pub const MEMTABLE_BYTES: u64 = 64 << 20;
 
-    /// As [`Self::open`], for few records that change often. Their old versions take little memory.
-    pub fn open_small(dir: &Path) -> Result<Self, StoreError> {
-        Self::open_with_bill(dir, SMALL_MEMTABLE_BYTES)
-    }
-
-    fn open_with_bill(dir: &Path, memtable_bytes: u64) -> Result<Self, StoreError> {
-        let mut store = Self::open_with(dir, memtable_bytes)?;
-        if store.list_keys(bill_keys(), 1)?.is_empty() {
-            let is_older = !store.list_keys(vec![0]..vec![BILL_TABLE], 1)?.is_empty();
-            let start = BillChange::start(is_older.then(|| Month::of(clock::now())));
-            store.write_records(store.database.batch(), &start.records)?;
-        }
-        store.writing = Mutex::new(Some(store.create_bill_file()?));
-        let store = Arc::new(store);
-        migrations::run(&(store.clone() as Arc<dyn Store>))?;
-        Ok(Arc::into_inner(store).expect("no migration keeps the store"))
-    }
-
-    /// As [`Self::open`], for a store that has no payments.
+    /// Opens a store that has no payments in `dir`, or creates one in an empty or missing
+    /// directory.
     pub fn open_without_bill(dir: &Path) -> Result<Self, StoreError> {
-        Self::open_with(dir, PRIVATE_MEMTABLE_BYTES)
+        Self::open_with_memtable(dir, PRIVATE_MEMTABLE_BYTES)
     }
 
-    fn open_with(dir: &Path, memtable_bytes: u64) -> Result<Self, StoreError> {
+    /// As [`Self::open_without_bill`], with a memtable of this size.
+    pub fn open_with_memtable(dir: &Path, memtable_bytes: u64) -> Result<Self, StoreError> {
         let (directory, format) = lock(dir)?;
         let (database, records) = open_database(&dir.join("data"), memtable_bytes)
             .map_err(|cause| StoreError::Stopped { cause })?;
@@ -116,8 +84,18 @@ impl FjallStore {
         weft_durable::read_text(dir.join("format")).is_ok_and(|found| is_known(found.trim_end()))
     }
 
+    /// The directory of the store.
+    pub fn dir(&self) -> &Path {
+        self.directory.path()
+    }
+
+    /// Whether no [`Table`] has a record.
+    pub fn has_empty_tables(&self) -> Result<bool, StoreError> {
+        Ok(self.list_keys(vec![0]..vec![BILL_TABLE], 1)?.is_empty())
+    }
+
     /// Writes all present records into a new store in `dir`, whose files then have no deleted one.
-    pub(crate) fn copy_to(&self, dir: &Path) -> Result<(), StoreError> {
+    pub fn copy_to(&self, dir: &Path) -> Result<Self, StoreError> {
         let copy = Self::open_without_bill(dir)?;
         let failed = |error| copy.stop("cannot copy the store", &error);
         let mut batch = copy.database.batch();
@@ -133,34 +111,56 @@ impl FjallStore {
             }
         }
         copy.database.write(batch).and_then(|()| copy.database.sync()).map_err(failed)?;
-        copy.create_bill_file().map(drop)
+        Ok(copy)
     }
 
-    fn write_records(
+    /// As [`Store::write`], and changes the records of the bill in the same atomic write. An empty
+    /// `batch` leaves that change to the next sync.
+    pub fn write_with_bill(
         &self,
-        mut records: OwnedWriteBatch,
+        batch: &WriteBatch,
         bill: &BillRecords,
     ) -> Result<(), StoreError> {
+        let _writing = self.writing.lock();
+        self.check_failure()?;
+        let mut records = self.database.batch();
+        for (table, key, value) in batch.iter() {
+            match value {
+                Some(value) => records.insert(&self.records, disk_key(table, key), &value[..]),
+                None => records.remove(&self.records, disk_key(table, key)),
+            }
+        }
         for (key, value) in bill {
             match value.as_slice() {
                 [] => records.remove(&self.records, bill_key(key)),
                 value => records.insert(&self.records, bill_key(key), value),
             }
         }
-        self.database.write(records).map_err(|error| self.stop("cannot write a batch", &error))
+        self.database.write(records).map_err(|error| self.stop("cannot write a batch", &error))?;
+        if batch.has_records() {
+            self.database.sync().map_err(|error| self.stop("cannot sync", &error))?;
+        }
+        Ok(())
     }
 
-    fn read_bill_record(&self, key: &[u8]) -> Result<Vec<u8>, StoreError> {
+    /// Reads one record of the bill, which is empty if it is missing. The caller excludes writes.
+    pub fn read_bill_record(&self, key: &[u8]) -> Result<Vec<u8>, StoreError> {
+        self.check_failure()?;
         let found = self.records.get(bill_key(key));
         let found = found.map_err(|error| self.stop("cannot read a record", &error))?;
         Ok(found.map(|value| value.to_vec()).unwrap_or_default())
     }
 
-    fn create_bill_file(&self) -> Result<BillFile, StoreError> {
-        let records = self.list_keys(bill_keys(), usize::MAX)?;
-        let records = records.into_iter().map(|(key, value)| (key, value.to_vec())).collect();
-        BillFile::create(self.directory.path(), &records)
-            .map_err(|error| self.stop("cannot write the bill", &error.into()))
+    /// Reads the first `limit` records of the bill.
+    pub fn list_bill(&self, limit: usize) -> Result<BillRecords, StoreError> {
+        let records = self.list_keys(vec![BILL_TABLE]..vec![BILL_TABLE + 1], limit)?;
+        Ok(records.into_iter().map(|(key, value)| (key, value.to_vec())).collect())
+    }
+
+    /// Stops the store because `what` failed on another file in its directory, and returns the
+    /// first failure.
+    pub fn stop_for_file(&self, what: &str, error: io::Error) -> StoreError {
+        self.stop(what, &error.into())
     }
 
     fn check_failure(&self) -> Result<(), StoreError> {
@@ -188,53 +188,20 @@ impl FjallStore {
 
     /// Stops the store, and returns the first failure.
     fn stop(&self, what: &str, error: &fjall::Error) -> StoreError {
-        let first = self.failure.get_or_init(|| describe(what, error, self.directory.path()));
+        let first = self.failure.get_or_init(|| describe(what, error, self.dir()));
         StoreError::Stopped { cause: first.clone() }
     }
 }
 
 impl fmt::Debug for FjallStore {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("FjallStore").field("dir", &self.directory.path()).finish_non_exhaustive()
+        f.debug_struct("FjallStore").field("dir", &self.dir()).finish_non_exhaustive()
     }
 }
 
 impl Store for FjallStore {
     fn write(&self, batch: &WriteBatch) -> Result<(), StoreError> {
-        let mut bill_file = self.writing.lock();
-        self.check_failure()?;
-        let mut records = self.database.batch();
-        for (table, key, value) in batch.iter() {
-            match value {
-                Some(value) => records.insert(&self.records, disk_key(table, key), &value[..]),
-                None => records.remove(&self.records, disk_key(table, key)),
-            }
-        }
-        let mut change = BillChange::default();
-        if bill_file.is_some() {
-            change.apply(batch.bill_entries(), |key| self.read_bill_record(key))?;
-        }
-        self.write_records(records, &change.records)?;
-        let needs_sync = batch.iter().next().is_some();
-        if needs_sync {
-            self.database.sync().map_err(|error| self.stop("cannot sync", &error))?;
-        }
-        if let Some(file) = &mut *bill_file
-            && !change.records.is_empty()
-        {
-            // A claim or the end of the session follows each payment, and syncs the file then.
-            let is_last = needs_sync && !change.has_payment;
-            let appended = file.append(&change.records);
-            let synced = appended.and_then(|open| if is_last { open.sync_data() } else { Ok(()) });
-            if synced.is_err() {
-                *file = self.create_bill_file()?;
-            } else if file.is_full() {
-                // A scan of the store visits each version in the memtable, and so each payment.
-                let compacted = file.compact(self.directory.path());
-                *file = compacted.or_else(|_| self.create_bill_file())?;
-            }
-        }
-        Ok(())
+        self.write_with_bill(batch, &BillRecords::new())
     }
 
     fn read(&self, table: Table, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
@@ -266,7 +233,7 @@ impl Store for FjallStore {
 
     fn reclaim(&self) -> Result<(), StoreError> {
         self.check_failure()?;
-        let reclaimed = self.database.reclaim(MEMTABLE_BYTES);
+        let reclaimed = self.database.reclaim(Self::MEMTABLE_BYTES);
         reclaimed.map(drop).map_err(|error| self.stop("cannot compact", &error))
     }
 
@@ -282,10 +249,6 @@ fn disk_key(table: Table, key: &[u8]) -> Vec<u8> {
 
 fn bill_key(key: &[u8]) -> Vec<u8> {
     [&[BILL_TABLE], key].concat()
-}
-
-fn bill_keys() -> Range<Vec<u8>> {
-    vec![BILL_TABLE]..vec![BILL_TABLE + 1]
 }
 
 /// Ciphertexts are stored apart from the keys: they do not compress, and compactions need not copy

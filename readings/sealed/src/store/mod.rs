@@ -1,4 +1,6 @@
-//! Store interface: durable records of keys and bytes, for private streams, sellers and buyers.
+//! Stores: durable records of keys and bytes, for private streams, sellers and buyers.
+//!
+//! [`FjallStore`] keeps the records in a directory, [`MemoryStore`] in memory for tests.
 //!
 //! **Invariant: [`Store::write`] returns after the batch is on disk. A batch is atomic, and a crash
 //! never preserves a batch without all earlier ones.** The first failure ends all writing, because
@@ -8,6 +10,8 @@
 //! Left out on purpose: batching of concurrent writes. [`GroupCommitWriter`] makes many batches
 //! durable with one sync.
 
+mod disk;
+mod disk_error;
 pub mod group_commit;
 mod memory;
 mod scope;
@@ -17,7 +21,12 @@ use std::{collections::BTreeMap, io, path::PathBuf};
 use bytes::Bytes;
 use weft_core::{codec::Encode, digest::BodyId};
 
-pub use self::{group_commit::GroupCommitWriter, memory::MemoryStore, scope::Scope};
+pub use self::{
+    disk::{BillRecords, FjallStore},
+    group_commit::GroupCommitWriter,
+    memory::MemoryStore,
+    scope::Scope,
+};
 
 /// Kind of a record. The number is the first byte of each key on disk and never changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -78,6 +87,11 @@ impl WriteBatch {
     /// Whether the batch has no writes.
     pub fn is_empty(&self) -> bool {
         self.records.is_empty() && self.entries.is_empty()
+    }
+
+    /// Whether the batch has more than entries of the bill, and therefore needs a sync.
+    pub fn has_records(&self) -> bool {
+        !self.records.is_empty()
     }
 
     /// All writes in the order of their keys; `None` removes a record.

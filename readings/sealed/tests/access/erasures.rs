@@ -10,8 +10,8 @@ use weft_core::{
     units::Sequence,
 };
 use weft_formats::signed::{self, Signatures};
-use weft_market::store::FjallStore;
 use weft_sealed::access::{Deletion, Erasure, ReadScope};
+use weft_sealed::store::FjallStore;
 
 use super::*;
 

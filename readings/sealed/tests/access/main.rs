@@ -1,5 +1,12 @@
 //! Sessions with a gateway: a store that can fail at each write, and a ledger that tests change.
 
+#![allow(
+    clippy::cast_possible_truncation,
+    clippy::indexing_slicing,
+    clippy::unwrap_used,
+    reason = "a test may panic"
+)]
+
 mod audits;
 mod copies;
 mod crashes;
@@ -29,16 +36,16 @@ use weft_core::{
     tx::{ContentType, StreamName},
     units::Amount,
 };
-use weft_market::{
-    hello::Exporter,
-    store::{MemoryStore, Store, StoreError, Table, WriteBatch},
-};
 use weft_sealed::access::{
     AccessHost, AccessService, ChunkQuery, Finding, LedgerView, PendingChunk, PrivateStore,
     PrivateStream, Query, Receipt, ReceiptAudit, ReceiptLog, ReceiptRoot, Request, Response,
     SignedRequest,
 };
-use weft_trade::drive::LedgerFuture;
+use weft_sealed::{
+    frame::Exporter,
+    ledger_error::LedgerFuture,
+    store::{MemoryStore, Store, StoreError, Table, WriteBatch},
+};
 
 const NOW: Time = Time::from_millis(1_760_000_000_000);
 const EXPORTER: Exporter = [0xee; 32];

@@ -17,8 +17,8 @@ use weft_core::{
 };
 use weft_job::CommitMark;
 use weft_keys::committee_file;
-use weft_market::seal;
 use weft_sealed::access::{AccessClientError, ReleasedChunk};
+use weft_sealed::seal;
 
 use super::{Content, OpenedChunk, Record, ask_node, history::HistoryGuard};
 use crate::{

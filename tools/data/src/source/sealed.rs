@@ -14,10 +14,10 @@ use weft_core::{
 };
 use weft_job::SealedStream;
 use weft_keys::{Fault, Key};
+use weft_readings::BuyerEndpoint;
 use weft_sealed::access::{
     AccessClient, AccessClientError, ChunkEvent, ChunkQuery, Denial, FLEET_DEVICE, Query, Request,
 };
-use weft_trade::BuyerEndpoint;
 
 use super::{
     Feed, Record,

@@ -30,6 +30,7 @@ use weft_core::{
 };
 use weft_market::ALPN;
 use weft_node::{FaucetRequest, Node};
+use weft_readings::SellerEndpoint;
 use weft_sdk::{
     Client, Error, Notes, Settings,
     account::Account,
@@ -37,10 +38,7 @@ use weft_sdk::{
     market::{context::MarketContext, folders::MarketFolders},
     session::payment::Payment,
 };
-use weft_trade::{
-    SellerEndpoint,
-    sell::{SaleDetails, SaleSettings, SaleStore, SellerSite, StreamSale},
-};
+use weft_trade::sell::{SaleDetails, SaleSettings, SaleStore, SellerSite, StreamSale};
 
 use super::{folder::MARKET, reach::api_url};
 use crate::{

@@ -2,7 +2,7 @@
 
 use std::sync::mpsc;
 
-use weft_market::store::{FjallStore, Store as _, Table, WriteBatch};
+use weft_market::store::{MarketStore, Store as _, Table, WriteBatch};
 
 use super::*;
 use crate::support::{CUT, TIMEOUT, proxy};
@@ -41,8 +41,8 @@ impl Story {
     }
 
     /// Opens the private store of the stopped gateway.
-    fn store(&self) -> FjallStore {
-        FjallStore::open(&self.dev.dir.path().join("weft-gateway/private")).unwrap()
+    fn store(&self) -> MarketStore {
+        MarketStore::open(&self.dev.dir.path().join("weft-gateway/private")).unwrap()
     }
 }
 

@@ -135,7 +135,7 @@ fn a_restored_site_sells_after_a_confirmation_and_nothing_twice() {
 #[test]
 #[ignore = "long"]
 fn a_backup_has_no_erased_or_expired_chunk_of_an_ended_sale_and_sells_the_others() {
-    use weft_market::store::{FjallStore, Store as _, Table};
+    use weft_market::store::{MarketStore, Store as _, Table};
 
     let mut site = TestSite::start("");
     site.publish(&site.add_sensor("erased"), "11");
@@ -160,7 +160,7 @@ fn a_backup_has_no_erased_or_expired_chunk_of_an_ended_sale_and_sells_the_others
     site.run("backup site after.backup --unencrypted").ok();
     site.kill();
 
-    let store = FjallStore::open(&site.folder().join("market/sell-streams")).unwrap();
+    let store = MarketStore::open(&site.folder().join("market/sell-streams")).unwrap();
     let backup = std::fs::read(site.home.path().join("after.backup")).unwrap();
     let ciphertexts = store.list(Table::Ciphertext, &[], 9).unwrap();
     let is_in_backup = |bytes: &[u8]| backup.windows(bytes.len()).any(|window| window == bytes);

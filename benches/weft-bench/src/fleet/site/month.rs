@@ -19,7 +19,7 @@ use tokio::time::sleep;
 use weft_api::{NameScope, SeriesParams, SeriesRequest};
 use weft_cli::{failure::Failure, output::Output, time::now_ms};
 use weft_core::{digest::BodyId, market::batch::Reading, time::Time, tx::ContentType};
-use weft_market::store::{FjallStore, MemoryStore, Store, StoreError, Table, WriteBatch};
+use weft_market::store::{MarketStore, MemoryStore, Store, StoreError, Table, WriteBatch};
 use weft_sealed::access::PrivateStore;
 use weft_testing::Wait;
 
@@ -125,7 +125,7 @@ async fn publish(args: &Args, site: &SiteProcess) -> Result<(), Failure> {
 
 /// Appends the rest of the month to the private sensor of a stopped site.
 async fn fill_private(dir: &Path) -> Result<(), StoreError> {
-    let disk = FjallStore::open(dir)?;
+    let disk = MarketStore::open(dir)?;
     // On the disk, each chunk would take two syncs.
     let memory = Arc::new(MemoryStore::default());
     copy(&disk, &*memory)?;

@@ -16,12 +16,13 @@ use weft_api::{
 };
 use weft_core::{digest::BodyId, time::Time};
 use weft_market::{
-    store::{FjallStore, Store, StoreError, SubscriptionRecords, SubscriptionState},
+    store::{MarketStore, Store, StoreError, SubscriptionRecords, SubscriptionState},
     subscription::{Action, BudgetMonth, Funds, Planner, STREAMS_MAX, TaskEnd},
 };
+use weft_readings::BuyerEndpoint;
 use weft_text::{files::beside, format::date};
 use weft_trade::drive::GroupCommitWriter;
-use weft_trade::{BuyerEndpoint, HttpLedger, MarketError};
+use weft_trade::{HttpLedger, MarketError};
 
 use super::{
     DeliveredChunk, SubscribeOptions,
@@ -102,7 +103,7 @@ impl Coordinator {
         restores::warn_buyer(&market.dir, notes);
         let path = store_dir.clone();
         let store =
-            spawn_blocking(move || FjallStore::open_small(&path)).await.map_err(Error::failed)?;
+            spawn_blocking(move || MarketStore::open_small(&path)).await.map_err(Error::failed)?;
         let store: Arc<dyn Store> = Arc::new(store.map_err(store_error)?);
         let records = SubscriptionRecords::new(store.clone());
         let state = load_state(&records, since, now)?;

@@ -6,9 +6,10 @@ use std::{path::PathBuf, sync::Arc};
 
 use tokio::task::spawn_blocking;
 use weft_core::digest::BodyId;
-use weft_market::store::{FjallStore, Store, StoreError, SubscriptionRecords};
+use weft_market::store::{MarketStore, Store, StoreError, SubscriptionRecords};
+use weft_readings::BuyerEndpoint;
 use weft_trade::drive::GroupCommitWriter;
-use weft_trade::{BuyerEndpoint, MarketBuyer, MarketError};
+use weft_trade::{MarketBuyer, MarketError};
 
 use crate::{
     Error,
@@ -69,7 +70,7 @@ impl SubscribedChannel {
             path.file_name().unwrap_or_default().to_string_lossy().starts_with(SUBSCRIPTION_PREFIX)
         });
         for path in paths.filter(|path| BoughtFile::exists(&subscribed_stem(path, offer))) {
-            let store: Arc<dyn Store> = match FjallStore::open_small(&path) {
+            let store: Arc<dyn Store> = match MarketStore::open_small(&path) {
                 Err(StoreError::Locked { .. }) => continue,
                 store => Arc::new(store?),
             };

@@ -33,12 +33,11 @@ use weft_market::{
     store::{BuyerRecords, StoreError, SubscriptionRecords},
     subscription::{Funds, OfferTerms, TaskEnd},
 };
+use weft_readings::BuyerEndpoint;
 use weft_trade::drive::{
     ChannelSurvey, GroupCommitWriter, Ledger as _, OpenError, TermsRequestError,
 };
-use weft_trade::{
-    Budget, BuyerEndpoint, HttpLedger, MarketBuyer, MarketError, PurchaseEvent, StreamPurchase,
-};
+use weft_trade::{Budget, HttpLedger, MarketBuyer, MarketError, PurchaseEvent, StreamPurchase};
 
 use super::{
     DeliveredChunk, SubscribedReading, catalogue::terms_of, reports::Reports, start::StartSearch,

@@ -11,11 +11,11 @@ use weft_core::{time::Time, tx::StreamName};
 use weft_market::{
     seal::{self, StreamSecret},
     store::{
-        FjallStore, SellerRecords, SharedRecords, StoreError, StoredChunk, WriteBatch, erase_chunk,
-        put_examined,
+        MarketStore, SellerRecords, SharedRecords, StoreError, StoredChunk, WriteBatch,
+        erase_chunk, put_examined,
     },
 };
-use weft_sealed::access::is_outside;
+use weft_sealed::{access::is_outside, store::FjallStore};
 
 /// Copies the store of a stopped seller with many streams from `from` to `to`, without the chunks
 /// that have a reading in the erased spans of their stream. Changes `from`. Blocks.
@@ -37,7 +37,7 @@ pub fn copy_without_erased(
             ChunkEraser { records, secret, spans: spans.into() }.erase_pages(InFlight::Erase)?;
         }
     }
-    store.copy_to(to)
+    MarketStore::create_copy(&store, to)
 }
 
 /// Applies the erased spans of a stream to its chunks.

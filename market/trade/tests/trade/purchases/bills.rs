@@ -14,8 +14,9 @@ use tempfile::{TempDir, tempdir};
 use weft_core::market::terms::Unit;
 use weft_market::{
     bill::{Entry, Line, Ticks, sum_lines},
-    store::{BuyerRecords, FjallStore, Store, StoreError, StoredBill, Table, WriteBatch},
+    store::{BuyerRecords, MarketStore, Store, StoreError, StoredBill, Table, WriteBatch},
 };
+use weft_sealed::store::FjallStore;
 use weft_trade::{Budget, PurchaseEvent};
 use weft_trade::{drive::ChannelSurvey, sell::settle_channels};
 
@@ -75,7 +76,7 @@ impl Store for CrashingStore {
 }
 
 fn open_store(dir: &TempDir) -> Arc<dyn Store> {
-    Arc::new(FjallStore::open(dir.path()).unwrap())
+    Arc::new(MarketStore::open(dir.path()).unwrap())
 }
 
 fn read(dir: &TempDir) -> StoredBill {

@@ -14,7 +14,8 @@ use weft_market::{
     frame::{PeriodRequest, Supply},
     store::{BuyerRecords, Table, WriteBatch},
 };
-use weft_trade::{Budget, BuyerEndpoint, MarketBuyer, PeriodPrice};
+use weft_readings::BuyerEndpoint;
+use weft_trade::{Budget, MarketBuyer, PeriodPrice};
 use weft_trade::{
     drive::{GroupCommitWriter, Inquirer, request_period, request_terms},
     sell::SellerService,

@@ -4,14 +4,14 @@ use std::{path::Path, sync::Arc};
 
 use weft_core::{market::terms::Unit, tx::Payload};
 use weft_market::store::{
-    BuyerRecords, FjallStore, ListingState, SellerRecords, Store, Table, WriteBatch,
+    BuyerRecords, ListingState, MarketStore, SellerRecords, Store, Table, WriteBatch,
 };
 use weft_trade::drive::Ledger as _;
 
 use super::{FROM_START, run, sale::Sale};
 
 fn open(dir: &Path) -> Arc<dyn Store> {
-    Arc::new(FjallStore::open(dir).unwrap())
+    Arc::new(MarketStore::open(dir).unwrap())
 }
 
 /// Removes the records of `table` whose keys begin with `prefix`, and expects at least one.

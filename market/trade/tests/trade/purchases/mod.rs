@@ -15,8 +15,9 @@ use std::assert_matches;
 
 use weft_core::market::{batch::SealLevel, terms::Unit};
 use weft_market::{buyer::EndReason, store::Table};
+use weft_readings::BuyerEndpoint;
 use weft_trade::drive::request_terms;
-use weft_trade::{Budget, BuyerEndpoint, MarketError, PurchaseEvent, StreamPurchase};
+use weft_trade::{Budget, MarketError, PurchaseEvent, StreamPurchase};
 
 use self::sale::Sale;
 

@@ -20,8 +20,9 @@ use weft_market::{
     seal::ChunkLimits,
     store::{BuyerRecords, MemoryStore, SellerRecords, Store, Table, WriteBatch},
 };
+use weft_readings::{BuyerEndpoint, SellerEndpoint};
 use weft_testing::{DEADLINE, Wait};
-use weft_trade::{Budget, BuyerEndpoint, MarketError, SellerEndpoint, StreamPurchase};
+use weft_trade::{Budget, MarketError, StreamPurchase};
 use weft_trade::{
     drive::{GroupCommitWriter, Ledger as _},
     sell::{SellerService, SellerServiceEvent, SellerServiceSettings, ServiceOptions},

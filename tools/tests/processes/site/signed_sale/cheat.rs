@@ -19,9 +19,10 @@ use weft_core::{
     time::Time,
     tx::ContentType,
 };
+use weft_readings::SellerEndpoint;
 use weft_trade::sell::SellerServiceEvent;
 use weft_trade::{
-    HttpLedger, SellerEndpoint,
+    HttpLedger,
     sell::{NetPrice, SaleDetails, SaleSettings, SaleStore, SellerSite, StreamSale},
 };
 
