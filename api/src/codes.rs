@@ -51,3 +51,7 @@ pub const UNAUTHORIZED: &str = "unauthorized";
 pub const UNKNOWN_KEY: &str = "unknown_key";
 /// The node lacks a parent of the attachment.
 pub const UNKNOWN_PARENT: &str = "unknown_parent";
+
+/// The text with which the buyers' port of a site refuses other requests, which no token changes.
+pub const ONLY_PURCHASES: &str =
+    "this port of the site serves only purchases; its market page is /market";

@@ -5,12 +5,12 @@ use std::{error::Error, fmt, time::Duration};
 use reqwest::StatusCode;
 use serde::{Deserialize, Serialize};
 use weft_core::digest::BodyId;
+use weft_device::DraftError;
 
 use super::{
     certificate::{self, TlsFault},
-    http::OLDEST_RELEASE,
+    http::{DEFAULT_NODES, OLDEST_RELEASE},
 };
-use weft_device::DraftError;
 
 /// Error of a request to a node.
 #[derive(Debug, thiserror::Error)]
@@ -32,6 +32,9 @@ pub enum ClientError {
         reason: String,
         /// The class of the cause, if the TLS handshake has failed.
         tls: Option<TlsFault>,
+        /// For [`ClientError::absent_site`].
+        #[doc(hidden)]
+        finder: Option<SiteFinder>,
     },
     /// The node refused the request.
     #[error(transparent)]
@@ -80,16 +83,42 @@ pub enum ClientError {
     },
 }
 
+/// Looks for a site on this machine that should have answered. It reads files, so it runs only when
+/// an error is explained to a person.
+pub type SiteFinder = fn() -> Option<AbsentSite>;
+
+/// The reason why a command that is meant for the user's site has asked a default node.
+#[derive(Debug)]
+pub enum AbsentSite {
+    /// The site does not run.
+    Stopped {
+        /// The cause, with the folder of the site.
+        cause: String,
+        /// The next step.
+        next: String,
+    },
+    /// This user has no login of the site.
+    Closed {
+        /// The cause, with the folder of the site.
+        cause: String,
+        /// The next step.
+        next: String,
+    },
+    /// The folder of the site is gone, and the user may have moved it. The text is the next step.
+    Moved(String),
+}
+
 impl ClientError {
     /// Error of a connection whose failure is none of TLS.
     pub(crate) fn unreachable(url: &str, reason: impl Into<String>) -> Self {
-        Self::Unreachable { url: url.to_owned(), reason: reason.into(), tls: None }
+        Self::Unreachable { url: url.to_owned(), reason: reason.into(), tls: None, finder: None }
     }
 
     /// Error of a connection that could not be opened, broke or timed out.
     pub(crate) fn transport(url: &str, error: &reqwest::Error) -> Self {
         let tls = certificate::diagnose(error).map(|(fault, _)| fault);
-        Self::Unreachable { url: url.to_owned(), reason: Self::transport_reason(error), tls }
+        let reason = Self::transport_reason(error);
+        Self::Unreachable { url: url.to_owned(), reason, tls, finder: None }
     }
 
     pub(crate) fn transport_reason(error: &reqwest::Error) -> String {
@@ -122,6 +151,19 @@ impl ClientError {
     #[doc(hidden)]
     pub fn is_tls(&self) -> bool {
         matches!(self, Self::Unreachable { tls: Some(_), .. })
+    }
+
+    /// The site of the user that explains why a default node is unreachable.
+    #[doc(hidden)]
+    pub fn absent_site(&self) -> Option<AbsentSite> {
+        match self {
+            Self::Unreachable { url, finder: Some(find), .. }
+                if DEFAULT_NODES.contains(url.as_str()) =>
+            {
+                find()
+            }
+            _ => None,
+        }
     }
 
     /// Refusal of the node, if this error is one.

@@ -13,8 +13,7 @@
 mod final_feed;
 mod handover;
 
-use std::collections::VecDeque;
-use std::time::Duration;
+use std::{collections::VecDeque, time::Duration};
 
 use futures_util::{Stream, TryStreamExt as _, stream};
 use reqwest::Response;
@@ -23,8 +22,10 @@ use tokio::time::{Instant, sleep, timeout};
 use weft_core::time::Backoff;
 
 use self::handover::Handover;
-use super::sse::{Parser, ServerEvent};
-use super::{ClientError, Committed, Cursor, NodeClient, Reading};
+use super::{
+    ClientError, Committed, Cursor, NodeClient, Reading,
+    sse::{Parser, ServerEvent},
+};
 
 pub use self::final_feed::{FeedEvent, FinalFeed, FinalReadings, LedgerCursor};
 
@@ -374,7 +375,7 @@ impl Follower {
         let follower = &*self;
         let opened = self.nodes.fail_over(|node| async move {
             if node.url() == follower.node.url() {
-                return Err(unreachable(&node, "the event stream is unavailable"));
+                return Err(node.unreachable("the event stream is unavailable"));
             }
             Ok((follower.open(&node, commit, None).await?, node))
         });
@@ -398,7 +399,7 @@ impl Follower {
         let mut query = filter.query();
         query.extend(floor.map(|commit| ("after", format!("@{commit}"))));
         let opened = timeout(SILENCE_MAX, node.open_events(&query, last)).await;
-        opened.map_err(|_| unreachable(node, "timeout: no response"))?
+        opened.map_err(|_| node.unreachable("timeout: no response"))?
     }
 }
 
@@ -410,17 +411,13 @@ async fn read(
     ready: &mut VecDeque<ServerEvent>,
 ) -> Result<(), ClientError> {
     let url = || node.url().to_owned();
-    let cut = |reason: &str| unreachable(node, reason);
+    let cut = |reason: &str| node.unreachable(reason);
     let chunk = async {
         timeout(SILENCE_MAX, response.chunk()).await.map_err(|_| cut("timeout: no heartbeat"))
     };
     let chunk = node.unless_hanging(chunk).await?;
-    let bytes = chunk.map_err(|error| ClientError::transport(node.url(), &error))?;
+    let bytes = chunk.map_err(|error| node.broken(&error))?;
     let bytes = bytes.ok_or_else(|| cut("the connection was closed"))?;
     let fed = parser.feed(&bytes, ready);
     fed.map_err(|long| ClientError::NotANode { url: url(), reason: long.to_string() })
-}
-
-fn unreachable(node: &NodeClient, reason: &str) -> ClientError {
-    ClientError::unreachable(node.url(), reason)
 }

@@ -32,7 +32,7 @@ use weft_core::time::Time;
 
 use self::failover::NodeList;
 use super::{
-    Authorities, ClientError, Cursor, Problem,
+    Authorities, ClientError, Cursor, Problem, SiteFinder,
     time_text::{self, TimeZone},
 };
 
@@ -71,6 +71,7 @@ pub struct NodeClient {
     warnings: Option<network::Warnings>,
     recovery: Option<network::TrustedRecovery>,
     constants: Option<constants::KeptConstants>,
+    site_finder: Option<SiteFinder>,
 }
 
 impl NodeClient {
@@ -95,6 +96,7 @@ impl NodeClient {
             warnings: None,
             recovery: None,
             constants: None,
+            site_finder: None,
         })
     }
 
@@ -118,6 +120,13 @@ impl NodeClient {
     /// Returns the time of [`Self::with_outcome_timeout`].
     pub const fn outcome_timeout(&self) -> Option<Duration> {
         self.outcome_timeout
+    }
+
+    /// Lets `finder` explain why a default node is unreachable.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_site_finder(self, finder: SiteFinder) -> Self {
+        Self { site_finder: Some(finder), ..self }
     }
 
     /// URL of the current node.
@@ -153,6 +162,22 @@ impl NodeClient {
             request = request.header("last-event-id", last);
         }
         self.accepted(self.answer(request).await?).await
+    }
+
+    pub(crate) fn unreachable(&self, reason: impl Into<String>) -> ClientError {
+        self.add_site_finder(ClientError::unreachable(self.url(), reason))
+    }
+
+    /// The error of a response that broke off or timed out.
+    pub(crate) fn broken(&self, error: &reqwest::Error) -> ClientError {
+        self.add_site_finder(ClientError::transport(self.url(), error))
+    }
+
+    fn add_site_finder(&self, mut error: ClientError) -> ClientError {
+        if let ClientError::Unreachable { finder, .. } = &mut error {
+            *finder = self.site_finder;
+        }
+        error
     }
 
     pub(crate) fn invalid(&self, what: impl Display) -> ClientError {
@@ -219,7 +244,9 @@ impl NodeClient {
 
     async fn answer(&self, request: RequestBuilder) -> Result<Response, ClientError> {
         let response = self.endpoint().http.send(request, self.url()).await;
-        response.inspect(|response| self.note_warning(response))
+        let response = response.map_err(|error| self.add_site_finder(error))?;
+        self.note_warning(&response);
+        Ok(response)
     }
 
     async fn accepted(&self, response: Response) -> Result<Response, ClientError> {
@@ -241,7 +268,7 @@ impl NodeClient {
         let mut body = BytesMut::new();
         loop {
             let chunk = response.chunk().await;
-            match chunk.map_err(|error| ClientError::transport(self.url(), &error))? {
+            match chunk.map_err(|error| self.broken(&error))? {
                 None => return Ok(body.freeze()),
                 Some(chunk) if body.len() + chunk.len() <= bytes => {
                     body.extend_from_slice(&chunk);

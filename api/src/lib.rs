@@ -91,6 +91,8 @@ pub use counts::StreamCount;
 pub use currency::{Currency, ShopFacts};
 #[doc(hidden)]
 pub use delivery::Finding;
+#[doc(hidden)]
+pub use error::{AbsentSite, SiteFinder};
 pub use error::{ClientError, Problem, ProblemReason};
 #[doc(hidden)]
 pub use events::LedgerCursor;

@@ -10,7 +10,6 @@ use weft_registry::{ErasedSpan, TRUSTED_FILE};
 use weft_report::{Choices, Report, ReportOptions};
 use weft_sdk::{
     Error, ErrorKind, ReadOptions, Tags,
-    argument::parse_optional,
     counts::PATIENCE,
     files::committee_file,
     internal::read::ReportFile,
@@ -19,6 +18,7 @@ use weft_sdk::{
         sales::device_of,
     },
 };
+use weft_text::argument::parse_optional;
 
 use crate::{
     api::{devices::find_record, readings::prove_all},

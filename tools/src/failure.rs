@@ -10,9 +10,8 @@ use weft_core::keys::KeyError;
 use weft_keys::{BackendError, OpenError, genesis_file::GenesisFileError, key_file::KeyFileError};
 use weft_node::config::ConfigError;
 use weft_registry::RegistryError;
-use weft_sdk::Error;
+use weft_sdk::{Error, private::gateway::access_error};
 use weft_sealed::access::AccessClientError;
-use weft_text::error::TextError;
 use weft_trade::MarketError;
 
 pub(crate) use weft_sdk::ErrorKind as Exit;
@@ -132,8 +131,13 @@ macro_rules! from_library {
 }
 
 from_library!(ClientError, PostError, TrustError, KeyFileError, BackendError, OpenError);
-from_library!(GenesisFileError, RegistryError, AccessClientError, MarketError, TextError);
-from_library!(KeyError);
+from_library!(GenesisFileError, RegistryError, MarketError, KeyError);
+
+impl From<AccessClientError> for Failure {
+    fn from(error: AccessClientError) -> Self {
+        Self(access_error(error))
+    }
+}
 
 impl From<Error> for Failure {
     fn from(error: Error) -> Self {

@@ -13,7 +13,8 @@ use std::{
 
 use clap::Parser;
 use tokio::runtime::Builder;
-use weft_sdk::{argument, files::contexts};
+use weft_sdk::files::contexts;
+use weft_text::argument;
 
 use crate::{failure::Failure, output::Output};
 

@@ -9,7 +9,7 @@ use std::{
 
 use weft_api::{Authorities, Cursor, DEFAULT_NODES, NodeClient};
 use weft_node::Config;
-use weft_sdk::{Client, Settings};
+use weft_sdk::{Client, Settings, site::finder};
 
 use crate::{failure::Failure, output::Output};
 
@@ -103,7 +103,7 @@ pub(crate) fn local_client(config: &Config) -> Result<NodeClient, Failure> {
     } else if address.ip().is_unspecified() {
         address.set_ip(Ipv4Addr::LOCALHOST.into());
     }
-    Ok(NodeClient::new(&format!("http://{address}"))?)
+    Ok(NodeClient::new(&format!("http://{address}"))?.with_site_finder(finder::absent_site))
 }
 
 /// Omits the token.

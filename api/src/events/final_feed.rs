@@ -18,7 +18,7 @@ use weft_core::{
 };
 use weft_formats::{Decoded, history::HistoryPosition};
 
-use super::{BACKOFF_MAX, BACKOFF_MIN, EventFilter, SILENCE_MAX, read, unreachable};
+use super::{BACKOFF_MAX, BACKOFF_MIN, EventFilter, SILENCE_MAX, read};
 use crate::{
     ClientError, NodeClient, Problem, codes,
     http::ANSWER_BYTES_MAX,
@@ -223,7 +223,7 @@ impl FinalFeed {
         let last = Some(self.last.as_str());
         let opened = self.nodes.fail_over(|node| async move {
             let opened = timeout(SILENCE_MAX, node.open_events(query, last)).await;
-            let opened = opened.map_err(|_| unreachable(&node, "timeout: no response"))?;
+            let opened = opened.map_err(|_| node.unreachable("timeout: no response"))?;
             Ok((node, opened.map_err(explain)?, Parser::with_limit(ANSWER_BYTES_MAX)))
         });
         self.connection = Some(opened.await?);

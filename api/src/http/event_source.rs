@@ -39,7 +39,7 @@ impl NodeClient {
 
     fn disconnected(&self) -> ClientError {
         let reason = "the event stream ended or is silent".to_owned();
-        ClientError::unreachable(self.url(), reason)
+        self.unreachable(reason)
     }
 }
 

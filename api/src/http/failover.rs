@@ -236,7 +236,7 @@ impl NodeClient {
         let expected = *self.nodes.genesis.get_or_init(|| genesis);
         if genesis != expected {
             let reason = format!("node of another network: genesis {genesis}, expected {expected}");
-            return Err(ClientError::unreachable(self.url(), reason));
+            return Err(self.unreachable(reason));
         }
         is_verified.get_or_init(|| ());
         Ok(())
@@ -265,7 +265,7 @@ impl NodeClient {
                 sleep(PROBE_EVERY).await;
             }
             let reason = "timeout: the node hangs".to_owned();
-            ClientError::unreachable(self.url(), reason)
+            self.unreachable(reason)
         })
     }
 

@@ -306,7 +306,7 @@ impl NodeClient {
     ) -> Result<T, ClientError> {
         tokio::time::timeout(DOWNLOAD_PAUSE_MAX, step).await.unwrap_or_else(|_| {
             let reason = format!("no data for {} s", DOWNLOAD_PAUSE_MAX.as_secs());
-            Err(ClientError::unreachable(self.url(), reason))
+            Err(self.unreachable(reason))
         })
     }
 }
@@ -315,7 +315,7 @@ impl CsvDownload {
     /// Returns the next bytes, or `None` at the end of the table.
     pub async fn next_bytes(&mut self) -> Result<Option<Bytes>, ClientError> {
         let Self { node, response } = self;
-        let failed = |error| ClientError::transport(node.url(), &error);
+        let failed = |error| node.broken(&error);
         node.unless_silent(async { response.chunk().await.map_err(failed) }).await
     }
 }

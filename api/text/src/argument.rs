@@ -1,5 +1,7 @@
 //! Arguments that errors and notes name: a parameter of a call, or a flag of the command line.
 
+#![expect(missing_docs, reason = "each constant spells out its parameter and its flag")]
+
 use std::{
     fmt,
     sync::atomic::{AtomicBool, Ordering},
@@ -87,7 +89,7 @@ pub fn use_flags() {
 }
 
 /// Whether this process is a command line.
-pub(crate) fn is_command_line() -> bool {
+pub fn is_command_line() -> bool {
     ARE_FLAGS.load(Ordering::Relaxed)
 }
 
@@ -101,7 +103,7 @@ pub fn parse_required<T, E: fmt::Display>(
 }
 
 /// As [`parse_required`], for a value that has no name on the command line.
-pub(crate) fn parse_positional<T, E: fmt::Display>(
+pub fn parse_positional<T, E: fmt::Display>(
     name: &str,
     text: &str,
     parse: impl FnOnce(&str) -> Result<T, E>,

@@ -5,7 +5,7 @@
 use std::fmt::{self, Display};
 
 use weft_api::{
-    ClientError, DEFAULT_NODES, PostError, Problem, ProblemReason, codes, content::foreign,
+    AbsentSite, ClientError, PostError, Problem, ProblemReason, codes, content::foreign,
     network::TrustError,
 };
 use weft_core::{
@@ -17,12 +17,10 @@ use weft_device::DraftError;
 use weft_keys::{
     BackendError, Fault, OpenError, genesis_file::GenesisFileError, key_file::KeyFileError,
 };
-use weft_registry::RegistryError;
-use weft_text::{error::TextError, labels::OTHER_FORM};
 
 use crate::{
     argument::{NODES, TOKEN},
-    site::{ONLY_PURCHASES, finder},
+    labels::OTHER_FORM,
 };
 
 /// The kind of an error. Its number is the exit code of the program `weft`.
@@ -118,14 +116,19 @@ impl Error {
     }
 
     /// Marks this error as one of a signed body without a known outcome.
-    pub(crate) fn left_open(self, body: BodyId) -> Self {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn left_open(self, body: BodyId) -> Self {
         Self { kind: ErrorKind::Refused, ..self }
             .with_code("late")
             .with_result(body, ChangeResult::Open)
             .next(format!("check with `weft get {body}` before you repeat the command"))
     }
 
-    pub(crate) fn with_result(self, body: BodyId, result: ChangeResult) -> Self {
+    /// Sets the signed body of the call, and its state.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_result(self, body: BodyId, result: ChangeResult) -> Self {
         Self { change: Some((body, result)), ..self }
     }
 
@@ -191,19 +194,14 @@ impl From<ClientError> for Error {
             (ClientError::Unreachable { url, .. }, Some(next)) if url.starts_with("https") => {
                 failure.next(next)
             }
-            (ClientError::Unreachable { url, .. }, _)
-                if DEFAULT_NODES.contains(url.as_str())
-                    && let Some(site) = finder::unusable_site() =>
-            {
-                site
-            }
-            (ClientError::Unreachable { url, .. }, _)
-                if DEFAULT_NODES.contains(url.as_str())
-                    && finder::is_wanted()
-                    && let Some(advice) = finder::moved_site_advice() =>
-            {
-                failure
-                    .next(format!("{advice}; or run `weft dev`, or select a node with {NODES:#}"))
+            (ClientError::Unreachable { .. }, _) if let Some(site) = error.absent_site() => {
+                match site {
+                    AbsentSite::Stopped { cause, next } => Self::new(kind, cause).next(next),
+                    AbsentSite::Closed { cause, next } => Self::usage(cause).next(next),
+                    AbsentSite::Moved(advice) => failure.next(format!(
+                        "{advice}; or run `weft dev`, or select a node with {NODES:#}"
+                    )),
+                }
             }
             (ClientError::Unreachable { .. }, _) => failure.next(format!(
                 "run `weft dev` for a local network, or select a node with {NODES:#}"
@@ -241,7 +239,7 @@ fn reason_of(problem: &Problem) -> Option<ProblemReason> {
     };
     if problem.reason.is_some() {
         problem.reason
-    } else if problem.detail == ONLY_PURCHASES {
+    } else if problem.detail == codes::ONLY_PURCHASES {
         Some(ProblemReason::OnlyPurchases)
     } else if other_kind(NetworkKind::Public) || other_kind(NetworkKind::Test) {
         Some(ProblemReason::OtherNetworkKind)
@@ -315,22 +313,5 @@ impl From<GenesisFileError> for Error {
             GenesisFileError::Unwritable { .. } => Self::failed(error),
             _ => Self::usage(error),
         }
-    }
-}
-
-impl From<RegistryError> for Error {
-    fn from(error: RegistryError) -> Self {
-        match error {
-            RegistryError::Unwritable { .. } => Self::failed(error),
-            _ => Self::usage(error),
-        }
-    }
-}
-
-#[doc(hidden)]
-impl From<TextError> for Error {
-    fn from(TextError { is_usage, cause, next }: TextError) -> Self {
-        let kind = if is_usage { ErrorKind::Usage } else { ErrorKind::Failed };
-        Self { next, ..Self::new(kind, cause) }
     }
 }

@@ -10,19 +10,19 @@ use std::{
 use serde::{Serialize, de::DeserializeOwned};
 use weft_keys::account_file::user_folder;
 
-use crate::error::TextError;
+use crate::Error;
 
 /// Bytes of a file that are read. The keys of 100 validators take 400 kB in hexadecimal digits.
 const FILE_BYTES_MAX: u64 = 1 << 20;
 
 /// Creates a file. Never overwrites a file.
-pub fn create_file(file: &Path, content: &(impl AsRef<[u8]> + ?Sized)) -> Result<(), TextError> {
+pub fn create_file(file: &Path, content: &(impl AsRef<[u8]> + ?Sized)) -> Result<(), Error> {
     let name = file.display();
     let failure = |error: io::Error| match error.kind() {
         ErrorKind::AlreadyExists => {
-            TextError::usage(format!("{name} already exists")).next("select a new file")
+            Error::usage(format!("{name} already exists")).next("select a new file")
         }
-        _ => TextError::failed(format!("cannot write {name}: {error}")),
+        _ => Error::failed(format!("cannot write {name}: {error}")),
     };
     let mut created = File::create_new(file).map_err(failure)?;
     let written = created
@@ -33,9 +33,9 @@ pub fn create_file(file: &Path, content: &(impl AsRef<[u8]> + ?Sized)) -> Result
 }
 
 /// Replaces a file atomically and durably.
-pub fn replace_file(file: &Path, content: &(impl AsRef<[u8]> + ?Sized)) -> Result<(), TextError> {
+pub fn replace_file(file: &Path, content: &(impl AsRef<[u8]> + ?Sized)) -> Result<(), Error> {
     weft_durable::replace_file(file, content.as_ref())
-        .map_err(|error| TextError::failed(format!("cannot write {}: {error}", file.display())))
+        .map_err(|error| Error::failed(format!("cannot write {}: {error}", file.display())))
 }
 
 /// Reads and parses a file. `kind` names the expected content, such as "a recovery file".
@@ -43,17 +43,17 @@ pub fn load_file<T, E: Display>(
     file: &Path,
     kind: &str,
     parse: impl FnOnce(&str) -> Result<T, E>,
-) -> Result<T, TextError> {
+) -> Result<T, Error> {
     let name = file.display();
     let text = File::open(file).and_then(|file| io::read_to_string(file.take(FILE_BYTES_MAX)));
-    let text = text.map_err(|error| TextError::usage(format!("cannot read {name}: {error}")))?;
-    parse(&text).map_err(|error| TextError::usage(format!("{name} is not {kind}: {error}")))
+    let text = text.map_err(|error| Error::usage(format!("cannot read {name}: {error}")))?;
+    parse(&text).map_err(|error| Error::usage(format!("{name} is not {kind}: {error}")))
 }
 
 /// Replaces a file that only its owner may read. The caller excludes other writers by a lock.
-pub fn replace_private_file(file: &Path, text: &str) -> Result<(), TextError> {
+pub fn replace_private_file(file: &Path, text: &str) -> Result<(), Error> {
     let written = weft_durable::replace_private_file(file, text.as_bytes());
-    written.map_err(|error| TextError::failed(format!("cannot write {}: {error}", file.display())))
+    written.map_err(|error| Error::failed(format!("cannot write {}: {error}", file.display())))
 }
 
 /// The path of `file` with `ending` appended.
@@ -87,15 +87,11 @@ pub struct SettingsFile {
 
 impl SettingsFile {
     /// Reads the file. Without the file or a home folder, the content is the default.
-    pub fn load<T: DeserializeOwned + Default>(&self) -> Result<T, TextError> {
+    pub fn load<T: DeserializeOwned + Default>(&self) -> Result<T, Error> {
         let Ok(file) = self.path() else { return Ok(T::default()) };
         let unusable = |error: &dyn Display| {
-            TextError::usage(format!(
-                "cannot read the {} in {}: {error}",
-                self.name,
-                file.display()
-            ))
-            .next(self.remedy)
+            Error::usage(format!("cannot read the {} in {}: {error}", self.name, file.display()))
+                .next(self.remedy)
         };
         match weft_durable::read_text(&file) {
             Ok(text) => toml::from_str(&text).map_err(|error| unusable(&error)),
@@ -106,22 +102,22 @@ impl SettingsFile {
     }
 
     /// Applies `change` atomically. Concurrent changes wait for each other.
-    pub fn update<T: Serialize + DeserializeOwned + Default, R, E: From<TextError>>(
+    pub fn update<T: Serialize + DeserializeOwned + Default, R, E: From<Error>>(
         &self,
         change: impl FnOnce(&mut T) -> Result<R, E>,
     ) -> Result<R, E> {
         let file = self.path()?;
-        let failed = |error| TextError::failed(format!("cannot lock {}: {error}", file.display()));
+        let failed = |error| Error::failed(format!("cannot lock {}: {error}", file.display()));
         let _lock = lock(&file).map_err(failed)?;
         let mut content = self.load()?;
         let result = change(&mut content)?;
-        replace_private_file(&file, &toml::to_string(&content).map_err(TextError::failed)?)?;
+        replace_private_file(&file, &toml::to_string(&content).map_err(Error::failed)?)?;
         Ok(result)
     }
 
-    fn path(&self) -> Result<PathBuf, TextError> {
+    fn path(&self) -> Result<PathBuf, Error> {
         let folder = user_folder().ok_or_else(|| {
-            TextError::usage(format!("cannot find the {}: HOME is not set", self.name))
+            Error::usage(format!("cannot find the {}: HOME is not set", self.name))
                 .next("set HOME or XDG_CONFIG_HOME")
         })?;
         Ok(folder.join(format!("{}.toml", self.name)))

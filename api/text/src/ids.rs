@@ -5,7 +5,7 @@ use std::{
     str::FromStr,
 };
 
-use crate::error::TextError;
+use crate::Error;
 
 /// Minimum length of a prefix, in digits. A shorter number is more likely a place than an id.
 const DIGITS_MIN: usize = 4;
@@ -27,12 +27,12 @@ pub fn parse_prefix(text: &str) -> Result<String, String> {
 pub fn find_by_prefix<T: Display>(
     prefix: &str,
     ids: impl IntoIterator<Item = T>,
-) -> Result<Option<T>, TextError> {
+) -> Result<Option<T>, Error> {
     let mut found = ids.into_iter().filter(|id| id.to_string().starts_with(prefix));
     match (found.next(), found.next()) {
         (Some(first), Some(second)) => {
             let cause = format!("{prefix} is ambiguous: it matches {first} and {second}");
-            Err(TextError::usage(cause).next("write more digits"))
+            Err(Error::usage(cause).next("write more digits"))
         }
         (only, _) => Ok(only),
     }
@@ -66,7 +66,7 @@ mod tests {
         let ids = ["7c1e00", "7c1eff"];
         assert_eq!(find_by_prefix(&parse_prefix("7C1EF").unwrap(), ids).unwrap(), Some("7c1eff"));
         assert_eq!(find_by_prefix("c1ef", ids).unwrap(), None);
-        assert!(find_by_prefix("7c1e", ids).unwrap_err().cause.contains("ambiguous"));
+        assert!(find_by_prefix("7c1e", ids).unwrap_err().cause().contains("ambiguous"));
         for text in ["", "2", "node2", &"a".repeat(65)] {
             assert!(parse_prefix(text).is_err(), "{text}");
         }

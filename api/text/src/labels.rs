@@ -10,7 +10,7 @@ use std::{
 
 use weft_core::address::NetworkKind;
 
-use crate::{error::TextError, files::SettingsFile};
+use crate::{Error, files::SettingsFile};
 
 const FILE: SettingsFile = SettingsFile {
     name: "labels",
@@ -33,13 +33,13 @@ static SOURCE: OnceLock<fn() -> Labels> = OnceLock::new();
 pub type Labels = BTreeMap<String, String>;
 
 /// Replaces a label by its address. Other text stays unchanged, and the caller validates it.
-pub fn resolve(text: &str) -> Result<String, TextError> {
+pub fn resolve(text: &str) -> Result<String, Error> {
     let mut labels = if parse_name(text).is_ok() { load()? } else { Labels::new() };
     if labels.is_empty() {
         return Ok(text.to_owned());
     }
     labels.remove(text).ok_or_else(|| {
-        TextError::usage(format!("{text:?} is neither an address nor a label"))
+        Error::usage(format!("{text:?} is neither an address nor a label"))
             .next("list the labels with `weft label list`, and a site's members with `weft invite`")
     })
 }
@@ -52,7 +52,7 @@ fn is_like_address(text: &str) -> bool {
 }
 
 /// The address that `text` is, or that it stands for as a label. The caller validates the address.
-pub fn find(text: &str) -> Result<Option<String>, TextError> {
+pub fn find(text: &str) -> Result<Option<String>, Error> {
     if is_like_address(text) && text.len() > NAME_BYTES_MAX && !text.contains('/') {
         return Ok(Some(text.to_owned()));
     }
@@ -83,7 +83,7 @@ pub fn parse_name(text: &str) -> Result<String, String> {
 }
 
 /// Reads the address book. A user without a home folder has no labels.
-pub fn load() -> Result<Labels, TextError> {
+pub fn load() -> Result<Labels, Error> {
     static ADDED: LazyLock<Labels> =
         LazyLock::new(|| SOURCE.get().map_or(Labels::new(), |it| it()));
     let mut labels = stored()?;
@@ -95,7 +95,7 @@ pub fn load() -> Result<Labels, TextError> {
 }
 
 /// Reads the address book without the labels of [`add_source`].
-pub fn stored() -> Result<Labels, TextError> {
+pub fn stored() -> Result<Labels, Error> {
     FILE.load()
 }
 
@@ -105,9 +105,7 @@ pub fn add_source(source: fn() -> Labels) {
 }
 
 /// Applies `change` to the address book atomically. Concurrent changes wait for each other.
-pub fn update<T, E: From<TextError>>(
-    change: impl FnOnce(&mut Labels) -> Result<T, E>,
-) -> Result<T, E> {
+pub fn update<T, E: From<Error>>(change: impl FnOnce(&mut Labels) -> Result<T, E>) -> Result<T, E> {
     FILE.update(change)
 }
 

@@ -1,12 +1,20 @@
-//! Text that people read and write: values, ids, small files and the address book.
+//! Text that people read and write: errors, notes, values, ids, small files and the address book.
 //!
-//! The library `weft-sdk` and the program `weft` share this package, so both accept and print the
-//! same forms. Nothing here asks a node or opens a key. The package is no released interface.
+//! All packages that talk to people share this one, so they accept and print the same forms.
+//! Nothing here asks a node or opens a key. `weft-sdk` releases the types at the root; the modules
+//! are no released interface.
 
-pub mod error;
+pub mod argument;
+mod error;
 pub mod files;
 pub mod format;
 pub mod ids;
 pub mod labels;
+mod notes;
 pub mod parse;
 pub mod timestamp;
+
+pub use self::{
+    error::{ChangeResult, Error, ErrorKind},
+    notes::{Note, Notes},
+};

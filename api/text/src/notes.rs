@@ -47,11 +47,15 @@ impl Notes {
         node.with_warnings(move |warning| self.note(&format!("warning: {warning}")))
     }
 
-    pub(crate) fn note_with(self, text: &str, fields: &[(&str, Value)]) {
+    /// Reports a note with facts for programs.
+    #[doc(hidden)]
+    pub fn note_with(self, text: &str, fields: &[(&str, Value)]) {
         self.0(Note { text, fields, is_progress: false });
     }
 
-    pub(crate) fn progress(self, text: &str) {
+    /// Explains a usual wait.
+    #[doc(hidden)]
+    pub fn progress(self, text: &str) {
         self.0(Note { text, fields: &[], is_progress: true });
     }
 }

@@ -12,7 +12,7 @@ use weft_core::{
     tx::ContentType,
 };
 
-use crate::error::TextError;
+use crate::Error;
 
 /// A reading with its place in the input, for error messages.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -80,12 +80,12 @@ fn without_hash(pattern: &str) -> String {
 }
 
 /// The zone of this machine if `local`, or else UTC.
-pub fn time_zone(local: bool) -> Result<TimeZone, TextError> {
+pub fn time_zone(local: bool) -> Result<TimeZone, Error> {
     if !local {
         return Ok(TimeZone::UTC);
     }
     TimeZone::try_system().map_err(|error| {
-        TextError::usage(format!("cannot find the local time zone: {error}"))
+        Error::usage(format!("cannot find the local time zone: {error}"))
             .next("set the variable TZ, such as TZ=Europe/Berlin")
     })
 }

@@ -3,8 +3,11 @@
 use clap::ValueEnum;
 use encoding_rs::Encoding;
 use jiff::{Timestamp, tz::TimeZone};
-use weft_sdk::{Error, argument::parse_optional, site::imports::ImportSettings};
-use weft_text::timestamp::{TimeFormat, parse_zone};
+use weft_sdk::{Error, site::imports::ImportSettings};
+use weft_text::{
+    argument::parse_optional,
+    timestamp::{TimeFormat, parse_zone},
+};
 
 use super::table::Decimal;
 

@@ -5,25 +5,28 @@
 //! Invariants: a socket on loopback gives a warning, unless the whole network is on this machine.
 //! Only services that authenticate and encrypt listen for partners without being told to.
 
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
-use std::str::FromStr;
-use std::sync::LazyLock;
-use std::time::Duration;
-use std::{env, fmt};
+use std::{
+    env, fmt,
+    net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
+    str::FromStr,
+    sync::LazyLock,
+    time::Duration,
+};
 
 use tokio::net::lookup_host;
 use weft_api::{DEFAULT_NODES, FixedPeer, NodeClient};
-use weft_core::address::NetworkKind;
-use weft_core::market::terms::REACH_MAX;
-use weft_core::message::PeerAddress;
+use weft_core::{address::NetworkKind, market::terms::REACH_MAX, message::PeerAddress};
 use weft_readings::SellerEndpoint;
-use weft_text::format::quote;
+use weft_text::{
+    argument::{ADVERTISE, LISTEN},
+    format::quote,
+};
 
-use crate::argument::{ADVERTISE, LISTEN};
-use crate::files::contexts;
-use crate::site::SiteClient;
-use crate::site::api::SiteStatus;
-use crate::{Error, Notes};
+use crate::{
+    Error, Notes,
+    files::contexts,
+    site::{SiteClient, api::SiteStatus},
+};
 
 /// Variable with the advertised host. It wins over the context.
 pub const VARIABLE: &str = "WEFT_ADVERTISE";

@@ -17,13 +17,13 @@ use weft_core::{
     tx::{ContentType, Reading},
 };
 use weft_device::DraftError;
-use weft_text::{format::date, parse::Item};
-
-use crate::{
-    Error,
+use weft_text::{
     argument::{CONTENT_TYPE, TIME},
-    clock::CorrectedClock,
+    format::date,
+    parse::Item,
 };
+
+use crate::{Error, clock::CorrectedClock};
 
 /// Stream and content type of all readings of an input.
 #[derive(Clone, Copy)]

@@ -10,29 +10,31 @@
 
 use std::collections::BTreeSet;
 
-use weft_api::devices::GrantInfo;
-use weft_api::names::PublishedName;
-use weft_api::{Readers, StreamSummary, TimeQuery};
-use weft_core::address::{Address, NetworkKind};
-use weft_core::device::{Actions, Grant, Purpose, Receiver, Rights, Scope};
-use weft_core::digest::BodyId;
-use weft_core::time::Time;
-use weft_core::tx::{GrantIssuance, GrantUpdate, Payload};
+use weft_api::{Readers, StreamSummary, TimeQuery, devices::GrantInfo, names::PublishedName};
+use weft_core::{
+    address::{Address, NetworkKind},
+    device::{Actions, Grant, Purpose, Receiver, Rights, Scope},
+    digest::BodyId,
+    time::Time,
+    tx::{GrantIssuance, GrantUpdate, Payload},
+};
 use weft_registry::{DeviceName, DeviceRecord};
 use weft_sealed::access::{FLEET_STREAM, ReadScope};
-use weft_text::format::date;
-use weft_text::ids::ShortId;
+use weft_text::{
+    argument::{READ, SINCE, SINCE_ALL},
+    format::date,
+    ids::ShortId,
+};
 
-use crate::advertise::Advertiser;
-use crate::argument::{READ, SINCE, SINCE_ALL};
-use crate::clock::clock_correction;
-use crate::devices::registry::RegistryAccess;
-use crate::devices::resolver::Sensor;
-use crate::devices::{Ledger, PAGE, Session, for_each};
-use crate::ids::IdKind;
-use crate::private::access::known_gateway;
-use crate::query::is_sealed;
-use crate::{Applied, Error, Notes, Settings, Share};
+use crate::{
+    Applied, Error, Notes, Settings, Share,
+    advertise::Advertiser,
+    clock::clock_correction,
+    devices::{Ledger, PAGE, Session, for_each, registry::RegistryAccess, resolver::Sensor},
+    ids::IdKind,
+    private::access::known_gateway,
+    query::is_sealed,
+};
 
 /// A Grant that took effect.
 #[derive(Clone, Debug)]

@@ -74,8 +74,6 @@
 //! serve the program `weft`, and can change in each release.
 
 mod client;
-mod error;
-mod notes;
 mod statement;
 
 // Parts that the program `weft` shares with this library. They are no released interface.
@@ -87,8 +85,6 @@ pub mod addresses;
 pub mod advertise;
 #[doc(hidden)]
 pub mod agreements;
-#[doc(hidden)]
-pub mod argument;
 #[doc(hidden)]
 pub mod clock;
 #[doc(hidden)]
@@ -144,6 +140,7 @@ pub use weft_core::{
     device::DisableReason, digest::BodyId, market::terms::Unit, time::Time, tx::ContentType,
 };
 pub use weft_registry::{InputSettings, Quota, RetainMode, TopicPattern, TopicRule};
+pub use weft_text::{ChangeResult, Error, ErrorKind, Note, Notes};
 pub use weft_trade::{Budget, PeriodPrice, sell::ClaimResult};
 
 pub use self::{
@@ -166,7 +163,6 @@ pub use self::{
     },
     counts::{CountOptions, Period, RangeCheck, RangeReading, VerifiedRange, verify_range},
     devices::manage::{DeviceToken, ListedDevice, NamedDevice, NewDevice},
-    error::{ChangeResult, Error, ErrorKind},
     grants::{GivenGrant, SharedStreams},
     market::{
         sale::{Sale, SaleEvent, SaleSummary},
@@ -174,7 +170,6 @@ pub use self::{
         seller::Seller,
         subscription::{SubscribeOptions, Subscription},
     },
-    notes::{Note, Notes},
     private::share::Share,
     query::{ALL_ISSUERS, ReadOptions},
     session::{

@@ -6,10 +6,10 @@ use weft_api::{
     content::signed::{Demand, Mark, SignatureFault},
 };
 use weft_core::address::{Address, NetworkKind};
+use weft_text::argument::SENSOR_SIGNATURE;
 
 use crate::{
     Error, ErrorKind,
-    argument::SENSOR_SIGNATURE,
     devices::names::resolve_offline,
     site::{SiteClient, api::ListedShare},
 };

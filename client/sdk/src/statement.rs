@@ -5,8 +5,9 @@ use weft_api::{
     statement::{StatementQuery, parse_cause},
     time_text::TimeZone,
 };
+use weft_text::argument::parse_optional;
 
-use crate::{Error, argument::parse_optional, devices::resolver, market::period::parse_period};
+use crate::{Error, devices::resolver, market::period::parse_period};
 
 /// The entries that a statement selects. The default selects all that the node has.
 #[derive(Clone, Debug, Default, serde::Deserialize)]

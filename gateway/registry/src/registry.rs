@@ -331,6 +331,15 @@ pub enum RegistryError {
     },
 }
 
+impl From<RegistryError> for weft_text::Error {
+    fn from(error: RegistryError) -> Self {
+        match error {
+            RegistryError::Unwritable { .. } => Self::failed(error),
+            _ => Self::usage(error),
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use std::assert_matches;

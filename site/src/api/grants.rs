@@ -8,8 +8,8 @@ use weft_core::{
     time::Time,
     tx::{Body, GrantIssuance, Payload},
 };
-use weft_sdk::{Error, argument::parse_optional, grants::limit_scope};
-use weft_text::parse::parse_pattern;
+use weft_sdk::{Error, grants::limit_scope};
+use weft_text::{argument::parse_optional, parse::parse_pattern};
 
 use crate::{access::pending::PendingGrants, owner, site::Site};
 

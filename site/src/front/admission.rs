@@ -17,7 +17,7 @@ use weft_registry::{OperatorToken, TokenHash, parse_address};
 use weft_sdk::{
     Error,
     site::{
-        LOGIN_PREFIX, ONLY_PURCHASES,
+        LOGIN_PREFIX,
         api::SiteProblem,
         credentials::{CredentialKind, LoginRole, ROLE_CODE},
     },
@@ -153,7 +153,7 @@ pub(super) fn refuse_buyer(request: &Request) -> Option<Response> {
         Ok(row) if row.has(Principal::Buyer) && !has_token_in_url(request) => None,
         Ok(_) => {
             let status = StatusCode::UNAUTHORIZED;
-            let mut body = problem_json(status, codes::UNAUTHORIZED, ONLY_PURCHASES);
+            let mut body = problem_json(status, codes::UNAUTHORIZED, codes::ONLY_PURCHASES);
             body.insert("reason".to_owned(), json!(ProblemReason::OnlyPurchases));
             Some(problem_response(status, body))
         }

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use jiff::{SignedDuration, civil::DateTime};
 
-use crate::error::TextError;
+use crate::Error as TextError;
 
 /// Minimum step that shows a change of the clocks. Rows that are slightly out of order step less.
 const STEP_MIN: SignedDuration = SignedDuration::from_mins(30);

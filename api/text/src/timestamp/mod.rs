@@ -21,7 +21,7 @@ use self::{
     folds::Folds,
     formats::{ParseError, ParsedTimestamp},
 };
-use crate::error::TextError;
+use crate::Error as TextError;
 
 pub use formats::TimeFormat;
 pub use message::{MessageTime, message_time};
@@ -203,7 +203,8 @@ mod tests {
     fn local_time_requires_a_zone_unless_it_has_an_offset() {
         let mut clock = TimestampReader::new(None, None);
         let failure = clock.time(7, "2026-12-09 08:00").unwrap_err();
-        assert!(failure.cause.contains("line 7") && failure.next.unwrap().contains("--zone"));
+        assert!(failure.cause().contains("line 7"));
+        assert!(failure.next_step().unwrap().contains("--zone"));
         for text in ["2026-12-09 08:00Z", "2026-12-09T13:30+0530", "1796803200"] {
             assert_eq!(clock.time(1, text).unwrap().as_millis(), 1_796_803_200_000);
         }

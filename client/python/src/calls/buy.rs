@@ -6,9 +6,12 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use weft_sdk::{
     Bill, BillOptions, BoughtReading, BuyOptions, Client, Decoded, DetailedOffer, Error,
-    OfferSearch, SubscribeOptions, argument::parse_required, market::sell_options::parse_unit,
+    OfferSearch, SubscribeOptions, market::sell_options::parse_unit,
 };
-use weft_text::parse::{parse_amount, parse_level};
+use weft_text::{
+    argument::parse_required,
+    parse::{parse_amount, parse_level},
+};
 
 use super::caller::{Caller, parse_some};
 

@@ -10,7 +10,8 @@ use tokio::{
     sync::{Mutex, mpsc},
 };
 use weft_api::content::foreign;
-use weft_sdk::{ChangeResult, Error, Note, Notes, argument::parse_optional};
+use weft_sdk::{ChangeResult, Error, Note, Notes};
+use weft_text::argument::parse_optional;
 
 /// Size of a request: a group of the longest readings, with a margin. A longer one is refused.
 const REQUEST_BYTES_MAX: u64 = 64 << 20;

@@ -7,9 +7,9 @@ use std::{
     time::Duration,
 };
 
-use weft_text::files::beside;
+use weft_text::{argument::KEY, files::beside};
 
-use crate::{Error, Notes, argument::KEY};
+use crate::{Error, Notes};
 
 /// Pause between two tries to lock a key. A blocking wait could not be cancelled.
 pub(crate) const LOCK_PAUSE: Duration = Duration::from_millis(20);

@@ -36,13 +36,14 @@ use weft_keys::{
     Key, Seed,
     account_file::{self, AccountLink},
 };
-use weft_text::files::beside;
+use weft_text::{
+    argument::{CONFIRM_UNPAID, KEY, ONCE},
+    files::beside,
+};
 
 use self::lock::{LOCK_PAUSE, note_wait, open_counts, overwrite, try_lock, wait_for_lock};
 use crate::{
-    Error, Notes,
-    argument::{CONFIRM_UNPAID, KEY, ONCE},
-    key_source,
+    Error, Notes, key_source,
     session::{
         journal::Journal,
         once,

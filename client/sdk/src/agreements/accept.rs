@@ -6,12 +6,13 @@ use weft_core::{
     tx::{AgreementCall, AgreementTopUp, CallInput, Payload},
     units::Amount,
 };
+use weft_text::argument::KEY;
 
 use super::{
     probe::probe_sources, rules::LocalStep, session::AgreementSession, summary::AgreementChange,
     view::Overview,
 };
-use crate::{Error, ErrorKind, argument::KEY, session::unanswered::Stake};
+use crate::{Error, ErrorKind, session::unanswered::Stake};
 
 /// A checked acceptance that is not signed yet.
 pub struct Acceptance {

@@ -9,18 +9,17 @@ use weft_core::{
     units::Amount,
 };
 use weft_templates::{Needs, Record as _, metered};
-use weft_text::format::minute;
+use weft_text::{
+    argument::{DECIDE_BY, DEVICE, MAX, SENSOR, TO},
+    format::minute,
+};
 
 use super::{
     door_code::SealedCode,
     rules::{LocalStep, Rules, proposed},
     terms::{EncodedTerms, Terms},
 };
-use crate::{
-    Error,
-    argument::{DECIDE_BY, DEVICE, MAX, SENSOR, TO},
-    devices::Ledger,
-};
+use crate::{Error, devices::Ledger};
 
 /// Default time for the acceptance.
 const ACCEPTANCE_TIME: Span = Span::from_secs(2 * 86_400);

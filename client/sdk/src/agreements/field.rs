@@ -8,13 +8,10 @@ use weft_api::{
 };
 use weft_core::{agreement::Spec, tx::ContentType};
 use weft_templates::SourceRules;
+use weft_text::argument::{Argument, FIELD, FIELD_UNIT, TAG, UNIT};
 
 use super::{rules::Rules, source::DefinedSource};
-use crate::{
-    Error,
-    argument::{Argument, FIELD, FIELD_UNIT, TAG, UNIT},
-    content::guess,
-};
+use crate::{Error, content::guess};
 
 /// Counters of Shelly and Tasmota, whose payloads state no unit.
 const KNOWN_UNITS: [(&str, &str); 4] = [

@@ -16,7 +16,10 @@ use weft_core::{
     device::DeviceState,
     tx::{ContentType, StreamName},
 };
-use weft_text::ids::short;
+use weft_text::{
+    argument::{FIELD, FIELD_UNIT, SENSOR, START_AT_LOADING, TAG, UNCHECKED, UNIT},
+    ids::short,
+};
 
 use super::{
     field::{Selection, in_units},
@@ -26,13 +29,7 @@ use super::{
     source::{DefinedSource, GatewaySensor},
     units::{self, CountedValue, SensorUnit},
 };
-use crate::{
-    Error, ErrorKind,
-    argument::{FIELD, FIELD_UNIT, SENSOR, START_AT_LOADING, TAG, UNCHECKED, UNIT},
-    devices::Ledger,
-    market::folders,
-    private::page::PrivateAccess,
-};
+use crate::{Error, ErrorKind, devices::Ledger, market::folders, private::page::PrivateAccess};
 
 /// Maximum number of fields or streams that a message lists.
 const LISTED_MAX: usize = 20;

@@ -8,25 +8,31 @@
 //! same on each machine.
 
 use serde::Deserialize;
-use weft_core::address::Address;
-use weft_core::agreement::{Agreement, Member};
-use weft_core::epoch::PROTOCOL_BUNDLES;
-use weft_core::time::{Span, Time};
-use weft_core::tx::{AgreementProposal, ModulePublication, Payload};
+use weft_core::{
+    address::Address,
+    agreement::{Agreement, Member},
+    epoch::PROTOCOL_BUNDLES,
+    time::{Span, Time},
+    tx::{AgreementProposal, ModulePublication, Payload},
+};
+use weft_text::argument::TO;
 
-use super::draft::{Accounts, Draft};
-use super::probe::probe_sources;
-use super::session::fetch;
-use super::source::DefinedSource;
-use super::source_names::missing_selectors;
-use super::summary::{AgreementSummary, ProposedAgreement};
-use super::term_values::parse_time;
-use super::view::Overview;
-use crate::argument::TO;
-use crate::clock::clock_correction;
-use crate::devices::{Ledger, Session};
-use crate::session::once::is_repeat;
-use crate::{Applied, Error, ErrorKind};
+use super::{
+    draft::{Accounts, Draft},
+    probe::probe_sources,
+    session::fetch,
+    source::DefinedSource,
+    source_names::missing_selectors,
+    summary::{AgreementSummary, ProposedAgreement},
+    term_values::parse_time,
+    view::Overview,
+};
+use crate::{
+    Applied, Error, ErrorKind,
+    clock::clock_correction,
+    devices::{Ledger, Session},
+    session::once::is_repeat,
+};
 
 /// Time for which a module must stay before a proposal, which then extends that time.
 const MODULE_TIME: Span = Span::from_secs(3_600);

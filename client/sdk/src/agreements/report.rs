@@ -8,13 +8,10 @@ use weft_core::{
     time::Time,
     tx::{CallInput, ContentType, Data, StreamName},
 };
+use weft_text::argument::{KEY, STREAM};
 
 use super::{field::Selection, session::AgreementSession, summary::AgreementChange};
-use crate::{
-    Error, ErrorKind,
-    argument::{KEY, STREAM},
-    content::guess,
-};
+use crate::{Error, ErrorKind, content::guess};
 
 /// Maximum number of readings in a body.
 const BATCH_READINGS_MAX: usize = 512;

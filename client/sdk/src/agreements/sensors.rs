@@ -14,6 +14,7 @@ use weft_api::{
 };
 use weft_core::agreement::Spec;
 use weft_templates::{Record as _, ValidRange, metered};
+use weft_text::argument::{FIELD, TAG, UNIT};
 
 use super::{
     field::{counted_unit, in_units},
@@ -22,7 +23,6 @@ use super::{
     term_values::parse_thousandths,
     terms::Terms,
 };
-use crate::argument::{FIELD, TAG, UNIT};
 
 /// Most names of tags, and most values of each, that are compared.
 const COMPARED_MAX: usize = 64;

@@ -10,6 +10,7 @@ use weft_core::{
     units::Amount,
 };
 use weft_text::{
+    argument::{PAY, REFUND, TRANSFER, parse_optional},
     format::grouped,
     parse::{parse_amount, parse_expiry},
 };
@@ -17,10 +18,7 @@ use weft_text::{
 use super::{
     accept::refusal, rules::LocalStep, session::AgreementSession, summary::AgreementChange,
 };
-use crate::{
-    Error, ErrorKind,
-    argument::{PAY, REFUND, TRANSFER, parse_optional},
-};
+use crate::{Error, ErrorKind};
 
 /// A vote to end an agreement. It needs effects, [`Self::refund`] or [`Self::withdraw`].
 ///

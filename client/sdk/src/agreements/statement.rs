@@ -7,16 +7,16 @@ use weft_core::{
     tx::CallInput,
 };
 use weft_templates::{Record as _, Template, ballot};
-use weft_text::format::hex;
+use weft_text::{
+    argument::{KEY, VOTERS},
+    format::hex,
+};
 
 use super::{
     alerts::alerts, rules::Rules, session::AgreementSession, tally::Tally, terms::sort_voters,
     view::Overview,
 };
-use crate::{
-    Error, ErrorKind,
-    argument::{KEY, VOTERS},
-};
+use crate::{Error, ErrorKind};
 
 /// Number of the newest steps and readings that are examined before a confirmation.
 const REVIEWED_MAX: u32 = 100_000;

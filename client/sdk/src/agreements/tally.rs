@@ -14,7 +14,7 @@ use weft_core::{
     tx::ContentType,
 };
 use weft_templates::{IgnoreCause, SourceRules};
-use weft_text::format::span;
+use weft_text::{argument::OFFLINE, format::span};
 
 use super::{
     field::{Selection, in_units},
@@ -27,7 +27,7 @@ use super::{
     units::{self, CountedValue},
     view::{Overview, table},
 };
-use crate::{Error, argument::OFFLINE, devices::Ledger};
+use crate::{Error, devices::Ledger};
 
 /// Number of the newest steps, and of the newest readings of a stream, that `show` examines.
 pub(super) const EXAMINED_MAX: u32 = 1_000;

@@ -23,7 +23,10 @@ use weft_templates::{
     shipment::Shipment,
     shock,
 };
-use weft_text::parse::parse_amount;
+use weft_text::{
+    argument::{FIELD_UNIT, MAX, MIN, UNIT, parse_required},
+    parse::parse_amount,
+};
 
 use super::{
     door_code::SealedCode,
@@ -32,10 +35,7 @@ use super::{
         parse_thousandths, parse_time,
     },
 };
-use crate::{
-    Error,
-    argument::{FIELD_UNIT, MAX, MIN, UNIT, parse_required},
-};
+use crate::Error;
 
 const HELP: &str = "`weft agree new TEMPLATE --help` lists the terms";
 

@@ -6,7 +6,11 @@ use std::slice;
 
 use serde::Deserialize;
 use weft_core::{tx::StreamName, units::Amount};
-use weft_text::{format::grouped, ids::parse_prefix};
+use weft_text::{
+    argument::{parse_optional, parse_required},
+    format::grouped,
+    ids::parse_prefix,
+};
 
 use super::Client;
 use crate::{
@@ -18,7 +22,6 @@ use crate::{
         session::{AGREEMENTS, AgreementSession, find},
         summary::summarize,
     },
-    argument::{parse_optional, parse_required},
     devices::Ledger,
     session::{once::tracked, unanswered::repeatable},
 };

@@ -6,12 +6,11 @@ use std::{
 };
 
 use weft_api::bill::Bill;
-use weft_text::labels;
+use weft_text::{argument::DIRECTORY, labels};
 
 use super::Client;
 use crate::{
     Error, ErrorKind,
-    argument::DIRECTORY,
     market::folders::{LOCAL, MarketFolders},
 };
 

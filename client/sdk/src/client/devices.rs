@@ -4,14 +4,14 @@ use std::path::Path;
 
 use weft_core::device::DisableReason;
 use weft_registry::InputSettings;
+use weft_text::argument::PUBLIC;
 
 use super::Client;
-use crate::argument::PUBLIC;
-use crate::commands::require_success;
-use crate::devices::manage::{self, parse_name};
-use crate::site::OWNER_KEY;
 use crate::{
     Applied, Command, CommandReport, DeviceToken, Error, ListedDevice, NamedDevice, NewDevice,
+    commands::require_success,
+    devices::manage::{self, parse_name},
+    site::OWNER_KEY,
 };
 
 /// The gateway of these calls is [`Settings::devices`](crate::Settings::devices). A change applies

@@ -3,13 +3,15 @@
 use serde::Deserialize;
 use weft_api::devices::GrantInfo;
 use weft_core::device::Purpose;
-use weft_text::parse::{parse_digest, parse_expiry, parse_grant_start, parse_pattern};
+use weft_text::{
+    argument::{parse_optional, parse_required},
+    parse::{parse_digest, parse_expiry, parse_grant_start, parse_pattern},
+};
 
 use super::Client;
 use crate::{
     Applied, Error, GivenGrant,
     account::address_of,
-    argument::{parse_optional, parse_required},
     devices::{Feature, Ledger, Session},
     grants::{self, GrantDraft, select_actions},
     session::unanswered::{Stake, repeatable},

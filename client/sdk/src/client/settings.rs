@@ -108,6 +108,7 @@ impl Settings {
     pub fn node_client(&self) -> Result<NodeClient, Error> {
         let urls = self.nodes.as_deref().unwrap_or(DEFAULT_NODES);
         let node = NodeClient::with_authorities(urls, self.authorities()?)?;
+        let node = node.with_site_finder(finder::absent_site);
         let committee = self.committee.clone().or_else(committee_file::saved);
         let node = match committee.clone() {
             Some(file) => node.with_trusted_recovery(watch_recovery(file)),

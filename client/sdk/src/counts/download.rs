@@ -15,7 +15,10 @@ use weft_core::{
     units::CommitIndex,
 };
 use weft_sealed::access::{AccessClientError, Denial};
-use weft_text::format::date;
+use weft_text::{
+    argument::{SINCE, UNTIL},
+    format::date,
+};
 
 use super::{
     manage::list,
@@ -23,9 +26,8 @@ use super::{
 };
 use crate::{
     Error, ErrorKind, Notes,
-    argument::{SINCE, UNTIL},
     devices::await_certified,
-    private::access::StreamAccess,
+    private::{access::StreamAccess, gateway::access_error},
     query::{Query, proof::refused_proof},
 };
 
@@ -151,7 +153,7 @@ async fn add_chunks(part: &mut RangeProof, access: &StreamAccess) -> Result<(), 
     let Some((first, last)) = numbers().min().zip(numbers().max()) else { return Ok(()) };
     let mut reader = match access.read(first, false).await {
         Err(AccessClientError::Denied(Denial::NoStream | Denial::NoChunk)) => return Ok(()),
-        reader => reader?,
+        reader => reader.map_err(access_error)?,
     };
     let mut chunks = BTreeMap::new();
     while let Some((posted, readings)) = reader.next().await? {

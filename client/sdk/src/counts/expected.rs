@@ -19,6 +19,7 @@ use weft_core::{
     tx::StreamName,
 };
 use weft_report::log::decode;
+use weft_text::argument::{SINCE, UNTIL};
 
 use super::{
     download::{PATIENCE, RangeParts},
@@ -26,7 +27,6 @@ use super::{
 };
 use crate::{
     Error, Notes,
-    argument::{SINCE, UNTIL},
     query::{Query, retry},
 };
 

@@ -19,13 +19,15 @@ use weft_core::{
     tx::{CountEnd, CountStart, Payload, StreamName},
 };
 use weft_keys::Key;
-use weft_text::parse::wildcard_filter;
+use weft_text::{
+    argument::{ISSUER, ISSUER_KEY, KEY},
+    parse::wildcard_filter,
+};
 
 use super::fleet;
 use crate::{
     Error, ErrorKind,
     account::{address_for, address_of, open_unlocked},
-    argument::{ISSUER, ISSUER_KEY, KEY},
     devices::{
         Feature, Ledger, PAGE, Session, for_each, names::gateway_key_files,
         registry::RegistryAccess, resolver,

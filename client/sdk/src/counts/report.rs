@@ -24,7 +24,10 @@ use weft_report::{
     log::{HALT_LEAD_MS, LATE_MS, Log},
     text::{Clock, counted},
 };
-use weft_text::format::{date, quote};
+use weft_text::{
+    argument::{CUT_OFF, FIELD, SHARE, SINCE, TAG, UNTIL},
+    format::{date, quote},
+};
 
 use super::{
     download::RangeParts,
@@ -35,7 +38,6 @@ use super::{
 };
 use crate::{
     Error, ErrorKind, Notes,
-    argument::{CUT_OFF, FIELD, SHARE, SINCE, TAG, UNTIL},
     query::Query,
     site::reports::{ReportContext, ReportSubject},
 };

@@ -19,13 +19,15 @@ use weft_report::{
     Figures, Report, ReportError, Signatures,
     log::{Log, Row, check_halts},
 };
-use weft_text::format::date;
+use weft_text::{
+    argument::{Argument, COMMITTEE, SINCE, UNTIL},
+    format::date,
+};
 use weft_views::RangeFigures;
 
 use super::StampCheck;
 use crate::{
     Error, ErrorKind,
-    argument::{Argument, COMMITTEE, SINCE, UNTIL},
     devices::names::resolve_offline,
     files::committee_file,
     signatures::{parse_demand, refusal, unmet},

@@ -24,15 +24,14 @@ use weft_registry::{
     NewEntry, OperatorToken, PrivacyChange, PrivateDevices, ProfileChange, Profiles, QuotaChange,
     Registry, RetentionChange, parse_address,
 };
+use weft_text::argument::DEVICES;
 
 use self::remote::Remote;
 use super::{
     names::{DeviceNames, REGISTRY, gateway_account, is_in_use, is_url},
     private,
 };
-use crate::{
-    Error, ErrorKind, Notes, Settings, advertise::Advertiser, argument::DEVICES, site::finder,
-};
+use crate::{Error, ErrorKind, Notes, Settings, advertise::Advertiser, site::finder};
 
 /// The devices of one gateway.
 #[derive(Clone)]

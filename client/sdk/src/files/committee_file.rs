@@ -14,12 +14,14 @@ use weft_keys::{
     committee_file::{self, CommitteeFileError, VARIABLE},
 };
 use weft_registry::TRUSTED_FILE;
-use weft_text::files::is_taken;
+use weft_text::{
+    argument::{COMMITTEE, DEVICES},
+    files::is_taken,
+};
 
 use super::contexts::{self, Contexts};
 use crate::{
     Error, ErrorKind, Notes, Settings,
-    argument::{COMMITTEE, DEVICES},
     devices::{
         names::{is_in_use, is_url},
         registry::running::find_registry,

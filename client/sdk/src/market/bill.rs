@@ -17,10 +17,11 @@ use weft_market::{
     store::StoredBill,
 };
 use weft_sealed::store::FjallStore;
+use weft_text::argument::DIRECTORY;
 use weft_trade::MarketError;
 
 use super::{restores, stream_lock::typescript_records};
-use crate::{Error, argument::DIRECTORY};
+use crate::Error;
 
 /// Levels of folders below a market directory that can have stores.
 const DEPTH_MAX: usize = 3;

@@ -12,12 +12,12 @@ use weft_api::{
 use weft_core::{digest::BodyId, market::batch::Chunk, tx::StreamName};
 use weft_market::purchase::SeenReadings;
 use weft_readings::BatchProver;
+use weft_text::argument::ISSUER;
 use weft_trade::MarketError;
 
 use super::{bought_file::BoughtFile, kept_marks::KeptMarks, report_repeats};
 use crate::{
     Error, ErrorKind, Notes,
-    argument::ISSUER,
     files::committee_file,
     query::{ALL_ISSUERS, is_sealed},
 };

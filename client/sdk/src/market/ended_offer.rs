@@ -2,10 +2,11 @@
 
 use weft_core::digest::BodyId;
 use weft_market::store::BuyerRecords;
+use weft_text::argument::FIRST_CHUNK;
 use weft_trade::MarketError;
 
 use super::report_gap;
-use crate::{Error, Notes, argument::FIRST_CHUNK};
+use crate::{Error, Notes};
 
 /// The failure of a purchase whose `offer` is not listed. Reports its position and its last gaps.
 pub(super) fn describe_ended_offer(records: &BuyerRecords, offer: BodyId, notes: Notes) -> Error {

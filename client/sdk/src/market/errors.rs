@@ -6,19 +6,18 @@ use weft_market::{
     purchase::Repeat,
     store::StoreError,
 };
-use weft_trade::{MarketError, sell::SaleDetails};
+use weft_text::argument::{
+    DIRECTORY, EXPOSURE, FIRST_CHUNK, KEY, MAX_SPEND, NODES, SENSOR_SIGNATURE, SINCE, SOLD_UNTIL,
+};
 use weft_trade::{
+    MarketError,
     drive::{BuyerSessionError, FailedBody, LedgerError, OpenError, TermsRequestError},
-    sell::SellerServiceError,
+    sell::{SaleDetails, SellerServiceError},
 };
 
 use super::{DIRECTORY_LOCKED, SPENDING_LIMIT};
 use crate::{
     ChangeResult, Error, ErrorKind,
-    argument::{
-        DIRECTORY, EXPOSURE, FIRST_CHUNK, KEY, MAX_SPEND, NODES, SENSOR_SIGNATURE, SINCE,
-        SOLD_UNTIL,
-    },
     session::shared_key::{INVALID_CALL, LOCAL_FAILURE},
 };
 

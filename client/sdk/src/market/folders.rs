@@ -20,10 +20,10 @@ use std::{
 
 use weft_api::NodeClient;
 use weft_core::digest::GenesisId;
-use weft_text::files::canonical_path;
+use weft_text::{argument::DIRECTORY, files::canonical_path};
 
 use super::context::file_prefix;
-use crate::{Error, argument::DIRECTORY, site::finder};
+use crate::{Error, site::finder};
 
 /// The folder that earlier versions created below the current one.
 pub(crate) const LOCAL: &str = "weft-market";

@@ -2,11 +2,10 @@
 
 use weft_api::{DetailedOffer, ListedOffer, NodeClient, codes, offer_search::OfferSearch};
 use weft_core::tx::StreamName;
-use weft_text::ids::ShortId;
+use weft_text::{argument::KEY, ids::ShortId};
 
 use crate::{
     Error, ErrorKind, Notes,
-    argument::KEY,
     devices::{PAGE, for_each},
     ids::IdKind,
 };

@@ -19,9 +19,11 @@ use weft_market::{
     frame::Supply,
     purchase::{PERIOD_READINGS_MAX, PeriodTally, SeenReadings, is_affordable},
 };
-use weft_text::format::grouped;
-use weft_trade::drive::Ledger as _;
-use weft_trade::{Budget, MarketError, PeriodPrice, post};
+use weft_text::{
+    argument::{MAX_SPEND, NODES, SINCE, UNTIL},
+    format::grouped,
+};
+use weft_trade::{Budget, MarketError, PeriodPrice, drive::Ledger as _, post};
 
 use super::{
     SPENDING_LIMIT,
@@ -36,7 +38,6 @@ use super::{
 };
 use crate::{
     Error, ErrorKind, Notes,
-    argument::{MAX_SPEND, NODES, SINCE, UNTIL},
     signatures::{describe_left_out, require},
 };
 

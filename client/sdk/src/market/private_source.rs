@@ -24,7 +24,10 @@ use serde::{Deserialize, Serialize};
 use weft_api::content::signed::Message;
 use weft_core::time::Time;
 use weft_market::store::{MarketStore, RepeatFilter, SellerRecords, StoreError};
-use weft_text::files::{beside, replace_private_file};
+use weft_text::{
+    argument::{FROM_STREAM, KEY},
+    files::{beside, replace_private_file},
+};
 use weft_trade::{
     MarketError,
     sell::{LostChunks, StreamSale},
@@ -33,10 +36,10 @@ use weft_trade::{
 use super::sale_notes::is_repeat;
 use crate::{
     Error, ErrorKind, Notes,
-    argument::{FROM_STREAM, KEY},
     private::{
         access::StreamAccess,
         chunks::{ChunkReader, OpenedReading, PostedBatch, ReaderEvent},
+        gateway::access_error,
     },
 };
 
@@ -215,7 +218,7 @@ impl PrivateSource {
             // A seller of many streams has only one session of the gateway for each.
             drop(reader);
             position = self.find_end(self.begin_pass(sale)?, position, &lost, until).await?;
-            reader = self.access.read(position.chunk, true).await?;
+            reader = self.access.read(position.chunk, true).await.map_err(access_error)?;
         }
         let lost_times =
             start.lost.batches().iter().map(|batch| batch.last).chain(start.lost.until());
@@ -238,7 +241,7 @@ impl PrivateSource {
         lost: &LostChunks,
         until: Time,
     ) -> Result<Position, Error> {
-        let mut reader = self.access.read(from.chunk, false).await?;
+        let mut reader = self.access.read(from.chunk, false).await.map_err(access_error)?;
         let mut search = lost.search_end();
         // A seller of 0.3.0 has also sold the repeats.
         let mut earlier_search = lost.search_end();
@@ -285,7 +288,7 @@ impl PrivateSource {
     /// Fails unless the gateway releases the stream, so that no bond is locked for nothing.
     pub(super) async fn connect(&self) -> Result<ChunkReader, Error> {
         let first = self.progress().cursor.position.chunk;
-        let reader = self.access.read(first, true).await?;
+        let reader = self.access.read(first, true).await.map_err(access_error)?;
         self.file.parent().map(fs::create_dir_all).transpose().map_err(Error::failed)?;
         self.save(&self.progress().cursor)?;
         Ok(reader)

@@ -20,11 +20,14 @@ use weft_market::{
     store::{BuyerRecords, MarketStore, Store},
 };
 use weft_readings::BuyerEndpoint;
-use weft_text::ids::ShortId;
-use weft_trade::drive::{GroupCommitWriter, Ledger as _, LedgerError, OpenError};
+use weft_text::{
+    argument::{MAX_SPEND, SENSOR_SIGNATURE},
+    ids::ShortId,
+};
 use weft_trade::{
     Budget, HttpLedger, MarketBuyer, MarketError, PeriodPrice, PurchaseEvent, PurchasedReading,
     StreamPurchase,
+    drive::{GroupCommitWriter, Ledger as _, LedgerError, OpenError},
 };
 
 use super::{
@@ -42,7 +45,6 @@ use super::{
 };
 use crate::{
     ChangeResult, Error, ErrorKind, Notes,
-    argument::{MAX_SPEND, SENSOR_SIGNATURE},
     ids::IdKind,
     network::params_in_force,
     session::once::resumable,

@@ -16,6 +16,7 @@ use weft_core::{
 };
 use weft_market::{purchase::Instants, store::SellerRecords};
 use weft_text::{
+    argument::DIRECTORY,
     files::{beside, replace_private_file},
     format::hex,
 };
@@ -25,7 +26,7 @@ use weft_trade::{
 };
 
 use super::private_source::stored_readings;
-use crate::{Error, argument::DIRECTORY};
+use crate::Error;
 
 /// Maximum number of remembered rows that the present file lacks. The oldest are forgotten first.
 const ABSENT_MAX: usize = 1 << 20;

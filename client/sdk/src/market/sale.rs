@@ -22,8 +22,11 @@ use weft_core::{
     tx::StreamName,
 };
 use weft_market::store::RepeatFilter;
-use weft_trade::sell::SellerServiceEvent;
-use weft_trade::{MarketError, sell::StreamSale};
+use weft_text::argument::parse_optional;
+use weft_trade::{
+    MarketError,
+    sell::{SellerServiceEvent, StreamSale},
+};
 
 use super::{
     context::MarketContext,
@@ -35,8 +38,7 @@ use super::{
     source_choice::{SaleSource, select_source},
 };
 use crate::{
-    Error, Measurement, Notes, advertise::Advertiser, argument::parse_optional, content::guess,
-    private::chunks::ChunkReader,
+    Error, Measurement, Notes, advertise::Advertiser, content::guess, private::chunks::ChunkReader,
 };
 
 /// A running sale. A drop ends the service without a last claim; the next sale makes that claim.

@@ -7,17 +7,17 @@ use weft_core::{
     tx::StreamName,
 };
 use weft_market::{seller::Revenue, store::RepeatFilter};
-use weft_text::format::date;
+use weft_text::{
+    argument::{DIRECTORY, FIRST_CHUNK},
+    format::date,
+};
 use weft_trade::{
     HttpLedger, MarketError,
     sell::{SaleStart, StreamSale},
 };
 
 use super::{OFFER_EXPIRED, report_gap};
-use crate::{
-    Error, ErrorKind, Notes,
-    argument::{DIRECTORY, FIRST_CHUNK},
-};
+use crate::{Error, ErrorKind, Notes};
 
 pub(super) fn report_start(start: &SaleStart, notes: Notes) {
     let cause = format!(

@@ -6,18 +6,14 @@
 use std::path::Path;
 
 use weft_core::tx::StreamName;
+use weft_text::argument::{DIRECTORY, FROM_STREAM, GATEWAY, KEY, parse_optional};
 
 use super::{
     context::MarketContext,
     private_source::{PrivateSource, cursor_file},
     sell_options::SellOptions,
 };
-use crate::{
-    Error, Notes,
-    argument::{DIRECTORY, FROM_STREAM, GATEWAY, KEY, parse_optional},
-    devices::Resolver,
-    private::access::AccessSearch,
-};
+use crate::{Error, Notes, devices::Resolver, private::access::AccessSearch};
 
 /// The places from which a sale can take its readings.
 #[derive(Clone, Copy, Debug)]

@@ -13,13 +13,14 @@ use std::{
 
 use serde_json::Value;
 use weft_core::{codec::Encode as _, market::objects::Listing};
+use weft_text::argument::DIRECTORY;
 
 use super::{
     DIRECTORY_LOCKED,
     bought_file::BoughtFile,
     context::{entries_of, file_id},
 };
-use crate::{Error, ErrorKind, argument::DIRECTORY};
+use crate::{Error, ErrorKind};
 
 /// Code of the refusal of a stream that the directory buys with the other kind of records.
 pub(super) const OTHER_RECORDS: &str = "other_records";

@@ -17,6 +17,7 @@ use weft_core::{
 use weft_readings::ledger_view;
 use weft_registry::{DeviceName, PrivateDevices, Profiles};
 use weft_sealed::access::{AccessClientError, ChunkQuery, Query, ReadScope, Request, check_read};
+use weft_text::argument::{KEY, SHARE};
 use weft_trade::MarketError;
 
 use super::{
@@ -29,7 +30,6 @@ use crate::{
     Error, ErrorKind, Notes,
     account::{address_of, open_unlocked},
     advertise::Advertiser,
-    argument::{KEY, SHARE},
     devices::{
         PAGE, Resolver, for_each,
         names::{DeviceNames, is_url},

@@ -28,7 +28,7 @@ use weft_sealed::access::{
 };
 use weft_text::format::time_span;
 
-use super::gateway::RemoteGateway;
+use super::gateway::{RemoteGateway, access_error};
 use crate::{Error, ErrorKind, Notes, signatures::refusal};
 
 /// Pause before a new connection of a reader that follows.
@@ -182,7 +182,7 @@ impl ChunkReader {
 
     /// The erased spans, which a gateway states first. Only for a new session.
     pub(crate) async fn erased_at_start(&mut self) -> Result<Vec<Range<Time>>, Error> {
-        match self.client.next_event().await? {
+        match self.client.next_event().await.map_err(access_error)? {
             ChunkEvent::Erased(spans) => self.note_erased(spans),
             other => self.peeked = Some(other),
         }
@@ -248,10 +248,10 @@ impl ChunkReader {
                 Err(error) if self.query.follow && error.is_transient() => {
                     self.notes.note(&format!("{error}; reconnecting"));
                     readings.clear();
-                    self.client = self.reconnect().await?;
+                    self.client = self.reconnect().await.map_err(access_error)?;
                     continue;
                 }
-                Err(error) => return Err(error.into()),
+                Err(error) => return Err(access_error(error)),
             };
             self.query.next += 1;
             let Some((_, first)) = readings.first() else { continue };

@@ -8,16 +8,12 @@ use weft_keys::Key;
 use weft_readings::{BatchProver, BuyerEndpoint};
 use weft_registry::PrivateDevices;
 use weft_sealed::access::{AccessClient, AccessClientError, ChunkQuery, Denial, Query, Request};
-use weft_trade::MarketError;
-use weft_trade::drive::LedgerError;
+use weft_text::argument::{GATEWAY, GRANT};
+use weft_trade::{MarketError, drive::LedgerError};
 
 use super::lookup;
 use crate::{
-    Error, ErrorKind,
-    argument::{GATEWAY, GRANT},
-    devices::names::is_url,
-    files::committee_file,
-    site::reader::sign_at_site,
+    Error, ErrorKind, devices::names::is_url, files::committee_file, site::reader::sign_at_site,
 };
 
 /// A gateway, with the account that asks it and the node that proves its answers.
@@ -138,45 +134,44 @@ pub(super) fn local_endpoint(registry: &Path) -> Result<FixedPeer, Error> {
     format!("{}@{}", endpoint.id, endpoint.address).parse().map_err(Error::usage)
 }
 
-impl From<AccessClientError> for Error {
-    fn from(error: AccessClientError) -> Self {
-        let (kind, next) = match &error {
-            AccessClientError::Unreachable(_) => (
-                ErrorKind::Unreachable,
-                "if the owner's site is away, retry when it is back; or check id and address of \
-                 the gateway: a partner's new address needs `weft up --set partners.NAME=HOST`",
-            ),
-            AccessClientError::Denied(Denial::NoStream) => {
-                (ErrorKind::NotFound, "`weft streams` lists the streams, such as DEVICE/temp")
-            }
-            AccessClientError::Denied(Denial::NoChunk) => {
-                (ErrorKind::NotFound, "begin at a lower chunk")
-            }
-            AccessClientError::Denied(Denial::NoDevice) => {
-                (ErrorKind::NotFound, "check the device with `weft device show`")
-            }
-            AccessClientError::Denied(Denial::NotOwner) => {
-                return Self::new(ErrorKind::Refused, error)
-                    .next(format!("use the key of the owner; other accounts need {GRANT}"));
-            }
-            AccessClientError::Denied(Denial::BadSignature) => {
-                (ErrorKind::Refused, "select the current key of the account")
-            }
-            // A gateway states no version, and an outdated one cannot decode the request.
-            AccessClientError::Denied(Denial::Malformed) => {
-                (ErrorKind::Refused, "ask the operator to upgrade the gateway or its site")
-            }
-            AccessClientError::Denied(denial) if denial.is_transient() => {
-                (ErrorKind::Refused, "retry later, or tell the operator of the gateway")
-            }
-            AccessClientError::Denied(_) => {
-                (ErrorKind::Refused, "see `weft grant list`, or ask the owner")
-            }
-            AccessClientError::Key(error) => return error.clone().into(),
-            _ => (ErrorKind::NotProven, "tell the operator of the gateway"),
-        };
-        Self::new(kind, error).next(next)
-    }
+/// Adds the kind and the next step to the error of a session with a gateway.
+pub fn access_error(error: AccessClientError) -> Error {
+    let (kind, next) = match &error {
+        AccessClientError::Unreachable(_) => (
+            ErrorKind::Unreachable,
+            "if the owner's site is away, retry when it is back; or check id and address of \
+             the gateway: a partner's new address needs `weft up --set partners.NAME=HOST`",
+        ),
+        AccessClientError::Denied(Denial::NoStream) => {
+            (ErrorKind::NotFound, "`weft streams` lists the streams, such as DEVICE/temp")
+        }
+        AccessClientError::Denied(Denial::NoChunk) => {
+            (ErrorKind::NotFound, "begin at a lower chunk")
+        }
+        AccessClientError::Denied(Denial::NoDevice) => {
+            (ErrorKind::NotFound, "check the device with `weft device show`")
+        }
+        AccessClientError::Denied(Denial::NotOwner) => {
+            return Error::new(ErrorKind::Refused, error)
+                .next(format!("use the key of the owner; other accounts need {GRANT}"));
+        }
+        AccessClientError::Denied(Denial::BadSignature) => {
+            (ErrorKind::Refused, "select the current key of the account")
+        }
+        // A gateway states no version, and an outdated one cannot decode the request.
+        AccessClientError::Denied(Denial::Malformed) => {
+            (ErrorKind::Refused, "ask the operator to upgrade the gateway or its site")
+        }
+        AccessClientError::Denied(denial) if denial.is_transient() => {
+            (ErrorKind::Refused, "retry later, or tell the operator of the gateway")
+        }
+        AccessClientError::Denied(_) => {
+            (ErrorKind::Refused, "see `weft grant list`, or ask the owner")
+        }
+        AccessClientError::Key(error) => return error.clone().into(),
+        _ => (ErrorKind::NotProven, "tell the operator of the gateway"),
+    };
+    Error::new(kind, error).next(next)
 }
 
 /// Looks up the address of an endpoint.

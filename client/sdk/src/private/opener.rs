@@ -8,17 +8,15 @@ use std::{collections::BTreeMap, path::PathBuf, time::Duration};
 use tokio::time::sleep;
 use weft_api::{NodeClient, content::Decoded};
 use weft_core::{address::NetworkKind, digest::BodyId, tx::StreamName};
+use weft_text::argument::{KEY, SHARE};
 
 use super::{
     access::{AccessSearch, StreamAccess},
     chunks::{ChunkReader, OpenedReading, PostedBatch},
+    gateway::access_error,
     share::Share,
 };
-use crate::{
-    Error, ErrorKind, Notes,
-    argument::{KEY, SHARE},
-    devices::names::default_registry,
-};
+use crate::{Error, ErrorKind, Notes, devices::names::default_registry};
 
 /// Streams whose access is remembered. Beyond this limit, one is looked up again when needed.
 const STREAMS_MAX: usize = 256;
@@ -205,7 +203,7 @@ impl OpenStream {
             if error.is_transient() {
                 Error::new(ErrorKind::Unreachable, error)
             } else {
-                error.into()
+                access_error(error)
             }
         })
     }

@@ -17,17 +17,18 @@ use weft_api::{
 };
 use weft_core::{address::NetworkKind, digest::BodyId, time::Time, tx::StreamName};
 use weft_sealed::access::{AccessClientError, Denial};
+use weft_text::argument::{SINCE, UNTIL};
 
 use super::{
     access::{AccessSearch, StreamAccess},
     chunks::{ChunkReader, OpenedReading, PostedBatch},
+    gateway::access_error,
     lookup,
     share::{Share, SharedPlace},
     sorted::SortedReadings,
 };
 use crate::{
     Error, ErrorKind, Notes,
-    argument::{SINCE, UNTIL},
     devices::names::default_registry,
     market::{bought_file::BoughtFile, bought_query::BoughtReadings},
     query::{
@@ -250,7 +251,7 @@ impl PrivateAccess {
     ) -> Result<Option<ChunkReader>, Error> {
         let mut reader = match access.read(first, false).await {
             Err(AccessClientError::Denied(Denial::NoStream)) => return Ok(None),
-            reader => reader?,
+            reader => reader.map_err(access_error)?,
         };
         if let Some(accepted) = &self.accepted
             && self.demand.is_none()

@@ -17,6 +17,7 @@ use weft_core::{
     time::{Span, Time},
 };
 use weft_registry::DeviceName;
+use weft_text::argument::ISSUER;
 
 use super::{
     PAGE_READINGS, Query, is_sealed,
@@ -24,7 +25,7 @@ use super::{
     retry,
 };
 use crate::{
-    Error, ErrorKind, Notes, Settings, argument::ISSUER, devices::registry::RegistryAccess,
+    Error, ErrorKind, Notes, Settings, devices::registry::RegistryAccess,
     market::bought_file::BoughtFile, private::sorted::SortedReadings,
 };
 

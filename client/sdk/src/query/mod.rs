@@ -19,37 +19,46 @@ mod selector;
 pub mod sorter;
 mod summaries;
 
-use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
-use std::pin::Pin;
-use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::{
+    collections::BTreeMap,
+    path::{Path, PathBuf},
+    pin::Pin,
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
 use parking_lot::Mutex;
-use weft_api::content::series::drop_outdated_probes;
-use weft_api::content::signed::Mark;
-use weft_api::content::table::{CellStyle, parse_columns};
-use weft_api::content::{Decoded, foreign};
-use weft_api::series::Intervals;
-use weft_api::time_text::{self, TimeZone};
 use weft_api::{
     ClientError, CsvDownload, NodeClient, SeriesFilter, StreamSummary, TimePage, TimeQuery, codes,
+    content::{
+        Decoded, foreign,
+        series::drop_outdated_probes,
+        signed::Mark,
+        table::{CellStyle, parse_columns},
+    },
     machine_time,
+    series::Intervals,
+    time_text::{self, TimeZone},
 };
-use weft_core::time::Time;
-use weft_core::tx::{ContentType, StreamName};
-use weft_text::labels::{self, labelled};
-use weft_text::parse::time_zone;
+use weft_core::{
+    time::Time,
+    tx::{ContentType, StreamName},
+};
+use weft_text::{
+    argument::{AT, Argument, COMMITTEE, ISSUER, KEY, SHARE, SINCE, UNTIL, parse_optional},
+    labels::{self, labelled},
+    parse::time_zone,
+};
 
-use crate::argument::{AT, Argument, COMMITTEE, ISSUER, KEY, SHARE, SINCE, UNTIL, parse_optional};
-use crate::counts::QueryProver;
-use crate::devices::resolver::full_name;
-use crate::files::committee_file;
-use crate::market::{bought_file::BoughtFile, folders};
-use crate::private::page::PrivateAccess;
-use crate::private::sorted::SortedReadings;
-use crate::signatures::{parse_demand, require};
-use crate::{Error, ErrorKind, Notes};
+use crate::{
+    Error, ErrorKind, Notes,
+    counts::QueryProver,
+    devices::resolver::full_name,
+    files::committee_file,
+    market::{bought_file::BoughtFile, folders},
+    private::{page::PrivateAccess, sorted::SortedReadings},
+    signatures::{parse_demand, require},
+};
 use newest::{NewestRows, group_of};
 
 pub use self::{

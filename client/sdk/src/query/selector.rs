@@ -19,6 +19,7 @@ use weft_core::{
 };
 use weft_registry::{DeviceName, parse_address};
 use weft_text::{
+    argument::{self, ISSUER, PATTERN},
     format::date,
     labels::{self, labelled},
     parse::wildcard_filter,
@@ -28,7 +29,6 @@ use super::{ALL_ISSUERS, retry};
 use crate::{
     Error, Notes,
     account::address_of,
-    argument::{self, ISSUER, PATTERN},
     devices::{
         names::{DeviceNames, default_registry, gateway_account},
         resolver::{self, Issuer},

@@ -9,14 +9,12 @@ use weft_api::{
     series::{Intervals, RunningSeries, SeriesPage, SeriesQuery},
 };
 use weft_core::{time::Time, tx::StreamName};
+use weft_text::argument::{AT, EVERY, LAST, SINCE, UNTIL};
 
 use super::{
     MergedQuery, PAGE_READINGS, Query, is_sealed, own_site::SiteRows, retry, sealed_advice,
 };
-use crate::{
-    Error, ErrorKind, Notes,
-    argument::{AT, EVERY, LAST, SINCE, UNTIL},
-};
+use crate::{Error, ErrorKind, Notes};
 
 /// Maximum number of intervals of all streams of a query.
 const INTERVALS_MAX: usize = 2_000_000;

@@ -15,6 +15,7 @@ use weft_core::{
     units::Sequence,
 };
 use weft_delivery::{Origin, Verdict};
+use weft_text::argument::ONCE;
 
 use super::{
     Applied, expiry,
@@ -24,7 +25,7 @@ use super::{
     refill::filler,
     unanswered,
 };
-use crate::{ChangeResult, Error, ErrorKind, account::Account, argument::ONCE};
+use crate::{ChangeResult, Error, ErrorKind, account::Account};
 
 /// Default time to wait for an outcome, from the acknowledgement on.
 pub const FINAL_TIME: Duration = Duration::from_secs(60);

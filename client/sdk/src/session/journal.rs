@@ -26,10 +26,10 @@ use weft_core::{
 };
 use weft_delivery::{Origin, Signer, Verdict};
 use weft_keys::account_file;
-use weft_text::{files::beside, format::hex};
+use weft_text::{argument::ONCE, files::beside, format::hex};
 
 use super::{once, owner::OwnerSigner};
-use crate::{ChangeResult, Error, Notes, argument::ONCE, site::OWNER_KEY};
+use crate::{ChangeResult, Error, Notes, site::OWNER_KEY};
 
 const ENDING: &str = ".changes";
 const OPEN: &str = "open";

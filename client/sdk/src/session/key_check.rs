@@ -9,8 +9,9 @@ use weft_core::{
     digest::KeyId,
     keys::Sign as _,
 };
+use weft_text::argument::KEY;
 
-use crate::{Error, ErrorKind, account::Account, argument::KEY};
+use crate::{Error, ErrorKind, account::Account};
 
 /// Time in which a node executes a change of the key that another node has reported.
 const PATIENCE: Duration = Duration::from_secs(1);

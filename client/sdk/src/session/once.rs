@@ -15,10 +15,10 @@ use weft_core::{
     units::Amount,
 };
 use weft_sealed::access::ReadScope;
-use weft_text::format::hex;
+use weft_text::{argument::ONCE, format::hex};
 
 use super::unanswered;
-use crate::{ChangeResult, Error, ErrorKind, argument::ONCE};
+use crate::{ChangeResult, Error, ErrorKind};
 
 /// Length of an id, which names a file.
 const ID_BYTES_MAX: usize = 64;

@@ -13,8 +13,10 @@ use weft_core::{
     tx::{Payload, SealedBody},
     units::{Amount, Sequence},
 };
-use weft_trade::SealGuard;
-use weft_trade::drive::{FailedBody, LedgerError, LedgerFuture};
+use weft_trade::{
+    SealGuard,
+    drive::{FailedBody, LedgerError, LedgerFuture},
+};
 
 use super::{
     change::{Change, signed_before},
@@ -65,7 +67,7 @@ impl SharedKey {
     pub async fn share(&self) -> Result<(), Error> {
         let mut state = self.state.lock().await;
         state.is_shared = true;
-        state.account.remember(&self.poster).await?;
+        state.account.remember(&self.poster).await.map_err(|it| refusal(&it))?;
         state.account.unlock()
     }
 
@@ -134,7 +136,7 @@ impl SharedKey {
         let signed = self.sign(account, payload, seal).await?;
         let sealed = signed.sealed.clone();
         if payload.reading().is_some() || payload.bundle().is_some() {
-            account.remember(&self.poster).await?;
+            account.remember(&self.poster).await.map_err(|it| refusal(&it))?;
             return Ok(sealed);
         }
         let change = Change::store(account, &self.poster, signed).await;
@@ -161,7 +163,7 @@ impl SharedKey {
         let failed = match error.body().zip(error.result()) {
             Some((body, ChangeResult::Open)) => Some(FailedBody::Open(body)),
             Some((body, ChangeResult::Refused)) => Some(FailedBody::Refused(body)),
-            Some((_, ChangeResult::Applied)) | None => None,
+            _ => None,
         };
         if code == "late" && self.poster.node().outcome_timeout().is_none() {
             return LedgerError::Passing { cause, retry_after: None, body: failed };
@@ -180,6 +182,21 @@ fn local(error: &Error) -> LedgerError {
     LedgerError::refused(code, error.to_string())
 }
 
+/// The codes are those from which the market commands derive the next step.
+fn refusal(error: &Error) -> LedgerError {
+    let cause = error.cause().to_owned();
+    match error.kind() {
+        ErrorKind::Unreachable => LedgerError::passing(cause),
+        // Only the check of the funds knows where this account can get money.
+        ErrorKind::Refused => {
+            let advice = error.next_step().map(|next| format!("; {next}"));
+            let cause = cause + &advice.unwrap_or_default();
+            LedgerError::refused("insufficient", cause)
+        }
+        _ => LedgerError::refused("client", cause),
+    }
+}
+
 impl SealGuard for SharedKey {
     fn guard<'a>(
         &'a self,
@@ -187,14 +204,14 @@ impl SealGuard for SharedKey {
         seal: LedgerFuture<'a, SealedBody>,
     ) -> LedgerFuture<'a, SealedBody> {
         Box::pin(async move {
-            self.funds.check(payload).await?;
+            self.funds.check(payload).await.map_err(|it| refusal(&it))?;
             let KeyState { account, is_shared } = &mut *self.state.lock().await;
             if *is_shared {
-                self.lock(account).await?;
+                self.lock(account).await.map_err(|it| refusal(&it))?;
             }
             let sealed = self.seal(account, payload, seal).await;
             if *is_shared {
-                account.unlock()?;
+                account.unlock().map_err(|it| refusal(&it))?;
             }
             sealed
         })
@@ -216,22 +233,5 @@ impl SealGuard for SharedKey {
             self.changes().retain(|(id, _)| *id != body);
             Ok(applied.commit)
         }))
-    }
-}
-
-impl From<Error> for LedgerError {
-    /// The codes are those from which the market commands derive the next step.
-    fn from(failure: Error) -> Self {
-        let cause = failure.cause().to_owned();
-        match failure.kind() {
-            ErrorKind::Unreachable => Self::passing(cause),
-            // Only the check of the funds knows where this account can get money.
-            ErrorKind::Refused => {
-                let advice = failure.next_step().map(|next| format!("; {next}"));
-                let cause = cause + &advice.unwrap_or_default();
-                Self::refused("insufficient", cause)
-            }
-            _ => Self::refused("client", cause),
-        }
     }
 }

@@ -33,7 +33,10 @@ use weft_core::{
 };
 use weft_delivery::{Origin, Verdict};
 use weft_keys::{Location, account_file::keys_folder};
-use weft_text::format::{date, hex};
+use weft_text::{
+    argument::{AGAIN, is_command_line},
+    format::{date, hex},
+};
 
 use super::{
     change::Change,
@@ -44,7 +47,6 @@ use super::{
 use crate::{
     ChangeResult, Error, ErrorKind,
     account::{Account, default_key_file},
-    argument::{AGAIN, is_command_line},
     clock::now_ms,
 };
 

@@ -611,7 +611,7 @@ impl From<&Error> for SiteProblem {
             ErrorKind::Refused if error.code() == Some(ROLE_CODE) => (403, ROLE_CODE),
             ErrorKind::Refused | ErrorKind::NotProven => (409, "refused"),
             ErrorKind::Unreachable => (503, "unavailable"),
-            ErrorKind::Failed => (500, "failed"),
+            _ => (500, "failed"),
         };
         Self {
             status,

@@ -12,14 +12,14 @@ use std::{
 };
 
 use data_encoding::HEXLOWER;
-use weft_api::{Authorities, GatewayClient, guard_url};
+use weft_api::{AbsentSite, Authorities, GatewayClient, guard_url};
 use weft_keys::account_file::user_folder;
 use weft_registry::RunFile;
+use weft_text::argument::DEVICES;
 
 use super::{SiteClient, api::SiteStatus, code::fingerprint};
 use crate::{
     Error, ErrorKind,
-    argument::DEVICES,
     devices::{
         names::{REGISTRY, nearby_registry},
         registry::running,
@@ -203,6 +203,20 @@ pub fn unusable_site() -> Option<Error> {
     })
 }
 
+/// Explains an unreachable default node, as the [`SiteFinder`](weft_api::SiteFinder) of a client.
+pub fn absent_site() -> Option<AbsentSite> {
+    if !is_wanted() {
+        return None;
+    }
+    let Some(error) = unusable_site() else { return moved_site_advice().map(AbsentSite::Moved) };
+    let cause = error.cause().to_owned();
+    let next = error.next_step().unwrap_or_default().to_owned();
+    Some(match error.kind() {
+        ErrorKind::Usage => AbsentSite::Closed { cause, next },
+        _ => AbsentSite::Stopped { cause, next },
+    })
+}
+
 /// The refusal of an unselected new registry, whose devices the user's site would never admit. It
 /// applies to a stopped site too, which may be starting. [`contexts::VARIABLE`] turns it off.
 pub(crate) fn registry_conflict() -> Option<Error> {
@@ -269,7 +283,7 @@ fn read_login(path: &Path) -> io::Result<String> {
 }
 
 /// Whether this process looks for a site.
-pub(crate) fn is_wanted() -> bool {
+fn is_wanted() -> bool {
     let has_node = env::var_os("WEFT_NODE").is_some_and(|node| !node.is_empty());
     let has_gateway_here = || running::url_of(nearby_registry()).is_some();
     !IS_OFF.load(Ordering::Relaxed)

@@ -32,7 +32,3 @@ pub const LOGIN_PREFIX: &str = "login_";
 pub(crate) const UNREACHABLE_STEP: &str = "run `weft doctor` on its machine, with sudo for a \
     service; after a new address or a renewal of its secrets, run `weft login` again, because a \
     login needs the authority that it has saved";
-
-/// The refusal of the buyers' port, which no token changes.
-pub const ONLY_PURCHASES: &str =
-    "this port of the site serves only purchases; its market page is /market";

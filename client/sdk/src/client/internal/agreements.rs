@@ -10,7 +10,7 @@ use weft_core::{
     time::Time,
     units::Amount,
 };
-use weft_text::format::missing_text;
+use weft_text::{argument::parse_required, format::missing_text};
 
 use super::Internal;
 use crate::{
@@ -26,7 +26,6 @@ use crate::{
         stored_steps::{self, Stored},
         summary::list,
     },
-    argument::parse_required,
     client::post::PostState,
     devices::Session,
     session::{

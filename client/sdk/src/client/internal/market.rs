@@ -10,9 +10,9 @@ use weft_core::{
     units::Amount,
 };
 use weft_market::bill::Month;
-use weft_text::ids::ShortId;
-use weft_trade::drive::SellerTerms;
+use weft_text::{argument::DIRECTORY, ids::ShortId};
 use weft_trade::{
+    drive::SellerTerms,
     post, sample,
     sell::{ClaimResult, claim, close},
 };
@@ -20,7 +20,6 @@ use weft_trade::{
 use super::Internal;
 use crate::{
     Bill, Error, ErrorKind, Sale, SellOptions,
-    argument::DIRECTORY,
     devices::for_each,
     ids::IdKind,
     market::{

@@ -24,7 +24,9 @@ use std::sync::OnceLock;
 
 use weft_api::{DEFAULT_NODES, NodeClient};
 
-use crate::{Client, Error, Settings, advertise::saved_host, devices::registry::RegistryAccess};
+use crate::{
+    Client, Error, Settings, advertise::saved_host, devices::registry::RegistryAccess, site::finder,
+};
 
 /// Asks a person a question. An error ends the call before anything is signed.
 pub type Consent = fn(&str) -> Result<(), Error>;
@@ -62,6 +64,7 @@ impl Client {
     #[doc(hidden)]
     pub fn of_gateway(mut settings: Settings) -> Result<Self, Error> {
         settings.advertise = saved_host()?;
-        Ok(Self::with_node(settings, NodeClient::new(DEFAULT_NODES)?))
+        let node = NodeClient::new(DEFAULT_NODES)?.with_site_finder(finder::absent_site);
+        Ok(Self::with_node(settings, node))
     }
 }

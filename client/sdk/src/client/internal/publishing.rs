@@ -6,12 +6,12 @@
 
 use weft_api::{FinalReading, TimeQuery};
 use weft_registry::DeviceName;
+use weft_text::argument::PUBLIC;
 
 use super::Internal;
 use crate::{
     Error,
     account::address_of,
-    argument::PUBLIC,
     query::{is_sealed, retry},
 };
 

@@ -11,10 +11,10 @@ use weft_report::ReportOptions;
 use weft_text::parse::wildcard_filter;
 
 use super::Internal;
+
 pub use crate::counts::report::{PendingReport, ReportFile};
 use crate::{
     Error, ErrorKind, Notes, ReadOptions, VerifiedRange,
-    argument::{SINCE, parse_positional},
     counts::{StampSource, download, report},
     files::committee_file,
     private::SharedPlace,
@@ -25,6 +25,7 @@ use crate::{
         rows::SiteRow,
     },
 };
+use weft_text::argument::{SINCE, parse_positional};
 
 /// Longest wait for a certified state while the owner of a stream is away, and may have been the
 /// only validator. A ledger at rest commits three times in 8 s.

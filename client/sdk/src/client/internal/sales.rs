@@ -6,16 +6,17 @@ use weft_api::{ListedOffer, StreamFilter};
 use weft_text::format::quote;
 
 use super::Internal;
+
 pub use crate::site::sales::{EndedSales, ListedSale, SaleTerms, SoldStream};
 use crate::{
     Error, ErrorKind, OfferSearch,
-    argument::KEY,
     market::{offers, payments_file::PaidTicks},
     site::{
         OWNER_KEY, SiteClient,
         sales::{ConfirmedSales, device_of},
     },
 };
+use weft_text::argument::KEY;
 
 impl Internal<'_> {
     /// Stores a sale, and waits for a limited time until the site serves its offers.

@@ -2,38 +2,39 @@
 //!
 //! Each is one request.
 
-use std::fs;
-use std::path::Path;
-use std::pin::pin;
-use std::time::Duration;
+use std::{fs, path::Path, pin::pin, time::Duration};
 
 use serde::de::DeserializeOwned;
 use serde_json::json;
 use tokio::time::timeout;
-use weft_api::StreamPattern;
-use weft_api::network::NodeClocks;
-use weft_core::codec::Decode as _;
-use weft_core::keys::PublicKey;
-use weft_core::time::Time;
-use weft_text::files::replace_file;
-use weft_text::labels;
-use weft_text::parse::{parse_expiry, parse_grant_start};
+use weft_api::{StreamPattern, network::NodeClocks};
+use weft_core::{codec::Decode as _, keys::PublicKey, time::Time};
+use weft_text::{
+    argument::parse_optional,
+    files::replace_file,
+    labels,
+    parse::{parse_expiry, parse_grant_start},
+};
 
 use super::Internal;
-use crate::account::default_key_file;
-use crate::argument::parse_optional;
-use crate::files::contexts::{Context, Contexts};
-use crate::site::api::{
-    Changed, CodeRequest, CopyChoice, Departure, EndedShares, IssuedCode, IssuedToken, LinkRequest,
-    ListedLogin, ListedPartner, ListedShare, ListedToken, LoginRequest, MemberChange, NamedPorts,
-    NewLink, NewLogin, ShareRequest, SiteStatus, ambiguous_name,
+use crate::{
+    Error, ErrorKind, NewGrant,
+    account::default_key_file,
+    files::contexts::{Context, Contexts},
+    site::{
+        OWNER_KEY, SiteClient,
+        api::{
+            Changed, CodeRequest, CopyChoice, Departure, EndedShares, IssuedCode, IssuedToken,
+            LinkRequest, ListedLogin, ListedPartner, ListedShare, ListedToken, LoginRequest,
+            MemberChange, NamedPorts, NewLink, NewLogin, ShareRequest, SiteStatus, ambiguous_name,
+        },
+        code::SiteCode,
+        credentials::{CredentialKind, EndedCredential, ListedCredential, LoginRole},
+        finder,
+        rights::DeviceRights,
+        stamps::{ExportedStamp, NewAuthority, StampStatus},
+    },
 };
-use crate::site::code::SiteCode;
-use crate::site::credentials::{CredentialKind, EndedCredential, ListedCredential, LoginRole};
-use crate::site::rights::DeviceRights;
-use crate::site::stamps::{ExportedStamp, NewAuthority, StampStatus};
-use crate::site::{OWNER_KEY, SiteClient, finder};
-use crate::{Error, ErrorKind, NewGrant};
 
 pub use crate::site::api::SiteReading;
 

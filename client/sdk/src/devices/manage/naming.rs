@@ -16,11 +16,11 @@ use weft_core::{
     tx::{DeviceClaim, GrantIssuance, GrantUpdate, Payload},
 };
 use weft_registry::{Claim, DeviceName};
+use weft_text::argument::{DEVICES, KEY, SIGNED_BY};
 
 use super::{Manager, update::single_use_key};
 use crate::{
     ChangeResult, Error, ErrorKind,
-    argument::{DEVICES, KEY, SIGNED_BY},
     devices::{Ledger, Session, registry::RegistryAccess},
     private::lookup,
     session::{change::Collisions, once::track},

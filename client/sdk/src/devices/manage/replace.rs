@@ -10,6 +10,7 @@ use weft_core::{
     tx::DeviceOperation,
 };
 use weft_registry::{Claim, DeviceChange, DeviceName, Token};
+use weft_text::argument::{DEVICES, NEW_KEY};
 
 use super::{
     ChangedDevice, DeviceToken, Manager,
@@ -19,7 +20,6 @@ use super::{
 use crate::{
     Error,
     account::Account,
-    argument::{DEVICES, NEW_KEY},
     devices::{Ledger, Session, private::no_randomness},
 };
 

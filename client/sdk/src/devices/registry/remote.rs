@@ -12,13 +12,10 @@ use weft_core::{address::Address, message::PeerAddress};
 use weft_registry::{
     ChangeError, DeviceName, DevicePage, DeviceRecord, OperatorToken, QuotaRequest,
 };
+use weft_text::argument::{DEVICES, OPERATOR_TOKEN};
 
 use super::{Request, refusal, running};
-use crate::{
-    Error, ErrorKind, Settings,
-    argument::{DEVICES, OPERATOR_TOKEN},
-    files::contexts,
-};
+use crate::{Error, ErrorKind, Settings, files::contexts};
 
 /// Scheme by which the user accepts plain HTTP to another host.
 pub(crate) const INSECURE: &str = "http+insecure://";

@@ -10,11 +10,11 @@ use std::{
 };
 
 use weft_registry::{ACCOUNT_FILE, RunFile, Token, URL_FILE};
+use weft_text::argument::DEVICES;
 
 use crate::{
     Error, Notes,
     account::default_key_file,
-    argument::DEVICES,
     devices::names::{REGISTRY, is_in_use, nearby_registry},
 };
 

@@ -20,9 +20,12 @@ use weft_market::{
     subscription::{Action, BudgetMonth, Funds, Planner, STREAMS_MAX, TaskEnd},
 };
 use weft_readings::BuyerEndpoint;
-use weft_text::{files::beside, format::date};
-use weft_trade::drive::GroupCommitWriter;
-use weft_trade::{HttpLedger, MarketError};
+use weft_text::{
+    argument::{BUDGET, SELLER, SINCE, parse_positional},
+    files::beside,
+    format::date,
+};
+use weft_trade::{HttpLedger, MarketError, drive::GroupCommitWriter};
 
 use super::{
     DeliveredChunk, SubscribeOptions,
@@ -32,7 +35,6 @@ use super::{
 };
 use crate::{
     Error, ErrorKind, Notes, addresses,
-    argument::{BUDGET, SELLER, SINCE, parse_positional},
     devices::resolver,
     market::{
         SPENDING_LIMIT, awaited_chunks::AwaitedMark, context::MarketContext, restores,

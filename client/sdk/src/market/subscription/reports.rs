@@ -16,13 +16,12 @@ use weft_market::{
     purchase::Repeat,
     subscription::{Funds, Notice, OfferTerms, STREAMS_MAX, SubscriptionTerms},
 };
-use weft_text::format::{date, grouped};
-
-use crate::{
-    Notes,
+use weft_text::{
     argument::{BUDGET, MAX_PRICE, PER},
-    market::gap_notes::GapNote,
+    format::{date, grouped},
 };
+
+use crate::{Notes, market::gap_notes::GapNote};
 
 /// Time in which a cause is reported once, although it concerns many streams.
 const QUIET_TIME: Duration = Duration::from_secs(60);
