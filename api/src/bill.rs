@@ -6,6 +6,7 @@ use super::{content::foreign, text};
 
 /// The purchases and the sales of a market directory.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[non_exhaustive]
 pub struct Bill {
     /// The name of the base unit, if the node states one.
@@ -18,6 +19,7 @@ pub struct Bill {
 
 /// The direction of a trade.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum BillSide {
     /// The own account has paid.
@@ -29,6 +31,7 @@ pub enum BillSide {
 
 /// The trade of one month with one partner, of one stream at one price. Amounts are in base units.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[non_exhaustive]
 pub struct BillRow {
     /// The month of the delivery in UTC, such as `2027-01`. `None` if an earlier version or another
@@ -48,21 +51,27 @@ pub struct BillRow {
     pub unit: String,
     /// The number of paid units.
     #[serde(with = "text")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub quantity: u64,
     /// The price of one unit.
     #[serde(with = "text")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub unit_price: u64,
     /// The quantity times the unit price.
     #[serde(with = "text")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub amount: u128,
     /// The part of the amount for which no readings have arrived. Only a buyer knows it.
     #[serde(with = "text")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub undelivered: u128,
     /// The part of the amount that has returned to the buyer, because nobody claimed it in time.
     #[serde(with = "text")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub lapsed: u128,
     /// The part of the amount whose claim is still to come, or was pruned before this side saw it.
     #[serde(with = "text")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub unconfirmed: u128,
 }
 

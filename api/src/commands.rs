@@ -50,6 +50,7 @@ pub struct Challenge {
 
 /// The signed content of a request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct CommandRequest {
@@ -57,6 +58,7 @@ pub struct CommandRequest {
     pub challenge: String,
     /// The id of the first key of the account, which is its address on each network.
     #[serde(with = "text")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub account: KeyId,
     /// The operation.
     pub query: CommandQuery,
@@ -64,6 +66,7 @@ pub struct CommandRequest {
 
 /// The operation of a request. A device is named by its address, or by its name at the gateway.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 #[non_exhaustive]
 pub enum CommandQuery {
@@ -85,12 +88,14 @@ pub enum CommandQuery {
     Token {
         /// A Grant of the account.
         #[serde(with = "text")]
+        #[cfg_attr(feature = "openapi", schema(value_type = String))]
         grant: BodyId,
     },
 }
 
 /// A command for a device.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct Command {
@@ -117,6 +122,7 @@ pub struct SignedCommandRequest {
 
 /// The result of a command.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum CommandResult {
@@ -138,6 +144,7 @@ pub enum CommandResult {
 
 /// The result of a command, with its details.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[non_exhaustive]
 pub struct CommandReport {
     /// The id of the command.

@@ -39,23 +39,28 @@ use crate::{
 
 /// Request of `POST /partners`.
 #[derive(Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub(crate) struct JoinRequest {
+    /// The secret inside the ticket.
     pub(crate) secret: String,
     pub(crate) card: JoinCard,
 }
 
 /// Has the signed card inside, because released sites allow a further field only here.
 #[derive(Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct JoinCard {
     #[serde(flatten)]
     pub(crate) facts: SiteCard,
     #[serde(default)]
+    #[cfg_attr(test, schema(value_type = Option<Object>))]
     pub(crate) signed: Option<SignedCard>,
 }
 
 /// Answer of `POST /partners`.
 #[derive(Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct Welcome {
     /// Name of the inviting site.
     pub(crate) name: String,
@@ -73,8 +78,10 @@ pub(crate) struct Welcome {
 }
 
 #[derive(Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct WelcomeLink {
     pub(crate) serial: u32,
+    #[cfg_attr(test, schema(value_type = Object))]
     pub(crate) validators: Validators,
 }
 

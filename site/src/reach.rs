@@ -28,12 +28,14 @@ const URL_TIME: Duration = Duration::from_secs(4);
 
 /// Answer of `POST /reach-checks`.
 #[derive(Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct ReachReport {
     pub ports: Vec<ReachFinding>,
     pub certificates: Vec<ReachFinding>,
 }
 
 #[derive(Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct ReachFinding {
     pub detail: String,
     /// The next step, if the finding needs the owner.

@@ -30,11 +30,15 @@ use crate::{
 
 /// The members are the options of `weft proof`.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub(crate) struct ReportRequest {
     pub(crate) stream: String,
+    /// A measurement time, or a span such as `30d`.
     pub(crate) since: Option<String>,
+    /// A measurement time, exclusive.
     pub(crate) until: Option<String>,
+    /// The ledger time that ends the proof.
     pub(crate) cut_off: Option<String>,
     pub(crate) zone: Option<String>,
     pub(crate) field: Option<String>,
@@ -44,16 +48,22 @@ pub(crate) struct ReportRequest {
     pub(crate) unit: Option<String>,
     pub(crate) min: Option<f64>,
     pub(crate) max: Option<f64>,
+    /// The longest excursion that is excused, such as `20m`.
     pub(crate) tolerance: Option<String>,
+    /// A span such as `30m`.
     pub(crate) max_gap: Option<String>,
     pub(crate) title: Option<String>,
 }
 
 #[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct MadeReport {
     /// A name for the file.
     pub(crate) name: String,
+    /// What the file reveals. Its author must see them.
     pub(crate) notes: Vec<String>,
+    /// As `weft verify --json`.
+    #[cfg_attr(test, schema(value_type = Object))]
     pub(crate) report: Report,
     pub(crate) html: String,
 }

@@ -24,6 +24,7 @@ pub const NOTE: &str = "note";
 
 /// A record of who did what. Kinds and actions are words, so that later releases can add some.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = JournalEntry))]
 pub struct Entry {
     /// Together with `time`, tells a repeat from a new entry.
     pub id: String,
@@ -52,6 +53,7 @@ pub struct Entry {
 
 /// A file that a note refers to, such as a certificate. The journal does not have its content.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct FileDigest {
     pub name: String,
     /// In lower-case hexadecimal.

@@ -271,6 +271,7 @@ impl CommandChange {
 
 /// Change of a [`Quota`]. A limit without a value stays as it is.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields, default)]
 pub struct QuotaChange {
     /// Maximum messages.

@@ -53,6 +53,7 @@ pub struct DeviceCommands {
 
 /// Name of a command: levels of letters, digits and `._-:`, separated by `/`. Grants cover names.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(try_from = "String")]
 pub struct CommandName(String);
 

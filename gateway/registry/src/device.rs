@@ -17,6 +17,7 @@ pub const NAME_BYTES_MAX: usize = names::NAME_BYTES_MAX;
 /// Device name: 1 to 48 characters of `A-Z a-z 0-9 . _ - : @`, which allows serial numbers, MAC
 /// addresses, UUIDs and mail addresses.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(value_type = String))]
 #[serde(try_from = "String", into = "String")]
 pub struct DeviceName(Arc<str>);
 
@@ -94,6 +95,7 @@ impl Device {
 
 /// Quota of a device between two midnights (UTC).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields, default)]
 pub struct Quota {
     /// Maximum messages. Default 1,000,000: 115 in ten seconds, which fits one Telegraf agent.

@@ -36,6 +36,7 @@ pub struct Inputs {
 
 /// How the gateway reads and answers the messages of one device.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields, default)]
 #[non_exhaustive]
 pub struct InputSettings {
@@ -43,12 +44,15 @@ pub struct InputSettings {
     pub time_field: Option<String>,
     /// Time zone of times without an offset.
     #[serde(serialize_with = "write_zone", deserialize_with = "read_zone")]
+    #[cfg_attr(feature = "openapi", schema(value_type = Option<String>, default = json!(null)))]
     pub zone: Option<TimeZone>,
     /// Body of the HTTP or CoAP response, in place of the delivery receipt.
     pub reply: Option<String>,
     /// Rules that map topics to streams. The first matching rule applies.
+    #[cfg_attr(feature = "openapi", schema(value_type = Vec<String>))]
     pub topics: Vec<TopicRule>,
     /// Topics whose messages are acknowledged, but not stored.
+    #[cfg_attr(feature = "openapi", schema(value_type = Vec<String>))]
     pub ignore: Vec<TopicPattern>,
     /// Whether the readings never wait for a bundle. Written only if set, for older programs.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -82,6 +86,7 @@ pub struct InputSettings {
 
 /// The messages of a device that MQTT retains for later subscribers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum RetainMode {

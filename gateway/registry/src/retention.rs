@@ -48,6 +48,7 @@ pub struct Retention {
 
 /// A span of time whose readings are erased.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ErasedSpan {
     /// The stream, as `DEVICE/STREAM`; `None` for all streams of the device.

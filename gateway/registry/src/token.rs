@@ -22,6 +22,7 @@ const TOKEN_TEXT_MAX: usize = 256;
 
 /// Secret token of a device: 40 hexadecimal digits. Shown once and never stored.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(try_from = "String")]
 pub struct Token(String);
 

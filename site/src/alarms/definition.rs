@@ -25,12 +25,14 @@ const PAUSE_MAX_DAYS: u64 = 90;
 
 /// Request of `POST /alarms`.
 #[derive(Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct NewRule {
     pub rule: Definition,
-    /// As in [`RuleChange`]. A new rule without them sends to all general receivers.
+    /// As in [`RuleChange`]. A new rule without them sends to all general receivers. At most 8.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub receivers: Option<Vec<Receiver>>,
+    /// Whether the rule sends its alarms to nobody.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub quiet: bool,
     /// Whether the rule may take the place of one with the same name, which keeps all that the
@@ -43,6 +45,7 @@ pub struct NewRule {
 
 /// Request of `PATCH /alarms/{name}`. Each absent member stays as it is, also inside `rule`.
 #[derive(Default, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(default, deny_unknown_fields)]
 pub struct RuleChange {
     pub rule: Option<Definition>,
@@ -65,8 +68,10 @@ pub struct RuleChange {
 
 /// The reminders of open incidents that nobody has acknowledged.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ListedReminders {
+    /// At least 10,000, or 0 for no reminders.
     pub every_ms: u64,
     /// The names of the receivers that get them besides those of the rule.
     #[serde(default)]
@@ -75,13 +80,16 @@ pub struct ListedReminders {
 
 /// Request of `POST /alarms/{name}/pause`.
 #[derive(Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Pause {
+    /// From 1 ms to 90 days.
     pub for_ms: u64,
 }
 
 /// Request of `POST /forgotten-sensors`.
 #[derive(Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct SensorSelection {
     /// A stream or a pattern.
@@ -92,19 +100,23 @@ pub struct SensorSelection {
 
 /// The series of a rule, and the conditions of their alarms.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = AlarmRule))]
 #[serde(deny_unknown_fields)]
 pub struct Definition {
     pub name: String,
+    /// A stream of the site, or a pattern.
     pub stream: String,
     #[serde(default)]
     pub tags: Tags,
     #[serde(default)]
     pub fields: Vec<String>,
+    /// Needs a limit, a state or a silence.
     pub when: Rules,
 }
 
 /// A rule with its present state.
 #[derive(Debug, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct ListedRule {
     pub rule: Definition,
     /// The first open alarms, of `open_count`.
@@ -128,15 +140,18 @@ pub struct ListedRule {
 
 /// An open alarm. A site of an earlier release has no incidents.
 #[derive(Debug, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct ListedAlarm {
     #[serde(flatten)]
     pub alarm: OpenAlarm,
     pub incident: Option<u64>,
+    /// `None` for an alarm that a release without incidents has raised.
     pub start: Option<u64>,
     pub acknowledged_by: Option<String>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct ListedReceiver {
     /// The name of a named receiver. Otherwise the kind, with the e-mail address or the server.
     pub name: String,

@@ -39,6 +39,7 @@ const CAUSE_CHARS_MAX: usize = 300;
 
 /// An address, and the server that takes e-mail for it. Has no debug output.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Mailbox {
     pub to: String,

@@ -48,10 +48,12 @@ const RETRY_AFTER_MAX: Duration = Duration::from_secs(3_600);
 
 /// Has no debug output, because of its secrets.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(tag = "kind", rename_all = "snake_case", deny_unknown_fields)]
 pub enum Receiver {
     Webhook {
         url: String,
+        /// `whsec_` and Base64.
         secret: Option<String>,
     },
     Slack {
@@ -72,6 +74,7 @@ pub enum Receiver {
 
 /// The member `kind` of a receiver.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum ReceiverKind {
     Webhook,

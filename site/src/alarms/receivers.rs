@@ -38,6 +38,7 @@ const TEST_TIME: Duration = Duration::from_secs(90);
 
 /// Request of `POST /receivers`.
 #[derive(Clone, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct NewReceiver {
     pub name: String,
@@ -56,6 +57,7 @@ pub struct NewReceiver {
 
 /// A named receiver with its present state, and without secrets.
 #[derive(Debug, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct NamedReceiver {
     pub name: String,
     pub kind: ReceiverKind,

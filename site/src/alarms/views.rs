@@ -15,7 +15,9 @@ const ALARMS_MAX: usize = 12;
 const RULES_MAX: usize = 100;
 
 #[derive(Default, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct OpenAlarms {
+    /// At most 12, the most urgent first.
     first: Vec<AlarmWithConditions>,
     count: usize,
     /// The devices of all open alarms.
@@ -27,6 +29,7 @@ pub(crate) struct OpenAlarms {
 }
 
 #[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct AlarmWithConditions {
     #[serde(flatten)]
     listed: ListedAlarm,
@@ -42,6 +45,7 @@ struct AlarmWithConditions {
 
 /// The range of a series that raises no alarm.
 #[derive(Default, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct Limits {
     min: Option<f64>,
     max: Option<f64>,

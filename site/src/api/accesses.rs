@@ -21,6 +21,7 @@ use crate::{readings::failure, site::Site};
 const ACCESSES_MAX: u64 = 100;
 
 #[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct ListedAccess {
     time: u64,
     by: Party,
@@ -30,6 +31,7 @@ pub(super) struct ListedAccess {
 }
 
 #[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(tag = "kind", rename_all = "snake_case")]
 enum Party {
     Owner,
@@ -39,6 +41,7 @@ enum Party {
 }
 
 #[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct SentCommand {
     name: String,
     value: Option<String>,

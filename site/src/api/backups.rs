@@ -33,11 +33,16 @@ struct BodyWriter(mpsc::Sender<io::Result<Vec<u8>>>);
 
 /// Query of `GET /backup`. Other parameters are ignored, as in earlier releases.
 #[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 pub(super) struct DownloadParams {
+    /// A site with a backup key refuses a request without it.
+    #[cfg_attr(test, param(inline))]
     accept: Option<Format>,
     /// A second key that opens the file, with which the caller checks its copy.
+    #[cfg_attr(test, param(value_type = Option<String>))]
     check_key: Option<PublicBackupKey>,
     #[serde(default)]
+    #[cfg_attr(test, param(inline))]
     erased: Erased,
     /// Whether a site without a backup key may send plain text.
     #[serde(default)]
@@ -45,6 +50,7 @@ pub(super) struct DownloadParams {
 }
 
 #[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "lowercase")]
 enum Format {
     Age,
@@ -52,8 +58,10 @@ enum Format {
 
 /// Answer of `POST /backup-keys`.
 #[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct GeneratedKey {
     key: PublicBackupKey,
+    /// The text of the key file, with the secret.
     file: String,
 }
 

@@ -13,8 +13,10 @@ use super::Answer;
 use crate::site::Site;
 
 #[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 #[serde(deny_unknown_fields)]
 pub(super) struct BillParams {
+    /// Only this month in UTC, such as `2027-01`.
     month: Option<String>,
 }
 

@@ -32,21 +32,30 @@ const TIMEOUT_MAX_MS: u64 = 120_000;
 
 /// Request of `POST /payments`.
 #[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub(super) struct NewPayment {
+    /// 1 to 64 bytes: the id of `--once`.
     id: String,
+    /// The address of the receiver.
     to: String,
+    /// In base units.
     amount: GivenAmount,
+    /// Public, and at most 64 bytes.
     #[serde(default)]
     reference: String,
+    /// Answers a refusal with the code `unconfirmed`.
     #[serde(default)]
     confirm_unpaid: bool,
+    /// 20,000 by default, and at most 120,000.
     timeout_ms: Option<u64>,
 }
 
 /// Answer of `POST /payments`.
 #[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct Paid {
+    /// The id of the transaction.
     id: String,
     body: String,
     sequence: u64,
@@ -54,10 +63,12 @@ pub(super) struct Paid {
     from: String,
     to: String,
     amount: String,
+    /// Whether an earlier call has signed the payment.
     repeat: bool,
 }
 
 #[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 pub(super) struct CallId {
     id: String,
 }

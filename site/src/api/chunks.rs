@@ -18,6 +18,7 @@ use super::Answer;
 use crate::{readings::failure, site::Site};
 
 #[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct StreamList {
     /// The account that posts the batches.
     issuer: String,
@@ -25,6 +26,7 @@ pub(super) struct StreamList {
 }
 
 #[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct ChunkedStream {
     name: String,
     /// The id of the first key of the device.
@@ -35,6 +37,7 @@ struct ChunkedStream {
 }
 
 #[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 #[serde(deny_unknown_fields)]
 pub(super) struct ChunkParams {
     stream: String,

@@ -14,6 +14,7 @@ use super::{Answer, JsonBody};
 use crate::site::Site;
 
 #[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub(super) struct Confirmation {
     /// The present time, as the owner knows it, in ms.

@@ -29,9 +29,12 @@ const NODES_MAX: usize = 256;
 
 /// Answer of `GET /committee`.
 #[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct CommitteeState {
     validators: Vec<ListedValidator>,
+    /// The weight that may fail, by the size of the committee.
     tolerates: u64,
+    /// The weight that may still fail; `None` without a connected quorum.
     tolerates_now: Option<u64>,
     by_size: String,
     /// The validators that do not sign, and the pairs that are not connected.
@@ -42,7 +45,9 @@ pub(super) struct CommitteeState {
 }
 
 #[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct ListedValidator {
+    /// The name of its site, or the first digits of its id.
     name: String,
     node: String,
     weight: u64,
@@ -52,6 +57,7 @@ struct ListedValidator {
 }
 
 #[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct ListedProposal {
     id: String,
     #[serde(flatten)]
@@ -62,6 +68,7 @@ struct ListedProposal {
 
 /// Answer of `POST /proposals/{id}/approvals`.
 #[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct ApprovalState {
     /// The given and the missing approvals; `None` once the proposal has all.
     approvals: Option<String>,

@@ -25,6 +25,7 @@ use crate::{access::caller::LoggedIn, credentials, owner::claims::ClaimLock, sig
 
 /// Request of `PATCH /devices/{name}`: an object with one member.
 #[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub(super) enum DeviceUpdate {
     Enabled(bool),
@@ -33,6 +34,7 @@ pub(super) enum DeviceUpdate {
     /// Erases readings for good.
     Erase(ErasedSpan),
     /// Defines each command, or removes it with `None`.
+    #[cfg_attr(test, schema(value_type = Object))]
     Commands(BTreeMap<CommandName, Option<CommandDefinition>>),
 }
 

@@ -43,6 +43,7 @@ use crate::{
 const LEDGER_PARAMETERS: [&str; 4] = ["long", "issuer", "owner", "caller"];
 
 #[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 #[serde(deny_unknown_fields)]
 pub(super) struct ChartParams {
     stream: String,
@@ -53,8 +54,10 @@ pub(super) struct ChartParams {
 }
 
 #[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 #[serde(deny_unknown_fields)]
 pub(super) struct ExportParams {
+    #[cfg_attr(test, param(inline))]
     format: Format,
     stream: Option<String>,
     since: Option<u64>,
@@ -64,6 +67,7 @@ pub(super) struct ExportParams {
 }
 
 #[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "lowercase")]
 enum Format {
     Csv,

@@ -48,6 +48,7 @@ use crate::{
 const REPLY_TIME: Duration = Duration::from_secs(1);
 
 #[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct GuestValues {
     streams: Vec<NewestReading>,
     states: BTreeMap<String, SwitchState>,

@@ -20,6 +20,7 @@ use crate::{imports, site::Site};
 const _: () = assert!(PIECE_BYTES_MAX <= BODY_BYTES_MAX);
 
 #[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 #[serde(deny_unknown_fields)]
 pub(super) struct PieceParams {
     offset: u64,

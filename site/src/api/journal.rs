@@ -31,17 +31,23 @@ use crate::{
 };
 
 #[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 #[serde(deny_unknown_fields)]
 pub(super) struct JournalParams {
+    /// The earliest time, such as `2027-01-04` or `7d`.
     since: Option<String>,
+    /// The end of the times, exclusive.
     until: Option<String>,
-    /// For `since` and `until`, and for the times of a CSV file.
+    /// For `since` and `until`, and for the times of a CSV file. The default is the zone of the
+    /// site.
     zone: Option<String>,
+    /// Only the entries about this device.
     device: Option<String>,
     /// Kinds, separated by commas.
     kind: Option<String>,
     /// The `next` of the page before.
     before: Option<u64>,
+    /// 100 by default, and at most 1,000. The entries of one millisecond stay together.
     #[serde(default)]
     limit: usize,
     /// Whether a CSV file ends with the mark of a complete export.

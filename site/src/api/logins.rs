@@ -34,6 +34,7 @@ use crate::{
 const CODE_MS_MAX: u64 = 366 * 86_400_000;
 
 #[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 #[serde(deny_unknown_fields)]
 pub(super) struct EndParams {
     /// Whether the credentials that the login has created stay valid.

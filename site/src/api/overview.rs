@@ -53,6 +53,7 @@ pub(super) const SENSOR_STREAMS_MAX: usize = 300;
 const LISTED_STREAMS_MAX: usize = 5_000;
 
 #[derive(Default, Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 #[serde(deny_unknown_fields, default)]
 pub(super) struct Selection {
     /// A part of the name, in any case.
@@ -74,16 +75,19 @@ struct Summarizer<'a> {
 }
 
 #[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct Overview {
     devices: Vec<DeviceSummary>,
     /// Number of the devices that match the filter, on all pages.
     total: usize,
+    /// The value of `after` for the next page.
     next: Option<String>,
     /// Of all devices.
     alarms: OpenAlarms,
 }
 
 #[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct DeviceDetails {
     #[serde(flatten)]
     summary: DeviceSummary,
@@ -91,10 +95,12 @@ pub(super) struct DeviceDetails {
     #[serde(skip_serializing_if = "Option::is_none")]
     sensor: Option<String>,
     alarms: OpenAlarms,
+    /// At most 100.
     rules: Vec<ListedRule>,
 }
 
 #[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct DeviceSummary {
     name: String,
     shown_name: Option<String>,

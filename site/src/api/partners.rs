@@ -41,6 +41,7 @@ use crate::{
 const TICKET_MS: u64 = 7 * 86_400_000;
 
 #[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 pub(super) struct RemoveParams {
     /// Whether this site leaves, so that the link can end although the other site validates.
     #[serde(default)]

@@ -49,6 +49,7 @@ const BEAT: Duration = Duration::from_secs(10);
 const FLUSH_TIME: Duration = Duration::from_secs(30);
 
 #[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 #[serde(deny_unknown_fields)]
 pub(super) struct FeedParams {
     stream: String,

@@ -33,6 +33,7 @@ const SELLER_POLL: Duration = Duration::from_millis(100);
 const NOTES_MAX: usize = 8;
 
 #[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 #[serde(deny_unknown_fields)]
 pub(super) struct EndParams {
     /// A name or a pattern.

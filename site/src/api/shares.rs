@@ -41,6 +41,7 @@ const ALL_DEVICES: &str = "*";
 const REVOCATION_TIME: Duration = Duration::from_secs(20);
 
 #[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 #[serde(deny_unknown_fields)]
 pub(super) struct EndParams {
     device: String,

@@ -21,8 +21,10 @@ use crate::{site::Site, stamps};
 
 /// Query of `GET /stamps/token`.
 #[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 #[serde(deny_unknown_fields)]
 pub(super) struct ExportParams {
+    /// Selects the first stamp from this time on. The default is the newest stamp.
     since: Option<u64>,
 }
 

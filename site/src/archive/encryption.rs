@@ -40,6 +40,7 @@ pub struct BackupKey(x25519::Identity);
 
 /// The public half of a [`BackupKey`]. Its text begins with `age1`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(value_type = String))]
 #[serde(try_from = "String", into = "String")]
 pub struct PublicBackupKey(x25519::Recipient);
 

@@ -66,6 +66,7 @@ const SEAL_TIME: Duration = Duration::from_secs(3);
 
 /// Treatment of erased readings that are still in the files.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum Erased {
     /// Removes them first, and writes no backup if that fails.
@@ -95,6 +96,7 @@ pub struct WrittenBackup {
 
 /// Request and answer of `POST /last-backup`.
 #[derive(Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub(crate) struct LastBackup {
     /// The time in the manifest.
@@ -103,6 +105,7 @@ pub(crate) struct LastBackup {
 
 /// Request of `POST /backup-key`.
 #[derive(Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct NewBackupKey {
     pub key: PublicBackupKey,
@@ -113,6 +116,7 @@ pub struct NewBackupKey {
 
 /// Answer of `GET /backups`, and of each change of key and schedule.
 #[derive(Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct BackupStatus {
     pub key: Option<PublicBackupKey>,
     pub schedule: Option<ListedSchedule>,

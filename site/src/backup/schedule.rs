@@ -36,15 +36,20 @@ const CLOCK_LEAD_MS: u64 = 24 * 3_600_000;
 
 /// Request of `POST /backup-schedule`.
 #[derive(Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct NewSchedule {
     /// An absolute path on the machine of the site.
+    #[cfg_attr(test, schema(value_type = String))]
     pub folder: PathBuf,
+    /// The number of backups to keep, from 1 to 1,000.
     pub keep: u16,
 }
 
 #[derive(Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct ListedSchedule {
+    #[cfg_attr(test, schema(value_type = String))]
     pub folder: PathBuf,
     pub keep: u16,
     /// The time of its newest backup; `None` until the first one for this folder and key.

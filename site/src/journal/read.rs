@@ -34,6 +34,7 @@ pub struct JournalQuery {
 
 /// Answer of `GET /journal`.
 #[derive(Debug, Default, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct JournalPage {
     /// The newest is first.
     pub entries: Vec<ListedEntry>,
@@ -42,6 +43,7 @@ pub struct JournalPage {
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct ListedEntry {
     #[serde(flatten)]
     pub entry: Entry,

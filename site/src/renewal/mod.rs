@@ -51,6 +51,7 @@ const NEEDS_PEOPLE: &str = "renewal_waits";
 
 /// The secrets that a renewal replaces in one step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = RenewalSecret))]
 #[serde(rename_all = "snake_case")]
 pub enum Secret {
     /// Before the owner's key, so that no reading passes while the owner cannot start its count.
@@ -93,6 +94,7 @@ struct Stages {
 
 /// Request of `POST /renewal` and of `POST /renewal/plan`.
 #[derive(Default, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = RenewalRequest))]
 #[serde(deny_unknown_fields, default)]
 pub struct Request {
     pub keep_authority: bool,
@@ -103,6 +105,7 @@ pub struct Request {
 
 /// Answer of `POST /renewal`, and request of `POST /renewal/confirmation`.
 #[derive(Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct CreatedKeys {
     pub id: String,
@@ -110,6 +113,7 @@ pub struct CreatedKeys {
 
 /// Answer of `GET /renewal`.
 #[derive(Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = RenewalProgress))]
 pub struct Progress {
     /// The confirmed secrets that are not renewed yet.
     pub open: Vec<Secret>,

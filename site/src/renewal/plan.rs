@@ -17,6 +17,7 @@ use crate::{restore::require_caught_up, site::Site, tls};
 
 /// Answer of `POST /renewal/plan`.
 #[derive(Default, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = RenewalPlan))]
 pub struct Plan {
     pub renews: Vec<Secret>,
     pub effects: Vec<String>,

@@ -20,6 +20,7 @@ const WORDS_MAX: usize = 16;
 ///
 /// Each property is optional, and comes from the most specific description that has it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields, default)]
 pub struct Description {
     /// A name or a pattern.
@@ -54,6 +55,7 @@ pub struct Description {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum ValueKind {
     Number,
@@ -66,6 +68,7 @@ pub type DescriptionPatch = serde_json::Map<String, serde_json::Value>;
 
 /// A value of the newest reading of a series, in the answer of `GET /values`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct ListedValue {
     pub stream: String,
     pub field: String,
@@ -83,6 +86,7 @@ pub struct ListedValue {
 
 /// Request and answer of `POST /time-zone`. `None` selects the zone of the site's machine.
 #[derive(Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct SiteZone {
     pub time_zone: Option<String>,

@@ -25,6 +25,7 @@ const OTHERS_SHOWN: usize = 2;
 
 /// The newest reading of a series.
 #[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct NewestReading {
     pub(crate) stream: String,
     /// The signer of a public reading; `None` for a private one.
@@ -33,7 +34,8 @@ pub(crate) struct NewestReading {
     /// By the clock of the site, because that of a browser can be wrong.
     age_ms: u64,
     pub(crate) tags: Tags,
-    /// The fields, under the names that series and alarms have.
+    /// The fields, under the names that series and alarms have. At most 64, with 200 characters of
+    /// each text.
     pub(crate) values: Vec<NamedValue>,
     /// For a single device: the limits of each value, in the same order.
     pub(crate) limits: Vec<Limits>,
@@ -51,6 +53,7 @@ pub(crate) struct NewestReading {
 }
 
 #[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct Presentation {
     title: String,
     name: String,

@@ -12,6 +12,7 @@ use weft_watch::has_state;
 use super::sensors::{NewestReading, Presentation};
 
 #[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct SwitchState {
     text: String,
     /// The value of the command that leads to this state, if one does.

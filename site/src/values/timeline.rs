@@ -21,8 +21,11 @@ const TOTALS_MAX: usize = 32;
 const STATE_CHARS_MAX: usize = 64;
 
 #[derive(Debug, Default, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct Timeline {
-    /// The oldest first. Each span ends with the next one, and the last one at `until`.
+    /// The oldest first. Each span ends with the next one, and the last one at `until`. At most the
+    /// newest 2,000.
+    #[cfg_attr(test, schema(value_type = Vec<Span>))]
     pub(super) spans: VecDeque<Span>,
     until: u64,
     /// Whether earlier spans are left out. The totals still have them.
@@ -32,6 +35,7 @@ pub(crate) struct Timeline {
 }
 
 #[derive(Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct Span {
     pub(super) since: u64,
     /// `None` while the state is unknown.

@@ -120,6 +120,7 @@ const SEE_LIST: &str = "`weft alarm list` shows the open alarms";
 
 /// An alarm that has had no recovery yet. Has no value, which would outlast an erasure.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct OpenAlarm {
     #[serde(flatten)]
     pub sensor: Sensor,
@@ -129,6 +130,7 @@ pub struct OpenAlarm {
 
 /// The series of a stream that have the same tags.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Sensor {
     pub stream: String,
     pub tags: Tags,
@@ -144,6 +146,7 @@ pub enum Side {
 /// The cause of an alarm or of an incident.
 // Lists of alarms follow the order of the variants.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum AlarmCause {
     Above,

@@ -18,6 +18,7 @@ const PLACEHOLDERS: [&str; 8] =
 /// The name of a state file is a hash of this JSON, so members of later releases are left out while
 /// they are empty.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(default, deny_unknown_fields)]
 pub struct Rules {
     pub above: Option<f64>,
@@ -28,6 +29,7 @@ pub struct Rules {
     /// Each state except these is an alarm.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub is_not: Vec<String>,
+    /// At least 1,000. Without it, the rule of a site reports a sensor that is overdue.
     pub silence_ms: Option<u64>,
     pub raise_after_ms: u64,
     pub recover_after_ms: u64,

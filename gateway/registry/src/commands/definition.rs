@@ -23,6 +23,7 @@ const VALUES_MAX: usize = 256;
 
 /// A command, as its owner defines it. The default sends the name to `dn/DEVICE/command/NAME`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields, default)]
 pub struct CommandDefinition {
     /// The MQTT topic at which the device expects the command.
@@ -36,9 +37,11 @@ pub struct CommandDefinition {
     pub values: Vec<String>,
     /// The numbers from which a sender chooses one.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "openapi", schema(value_type = Option<String>))]
     pub range: Option<ValueRange>,
     /// The distance between the numbers of the range, from its minimum on.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "openapi", schema(value_type = Option<String>))]
     pub step: Option<Decimal>,
     /// The topic at which the device answers.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -17,6 +17,7 @@ use crate::{
 };
 
 #[derive(Debug, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct IncidentPage {
     /// The newest is first.
     pub incidents: Vec<ListedIncident>,
@@ -26,12 +27,14 @@ pub struct IncidentPage {
 
 /// Times are in ms since the Unix epoch.
 #[derive(Debug, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct ListedIncident {
     pub id: u64,
     /// The sensor and its value, by their shown names.
     pub title: String,
     /// The cause in words, such as `above 8 °C`.
     pub text: String,
+    /// `None` for a problem of the site.
     pub rule: Option<String>,
     pub cause: AlarmCause,
     /// `PARTNER/DEVICE` for a shared one.
@@ -42,9 +45,13 @@ pub struct ListedIncident {
     pub field: Option<String>,
     pub limit: Option<f64>,
     pub open: bool,
+    /// For a silence, the time of the last reading.
     pub start: u64,
+    /// Whether a release without incidents raised the alarm before `start`.
     pub began_earlier: bool,
+    /// Whether the rule was paused at the start.
     pub paused: bool,
+    /// The time of the last event, if the event has recurred.
     pub repeated: Option<u64>,
     pub end: Option<u64>,
     pub ending: Option<Ending>,
@@ -57,6 +64,7 @@ pub struct ListedIncident {
 }
 
 #[derive(Debug, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct ShownReading {
     pub time: u64,
     pub value: Option<f64>,

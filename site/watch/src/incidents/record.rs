@@ -52,6 +52,7 @@ pub struct Facts {
 
 /// The reason for which an incident has ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum Ending {
     Recovered,
@@ -77,6 +78,7 @@ pub enum Action {
 
 /// A person's statement that an incident is in hand.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Acknowledgement {
     pub time: u64,
     pub by: String,
