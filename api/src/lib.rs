@@ -72,7 +72,7 @@ mod series_params;
 mod sse;
 pub mod statement;
 mod stream_answers;
-mod text;
+pub mod text;
 pub mod time_text;
 mod transport;
 pub mod webhook;
@@ -111,7 +111,7 @@ pub use http::{
 pub use http::{NetworkConstants, SiteAnswer, SiteRequest};
 pub use market_answers::{
     ChannelEnd, ChannelState, ChannelTerms, DetailedOffer, LedgerChannel, ListedOffer, MarketPage,
-    OfferActivity, OfferTerms,
+    OfferActivity, OfferTerms, OwnPayments,
 };
 pub use operation::describe_operation;
 pub use poster::{

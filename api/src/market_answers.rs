@@ -281,6 +281,14 @@ pub struct MarketPage<T> {
     pub next: String,
 }
 
+/// The answer of a site to `GET /v1/market/payments/{commit}`.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct OwnPayments {
+    /// The bodies of the commit that have moved the money of the caller's account.
+    #[serde(with = "text::list")]
+    pub bodies: Vec<BodyId>,
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

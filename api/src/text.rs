@@ -5,12 +5,12 @@ use std::{borrow::Cow, fmt::Display, str::FromStr};
 use serde::{Deserialize as _, Deserializer, Serializer, de::Error as _};
 
 /// Serializes a value with its `Display` form.
-pub(crate) fn serialize<T: Display, S: Serializer>(value: &T, to: S) -> Result<S::Ok, S::Error> {
+pub fn serialize<T: Display, S: Serializer>(value: &T, to: S) -> Result<S::Ok, S::Error> {
     to.collect_str(value)
 }
 
 /// Parses a value from text.
-pub(crate) fn deserialize<'de, T, D>(from: D) -> Result<T, D::Error>
+pub fn deserialize<'de, T, D>(from: D) -> Result<T, D::Error>
 where
     T: FromStr<Err: Display>,
     D: Deserializer<'de>,

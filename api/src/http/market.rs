@@ -5,7 +5,7 @@ use weft_core::digest::BodyId;
 use super::{NodeClient, id_paging, present};
 use crate::{
     ChannelPage, ClientError, Currency, DetailedOffer, LedgerChannel, ListedOffer, MarketPage,
-    offer_search::OfferSearch,
+    OwnPayments, offer_search::OfferSearch,
 };
 
 impl NodeClient {
@@ -110,13 +110,8 @@ impl NodeClient {
     /// client has. Only a site has this route.
     #[doc(hidden)]
     pub async fn own_payments(&self, commit: u64) -> Result<Vec<BodyId>, ClientError> {
-        #[derive(serde::Deserialize)]
-        struct Answer {
-            #[serde(with = "crate::text::list")]
-            bodies: Vec<BodyId>,
-        }
         let path = ["v1", "market", "payments", &commit.to_string()];
-        self.json(&path, &[]).await.map(|answer: Answer| answer.bodies)
+        self.json(&path, &[]).await.map(|answer: OwnPayments| answer.bodies)
     }
 
     /// Returns the index of the oldest commit that the node keeps; 1 for a complete history.

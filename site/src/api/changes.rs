@@ -7,7 +7,10 @@ use axum::{
     extract::{Query, State, rejection::QueryRejection},
 };
 use serde::{Deserialize, Serialize};
-use weft_core::tx::Payload;
+use weft_core::{
+    digest::{BodyId, TxId},
+    tx::Payload,
+};
 use weft_registry::parse_address;
 use weft_sdk::{
     Error, Notes,
@@ -56,8 +59,12 @@ pub(super) struct NewPayment {
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct Paid {
     /// The id of the transaction.
-    id: String,
-    body: String,
+    #[serde(with = "weft_api::text")]
+    #[cfg_attr(test, schema(value_type = String))]
+    id: TxId,
+    #[serde(with = "weft_api::text")]
+    #[cfg_attr(test, schema(value_type = String))]
+    body: BodyId,
     sequence: u64,
     commit: u64,
     from: String,
@@ -97,8 +104,8 @@ pub(super) async fn pay(
         _ => error,
     })?;
     Ok(Json(Paid {
-        id: paid.id.to_string(),
-        body: paid.body.to_string(),
+        id: paid.id,
+        body: paid.body,
         sequence: paid.sequence.0,
         commit: paid.commit,
         from: site.owner.clone(),

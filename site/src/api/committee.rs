@@ -49,7 +49,9 @@ pub(super) struct CommitteeState {
 struct ListedValidator {
     /// The name of its site, or the first digits of its id.
     name: String,
-    node: String,
+    #[serde(with = "weft_api::text")]
+    #[cfg_attr(test, schema(value_type = String))]
+    node: NodeId,
     weight: u64,
     is_own: bool,
     signs: bool,
@@ -59,7 +61,9 @@ struct ListedValidator {
 #[derive(Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 struct ListedProposal {
-    id: String,
+    #[serde(with = "weft_api::text")]
+    #[cfg_attr(test, schema(value_type = String))]
+    id: BodyId,
     #[serde(flatten)]
     text: ProposalText,
     /// Whether this site governs, and its approval is missing.
@@ -115,11 +119,11 @@ pub(super) async fn show(State(site): State<Arc<Site>>) -> Answer<CommitteeState
             committee::governor(&site, &view).is_ok_and(|key| view.lacks_approval(open, &key));
         let can_approve = is_missing && !view.is_needless(open);
         let text = view.describe(open).await?;
-        proposals.push(ListedProposal { id: open.id.to_string(), text, can_approve });
+        proposals.push(ListedProposal { id: open.id, text, can_approve });
     }
     let validators = info.validators.iter().map(|one| ListedValidator {
         name: sites.name(&one.node),
-        node: one.node.to_string(),
+        node: one.node,
         weight: one.weight,
         is_own: one.node == info.node,
         signs: one.state == "signing",

@@ -9,7 +9,7 @@ use axum::{
     },
     response::{IntoResponse as _, Response},
 };
-use serde_json::{Map, Value, json};
+use serde::Serialize;
 use weft_api::{ProblemReason, codes, machine_time};
 use weft_gateway::hosted::{AnonymousRequest, PlainPorts as _, is_device_query, presented_token};
 use weft_node::Visitor;
@@ -153,9 +153,8 @@ pub(super) fn refuse_buyer(request: &Request) -> Option<Response> {
         Ok(row) if row.has(Principal::Buyer) && !has_token_in_url(request) => None,
         Ok(_) => {
             let status = StatusCode::UNAUTHORIZED;
-            let mut body = problem_json(status, codes::UNAUTHORIZED, codes::ONLY_PURCHASES);
-            body.insert("reason".to_owned(), json!(ProblemReason::OnlyPurchases));
-            Some(problem_response(status, body))
+            let reason = Some(ProblemReason::OnlyPurchases);
+            Some(problem_response(status, codes::UNAUTHORIZED, codes::ONLY_PURCHASES, reason))
         }
         Err(unlisted) => Some(not_served(Part::Node, &unlisted)),
     }
@@ -306,23 +305,37 @@ fn not_served(part: Part, unlisted: &Unlisted) -> Response {
     }
 }
 
+/// A problem document (RFC 9457).
+#[derive(Serialize)]
+struct FrontProblem<'a> {
+    r#type: String,
+    title: String,
+    status: u16,
+    code: &'a str,
+    detail: &'a str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    reason: Option<ProblemReason>,
+}
+
 /// A refusal in the form of node and gateway, whose clients show only the detail.
 pub(super) fn problem(status: StatusCode, code: &str, detail: &str) -> Response {
-    problem_response(status, problem_json(status, code, detail))
+    problem_response(status, code, detail, None)
 }
 
-fn problem_json(status: StatusCode, code: &str, detail: &str) -> Map<String, Value> {
-    let members = [
-        ("type", json!(format!("/problems/{code}"))),
-        ("title", json!(code.replace('_', " "))),
-        ("status", json!(status.as_u16())),
-        ("code", json!(code)),
-        ("detail", json!(detail)),
-    ];
-    members.into_iter().map(|(name, value)| (name.to_owned(), value)).collect()
-}
-
-fn problem_response(status: StatusCode, body: Map<String, Value>) -> Response {
+fn problem_response(
+    status: StatusCode,
+    code: &str,
+    detail: &str,
+    reason: Option<ProblemReason>,
+) -> Response {
+    let body = FrontProblem {
+        r#type: format!("/problems/{code}"),
+        title: code.replace('_', " "),
+        status: status.as_u16(),
+        code,
+        detail,
+        reason,
+    };
     let mut response = (status, Json(body)).into_response();
     let headers = response.headers_mut();
     headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/problem+json"));

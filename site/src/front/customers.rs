@@ -9,8 +9,7 @@ use axum::{
     http::{StatusCode, header::AUTHORIZATION},
     response::{IntoResponse as _, Response},
 };
-use serde_json::json;
-use weft_api::{codes, statement::StatementQuery};
+use weft_api::{OwnPayments, codes, statement::StatementQuery};
 use weft_core::{
     address::Address,
     codec::Decode as _,
@@ -71,7 +70,7 @@ pub(super) async fn open(site: &Site, request: &mut Request) -> Result<Option<Re
         Wanted::Payments(commit) => {
             let commit = commit.ok_or_else(|| failed(Error::usage("invalid index of a commit")))?;
             let bodies = own_payments(site, account, commit).await.map_err(failed)?;
-            return Ok(Some(Json(json!({ "bodies": bodies })).into_response()));
+            return Ok(Some(Json(OwnPayments { bodies }).into_response()));
         }
     };
     if is_own {
@@ -110,7 +109,7 @@ async fn holder(site: &Site, token: &str) -> Result<Option<Address>, Error> {
 }
 
 /// The bodies of one commit that took effect, and are payments of `account`.
-async fn own_payments(site: &Site, account: Address, index: u64) -> Result<Vec<String>, Error> {
+async fn own_payments(site: &Site, account: Address, index: u64) -> Result<Vec<BodyId>, Error> {
     let node = site.node_client();
     let commit = node.commit(Some(index)).await?;
     let mut query = StatementQuery::default();
@@ -123,7 +122,7 @@ async fn own_payments(site: &Site, account: Address, index: u64) -> Result<Vec<S
     let mut bodies = Vec::new();
     for leaf in commit.leaves.iter().filter(|leaf| leaf.outcome.is_applied()) {
         if is_own_payment(site, account, leaf.id).await? {
-            bodies.push(leaf.body.to_string());
+            bodies.push(leaf.body);
         }
     }
     Ok(bodies)

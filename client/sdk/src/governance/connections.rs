@@ -35,8 +35,10 @@ pub struct ConnectionRequest {
 /// An entry of the answer of `POST /connections`.
 #[derive(Serialize, Deserialize)]
 pub struct ListedPair {
-    pub one: String,
-    pub other: String,
+    #[serde(with = "weft_api::text")]
+    pub one: NodeId,
+    #[serde(with = "weft_api::text")]
+    pub other: NodeId,
     pub state: Connection,
 }
 
@@ -88,8 +90,7 @@ impl Pairs {
         }
         let mut pairs = Self::default();
         for pair in site.post::<Vec<ListedPair>>(&["connections"], &request).await? {
-            let one = pair.one.parse().map_err(Error::failed)?;
-            pairs.insert(one, pair.other.parse().map_err(Error::failed)?, pair.state);
+            pairs.insert(pair.one, pair.other, pair.state);
         }
         Ok(pairs)
     }
@@ -99,12 +100,7 @@ impl Pairs {
     }
 
     pub fn listed(&self) -> Vec<ListedPair> {
-        let listed = |([one, other], state): (&[NodeId; 2], &Connection)| ListedPair {
-            one: one.to_string(),
-            other: other.to_string(),
-            state: *state,
-        };
-        self.0.iter().map(listed).collect()
+        self.0.iter().map(|(&[one, other], &state)| ListedPair { one, other, state }).collect()
     }
 
     fn fails(&self, one: NodeId, other: NodeId) -> bool {
