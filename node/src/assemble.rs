@@ -45,10 +45,11 @@ use crate::{
         http::serve::Listeners,
         services::{
             authenticator::Authenticator, body_locks::BodyLocks, market::MarketServices,
-            operator::OperatorAuth, private_series::PrivateSeries, proof_of_work::WorkPool,
-            purchases::Purchases, quota::Quota, visitors::VisitorBudget,
+            market_token::MarketToken, operator::OperatorAuth, private_series::PrivateSeries,
+            proof_of_work::WorkPool, quota::Quota, visitors::VisitorBudget,
         },
     },
+    buyer::{LocalNode, OpenBuyer},
     clock::{Clock, WallClock},
     handle::NodeHandle,
     node::StartError,
@@ -102,6 +103,7 @@ pub(crate) struct Components {
     pub(crate) api: Listeners,
     pub(crate) authenticator: Authenticator,
     pub(crate) market: Arc<MarketServices>,
+    pub(crate) open_buyer: Option<OpenBuyer>,
     pub(crate) handle: NodeHandle,
     pub(crate) private_series: Arc<PrivateSeries>,
     pub(crate) site_owner: Arc<OnceLock<Address>>,
@@ -140,7 +142,8 @@ impl Components {
         let p2p = net.local_addr()?;
         let net = Arc::new(net);
         Ok(Self {
-            market: MarketServices::new(&config),
+            market: Arc::default(),
+            open_buyer: None,
             handle: NodeHandle {
                 router: Arc::default(),
                 api: Arc::default(),
@@ -351,7 +354,12 @@ impl Components {
         cause: &watch::Sender<Option<StopCause>>,
     ) -> Result<Arc<Api>, StartError> {
         let config = self.config.api.clone();
-        let token = self.authenticator.internal.clone();
+        let data_dir = &self.config.node.data_dir;
+        let market_token = self.config.market.buyer().map(|_| MarketToken::open(data_dir));
+        let market_token = market_token.transpose()?;
+        let reader = self.authenticator.internal.clone();
+        let local = LocalNode { api: self.api.plain, reader, stop: stopping.flag() };
+        let buyer = self.open_buyer.map(|open| open(&self.config, local)).transpose()?;
         Ok(Arc::new(Api {
             own: self.id,
             genesis: self.genesis.clone(),
@@ -390,7 +398,9 @@ impl Components {
             history: self.config.node.history.clone(),
             authenticator: self.authenticator.clone(),
             operator: OperatorAuth::new(self.key.public_key().clone(), secret()?),
-            purchases: Purchases::open(&self.config, self.api.plain, token, stopping.clone())?,
+            buyer,
+            market_token,
+            exposes_purchases: self.config.market.exposed,
             market: self.market.clone(),
             private_series: self.private_series.clone(),
             site_owner: self.site_owner.clone(),

@@ -14,10 +14,11 @@
 //! bytes. A node is one value without globals, so one process can run several.
 //!
 //! Left out on purpose: the protocol (`weft-core`), the wire format (`weft-net`), the storage
-//! format (`weft-storage`) and commands (`tools`).
+//! format (`weft-storage`), the market's protocol (see [`buyer`]) and commands (`tools`).
 
 mod api;
 mod assemble;
+pub mod buyer;
 mod clock;
 mod handle;
 mod node;

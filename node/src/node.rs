@@ -34,6 +34,7 @@ use crate::{
         Components,
         node_key::{derive_key, open_key},
     },
+    buyer::OpenBuyer,
     clock::Clock,
     handle::NodeHandle,
     ops::{
@@ -143,15 +144,15 @@ impl Node {
     ///
     /// # Panics
     /// Outside a tokio runtime.
-    pub async fn open(config: Config) -> Result<Self, StartError> {
+    pub async fn open(config: Config, open_buyer: Option<OpenBuyer>) -> Result<Self, StartError> {
         let key = open_key(&config.node.key_file)?;
         let (genesis, start_protocol) =
             genesis_file::load_with_protocol(&config.node.genesis_file)?;
-        Self::start_with(config, genesis, start_protocol, key, Clock::start()).await
+        Self::start_with(config, genesis, start_protocol, key, Clock::start(), open_buyer).await
     }
 
-    /// Starts a node. Returns once the API and the network listen and the store is read. Port 0
-    /// selects a free port.
+    /// Starts a node without a buyer. Returns once the API and the network listen and the store is
+    /// read. Port 0 selects a free port.
     ///
     /// # Panics
     /// Outside a tokio runtime.
@@ -161,7 +162,7 @@ impl Node {
         seed: &Seed,
         clock: Clock,
     ) -> Result<Self, StartError> {
-        Self::start_with(config, genesis, PROTOCOL_GENESIS, derive_key(seed)?, clock).await
+        Self::start_with(config, genesis, PROTOCOL_GENESIS, derive_key(seed)?, clock, None).await
     }
 
     /// Boxed, so that this package compiles all tasks of a node, and no caller compiles them again.
@@ -172,8 +173,9 @@ impl Node {
         start_protocol: u16,
         key: Key,
         clock: Clock,
+        open_buyer: Option<OpenBuyer>,
     ) -> BoxFuture<'static, Result<Self, StartError>> {
-        Box::pin(Self::start_tasks(config, genesis, start_protocol, key, clock))
+        Box::pin(Self::start_tasks(config, genesis, start_protocol, key, clock, open_buyer))
     }
 
     async fn start_tasks(
@@ -182,9 +184,11 @@ impl Node {
         start_protocol: u16,
         key: Key,
         clock: Clock,
+        open_buyer: Option<OpenBuyer>,
     ) -> Result<Self, StartError> {
         config.check()?;
-        let parts = Components { start_protocol, ..Components::open(config, genesis, key).await? };
+        let parts = Components::open(config, genesis, key).await?;
+        let parts = Components { start_protocol, open_buyer, ..parts };
         let id = parts.id;
         let p2p = parts.p2p;
         let net = parts.net.clone();

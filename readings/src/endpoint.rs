@@ -3,13 +3,16 @@
 //! The reader of a private stream uses the endpoint of a buyer, and a gateway that of a seller.
 
 use std::{
-    net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket},
+    net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
     sync::Arc,
 };
 
 use tokio::{net::lookup_host, sync::OnceCell};
 use weft_core::{digest::NodeId, message::PeerAddress};
-use weft_net::{AlpnEndpoint, AlpnListener, Identity, IdentityError, NetConfig, NetError};
+use weft_net::{
+    AlpnEndpoint, AlpnListener, Identity, IdentityError, NetConfig, NetError, has_route,
+    preferred_address,
+};
 use weft_sealed::{
     dial::{Dial, DialError, DialFuture},
     frame::ALPN,
@@ -69,12 +72,7 @@ impl BuyerEndpoint {
 
     /// Looks up `HOST:PORT`. Prefers an address to which this machine has a route, and then IPv4.
     pub async fn resolve(place: &str) -> Option<SocketAddr> {
-        Self::choose(lookup_host(place).await.ok()?)
-    }
-
-    /// The choice of [`Self::resolve`] among the addresses of one name.
-    pub fn choose(found: impl Iterator<Item = SocketAddr>) -> Option<SocketAddr> {
-        found.min_by_key(|address| (!has_route(*address), address.is_ipv6()))
+        preferred_address(lookup_host(place).await.ok()?)
     }
 
     async fn door_for(&self, address: SocketAddr) -> Result<&AlpnEndpoint, EndpointError> {
@@ -106,13 +104,6 @@ async fn open_door(any: IpAddr) -> Result<AlpnEndpoint, EndpointError> {
     let config = NetConfig { listen: (any, 0).into(), ..NetConfig::default() };
     let (door, _guests) = AlpnEndpoint::open(config, &identity, ALPN).await?;
     Ok(door)
-}
-
-/// Asks the routing table; the connection of a UDP socket sends no packet.
-fn has_route(address: SocketAddr) -> bool {
-    let any: IpAddr =
-        if address.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
-    UdpSocket::bind((any, 0)).and_then(|socket| socket.connect(address)).is_ok()
 }
 
 /// Endpoint on which a seller accepts buyers.

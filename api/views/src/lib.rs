@@ -3,6 +3,7 @@
 //! The comments of the types and fields are their descriptions in the OpenAPI document.
 
 mod range_figures;
+mod read_scope;
 mod stream_filter;
 
 use data_encoding::HEXLOWER;
@@ -19,6 +20,7 @@ use weft_core::{
 
 pub use self::{
     range_figures::RangeFigures,
+    read_scope::{ReadScope, check_read, check_read_fleet},
     stream_filter::{StreamFilter, StreamPattern, StreamPatternError, omits_journal},
 };
 

@@ -71,8 +71,8 @@ pub fn check_read(
     check_access(device, &chain, reader, Actions::READ, stream, now).map(|()| since)
 }
 
-/// The same for all streams of all devices of `owner`.
-pub(super) fn check_read_fleet(
+/// [`check_read`] for all streams of all devices of `owner`.
+pub fn check_read_fleet(
     owner: &Address,
     chain: &[GrantLink],
     reader: &Address,

@@ -19,12 +19,13 @@ use weft_core::{
     tx::{GrantIssuance, GrantUpdate, Payload},
 };
 use weft_registry::{DeviceName, DeviceRecord};
-use weft_sealed::access::{FLEET_STREAM, ReadScope};
+use weft_sealed::access::FLEET_STREAM;
 use weft_text::{
     argument::{READ, SINCE, SINCE_ALL},
     format::date,
     ids::ShortId,
 };
+use weft_views::ReadScope;
 
 use crate::{
     Applied, Error, Notes, Settings, Share,

@@ -31,13 +31,14 @@ use crate::api::services::authenticity::ListFilter;
 use crate::api::services::body_locks::BodyLocks;
 use crate::api::services::final_bodies::FinalBodies;
 use crate::api::services::market::MarketServices;
+use crate::api::services::market_token::MarketToken;
 use crate::api::services::operator::OperatorAuth;
 use crate::api::services::private_series::PrivateSeries;
 use crate::api::services::proof_of_work::WorkPool;
-use crate::api::services::purchases::Purchases;
 use crate::api::services::quota::Quota;
 use crate::api::services::visitors::VisitorBudget;
 use crate::api::views::tx_status::{AsOf, lacks_compute_budget};
+use crate::buyer::Buyer;
 use crate::clock::{Clock, WallClock};
 use crate::ops::config::{ApiConfig, HistoryUrl, MachineConfig};
 use crate::ops::health::{COMMIT_PAUSE_MAX, SITE_COMMIT_PAUSE_MAX, StopCause};
@@ -106,8 +107,11 @@ pub(crate) struct Api {
     pub(crate) history_reads: Arc<Semaphore>,
     /// Tables that contain pruned data.
     pub(crate) history: Option<HistoryUrl>,
-    /// Purchases of streams for local applications.
-    pub(crate) purchases: Arc<Purchases>,
+    pub(crate) buyer: Option<Arc<dyn Buyer>>,
+    /// The token of the applications for which the node buys; `None` without a paying account.
+    pub(crate) market_token: Option<MarketToken>,
+    /// The setting `market.exposed`.
+    pub(crate) exposes_purchases: bool,
     pub(crate) market: Arc<MarketServices>,
     /// Set when the node accepts no more requests.
     pub(crate) stopping: StopSignal,

@@ -3,8 +3,7 @@
 use futures_util::future::join_all;
 use tokio::net::lookup_host;
 use weft_core::message::PeerAddress;
-use weft_net::NetConfig;
-use weft_readings::BuyerEndpoint;
+use weft_net::{NetConfig, preferred_address};
 
 use super::queue_limits;
 use crate::{Config, ops::config::FixedPeer};
@@ -36,7 +35,7 @@ async fn find(peer: &FixedPeer, config: &Config) -> Option<PeerAddress> {
     let listen = config.p2p.listen;
     // The socket of a site has both versions, although its peer may serve only IPv4.
     let reachable = if config.site.is_some() && listen.is_ipv6() {
-        BuyerEndpoint::choose(found.iter().copied())
+        preferred_address(found.iter().copied())
     } else {
         found.iter().copied().find(|address| address.is_ipv4() == listen.is_ipv4())
     };

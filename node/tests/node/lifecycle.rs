@@ -101,14 +101,14 @@ async fn starts_from_files() {
     let mut config = world.config("a", &[]);
     config.node.key_file = world.data_dir("files/node.key");
     config.node.genesis_file = world.data_dir("files/genesis.toml");
-    let missing = Node::open(config.clone()).await.unwrap_err();
+    let missing = Node::open(config.clone(), None).await.unwrap_err();
     assert_matches!(missing, StartError::Key(_));
     let seed = Seed::generate(Scheme::MlDsa44).unwrap();
     seed.store(&config.node.key_file).unwrap();
-    let missing = Node::open(config.clone()).await.unwrap_err();
+    let missing = Node::open(config.clone(), None).await.unwrap_err();
     assert_matches!(missing, StartError::Genesis(_));
     genesis_file::store(&world.genesis, PROTOCOL_GENESIS, &config.node.genesis_file).unwrap();
-    let node = Node::open(config).await.unwrap();
+    let node = Node::open(config, None).await.unwrap();
     assert_eq!(node.id(), seed.node_id().unwrap());
 
     let wrong = Seed::generate(Scheme::MlDsa65).unwrap();

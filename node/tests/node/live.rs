@@ -1,6 +1,6 @@
-//! Paid streams: the 402 response, purchased readings for local applications, and verified proofs.
+//! Paid streams: the 402 response, and verified proofs.
 
-use std::{fs, net::SocketAddr, sync::Arc};
+use std::{net::SocketAddr, sync::Arc};
 
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
@@ -12,7 +12,7 @@ use weft_core::{
     keys::{HostKey, Scheme},
     market::{batch::Reading, terms::Sample},
     time::Time,
-    tx::{ContentType, Payload},
+    tx::ContentType,
 };
 use weft_keys::Seed;
 use weft_node::Node;
@@ -111,63 +111,6 @@ async fn without_a_channel_the_response_is_402_with_the_terms() {
     let none = BodyId([9; 32]);
     let answer = api.get(&format!("/v1/market/streams/{none}/live")).await;
     assert_eq!(answer.code(), (404, "not_found"));
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_seller_is_reachable_only_for_the_offer_that_it_serves() {
-    let world = world();
-    let node = world.start("a", &[]).await;
-    let api = Api::of(&node);
-    let (selling, _) = shop(&world, &node, 0).await;
-    let copy = Payload::Offer(selling.listing().offer.clone());
-    let copy = api.settle(&Account::new(&world.genesis, BUYER).say(copy)).await;
-    for (offer, expected) in
-        [(&*selling.listing().id.to_string(), true), (copy.text("body"), false)]
-    {
-        let state = api.get(&format!("/v1/market/offers/{offer}/seller")).await;
-        assert_eq!(state.json["reachable"], expected);
-    }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_node_streams_the_readings_that_it_buys() {
-    let world = world();
-    let mut config = world.config("a", &[]);
-    config.market.key_file = world.data_dir("buyer.key");
-    config.market.dir = world.data_dir("bought");
-    config.market.max = 5_000;
-    seed(BUYER).store(&config.market.key_file).unwrap();
-    let node = world.start_with("a", config).await;
-    let (selling, _) = shop(&world, &node, 0).await;
-    let path = format!("/v1/market/streams/{}/live", selling.listing().id);
-
-    // Web pages and proxies on this machine have no token, so the node buys nothing for them.
-    let api = Api::of(&node);
-    let token = fs::read_to_string(world.data_dir("a").join("market.token")).unwrap();
-    let token = token.trim();
-    assert_eq!(api.get(&path).await.code(), (402, "payment_required"));
-    let wrong = api.get_with_token(&path, &"0".repeat(token.len())).await;
-    assert_eq!(wrong.code(), (402, "payment_required"));
-    assert!(wrong.text("detail").contains("market.token"), "{wrong:?}");
-    assert!(selling.revenue().await.unwrap().is_empty(), "no channel was opened");
-
-    // Two applications, one purchase.
-    let mut one = api.stream_with_token(&path, token).await;
-    let mut other = api.stream_with_token(&path, token).await;
-    publish(&selling, 0..3).await;
-    let read = one.take(3).await;
-    for (number, event) in read.iter().enumerate() {
-        assert_eq!((event.kind.as_str(), &event.id), ("reading", &format!("{number}.0")));
-        assert_eq!(event.data["text"], number.to_string());
-        assert_eq!(event.data["ticks"], number + 1, "one tick a reading");
-    }
-    let data = |events: &[crate::support::http::Event]| {
-        events.iter().map(|event| event.data.clone()).collect::<Vec<_>>()
-    };
-    assert_eq!(data(&other.take(3).await), data(&read));
-    let revenue = selling.revenue().await.unwrap();
-    let paid: Vec<_> = revenue.iter().map(|of| of.paid).collect();
-    assert_eq!(paid, [3], "one channel, three ticks");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -18,8 +18,8 @@ use tokio::{
     time::{Instant, sleep, sleep_until, timeout},
 };
 use weft_core::{digest::NodeId, message::PeerAddress, time::Backoff};
+use weft_net::preferred_address;
 use weft_node::Connection;
-use weft_readings::BuyerEndpoint;
 
 use super::{
     Network, Version,
@@ -314,7 +314,7 @@ pub(super) async fn resolve(network: &Network, member: &Member, host: &str) -> O
         let _permit = permit;
         name.to_socket_addrs()
     });
-    BuyerEndpoint::choose(timeout(LOOKUP_TIME, lookup).await.ok()?.ok()?.ok()?)
+    preferred_address(timeout(LOOKUP_TIME, lookup).await.ok()?.ok()?.ok()?)
 }
 
 #[cfg(test)]

@@ -14,7 +14,7 @@ use weft_core::{
 };
 use weft_registry::{DeviceName, parse_address};
 use weft_sdk::{Error, grants::is_share};
-use weft_sealed::access::ReadScope;
+use weft_views::ReadScope;
 
 use crate::{api, members::Member, site::Site};
 

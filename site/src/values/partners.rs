@@ -17,7 +17,7 @@ use weft_core::device::{Actions, Grant};
 use weft_gateway::{hosted::DeviceRights as _, shared::SharedDevice};
 use weft_registry::{DeviceRecord, parse_address};
 use weft_sdk::{Error, grants::is_share, site::sales::device_of};
-use weft_sealed::access::ReadScope;
+use weft_views::ReadScope;
 
 use super::{
     Descriptions, api::Description, descriptions::common_pattern, stored::DESCRIPTIONS_MAX,

@@ -18,7 +18,7 @@ use crate::{
     program,
     service::{
         chain_start, logs,
-        node::{gone, not_started},
+        node::{self, gone},
         readiness,
     },
     signals::shutdown_signal,
@@ -82,7 +82,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let mut ended = pin!(shutdown_signal());
     let node = tokio::select! {
         ended = &mut ended => return ended,
-        node = Node::open(config) => node.map_err(|error| not_started(&error))?,
+        node = node::open(config) => node?,
     };
     let mut stopped = pin!(node.stopped());
     program::warn_if_unoptimised(output);

@@ -1,5 +1,6 @@
 //! Start and end of the nodes, gateways and sites of this process, and of the system service.
 
+mod buyer;
 pub(crate) mod chain_start;
 pub(crate) mod gateway;
 pub(crate) mod logs;

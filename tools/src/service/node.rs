@@ -1,9 +1,15 @@
-//! Exit codes and next steps for a node that does not start, or stops.
+//! Start of a node, and the exit codes and next steps for one that does not start, or stops.
 
 use weft_core::epoch::PROTOCOL_NEWEST;
-use weft_node::{StartError, StopCause};
+use weft_node::{Config, Node, StartError, StopCause};
 
+use super::buyer;
 use crate::failure::{CANNOT_LISTEN, Failure};
+
+/// Starts a node with its buyer.
+pub(crate) async fn open(config: Config) -> Result<Node, Failure> {
+    Node::open(config, Some(buyer::open)).await.map_err(|error| not_started(&error))
+}
 
 /// Maps a start error to an exit code: invalid settings, or a failure of this machine.
 pub(crate) fn not_started(error: &StartError) -> Failure {

@@ -18,7 +18,7 @@ use weft_site::{Folder, Prepared, Site, SitePlan, alarms::outage};
 
 use super::{
     gateway,
-    node::{gone, not_started},
+    node::{self, gone},
 };
 use crate::{
     failure::{CANNOT_LISTEN, Exit, Failure},
@@ -46,8 +46,7 @@ pub(crate) async fn serve(
     asked: impl Future<Output = Result<(), Failure>>,
     output: Output,
 ) -> Result<End, Failure> {
-    let node = Node::open(prepared.node.clone()).await;
-    let node = node.map_err(|error| with_site_advice(not_started(&error)))?;
+    let node = node::open(prepared.node.clone()).await.map_err(with_site_advice)?;
     let end = Box::pin(serve_with(&node, folder, prepared, on_start, asked, output)).await;
     node.shutdown().await;
     end

@@ -2,6 +2,8 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    io::{BufRead as _, BufReader, Write as _},
+    net::TcpStream,
     path::{Path, PathBuf},
 };
 
@@ -20,7 +22,7 @@ use weft_core::{
 };
 use weft_market::store::{MarketStore, Store as _, Table};
 
-use crate::support::{DEADLINE, Ended, Nodes, Process, base_port, json, run};
+use crate::support::{DEADLINE, Ended, Nodes, Process, base_port, http, json, run};
 
 const PRICE: u64 = 3;
 
@@ -312,8 +314,8 @@ async fn many_buyers_share_one_ciphertext_per_chunk() {
     assert_eq!(paid, 36 * PRICE);
 }
 
-/// Lists a net offer whose seller does not run, and returns its id.
-async fn list_net_offer(market: &Market) -> String {
+/// Lists a net offer that no seller serves, and returns its id.
+async fn list_net_offer(market: &Market, endpoint: NodeId) -> String {
     let (poster, url) = (market.nodes.poster(0, 1, Attach::Here).await, market.nodes.url(0));
     let send = ["send", &poster.address(), "20000", "--key", "net/demo1.key", "--node", &url];
     run(market.dir(), &send).ok();
@@ -324,7 +326,7 @@ async fn list_net_offer(market: &Market) -> String {
         unit: Unit::Reading,
         price: Amount(PRICE),
         sample: Sample { readings: 0, delay_s: 0 },
-        endpoint: NodeId([1; 32]),
+        endpoint,
         addresses: vec![([127, 0, 0, 1], market.port).into()],
         terms: [0; 32],
         expiry: machine_time() + Span::from_secs(3_600),
@@ -335,6 +337,67 @@ async fn list_net_offer(market: &Market) -> String {
     let body = posted.await.unwrap().body;
     poster.finish(body, DEADLINE).await.unwrap();
     body.to_string()
+}
+
+/// Opens an event stream, and returns its lines. HTTP/1.0 has no chunks.
+fn open_events(address: &str, path: &str, token: &str) -> impl Iterator<Item = String> + use<> {
+    let mut stream = TcpStream::connect(address).unwrap();
+    stream.set_read_timeout(Some(DEADLINE)).unwrap();
+    let head = format!("GET {path} HTTP/1.0\r\nAuthorization: Bearer {token}\r\n\r\n");
+    stream.write_all(head.as_bytes()).unwrap();
+    let mut lines = BufReader::new(stream).lines().map(Result::unwrap);
+    let status = lines.next().unwrap();
+    assert!(status.ends_with("200 OK"), "{status}");
+    lines.skip_while(|line| !line.is_empty()).filter(|line| !line.is_empty())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
+async fn a_node_tests_sellers_and_streams_the_readings_that_it_buys() {
+    let mut nodes = Nodes::init(1);
+    nodes.start_with(0, &["--set=market.key_file=net/demo0.key", "--set=market.max=5000"]);
+    nodes.wait_for_first_upgrade();
+    let market = Market { nodes, port: base_port() };
+    let mut seller = market.sell(&[]);
+    let offer = event(&seller, "open")["offer"].as_str().unwrap().to_owned();
+    let address = market.nodes.url(0).replace("http://", "");
+    let get = |path: &str, token: &str| json(&http(&address, "GET", path, token, "").unwrap().1);
+
+    // A seller is reachable only for the offer that it serves.
+    let listed = get(&format!("/v1/market/offers/{offer}"), "");
+    let copy = list_net_offer(&market, listed["endpoint"].as_str().unwrap().parse().unwrap()).await;
+    for (id, expected) in [(&offer, true), (&copy, false)] {
+        assert_eq!(get(&format!("/v1/market/offers/{id}/seller"), "")["reachable"], expected);
+    }
+
+    // Web pages and proxies on this machine have no token, so the node buys nothing for them.
+    let path = format!("/v1/market/streams/{offer}/live");
+    let token = std::fs::read_to_string(market.dir().join("net/node0/market.token")).unwrap();
+    let token = token.trim();
+    for wrong in ["", "0".repeat(token.len()).as_str()] {
+        let refusal = get(&path, wrong);
+        assert_eq!(refusal["status"], 402);
+        assert_eq!(refusal["code"], "payment_required");
+        assert!(refusal["detail"].as_str().unwrap().contains("market.token"), "{refusal}");
+    }
+    assert!(market.channels().is_empty(), "no channel was opened");
+
+    // Two applications, one purchase.
+    let applications = [open_events(&address, &path, token), open_events(&address, &path, token)];
+    (0..3).for_each(|index| seller.write(&format!("21.{index}")));
+    let [one, other] = applications
+        .map(|lines| Vec::from_iter(lines.filter(|line| !line.starts_with(':')).take(3 * 3)));
+    for (index, lines) in one.chunks(3).enumerate() {
+        assert_eq!(lines[..2], ["event: reading".to_owned(), format!("id: {index}.0")]);
+        let reading = json(lines[2].strip_prefix("data: ").unwrap());
+        assert_eq!(reading["text"], format!("21.{index}"));
+        assert_eq!(reading["ticks"], index + 1, "one tick a reading");
+    }
+    assert_eq!((one.len(), &one), (3 * 3, &other));
+    assert!(seller.terminate().success());
+    let claimed =
+        Vec::from_iter(market.channels().iter().map(|channel| number(&channel["claimed"])));
+    assert_eq!(claimed, [3], "one channel, three ticks");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -356,7 +419,7 @@ async fn market_errors_state_the_next_step() {
     on(&[&sell[..], &["1", "--listen", "0.0.0.0:4999"]].concat()).fails(2, &["--advertise"]);
     let long = ["1", "--listen", "127.0.0.1:0", "--description", &"x".repeat(1_025)];
     on(&[&sell[..], &long].concat()).fails(2, &["invalid description", "1025 bytes"]);
-    let net = list_net_offer(&market).await;
+    let net = list_net_offer(&market, NodeId([1; 32])).await;
     assert_eq!(json(&on(&["market", "list", "--json"]).ok())["unit"], "net-reading");
     on(&["market", "buy", &net, "--max", "1000"]).fails(3, &["cannot reach the seller"]);
     assert!(market.channels().is_empty());

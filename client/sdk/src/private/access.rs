@@ -16,9 +16,10 @@ use weft_core::{
 };
 use weft_readings::ledger_view;
 use weft_registry::{DeviceName, PrivateDevices, Profiles};
-use weft_sealed::access::{AccessClientError, ChunkQuery, Query, ReadScope, Request, check_read};
+use weft_sealed::access::{AccessClientError, ChunkQuery, Query, Request};
 use weft_text::argument::{KEY, SHARE};
 use weft_trade::MarketError;
+use weft_views::{ReadScope, check_read};
 
 use super::{
     chunks::ChunkReader,

@@ -14,8 +14,8 @@ use weft_core::{
     tx::{CallInput, GrantIssuance, GrantRequest, Payload},
     units::Amount,
 };
-use weft_sealed::access::ReadScope;
 use weft_text::{argument::ONCE, format::hex};
+use weft_views::ReadScope;
 
 use super::unanswered;
 use crate::{ChangeResult, Error, ErrorKind};

@@ -19,7 +19,7 @@ use axum::{
         sse::{Event, KeepAlive},
     },
 };
-use data_encoding::{BASE64, HEXLOWER};
+use data_encoding::BASE64;
 use futures_util::{Stream, stream};
 use serde::Serialize;
 use tokio::sync::{OwnedSemaphorePermit, broadcast};
@@ -29,16 +29,17 @@ use weft_core::{
     market::{details::OfferDetails, objects::Listing, terms::GRACE_MIN},
 };
 use weft_tls::Client;
-use weft_trade::PurchasedReading;
 
 use super::table::{Routes, routes};
-use crate::api::{
-    context::SharedApi,
-    http::{
-        params::Segment,
-        problem::{ApiResult, Problem},
+use crate::{
+    api::{
+        context::SharedApi,
+        http::{
+            params::Segment,
+            problem::{ApiResult, Problem},
+        },
     },
-    services::purchases::{PurchaseError, PurchaseEvent},
+    buyer::{LiveReading, PurchaseError, PurchaseEvent},
 };
 
 /// Interval of comments that keep an idle connection open.
@@ -138,47 +139,6 @@ struct Extra {
     command: String,
 }
 
-/// Purchased reading.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-struct LiveReading {
-    /// Number of the chunk.
-    chunk: u64,
-    /// Index in the chunk.
-    place: usize,
-    /// Time of the reading, in ms since the Unix epoch.
-    time: u64,
-    /// Content type as a number.
-    content_type: u16,
-    /// Content, if it is valid UTF-8.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    text: Option<String>,
-    /// Content in hexadecimal, if it is not valid UTF-8.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    data: Option<String>,
-    /// Body with the batch of the chunk; `/v1/proofs/{id}` returns its proof.
-    batch: String,
-    /// Ticks that the channel of the node has paid, this chunk included.
-    ticks: u32,
-}
-
-impl LiveReading {
-    fn of(bought: &PurchasedReading) -> Self {
-        let PurchasedReading { chunk, place, batch, ticks, reading, is_proved: _ } = bought;
-        let text = std::str::from_utf8(&reading.bytes).ok().map(str::to_owned);
-        Self {
-            chunk: *chunk,
-            place: *place,
-            time: reading.time.as_millis(),
-            content_type: reading.content_type.0,
-            data: text.is_none().then(|| HEXLOWER.encode(&reading.bytes)),
-            text,
-            batch: batch.to_string(),
-            ticks: *ticks,
-        }
-    }
-}
-
 /// Streams the readings of an offer as server-sent events of kind `reading`. The node pays with the
 /// account in `market.key_file`, and all applications share one purchase. Requests need the bearer
 /// token in the file `market.token` of the data directory. Further kinds: `note` if the seller is
@@ -211,33 +171,30 @@ async fn live(
         ))
     })?;
     let unit = if is_net { OfferDetails::NET_UNIT } else { listing.offer.unit.name() };
-    if !api.purchases.buys() {
+    let (Some(buyer), Some(token)) = (&api.buyer, &api.market_token) else {
         let cause =
             "this node does not buy streams: set market.key_file, or open a channel yourself";
         return Ok(required(&api, &listing, unit, cause));
-    }
-    if !api.purchases.is_token_in(&headers) {
+    };
+    if !token.is_in(&headers) {
         let cause = "this node buys only for requests with its token (Authorization: Bearer, from \
                      market.token in its data directory): add it, or open a channel yourself";
         return Ok(required(&api, &listing, unit, cause));
     }
-    if !client.is_this_machine() && !api.purchases.is_exposed() {
+    if !client.is_this_machine() && !api.exposes_purchases {
         let cause = "this node buys for local applications only: open a channel yourself";
         return Ok(required(&api, &listing, unit, cause));
     }
     let slot = api.subscribers.clone().try_acquire_owned();
     let slot = slot.map_err(|_| Problem::busy("too many open event streams"))?;
-    match api.purchases.read(id).await {
+    match buyer.clone().subscribe(id).await {
         Ok(receiver) => Ok(events(receiver, slot).into_response()),
-        Err(PurchaseError::Market(error)) => Ok(required(
-            &api,
-            &listing,
-            unit,
-            &format!("this node could not open a channel: {error}"),
-        )),
+        Err(error @ PurchaseError::Channel(_)) => {
+            Ok(required(&api, &listing, unit, &error.to_string()))
+        }
         Err(error @ PurchaseError::Busy { .. }) => Err(Problem::busy(&error.to_string())),
-        Err(error) => {
-            let detail = format!("{error}; ask the operator of this node");
+        Err(PurchaseError::Key(cause)) => {
+            let detail = format!("{cause}; ask the operator of this node");
             Err(Problem::new(StatusCode::SERVICE_UNAVAILABLE, "buyer", detail))
         }
     }
@@ -267,10 +224,9 @@ fn events(
     Sse::new(events).keep_alive(KeepAlive::new().interval(HEARTBEAT).text("alive"))
 }
 
-fn reading(bought: &PurchasedReading) -> Event {
-    let shown = LiveReading::of(bought);
-    let id = format!("{}.{}", shown.chunk, shown.place);
-    let data = serde_json::to_string(&shown).expect("texts and numbers are JSON");
+fn reading(bought: &LiveReading) -> Event {
+    let id = format!("{}.{}", bought.chunk, bought.place);
+    let data = serde_json::to_string(bought).expect("texts and numbers are JSON");
     Event::default().event("reading").id(id).data(data)
 }
 

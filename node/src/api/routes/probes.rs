@@ -101,7 +101,7 @@ impl Api {
             status: &status,
             submissions: *self.submitter.status.borrow(),
             split: self.split.status.borrow().clone(),
-            buyer: self.purchases.key_problem(),
+            buyer: self.buyer.as_ref().and_then(|buyer| buyer.key_problem()),
             fixed_peers: self.net.expected_peers(),
             own: self.own,
             awaited_protocol: self.awaited_protocol(&status),

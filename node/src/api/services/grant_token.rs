@@ -26,7 +26,7 @@ use weft_core::{
     time::{Span, Time},
 };
 use weft_keys::Seed;
-use weft_sealed::access::{ReadScope, check_read};
+use weft_views::{ReadScope, check_read};
 
 use super::resolution::{GrantedSensor, NameRequest};
 use crate::{api::http::problem::Problem, pipeline::indexer::NameIndex};

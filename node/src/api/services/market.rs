@@ -1,22 +1,18 @@
-//! Market services of a node: the probe of sellers, the index of offers, and a faucet for tests.
+//! Market services of a node: the index of offers, and a faucet for tests.
 
-use std::{
-    fmt,
-    sync::{Arc, OnceLock},
-};
+use std::{fmt, sync::OnceLock};
 
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
 
-use super::{offer_index::OfferIndex, seller_probe::SellerProbe};
-use crate::ops::config::Config;
+use super::offer_index::OfferIndex;
 
 /// Maximum number of requests that wait for the faucet. Further ones are refused.
 const FAUCET_QUEUE_MAX: usize = 16;
 
 /// State of the market's routes.
+#[derive(Default)]
 pub(crate) struct MarketServices {
-    pub(crate) sellers: SellerProbe,
     pub(crate) offers: Mutex<OfferIndex>,
     pub(crate) faucet: OnceLock<mpsc::Sender<FaucetRequest>>,
 }
@@ -31,11 +27,6 @@ pub struct FaucetRequest {
 }
 
 impl MarketServices {
-    pub(crate) fn new(config: &Config) -> Arc<Self> {
-        let sellers = SellerProbe::new(config);
-        Arc::new(Self { sellers, offers: Mutex::default(), faucet: OnceLock::new() })
-    }
-
     /// `None` if the faucet is open already.
     pub(crate) fn open_faucet(&self) -> Option<mpsc::Receiver<FaucetRequest>> {
         let (sender, requests) = mpsc::channel(FAUCET_QUEUE_MAX);

@@ -20,9 +20,9 @@ const TOKEN_BYTES: usize = 32;
 const FILE: &str = "market.token";
 
 /// The token, compared in constant time.
-pub(crate) struct Token(String);
+pub(crate) struct MarketToken(String);
 
-impl Token {
+impl MarketToken {
     /// Reads the token in `data_dir`, or creates one.
     pub(crate) fn open(data_dir: &Path) -> Result<Self, KeyFileError> {
         let path = data_dir.join(FILE);
@@ -72,11 +72,11 @@ mod tests {
     #[test]
     fn a_token_outlives_restarts_and_nothing_else_passes() {
         let dir = tempfile::tempdir().unwrap();
-        let token = Token::open(dir.path()).unwrap();
+        let token = MarketToken::open(dir.path()).unwrap();
         let text = fs::read_to_string(dir.path().join(FILE)).unwrap();
         let text = text.trim();
         assert_eq!(text.len(), 2 * TOKEN_BYTES);
-        let again = Token::open(dir.path()).unwrap();
+        let again = MarketToken::open(dir.path()).unwrap();
         for good in [format!("Bearer {text}"), format!("bearer  {text}")] {
             assert!(token.is_in(&headers(&good)) && again.is_in(&headers(&good)), "{good}");
         }
@@ -86,7 +86,7 @@ mod tests {
         }
         assert!(!token.is_in(&HeaderMap::new()));
         fs::write(dir.path().join(FILE), "\n").unwrap();
-        assert!(Token::open(dir.path()).is_err(), "an empty token would accept every client");
+        assert!(MarketToken::open(dir.path()).is_err(), "an empty token would accept every client");
     }
 
     #[cfg(unix)]
@@ -95,7 +95,7 @@ mod tests {
         use std::os::unix::fs::PermissionsExt as _;
 
         let dir = tempfile::tempdir().unwrap();
-        Token::open(dir.path()).unwrap();
+        MarketToken::open(dir.path()).unwrap();
         let mode = fs::metadata(dir.path().join(FILE)).unwrap().permissions().mode();
         assert_eq!(mode & 0o777, 0o600);
     }

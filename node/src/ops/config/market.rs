@@ -45,7 +45,7 @@ impl MarketConfig {
 
     /// The directory of the purchases. These records enforce `max`, so a start from another working
     /// directory must find them.
-    pub(crate) fn records(&self, data_dir: &Path) -> PathBuf {
+    pub fn records(&self, data_dir: &Path) -> PathBuf {
         let own = data_dir.join(&self.dir);
         if self.dir.exists() && !own.exists() { self.dir.clone() } else { own }
     }

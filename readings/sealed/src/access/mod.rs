@@ -3,7 +3,6 @@
 //! ```text
 //!  request, response   frames of a session                             (no I/O)
 //!  permit              decides a request by the state of the ledger    (no I/O)
-//!  scope               the earliest reading time that a Grant opens    (no I/O)
 //!  erasure, cut        erased spans, and chunks that lack readings     (no I/O)
 //!  blinding            hides the readings behind the root of a batch   (no I/O)
 //!  fleet               chunks with the readings of all devices     (no I/O)
@@ -32,7 +31,6 @@ mod permit;
 mod receipt;
 mod request;
 mod response;
-mod scope;
 mod service;
 mod session;
 mod store;
@@ -56,7 +54,6 @@ pub use self::{
     receipt::{ROOT_STREAM, Receipt, ReceiptLog, ReceiptRoot},
     request::{ChunkQuery, Query, Request, SignedRequest},
     response::{Denial, ReceiptPage, ReleasedChunk, Response},
-    scope::{ReadScope, check_read},
     service::{AccessHost, AccessService, SESSIONS_MAX, TokenRules},
     store::{
         CommandPage, Deletion, LocalChunk, PendingChunk, PrivateStore, PrivateStream,

@@ -10,10 +10,11 @@ use weft_core::{
     time::{Span, Time},
     tx::StreamName,
 };
+use weft_views::{ReadScope, check_read, check_read_fleet};
 
 use super::{
-    ChunkQuery, Denial, FLEET_DEVICE, PrivateStream, ReadScope, Receipt, ReceiptLog, SignedRequest,
-    check_read, random, scope::check_read_fleet, token::Claims,
+    ChunkQuery, Denial, FLEET_DEVICE, PrivateStream, Receipt, ReceiptLog, SignedRequest, random,
+    token::Claims,
 };
 
 /// Maximum age of the newest commit. A gateway that is further behind can miss a revocation.

@@ -10,8 +10,9 @@ use weft_core::{
     units::Sequence,
 };
 use weft_formats::signed::{self, Signatures};
-use weft_sealed::access::{Deletion, Erasure, ReadScope};
+use weft_sealed::access::{Deletion, Erasure};
 use weft_sealed::store::FjallStore;
+use weft_views::ReadScope;
 
 use super::*;
 

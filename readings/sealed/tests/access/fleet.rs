@@ -2,8 +2,9 @@
 
 use weft_core::time::Span;
 use weft_sealed::access::{
-    Denial, Excerpt, FLEET_BYTES_MAX, FLEET_DEVICE, FleetReading, ReadScope, RescuedChunk,
+    Denial, Excerpt, FLEET_BYTES_MAX, FLEET_DEVICE, FleetReading, RescuedChunk,
 };
+use weft_views::ReadScope;
 
 use super::*;
 

@@ -1,7 +1,7 @@
 //! Grants with a start: closed for programs without the form, and never widened by a delegation.
 
 use weft_core::device::{AccessError, check_access};
-use weft_sealed::access::{ReadScope, check_read};
+use weft_views::{ReadScope, check_read};
 
 use super::*;
 

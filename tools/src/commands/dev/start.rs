@@ -20,7 +20,7 @@ use crate::{
     governance::{DialogArgs, GovernorArgs, GovernorSession},
     network::Network,
     output::Output,
-    service::node::{gone, not_started},
+    service::node::{self, gone},
 };
 
 /// Time between two health checks.
@@ -31,8 +31,7 @@ const QUIET: Duration = Duration::from_secs(30);
 
 /// Starts all nodes, and waits until they are ready.
 pub(super) async fn run(configs: Vec<Config>, output: Output) -> Result<Vec<Node>, Failure> {
-    let nodes = try_join_all(configs.into_iter().map(Node::open)).await;
-    let nodes = nodes.map_err(|error| not_started(&error))?;
+    let nodes = try_join_all(configs.into_iter().map(node::open)).await?;
     let ready = nodes.iter().enumerate().map(|(index, node)| async move {
         let result = tokio::select! {
             ready = wait_until_ready(node) => ready,

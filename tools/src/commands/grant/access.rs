@@ -36,8 +36,7 @@ use weft_sdk::{
     },
 };
 use weft_sealed::access::{
-    ChunkQuery, FLEET_DEVICE, FLEET_STREAM, Query, ReadScope, Receipt, ReceiptEvent, ReceiptLog,
-    TokenQuery,
+    ChunkQuery, FLEET_DEVICE, FLEET_STREAM, Query, Receipt, ReceiptEvent, ReceiptLog, TokenQuery,
 };
 use weft_text::{
     format::{date, hex, until_text, values},
@@ -45,6 +44,7 @@ use weft_text::{
     parse::parse_pattern,
 };
 use weft_views::GrantView;
+use weft_views::ReadScope;
 
 use crate::{
     devices::{

@@ -20,10 +20,9 @@ use futures_util::future::{BoxFuture, FutureExt as _, Shared, select_all};
 use parking_lot::Mutex;
 use tokio::time::timeout;
 use weft_core::{digest::BodyId, market::objects::Listing};
+use weft_node::Config;
 use weft_readings::BuyerEndpoint;
 use weft_trade::drive::request_quote;
-
-use crate::ops::config::Config;
 
 /// Time for handshake and response, with one retransmission.
 const TIMEOUT: Duration = Duration::from_secs(3);
@@ -46,7 +45,7 @@ enum Scope {
 }
 
 /// The recent probes of a node.
-pub(crate) struct SellerProbe {
+pub(super) struct SellerProbe {
     /// The widest scope in which the node listens.
     scope: Scope,
     probes: Mutex<HashMap<BodyId, (Instant, Probe)>>,
@@ -66,7 +65,7 @@ impl Scope {
 }
 
 impl SellerProbe {
-    pub(crate) fn new(config: &Config) -> Self {
+    pub(super) fn new(config: &Config) -> Self {
         let secure = config.tls.is_on().then_some(config.api.tls_listen);
         let listeners = [config.p2p.listen, config.api.listen].into_iter().chain(secure);
         let scope = listeners.map(Scope::of).fold(Scope::Machine, Scope::max);
@@ -74,7 +73,7 @@ impl SellerProbe {
     }
 
     /// Whether the seller serves the offer; `None` if the node makes no test.
-    pub(crate) async fn reaches(&self, listing: &Listing) -> Option<bool> {
+    pub(super) async fn reaches(&self, listing: &Listing) -> Option<bool> {
         self.start(listing)?.await
     }
 

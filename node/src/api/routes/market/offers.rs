@@ -277,7 +277,11 @@ async fn seller(
     Segment(id): Segment<BodyId>,
 ) -> ApiResult<Json<SellerState>> {
     let (listing, ..) = listed(&api, id).await?;
-    Ok(Json(SellerState { reachable: api.market.sellers.reaches(&listing).await }))
+    let reachable = match &api.buyer {
+        Some(buyer) => buyer.reaches(&listing).await,
+        None => None,
+    };
+    Ok(Json(SellerState { reachable }))
 }
 
 async fn listed(api: &SharedApi, id: BodyId) -> ApiResult<(Listing, OfferDetails, Now)> {
