@@ -69,6 +69,7 @@ mod poster;
 mod read_rights;
 mod resolution;
 mod series_params;
+pub mod site_streams;
 mod sse;
 pub mod statement;
 mod stream_answers;

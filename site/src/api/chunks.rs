@@ -10,31 +10,13 @@ use axum::{
     extract::{Query, State, rejection::QueryRejection},
 };
 use data_encoding::BASE64;
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
+use weft_api::site_streams::{ChunkedStream, StreamList};
 use weft_core::{address::Address, codec::Encode as _, device::AccountRef, digest::KeyId};
 use weft_sdk::Error;
 
 use super::Answer;
 use crate::{readings::failure, site::Site};
-
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-pub(super) struct StreamList {
-    /// The account that posts the batches.
-    issuer: String,
-    streams: Vec<ChunkedStream>,
-}
-
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-struct ChunkedStream {
-    name: String,
-    /// The id of the first key of the device.
-    device: String,
-    generation: u32,
-    /// The number of the next chunk.
-    chunks: u64,
-}
 
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
@@ -50,7 +32,7 @@ pub(super) async fn list(State(site): State<Arc<Site>>) -> Answer<StreamList> {
     let counts = site.parts()?.live.chunk_counts().await.map_err(failure)?;
     let streams = counts.into_iter().map(|(stream, chunks)| ChunkedStream {
         name: stream.name.to_string(),
-        device: stream.device.address.first_key().to_string(),
+        device: stream.device.address.first_key(),
         generation: stream.device.generation,
         chunks,
     });

@@ -6,11 +6,13 @@
 use std::{collections::VecDeque, path::PathBuf, time::Duration};
 
 use data_encoding::BASE64;
-use serde::{Deserialize, de::DeserializeOwned};
-use weft_api::{GatewayClient, NodeClient, SiteRequest, machine_time};
+use serde::de::DeserializeOwned;
+use weft_api::{
+    GatewayClient, NodeClient, SiteRequest, machine_time,
+    site_streams::{ChunkedStream, StreamList},
+};
 use weft_core::{
-    address::Address, codec::Decode as _, device::AccountRef, digest::KeyId, genesis::Genesis,
-    tx::StreamName,
+    address::Address, codec::Decode as _, device::AccountRef, genesis::Genesis, tx::StreamName,
 };
 use weft_sealed::access::{CutChunk, Response};
 
@@ -53,20 +55,6 @@ pub(crate) struct SiteStream {
     pub(crate) feed: Feed,
     issuer: Address,
     device: AccountRef,
-}
-
-#[derive(Deserialize)]
-struct StreamList {
-    issuer: String,
-    streams: Vec<ListedStream>,
-}
-
-#[derive(Deserialize)]
-struct ListedStream {
-    name: String,
-    device: String,
-    generation: u32,
-    chunks: u64,
 }
 
 pub(super) struct SiteReader {
@@ -113,9 +101,9 @@ impl Site {
     pub(crate) async fn streams(&self) -> Result<Vec<SiteStream>, Failure> {
         let list: StreamList = self.get(&["readings", "streams"], &[]).await?;
         let issuer = Address::parse(&list.issuer, self.genesis.kind).map_err(invalid)?;
-        let convert = |listed: ListedStream| {
+        let convert = |listed: ChunkedStream| {
             let name = StreamName::parse(&listed.name).map_err(invalid)?;
-            let address = Address::of(listed.device.parse::<KeyId>().map_err(invalid)?);
+            let address = Address::of(listed.device);
             let device = AccountRef { address, generation: listed.generation };
             let feed = Feed::sealed(issuer, device, &name);
             Ok(SiteStream { name, chunks: listed.chunks, feed, issuer, device })
