@@ -33,7 +33,7 @@ fn import(text: &str, options: &FormatOptions) -> Result<Vec<Decoded>, Error> {
     let destination = Destination {
         stream: "s",
         content_type: None,
-        clock: weft_sdk::clock::CorrectedClock::default(),
+        clock: weft_text::clock::CorrectedClock::default(),
         declaration: Default::default(),
     };
     let (file, _) = ReadingFile::open(file, form, options, |item| destination.check(item))?;

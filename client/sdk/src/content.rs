@@ -7,7 +7,7 @@ use weft_api::{
     content::{
         Decoded,
         check::{TimeError, check_content, check_time},
-        decode, detect_content_type,
+        decode,
         series::{Declaration, DeclarationError},
     },
 };
@@ -19,11 +19,13 @@ use weft_core::{
 use weft_device::DraftError;
 use weft_text::{
     argument::{CONTENT_TYPE, TIME},
+    clock::CorrectedClock,
     format::date,
+    measurement::guess,
     parse::Item,
 };
 
-use crate::{Error, clock::CorrectedClock};
+use crate::Error;
 
 /// Stream and content type of all readings of an input.
 #[derive(Clone, Copy)]
@@ -127,33 +129,4 @@ fn implausible(time_ms: u64, error: TimeError) -> Error {
         _ => format!("correct or remove the line, or leave out {TIME} to use the time of posting"),
     };
     Error::usage(format!("{error} ({}), so nodes would replace it", date(time_ms))).next(next)
-}
-
-/// Detects the content type of bytes as a gateway does, but all valid UTF-8 counts as text.
-pub fn guess(bytes: &[u8]) -> ContentType {
-    match detect_content_type(bytes) {
-        ContentType::RAW if str::from_utf8(bytes).is_ok() => ContentType::TEXT,
-        found => found,
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn detects_content_types_as_documented() {
-        for (bytes, expected) in [
-            (&b"{\"v\":1}"[..], ContentType::JSON),
-            (b" [1, 2]\n", ContentType::JSON),
-            (b"{\"v\":", ContentType::TEXT),
-            (b"21.4", ContentType::TEXT),
-            (b"", ContentType::TEXT),
-            (b"\xff\xfe", ContentType::RAW),
-            (b"a\0", ContentType::TEXT),
-            (b"{\"unit\":\"\xb0F\"}", ContentType::RAW),
-        ] {
-            assert_eq!(guess(bytes), expected, "{bytes:?}");
-        }
-    }
 }

@@ -22,6 +22,7 @@ use weft_registry::{DeviceName, DeviceRecord};
 use weft_sealed::access::FLEET_STREAM;
 use weft_text::{
     argument::{READ, SINCE, SINCE_ALL},
+    clock::clock_correction,
     format::date,
     ids::ShortId,
 };
@@ -30,7 +31,6 @@ use weft_views::ReadScope;
 use crate::{
     Applied, Error, Notes, Settings, Share,
     advertise::Advertiser,
-    clock::clock_correction,
     devices::{Ledger, PAGE, Session, for_each, registry::RegistryAccess, resolver::Sensor},
     ids::IdKind,
     private::access::known_gateway,

@@ -86,8 +86,6 @@ pub mod advertise;
 #[doc(hidden)]
 pub mod agreements;
 #[doc(hidden)]
-pub mod clock;
-#[doc(hidden)]
 pub mod commands;
 #[doc(hidden)]
 pub mod content;
@@ -140,7 +138,7 @@ pub use weft_core::{
     device::DisableReason, digest::BodyId, market::terms::Unit, time::Time, tx::ContentType,
 };
 pub use weft_registry::{InputSettings, Quota, RetainMode, TopicPattern, TopicRule};
-pub use weft_text::{ChangeResult, Error, ErrorKind, Note, Notes};
+pub use weft_text::{ChangeResult, Error, ErrorKind, Note, Notes, measurement::Measurement};
 pub use weft_trade::{Budget, PeriodPrice, sell::ClaimResult};
 
 pub use self::{
@@ -158,8 +156,7 @@ pub use self::{
     },
     client::{
         AcceptOptions, BillOptions, BoughtReading, BoughtStream, BuyOptions, Client, FollowCursor,
-        FollowOptions, FollowedReading, Follower, Measurement, NewGrant, Readings, Settings,
-        Transfer,
+        FollowOptions, FollowedReading, Follower, NewGrant, Readings, Settings, Transfer,
     },
     counts::{CountOptions, Period, RangeCheck, RangeReading, VerifiedRange, verify_range},
     devices::manage::{DeviceToken, ListedDevice, NamedDevice, NewDevice},

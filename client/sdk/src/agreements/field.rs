@@ -8,10 +8,13 @@ use weft_api::{
 };
 use weft_core::{agreement::Spec, tx::ContentType};
 use weft_templates::SourceRules;
-use weft_text::argument::{Argument, FIELD, FIELD_UNIT, TAG, UNIT};
+use weft_text::{
+    argument::{Argument, FIELD, FIELD_UNIT, TAG, UNIT},
+    measurement::guess,
+};
 
 use super::{rules::Rules, source::DefinedSource};
-use crate::{Error, content::guess};
+use crate::Error;
 
 /// Counters of Shelly and Tasmota, whose payloads state no unit.
 const KNOWN_UNITS: [(&str, &str); 4] = [

@@ -15,7 +15,7 @@ use weft_core::{
     time::{Span, Time},
     tx::{AgreementProposal, ModulePublication, Payload},
 };
-use weft_text::argument::TO;
+use weft_text::{argument::TO, clock::clock_correction};
 
 use super::{
     draft::{Accounts, Draft},
@@ -29,7 +29,6 @@ use super::{
 };
 use crate::{
     Applied, Error, ErrorKind,
-    clock::clock_correction,
     devices::{Ledger, Session},
     session::once::is_repeat,
 };

@@ -8,10 +8,13 @@ use weft_core::{
     time::Time,
     tx::{CallInput, ContentType, Data, StreamName},
 };
-use weft_text::argument::{KEY, STREAM};
+use weft_text::{
+    argument::{KEY, STREAM},
+    measurement::guess,
+};
 
 use super::{field::Selection, session::AgreementSession, summary::AgreementChange};
-use crate::{Error, ErrorKind, content::guess};
+use crate::{Error, ErrorKind};
 
 /// Maximum number of readings in a body.
 const BATCH_READINGS_MAX: usize = 512;

@@ -409,7 +409,7 @@ mod tests {
     use weft_api::content::decode;
 
     use super::*;
-    use crate::content::guess;
+    use weft_text::measurement::guess;
 
     fn sensors(path: &str, texts: &[&str]) -> Sensors {
         let decoded =

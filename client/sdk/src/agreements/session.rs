@@ -13,7 +13,10 @@ use weft_core::{
     time::Time,
     tx::{AgreementCall, CallInput, Payload},
 };
-use weft_text::ids::{find_by_prefix, short};
+use weft_text::{
+    clock::{CorrectedClock, clock_correction},
+    ids::{find_by_prefix, short},
+};
 
 use super::{
     rules::{LocalStep, Rules},
@@ -24,7 +27,6 @@ use super::{
 use crate::{
     Error, ErrorKind,
     account::address_of,
-    clock::{CorrectedClock, clock_correction},
     devices::{Feature, Ledger, Session},
     ids::IdKind,
 };

@@ -9,6 +9,7 @@ use weft_core::{
 };
 use weft_templates::{Needs, UnknownTime};
 use weft_text::{
+    clock::UNLESS_HALTED,
     format::{columns, grouped, minute, padded, span},
     labels::labelled,
 };
@@ -21,7 +22,7 @@ use super::{
         PledgedDevice,
     },
 };
-use crate::{Error, clock::UNLESS_HALTED, devices::Ledger};
+use crate::{Error, devices::Ledger};
 
 /// An agreement with the texts of its module.
 pub struct Overview<'a> {

@@ -37,7 +37,6 @@ pub use self::{
     buy::{BoughtReading, BoughtStream, BuyOptions},
     follow::{FollowCursor, FollowEvent, FollowOptions, FollowedReading, Follower},
     grants::NewGrant,
-    post::Measurement,
     read::Readings,
     settings::Settings,
     wallet::Transfer,

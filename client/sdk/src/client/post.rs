@@ -5,107 +5,37 @@
 //! Invariant: each call still opens and locks `KEYFILE.next`, and asks the node for the account.
 //! So other programs and machines can use or replace the key between two calls.
 
-use std::collections::HashSet;
-use std::sync::Arc;
-use std::{iter, slice};
+use std::{collections::HashSet, iter, slice, sync::Arc};
 
-use weft_api::time_text::{self, TimeZone};
-use weft_api::{Attach, Posted, Poster};
-use weft_core::address::Address;
-use weft_core::keys::Sign as _;
-use weft_core::tx::{ContentType, StreamName};
-use weft_core::units::Sequence;
+use weft_api::{
+    Attach, Posted, Poster,
+    time_text::{self, TimeZone},
+};
+use weft_core::{address::Address, keys::Sign as _, tx::StreamName, units::Sequence};
 use weft_durable::FileStamp;
 use weft_keys::Key;
-use weft_text::parse::Item;
+use weft_text::{
+    clock::{CorrectedClock, clock_correction, now_ms},
+    parse::Item,
+};
 
 use super::Client;
-use crate::account::{Account, named_or_default_key};
-use crate::clock::{CorrectedClock, clock_correction, now_ms};
-use crate::content::Destination;
-use crate::session::change::FINAL_TIME;
-use crate::session::key_check::require_in_force;
-use crate::session::readings::ReadingOutcomes;
-use crate::session::sender::{Link, Member, Sender};
-use crate::{Error, key_source};
+use crate::{
+    Error, Measurement,
+    account::{Account, named_or_default_key},
+    content::Destination,
+    key_source,
+    session::{
+        change::FINAL_TIME,
+        key_check::require_in_force,
+        readings::ReadingOutcomes,
+        sender::{Link, Member, Sender},
+    },
+};
 
 /// Advance or step of this machine's clock after which it is compared with the network again. Key
 /// and poster are then opened anew.
 const CLOCK_CHECK_MS: u64 = 10_000;
-
-/// The content of a new reading. A text, a number or bytes convert to it.
-#[derive(Clone, Debug)]
-#[non_exhaustive]
-pub struct Measurement {
-    /// The content.
-    pub content: Vec<u8>,
-    /// The default is JSON for an object or an array, text for other UTF-8, and raw for the rest.
-    pub content_type: Option<ContentType>,
-    /// The time of the measurement, such as `2026-12-15T14:00:00Z`. The default is now.
-    pub time: Option<String>,
-    /// Confirms that each partner may read the stream, for good. A site needs this for the first
-    /// reading of the account in a stream.
-    pub public: bool,
-}
-
-impl Measurement {
-    /// A reading with this content, measured now.
-    pub fn new(content: impl Into<Vec<u8>>) -> Self {
-        Self { content: content.into(), content_type: None, time: None, public: false }
-    }
-
-    /// Sets [`Self::time`].
-    #[must_use]
-    pub fn at(self, time: impl Into<String>) -> Self {
-        Self { time: Some(time.into()), ..self }
-    }
-
-    /// Sets [`Self::public`].
-    #[must_use]
-    pub fn public(self) -> Self {
-        Self { public: true, ..self }
-    }
-
-    fn check(&self, place: String, stream: &str, clock: CorrectedClock) -> Result<Member, Error> {
-        let destination = Destination {
-            stream,
-            content_type: self.content_type,
-            clock,
-            declaration: Default::default(),
-        };
-        let now = destination.now();
-        let time = self.time.as_ref().map(|text| time_text::parse_past(text, now, &TimeZone::UTC));
-        let time = time.transpose().map_err(|error| Error::usage(error).during(&place))?;
-        let item = Item { place, bytes: self.content.clone(), time };
-        destination.check(&item)?;
-        let reading = destination.reading(&item, now);
-        Ok(Member::new(item.place, reading))
-    }
-}
-
-impl From<&str> for Measurement {
-    fn from(text: &str) -> Self {
-        Self::new(text)
-    }
-}
-
-impl From<String> for Measurement {
-    fn from(text: String) -> Self {
-        Self::new(text)
-    }
-}
-
-impl From<Vec<u8>> for Measurement {
-    fn from(bytes: Vec<u8>) -> Self {
-        Self::new(bytes)
-    }
-}
-
-impl From<f64> for Measurement {
-    fn from(number: f64) -> Self {
-        Self::new(number.to_string())
-    }
-}
 
 /// State that one call leaves to the next.
 #[derive(Default)]
@@ -192,7 +122,7 @@ impl Client {
         }
         let mut members = Vec::with_capacity(readings.len());
         for (number, reading) in (first..).zip(readings) {
-            members.push(reading.check(format!("reading {number}"), stream, state.clock)?);
+            members.push(check(reading, format!("reading {number}"), stream, state.clock)?);
         }
         let is_new = !state.public.contains(stream) && !readings.is_empty();
         if is_new {
@@ -276,4 +206,27 @@ impl KeptPoster {
         self.poster.count_from(next).await;
         Ok(!next.registers() && known.ledger.key == self.key.public_key().id().to_string())
     }
+}
+
+/// Checks `measurement`, which errors name by its `place`.
+fn check(
+    measurement: &Measurement,
+    place: String,
+    stream: &str,
+    clock: CorrectedClock,
+) -> Result<Member, Error> {
+    let destination = Destination {
+        stream,
+        content_type: measurement.content_type,
+        clock,
+        declaration: Default::default(),
+    };
+    let now = destination.now();
+    let time =
+        measurement.time.as_ref().map(|text| time_text::parse_past(text, now, &TimeZone::UTC));
+    let time = time.transpose().map_err(|error| Error::usage(error).during(&place))?;
+    let item = Item { place, bytes: measurement.content.clone(), time };
+    destination.check(&item)?;
+    let reading = destination.reading(&item, now);
+    Ok(Member::new(item.place, reading))
 }

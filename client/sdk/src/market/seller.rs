@@ -15,12 +15,16 @@ use weft_core::{
     tx::{OfferEnd, Payload, StreamName},
 };
 use weft_market::store::{MarketStore, SellerRecords};
-use weft_text::files::replace_private_file;
-use weft_trade::{
-    HttpLedger, MarketError, post,
-    sell::{SaleStart, SaleStore, SellerSite, StreamSale},
+use weft_text::{
+    clock::{CorrectedClock, clock_correction},
+    files::replace_private_file,
 };
-use weft_trade::{drive::Ledger as _, sell::SharedStore};
+use weft_trade::{
+    HttpLedger, MarketError,
+    drive::Ledger as _,
+    post,
+    sell::{SaleStart, SaleStore, SellerSite, SharedStore, StreamSale},
+};
 
 use super::{
     context::MarketContext,
@@ -36,12 +40,8 @@ use super::{
     sell_options::SellOptions,
 };
 use crate::{
-    Error, ErrorKind, Notes,
-    advertise::Advertiser,
-    clock::{CorrectedClock, clock_correction},
-    private::chunks::ChunkReader,
-    session::shared_key::SharedKey,
-    site::sales::SaleTerms,
+    Error, ErrorKind, Notes, advertise::Advertiser, private::chunks::ChunkReader,
+    session::shared_key::SharedKey, site::sales::SaleTerms,
 };
 
 /// Ports that a seller tries for `--listen HOST:0`.

@@ -35,7 +35,7 @@ use weft_core::{
     units::Sequence,
 };
 
-use crate::clock::now_ms;
+use weft_text::clock::now_ms;
 
 /// Ledger time for which a payment or another change can take effect. A body that no node has got,
 /// or that the ledger refused without using its sequence, stays open for so long. A halt stops that

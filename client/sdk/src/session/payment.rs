@@ -21,7 +21,8 @@ use super::{
     owner::{Order, Signed},
     unanswered::{self, Stake},
 };
-use crate::{Error, ErrorKind, account::Account, addresses, clock::now_ms};
+use crate::{Error, ErrorKind, account::Account, addresses};
+use weft_text::clock::now_ms;
 
 /// A transfer to one address.
 pub struct Payment<'a> {

@@ -35,6 +35,7 @@ use weft_delivery::{Origin, Verdict};
 use weft_keys::{Location, account_file::keys_folder};
 use weft_text::{
     argument::{AGAIN, is_command_line},
+    clock::now_ms,
     format::{date, hex},
 };
 
@@ -47,7 +48,6 @@ use super::{
 use crate::{
     ChangeResult, Error, ErrorKind,
     account::{Account, default_key_file},
-    clock::now_ms,
 };
 
 const FOLDER: &str = "unanswered";

@@ -18,13 +18,11 @@ use weft_api::{
 };
 use weft_core::{market::batch::Reading, params::PAYLOAD_BYTES_MAX};
 use weft_import::options::FormatOptions;
-use weft_sdk::{
-    agreements::{
-        field::Selection,
-        sensors::{Examined, Mix, Sensors, SourceKind},
-    },
-    content::guess,
+use weft_sdk::agreements::{
+    field::Selection,
+    sensors::{Examined, Mix, Sensors, SourceKind},
 };
+use weft_text::measurement::guess;
 
 use crate::{failure::Failure, import::source::timed_rows, output::Output};
 

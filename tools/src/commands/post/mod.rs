@@ -30,7 +30,6 @@ use weft_import::{file::Form, options::FormatOptions};
 use weft_sdk::{
     CountOptions,
     account::Account,
-    clock::clock_correction,
     content::Destination,
     session::{
         key_check,
@@ -38,6 +37,7 @@ use weft_sdk::{
     },
 };
 use weft_text::{
+    clock::clock_correction,
     format::hex,
     parse::{Item, parse_content_type},
 };

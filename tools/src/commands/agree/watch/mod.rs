@@ -40,10 +40,10 @@ use weft_sdk::{
         rules::Rules,
         session::{AGREEMENTS, fetch, fetch_proposal, find, replay},
     },
-    clock::clock_correction,
     devices::Ledger,
 };
 use weft_text::{
+    clock::clock_correction,
     format::missing_text,
     ids::{parse_prefix, short},
 };

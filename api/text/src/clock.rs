@@ -26,6 +26,7 @@ pub struct CorrectedClock {
 }
 
 impl CorrectedClock {
+    /// The present time of the network.
     pub fn now(self) -> Time {
         self.boot_ms.map_or_else(machine_time, |boot| Time::from_millis(boot) + machine_uptime())
     }
