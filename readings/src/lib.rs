@@ -1,9 +1,11 @@
 //! Access to readings that stay off the ledger, for gateways, readers and the market.
 //!
 //! ```text
-//!  endpoint  sockets of those who serve chunks, and of those who ask for them
-//!  ledger    the state that decides a reader's request, and the errors of a node
-//!  prove     proofs of batches by the committee
+//!  private     the reader of private streams
+//!  endpoint    sockets of those who serve chunks, and of those who ask for them
+//!  ledger      the state that decides a reader's request, and the errors of a node
+//!  prove       proofs of batches by the committee, which `trusted` selects
+//!  signatures  errors and notes for readings without the demanded signature of a sensor
 //! ```
 //!
 //! Left out on purpose: the cipher, the store and the sessions. They are in `weft-sealed`, which
@@ -11,7 +13,10 @@
 
 mod endpoint;
 mod ledger;
+pub mod private;
 mod prove;
+pub mod signatures;
+pub mod trusted;
 
 pub use self::{
     endpoint::{BuyerEndpoint, EndpointError, SellerEndpoint},

@@ -6,12 +6,12 @@ use data_encoding::BASE64;
 use serde::{Deserialize, Serialize};
 use weft_api::time_text::parse_span;
 use weft_core::codec::Encode as _;
+use weft_readings::trusted;
 use weft_registry::{ErasedSpan, TRUSTED_FILE};
 use weft_report::{Choices, Report, ReportOptions};
 use weft_sdk::{
     Error, ErrorKind, ReadOptions, Tags,
     counts::PATIENCE,
-    files::committee_file,
     internal::read::ReportFile,
     site::{
         reports::{JournalChunks, LostProof, ReportContext, ReportSubject},
@@ -137,7 +137,7 @@ pub(crate) async fn context(site: &Site, subject: &ReportSubject) -> Result<Repo
 /// The committee file under which each report of this site verifies.
 pub(crate) async fn committee_file(site: &Site) -> Result<String, Error> {
     let trusted = trusted_file(site);
-    Ok(committee_file::select_or_genesis(site.node_client(), trusted.as_deref()).await?.to_string())
+    Ok(trusted::select_or_genesis(site.node_client(), trusted.as_deref()).await?.to_string())
 }
 
 /// The readings that stay after the erasure of `span`, but lose their proof.

@@ -13,6 +13,7 @@ use weft_job::{
     CREDENTIALS_FILE, Job, Remote, SealedStream, Source, Task, VERSION, parse_credentials,
 };
 use weft_node::config::FixedPeer;
+use weft_readings::{private::resolve_endpoint, trusted};
 use weft_sdk::{
     account::{address_of, default_key_file},
     devices::{
@@ -21,7 +22,6 @@ use weft_sdk::{
     },
     files::committee_file,
     ids::IdKind,
-    private::gateway::resolve_endpoint,
 };
 use weft_sealed::access::{FLEET_DEVICE, FLEET_STREAM};
 use weft_text::{files::load_file, ids::ShortId};
@@ -125,7 +125,7 @@ fn not_started(error: io::Error) -> Failure {
 /// The epoch of the committee in `file`, or else of the saved one. A job on tables has no node.
 pub(crate) fn trusted_epoch(file: Option<PathBuf>) -> Result<u32, Failure> {
     let Some(file) = file.or_else(committee_file::saved) else { return Ok(0) };
-    Ok(committee_file::load(&file)?.config.number)
+    Ok(trusted::load(&file)?.config.number)
 }
 
 /// Arguments for a store or a target.

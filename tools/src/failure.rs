@@ -9,8 +9,9 @@ use weft_api::{ClientError, PostError, network::TrustError};
 use weft_core::keys::KeyError;
 use weft_keys::{BackendError, OpenError, genesis_file::GenesisFileError, key_file::KeyFileError};
 use weft_node::config::ConfigError;
+use weft_readings::private::access_error;
 use weft_registry::RegistryError;
-use weft_sdk::{Error, private::gateway::access_error};
+use weft_sdk::Error;
 use weft_sealed::access::AccessClientError;
 use weft_trade::MarketError;
 

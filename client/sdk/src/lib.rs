@@ -137,6 +137,7 @@ pub use weft_api::{
 pub use weft_core::{
     device::DisableReason, digest::BodyId, market::terms::Unit, time::Time, tx::ContentType,
 };
+pub use weft_readings::private::Share;
 pub use weft_registry::{InputSettings, Quota, RetainMode, TopicPattern, TopicRule};
 pub use weft_text::{ChangeResult, Error, ErrorKind, Note, Notes, measurement::Measurement};
 pub use weft_trade::{Budget, PeriodPrice, sell::ClaimResult};
@@ -167,7 +168,6 @@ pub use self::{
         seller::Seller,
         subscription::{SubscribeOptions, Subscription},
     },
-    private::share::Share,
     query::{ALL_ISSUERS, ReadOptions},
     session::{
         Applied,

@@ -22,28 +22,32 @@ use weft_core::{
     time::Time,
     tx::{ContentType, Data, StreamName},
 };
-use weft_market::seal;
-use weft_sealed::access::{
-    AccessClient, AccessClientError, ChunkEvent, ChunkQuery, FleetReading, PrivateStream,
+use weft_sealed::{
+    access::{
+        AccessClient, AccessClientError, ChunkEvent, ChunkQuery, FleetReading, PrivateStream,
+    },
+    seal,
 };
-use weft_text::format::time_span;
+use weft_text::{Error, ErrorKind, Notes, format::time_span};
 
 use super::gateway::{RemoteGateway, access_error};
-use crate::{Error, ErrorKind, Notes, signatures::refusal};
+use crate::signatures::refusal;
 
 /// Pause before a new connection of a reader that follows.
 const RECONNECT_PAUSE: Duration = Duration::from_secs(1);
 
-pub(crate) const CUT_NOTE: &str = "note: some readings are not proved: others in their batch are \
-                                   erased, lost in a restore, or earlier than the grant allows";
+/// The note for readings of a chunk that has lost others.
+pub const CUT_NOTE: &str = "note: some readings are not proved: others in their batch are \
+                            erased, lost in a restore, or earlier than the grant allows";
 
 /// A session that reads chunks.
 pub struct ChunkReader {
     /// [`Self::next`] leaves out the readings that fail this demand.
-    pub(super) selection: Option<Demand>,
+    pub selection: Option<Demand>,
     has_noted_selection: bool,
     gateway: Arc<RemoteGateway>,
-    pub(crate) device: Address,
+    /// The device whose readings the session gets.
+    pub device: Address,
     query: ChunkQuery,
     client: AccessClient,
     /// An event that has arrived, and is not handled yet.
@@ -60,7 +64,7 @@ pub struct ChunkReader {
 }
 
 /// A step of a session.
-pub(crate) enum ReaderEvent {
+pub enum ReaderEvent {
     /// A chunk with readings.
     Chunk(Box<PostedBatch>, Vec<OpenedReading>),
     /// All spans in which the owner has erased readings, after a change.
@@ -70,26 +74,31 @@ pub(crate) enum ReaderEvent {
 /// The batch of a chunk, as the gateway claims to have posted it.
 #[derive(Clone)]
 pub struct PostedBatch {
+    /// The body that has the batch.
     pub body: BodyId,
+    /// The public record of the chunk.
     pub batch: SealedBatch,
     /// The random last reading, which evidence needs; `None` for an excerpt or a cut chunk.
     pub blinding: Option<Reading>,
     /// Their indexes are places among the returned readings.
-    pub(crate) signatures: Signatures,
+    pub signatures: Signatures,
     is_fleet: bool,
     /// Whether readings of the chunk are missing, so that nothing proves the others.
-    pub(super) is_cut: bool,
+    pub is_cut: bool,
 }
 
 /// A reading of a chunk, as its device sent it.
 pub struct OpenedReading {
     /// Index in the chunk.
     pub item: u16,
+    /// In a fleet, the stream of the device that has sent the reading.
     pub stream: StreamName,
+    /// Time and content.
     pub reading: Reading,
+    /// Whether a sensor has signed the reading, and which one.
     pub mark: Mark,
     /// `None` without a signature.
-    pub(crate) copy: Option<MessageCopy>,
+    pub copy: Option<MessageCopy>,
 }
 
 impl OpenedReading {
@@ -103,6 +112,7 @@ impl OpenedReading {
         }
     }
 
+    /// The rows of the reading, each with its index in the chunk.
     pub fn decode(&self) -> Vec<Decoded> {
         let Reading { time, content_type, bytes } = &self.reading;
         let mut rows =
@@ -113,6 +123,7 @@ impl OpenedReading {
 }
 
 impl ChunkReader {
+    /// Opens a session for the chunks of `device` that `query` selects.
     pub async fn open(
         gateway: Arc<RemoteGateway>,
         device: Address,
@@ -138,7 +149,7 @@ impl ChunkReader {
     }
 
     /// Limits the notes of erased spans to the range of `query`.
-    pub(super) fn set_window(&mut self, query: &TimeQuery) {
+    pub fn set_window(&mut self, query: &TimeQuery) {
         let end = query.until.or(query.at).unwrap_or(self.window.end);
         self.window = query.since.unwrap_or_default()..end;
     }
@@ -154,7 +165,7 @@ impl ChunkReader {
     }
 
     /// As [`Self::next`], and `None` once the session has passed all chunks below `end`.
-    pub(super) async fn next_before(
+    pub async fn next_before(
         &mut self,
         end: u64,
     ) -> Result<Option<(PostedBatch, Vec<OpenedReading>)>, Error> {
@@ -181,7 +192,7 @@ impl ChunkReader {
     }
 
     /// The erased spans, which a gateway states first. Only for a new session.
-    pub(crate) async fn erased_at_start(&mut self) -> Result<Vec<Range<Time>>, Error> {
+    pub async fn erased_at_start(&mut self) -> Result<Vec<Range<Time>>, Error> {
         match self.client.next_event().await.map_err(access_error)? {
             ChunkEvent::Erased(spans) => self.note_erased(spans),
             other => self.peeked = Some(other),
@@ -190,7 +201,7 @@ impl ChunkReader {
     }
 
     /// As [`Self::next_before`], and also returns each change of the erased spans.
-    pub(crate) async fn next_event(&mut self, end: u64) -> Result<Option<ReaderEvent>, Error> {
+    pub async fn next_event(&mut self, end: u64) -> Result<Option<ReaderEvent>, Error> {
         let mut readings = Vec::new();
         let mut is_cut = false;
         let mut marks = Vec::new();

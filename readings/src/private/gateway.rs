@@ -1,27 +1,31 @@
 //! Sessions with the gateway of a private device, and proofs of the bodies that the gateway posts.
 
-use std::{net::Ipv4Addr, path::Path, sync::Arc};
+use std::{path::Path, sync::Arc};
 
 use weft_api::{FixedPeer, NodeClient, codes};
-use weft_core::{address::Address, digest::BodyId, message::PeerAddress, tx::Data};
+use weft_core::{address::Address, digest::BodyId, keys::Sign, message::PeerAddress, tx::Data};
 use weft_keys::Key;
-use weft_readings::{BatchProver, BuyerEndpoint};
-use weft_registry::PrivateDevices;
-use weft_sealed::access::{AccessClient, AccessClientError, ChunkQuery, Denial, Query, Request};
-use weft_text::argument::{GATEWAY, GRANT};
-use weft_trade::{MarketError, drive::LedgerError};
-
-use super::lookup;
-use crate::{
-    Error, ErrorKind, devices::names::is_url, files::committee_file, site::reader::sign_at_site,
+use weft_sealed::{
+    access::{AccessClient, AccessClientError, ChunkQuery, Denial, Query, Request, SignedRequest},
+    frame::Exporter,
+    ledger_error::LedgerError,
 };
+use weft_text::{Error, ErrorKind, argument::GRANT};
+
+use crate::{BatchProver, BuyerEndpoint, trusted};
+
+/// Asks the holder of a key for the signature of a request that the key itself has refused.
+pub type SignFallback = fn(&Request, &Exporter, &dyn Sign) -> Option<SignedRequest>;
 
 /// A gateway, with the account that asks it and the node that proves its answers.
 pub struct RemoteGateway {
+    /// The account that asks.
     pub account: Address,
     key: Arc<Key>,
+    sign_fallback: SignFallback,
     pub(super) endpoint: PeerAddress,
     socket: Arc<BuyerEndpoint>,
+    /// Checks the bodies that this gateway names.
     pub prover: BodyProver,
 }
 
@@ -34,7 +38,7 @@ pub struct BodyProver {
 impl BodyProver {
     /// `committee` is a file that replaces the trusted committee.
     pub async fn open(node: &NodeClient, committee: Option<&Path>) -> Result<Self, Error> {
-        let trust = committee_file::select_or_genesis(node, committee).await?;
+        let trust = trusted::select_or_genesis(node, committee).await?;
         Ok(Self { node: node.clone(), prover: BatchProver::new(trust) })
     }
 
@@ -62,7 +66,14 @@ impl BodyProver {
             {
                 Ok(false)
             }
-            Err(error) => Err(MarketError::from(error).into()),
+            Err(LedgerError::Refused { code, cause, .. }) => {
+                Err(Error::new(ErrorKind::Refused, cause).with_code(&code))
+            }
+            Err(LedgerError::Passing { cause, .. }) => {
+                Err(Error::new(ErrorKind::Unreachable, cause)
+                    .next("check that the node is running, and repeat the command to resume"))
+            }
+            Err(LedgerError::Key(error)) => Err(error.into()),
         }
     }
 }
@@ -74,12 +85,13 @@ impl RemoteGateway {
         peer: &FixedPeer,
         account: Address,
         key: Arc<Key>,
+        sign_fallback: SignFallback,
         committee: Option<&Path>,
     ) -> Result<Self, Error> {
         let prover = BodyProver::open(node, committee).await?;
         let endpoint = resolve_endpoint(peer).await?;
         let socket = BuyerEndpoint::open().await?;
-        Ok(Self { account, key, endpoint, socket, prover })
+        Ok(Self { account, key, sign_fallback, endpoint, socket, prover })
     }
 
     /// Opens a session about `device`.
@@ -93,7 +105,7 @@ impl RemoteGateway {
         // A site signs arbitrary bytes only for an owner.
         let sign = |request: Request, exporter: &_| {
             let signed = request.clone().sign(key, exporter);
-            signed.or_else(|error| sign_at_site(&request, exporter, key).ok_or(error))
+            signed.or_else(|error| (self.sign_fallback)(&request, exporter, key).ok_or(error))
         };
         AccessClient::connect_with(&*self.socket, self.endpoint, request, sign).await
     }
@@ -106,32 +118,6 @@ impl RemoteGateway {
     ) -> Result<AccessClient, AccessClientError> {
         self.connect(device, Query::Signed(query.clone())).await
     }
-}
-
-/// The endpoint at which the user reads `device`, or its own devices. `registry` can be a URL.
-pub async fn default_endpoint(
-    registry: &Path,
-    device: Option<Address>,
-) -> Result<FixedPeer, Error> {
-    if is_url(registry) {
-        lookup::endpoint(registry, device).await
-    } else {
-        local_endpoint(registry)
-    }
-}
-
-/// The endpoint of the gateway that reads the file `registry`, for a reader on this machine.
-pub(super) fn local_endpoint(registry: &Path) -> Result<FixedPeer, Error> {
-    let private = PrivateDevices::load(registry)?.ok_or_else(|| {
-        let path = PrivateDevices::path(registry);
-        Error::usage(format!("no gateway is selected, and {} does not exist", path.display()))
-            .next(format!("pass {GATEWAY:#}; `weft device new --private` printed the value"))
-    })?;
-    let mut endpoint = private.endpoint()?;
-    if endpoint.address.ip().is_unspecified() {
-        endpoint.address.set_ip(Ipv4Addr::LOCALHOST.into());
-    }
-    format!("{}@{}", endpoint.id, endpoint.address).parse().map_err(Error::usage)
 }
 
 /// Adds the kind and the next step to the error of a session with a gateway.

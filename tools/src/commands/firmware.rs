@@ -22,6 +22,7 @@ use weft_device::offline::{
     FirmwarePolicy, Freshness, ImageParts, Manifest, OfflineError, PART_BYTES, PARTS_MAX,
     ReleaseName,
 };
+use weft_readings::trusted;
 use weft_sdk::{
     Error, addresses,
     devices::{Ledger, PAGE, await_proof, for_each},
@@ -234,7 +235,7 @@ async fn manifest(args: &ManifestArgs, output: Output) -> Result<(), Failure> {
         let cause = format!("{} exists, and is no manifest", out.display());
         return Err(Failure::usage(cause).next("select a new file"));
     }
-    let mut trust = committee_file::load(&args.committee)?;
+    let mut trust = trusted::load(&args.committee)?;
     let image = Image::read(&args.image)?;
     let (ledger, manufacturer) = args.source.read(output).await?;
     let parts = image.parts();
@@ -279,7 +280,7 @@ fn invalid(cause: &str) -> Failure {
 }
 
 fn provision(args: &ProvisionArgs, output: Output) -> Result<(), Failure> {
-    let trust = committee_file::load(&args.committee)?;
+    let trust = trusted::load(&args.committee)?;
     create_file(&args.out, &trust.to_bytes())?;
     let file = args.out.display().to_string();
     let epoch = trust.config.number;

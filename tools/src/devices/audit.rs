@@ -12,10 +12,8 @@ use weft_core::{
     digest::BodyId,
     tx::{ContentType, Data, StreamName},
 };
-use weft_sdk::{
-    devices::{Ledger, PAGE},
-    private::gateway::BodyProver,
-};
+use weft_readings::private::BodyProver;
+use weft_sdk::devices::{Ledger, PAGE};
 use weft_sealed::access::{ROOT_STREAM, ReceiptAudit, ReceiptLog, ReceiptPage, ReceiptRoot};
 use weft_text::{files::SettingsFile, format::hex};
 

@@ -15,6 +15,7 @@ use weft_core::{
     time::{Span, Time},
 };
 use weft_device::peer::Credentials;
+use weft_readings::trusted;
 use weft_sdk::{
     devices::{PAGE, await_proof, for_each},
     files::committee_file,
@@ -53,9 +54,9 @@ impl Refresh<'_> {
         let old = is_taken(path).then(|| CredentialsFile::load(path, &address)).transpose();
         let old = old.map_err(|failure| failure.next("remove the file, or select another one"))?;
         let trust = match (self.committee, &old) {
-            (Some(file), _) => committee_file::load(file)?,
+            (Some(file), _) => trusted::load(file)?,
             (None, Some(old)) => committee_file::newer_than(old.trust.clone())?,
-            (None, None) => committee_file::select_or_genesis(node, None).await?,
+            (None, None) => trusted::select_or_genesis(node, None).await?,
         };
         let known = old.as_ref().and_then(|old| old.proved_grants().ok()).unwrap_or_default();
         let known = known.iter().map(|(grant, _)| grant.id).collect();

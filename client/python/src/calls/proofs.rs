@@ -8,7 +8,8 @@ use weft_core::{
     codec::{Decode as _, Encode as _},
     genesis::Genesis,
 };
-use weft_sdk::{Client, Error, ErrorKind, RangeCheck, files::committee_file};
+use weft_readings::trusted;
+use weft_sdk::{Client, Error, ErrorKind, RangeCheck};
 use weft_text::format::hex;
 
 use super::{
@@ -94,7 +95,7 @@ impl Claim {
         let bytes = self.trust.read()?;
         match &self.trust {
             Input::File(file) if Genesis::from_bytes(&bytes).is_err() => {
-                Ok(committee_file::load(file)?.to_string().into_bytes())
+                Ok(trusted::load(file)?.to_string().into_bytes())
             }
             _ => Ok(bytes),
         }

@@ -13,6 +13,7 @@ use weft_api::{
     time_text::TimeZone,
 };
 use weft_core::{address::NetworkKind, digest::BodyId, time::Time};
+use weft_readings::signatures::sensor_text;
 use weft_trade::{Budget, PeriodPrice, PurchasedReading};
 
 use super::{Client, internal::shop::ProofSaver};
@@ -26,7 +27,7 @@ use crate::{
         purchase::{OfferBuyer, Purchase},
         trust::BatchTrust,
     },
-    signatures::{parse_demand, sensor_text},
+    signatures::parse_demand,
 };
 
 /// The limits of a purchase.

@@ -16,12 +16,12 @@ use weft_api::{
     },
 };
 use weft_core::{tx::StreamName, units::CommitIndex};
+use weft_readings::private::OpenedReading;
 
 use super::Client;
 use crate::{
     Error, SeriesSelector, Share,
     private::{
-        chunks::OpenedReading,
         lookup::gateway_of,
         opener::{BatchOpener, SealedRecord},
     },

@@ -14,6 +14,7 @@ use weft_core::{
     time::Time,
     units::CommitIndex,
 };
+use weft_readings::private::{StreamAccess, access_error};
 use weft_sealed::access::{AccessClientError, Denial};
 use weft_text::{
     argument::{SINCE, UNTIL},
@@ -27,7 +28,6 @@ use super::{
 use crate::{
     Error, ErrorKind, Notes,
     devices::await_certified,
-    private::{access::StreamAccess, gateway::access_error},
     query::{Query, proof::refused_proof},
 };
 

@@ -15,6 +15,7 @@ use weft_core::{
     keys::HostVerifier,
     time::Time,
 };
+use weft_readings::signatures::{refusal, unmet};
 use weft_report::{
     Figures, Report, ReportError, Signatures,
     log::{Log, Row, check_halts},
@@ -27,10 +28,8 @@ use weft_views::RangeFigures;
 
 use super::StampCheck;
 use crate::{
-    Error, ErrorKind,
-    devices::names::resolve_offline,
-    files::committee_file,
-    signatures::{parse_demand, refusal, unmet},
+    Error, ErrorKind, devices::names::resolve_offline, files::committee_file,
+    signatures::parse_demand,
 };
 
 /// The trusted committee, and the statement that a range proof must make.

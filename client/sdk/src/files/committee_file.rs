@@ -2,17 +2,12 @@
 //!
 //! The order is an argument of the call, the variable, and the file of the context, which
 //! `weft committee trust` writes.
-//!
-//! Invariant: once a committee is set, no node can make a call trust another one.
 
 use std::path::{Path, PathBuf};
 
-use weft_api::NodeClient;
 use weft_core::epoch::Trust;
-use weft_keys::{
-    account_file::user_folder,
-    committee_file::{self, CommitteeFileError, VARIABLE},
-};
+use weft_keys::{account_file::user_folder, committee_file::VARIABLE};
+use weft_readings::trusted::load;
 use weft_registry::TRUSTED_FILE;
 use weft_text::{
     argument::{COMMITTEE, DEVICES},
@@ -21,30 +16,13 @@ use weft_text::{
 
 use super::contexts::{self, Contexts};
 use crate::{
-    Error, ErrorKind, Notes, Settings,
+    Error, Notes, Settings,
     devices::{
         names::{is_in_use, is_url},
         registry::running::find_registry,
     },
     site::SiteClient,
 };
-
-/// Reads a committee file or a genesis file.
-pub fn load(file: &Path) -> Result<Trust, Error> {
-    committee_file::load(file).map_err(unusable)
-}
-
-/// Reads a committee file. `None` for a file of another kind.
-pub fn load_saved(file: &Path) -> Result<Option<Trust>, Error> {
-    committee_file::load_saved(file).map_err(unusable)
-}
-
-fn unusable(error: CommitteeFileError) -> Error {
-    match error {
-        CommitteeFileError::Genesis(error) => error.into(),
-        other => Error::usage(other),
-    }
-}
 
 /// The next step after a proof that is invalid under `trust`. The proof may be genuine, because
 /// only the committee for which it was written verifies it.
@@ -122,34 +100,4 @@ pub fn require(named: Option<&Path>) -> Result<Trust, Error> {
         ))
     })?;
     load(&file)
-}
-
-/// The committee in `named`, or else the one that is set for `node`. `None` if none is set.
-pub async fn select(node: &NodeClient, named: Option<&Path>) -> Result<Option<Trust>, Error> {
-    if let Some(file) = named {
-        return load(file).map(Some);
-    }
-    let Some(file) = node.committee_file() else { return Ok(None) };
-    let trust = load(file)?;
-    let actual = node.constants().await?.genesis;
-    if trust.genesis == actual {
-        return Ok(Some(trust));
-    }
-    let cause = format!(
-        "the committee in {} is of genesis {}, but the node has genesis {actual}",
-        file.display(),
-        trust.genesis,
-    );
-    Err(Error::new(ErrorKind::NotProven, cause).next(
-        "select a node of that network, give each network a context with `weft context save`, or \
-         remove the file",
-    ))
-}
-
-/// As [`select`]. The last resort is the genesis that the node reports.
-pub async fn select_or_genesis(node: &NodeClient, named: Option<&Path>) -> Result<Trust, Error> {
-    match select(node, named).await? {
-        Some(trust) => Ok(trust),
-        None => Ok(Trust::from(&node.genesis().await?)),
-    }
 }

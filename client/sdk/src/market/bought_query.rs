@@ -11,14 +11,13 @@ use weft_api::{
 };
 use weft_core::{digest::BodyId, market::batch::Chunk, tx::StreamName};
 use weft_market::purchase::SeenReadings;
-use weft_readings::BatchProver;
+use weft_readings::{BatchProver, trusted};
 use weft_text::argument::ISSUER;
 use weft_trade::MarketError;
 
 use super::{bought_file::BoughtFile, kept_marks::KeptMarks, report_repeats};
 use crate::{
     Error, ErrorKind, Notes,
-    files::committee_file,
     query::{ALL_ISSUERS, is_sealed},
 };
 
@@ -80,7 +79,7 @@ impl BoughtReadings {
         node: &NodeClient,
         batches: &HashSet<BodyId>,
     ) -> Result<(), Error> {
-        let prover = BatchProver::new(committee_file::select_or_genesis(node, None).await?);
+        let prover = BatchProver::new(trusted::select_or_genesis(node, None).await?);
         let kind = node.kind().await?;
         let mut seen = HashSet::new();
         for file in &self.files {

@@ -4,9 +4,10 @@ use std::collections::HashMap;
 
 use weft_api::content::signed::{self, Mark};
 use weft_core::{digest::BodyId, keys::HostVerifier, market::batch::Reading};
+use weft_readings::signatures::refusal;
 
 use super::bought_file::BoughtFile;
-use crate::{Error, signatures::refusal};
+use crate::Error;
 
 /// The marks of the chunks that have signatures, by their batches.
 #[derive(Default)]

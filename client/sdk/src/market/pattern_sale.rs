@@ -9,6 +9,7 @@ use std::{
 use parking_lot::{Mutex, MutexGuard};
 use weft_api::{StreamFilter, machine_time};
 use weft_core::{time::Time, tx::StreamName};
+use weft_readings::private::Gateways;
 use weft_sealed::access::SESSIONS_MAX;
 use weft_trade::sell::SaleDetails;
 
@@ -23,7 +24,7 @@ use crate::{
     Client, Error, ErrorKind, Notes,
     account::address_of,
     devices::{PAGE, for_each},
-    private::access::{AccessSearch, Gateways},
+    private::access::AccessSearch,
     query::is_sealed,
     site::sales::device_of,
 };

@@ -19,6 +19,7 @@ use weft_market::{
     frame::Supply,
     purchase::{PERIOD_READINGS_MAX, PeriodTally, SeenReadings, is_affordable},
 };
+use weft_readings::signatures::{describe_left_out, require};
 use weft_text::{
     argument::{MAX_SPEND, NODES, SINCE, UNTIL},
     format::grouped,
@@ -36,10 +37,7 @@ use super::{
     subscription::refund::SubscribedChannel,
     trust::BatchTrust,
 };
-use crate::{
-    Error, ErrorKind, Notes,
-    signatures::{describe_left_out, require},
-};
+use crate::{Error, ErrorKind, Notes};
 
 /// Time in which a seller sends the keys of paid chunks before a refund.
 const KEYS_TIME: Duration = Duration::from_secs(20);

@@ -24,6 +24,9 @@ use serde::{Deserialize, Serialize};
 use weft_api::content::signed::Message;
 use weft_core::time::Time;
 use weft_market::store::{MarketStore, RepeatFilter, SellerRecords, StoreError};
+use weft_readings::private::{
+    ChunkReader, OpenedReading, PostedBatch, ReaderEvent, StreamAccess, access_error,
+};
 use weft_text::{
     argument::{FROM_STREAM, KEY},
     files::{beside, replace_private_file},
@@ -34,14 +37,7 @@ use weft_trade::{
 };
 
 use super::sale_notes::is_repeat;
-use crate::{
-    Error, ErrorKind, Notes,
-    private::{
-        access::StreamAccess,
-        chunks::{ChunkReader, OpenedReading, PostedBatch, ReaderEvent},
-        gateway::access_error,
-    },
-};
+use crate::{Error, ErrorKind, Notes};
 
 /// Sold chunks between two writes of the cursor.
 const CURSOR_PERIOD: u64 = 8;

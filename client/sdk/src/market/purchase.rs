@@ -19,7 +19,10 @@ use weft_market::{
     purchase::{ChunkSet, Gap, Held},
     store::{BuyerRecords, MarketStore, Store},
 };
-use weft_readings::BuyerEndpoint;
+use weft_readings::{
+    BuyerEndpoint,
+    signatures::{describe_left_out, require},
+};
 use weft_text::{
     argument::{MAX_SPEND, SENSOR_SIGNATURE},
     ids::ShortId,
@@ -44,11 +47,8 @@ use super::{
     trust::BatchTrust,
 };
 use crate::{
-    ChangeResult, Error, ErrorKind, Notes,
-    ids::IdKind,
-    network::params_in_force,
+    ChangeResult, Error, ErrorKind, Notes, ids::IdKind, network::params_in_force,
     session::once::resumable,
-    signatures::{describe_left_out, require},
 };
 
 /// Pause between two requests to a stopped seller, before the first session.

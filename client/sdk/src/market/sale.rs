@@ -22,6 +22,7 @@ use weft_core::{
     tx::StreamName,
 };
 use weft_market::store::RepeatFilter;
+use weft_readings::private::ChunkReader;
 use weft_text::{argument::parse_optional, measurement::guess};
 use weft_trade::{
     MarketError,
@@ -37,7 +38,7 @@ use super::{
     seller::{EndedOffer, Seller, SellerParts},
     source_choice::{SaleSource, select_source},
 };
-use crate::{Error, Measurement, Notes, advertise::Advertiser, private::chunks::ChunkReader};
+use crate::{Error, Measurement, Notes, advertise::Advertiser};
 
 /// A running sale. A drop ends the service without a last claim; the next sale makes that claim.
 pub struct Sale {

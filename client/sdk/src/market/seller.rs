@@ -15,6 +15,7 @@ use weft_core::{
     tx::{OfferEnd, Payload, StreamName},
 };
 use weft_market::store::{MarketStore, SellerRecords};
+use weft_readings::private::ChunkReader;
 use weft_text::{
     clock::{CorrectedClock, clock_correction},
     files::replace_private_file,
@@ -40,8 +41,8 @@ use super::{
     sell_options::SellOptions,
 };
 use crate::{
-    Error, ErrorKind, Notes, advertise::Advertiser, private::chunks::ChunkReader,
-    session::shared_key::SharedKey, site::sales::SaleTerms,
+    Error, ErrorKind, Notes, advertise::Advertiser, session::shared_key::SharedKey,
+    site::sales::SaleTerms,
 };
 
 /// Ports that a seller tries for `--listen HOST:0`.

@@ -8,8 +8,9 @@ use std::path::{Path, PathBuf};
 use weft_api::NodeClient;
 use weft_core::epoch::{PROTOCOL_GENESIS, Trust};
 use weft_keys::genesis_file;
+use weft_readings::trusted;
 
-use crate::{Error, files::committee_file};
+use crate::Error;
 
 /// The committee that must certify each batch before its payment.
 #[derive(Clone, Debug, Default)]
@@ -28,12 +29,12 @@ impl BatchTrust {
         if self.trust_node {
             return Ok(None);
         }
-        if let Some(trust) = committee_file::select(node, self.committee.as_deref()).await? {
+        if let Some(trust) = trusted::select(node, self.committee.as_deref()).await? {
             return Ok(Some(trust));
         }
         if !stored.exists() {
             genesis_file::store(&node.genesis().await?, PROTOCOL_GENESIS, stored)?;
         }
-        Ok(Some(committee_file::load(stored)?))
+        Ok(Some(trusted::load(stored)?))
     }
 }

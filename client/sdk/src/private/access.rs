@@ -3,29 +3,30 @@
 //! Invariant: only the user's gateway, a share that the user passed, and a partner of the user's
 //! site select a device. Another received Grant selects none, because each account can give one.
 
-use std::{collections::HashMap, net::SocketAddr, path::Path, sync::Arc};
+use std::path::Path;
 
-use parking_lot::Mutex;
 use weft_api::{FixedPeer, NodeClient};
 use weft_core::{
     address::{Address, NetworkKind},
     device::{Device, DeviceState},
-    digest::{BodyId, NodeId},
+    digest::BodyId,
     time::Time,
     tx::StreamName,
 };
-use weft_readings::ledger_view;
+use weft_readings::{
+    ledger_view,
+    private::{RemoteGateway, Share, StreamAccess},
+};
 use weft_registry::{DeviceName, PrivateDevices, Profiles};
-use weft_sealed::access::{AccessClientError, ChunkQuery, Query, Request};
+use weft_sealed::access::{ChunkQuery, Query, Request};
 use weft_text::argument::{KEY, SHARE};
 use weft_trade::MarketError;
 use weft_views::{ReadScope, check_read};
 
 use super::{
-    chunks::ChunkReader,
-    gateway::{RemoteGateway, local_endpoint},
+    gateway::local_endpoint,
     lookup::{self, OwnDevice},
-    share::{SavedShare, Share},
+    share::SavedShare,
 };
 use crate::{
     Error, ErrorKind, Notes,
@@ -37,6 +38,7 @@ use crate::{
         registry::RegistryAccess,
     },
     ids::IdKind,
+    site::reader::sign_at_site,
 };
 
 /// The settings of a user who may read a private stream.
@@ -46,16 +48,6 @@ pub(crate) struct AccessSearch<'a> {
     pub key: Option<&'a Path>,
     pub share: Option<&'a Share>,
     pub notes: Notes,
-}
-
-/// A private stream that the user may read.
-pub(crate) struct StreamAccess {
-    pub device: Device,
-    pub stream: StreamName,
-    /// `None` for the owner.
-    pub grant: Option<BodyId>,
-    gateway: Arc<RemoteGateway>,
-    notes: Notes,
 }
 
 /// The endpoint for partners who read the device `name`; `None` unless it is private.
@@ -136,7 +128,9 @@ impl AccessSearch<'_> {
         let (account, key) = open_unlocked(self.key, self.notes)?;
         let notes = self.notes;
         let gateway =
-            RemoteGateway::open(self.node, &share.gateway, account, key, None).await?.into();
+            RemoteGateway::open(self.node, &share.gateway, account, key, sign_at_site, None)
+                .await?
+                .into();
         if self.share.is_some()
             && let Err(failure) = share.save(first)
         {
@@ -259,27 +253,5 @@ impl AccessSearch<'_> {
             }
         }
         Ok(best.map(|(_, id)| id))
-    }
-}
-
-/// Sockets for the gateways of one user, by their endpoints.
-pub(crate) type Gateways = HashMap<(NodeId, SocketAddr), Arc<RemoteGateway>>;
-
-impl StreamAccess {
-    /// Uses the socket in `known` for this gateway, so that many streams need only one.
-    pub(crate) fn share_gateway(&mut self, known: &Mutex<Gateways>) {
-        let mut known = known.lock();
-        let endpoint = (self.gateway.endpoint.id, self.gateway.endpoint.address);
-        self.gateway = known.entry(endpoint).or_insert_with(|| self.gateway.clone()).clone();
-    }
-
-    /// Reads from chunk `next` on.
-    pub(crate) async fn read(
-        &self,
-        next: u64,
-        follow: bool,
-    ) -> Result<ChunkReader, AccessClientError> {
-        let query = ChunkQuery { grant: self.grant, stream: self.stream.clone(), next, follow };
-        ChunkReader::open(self.gateway.clone(), self.device.id, query, self.notes).await
     }
 }

@@ -1,7 +1,6 @@
-//! Private streams: finds gateway and Grant, and reads the chunks with their proofs.
+//! Private streams: finds gateway and Grant, and makes pages and feeds of the chunks.
 
 pub(crate) mod access;
-pub mod chunks;
 pub mod gateway;
 pub(crate) mod lookup;
 pub(crate) mod opener;

@@ -8,14 +8,12 @@ use std::{collections::BTreeMap, path::PathBuf, time::Duration};
 use tokio::time::sleep;
 use weft_api::{NodeClient, content::Decoded};
 use weft_core::{address::NetworkKind, digest::BodyId, tx::StreamName};
+use weft_readings::private::{
+    ChunkReader, OpenedReading, PostedBatch, Share, StreamAccess, access_error,
+};
 use weft_text::argument::{KEY, SHARE};
 
-use super::{
-    access::{AccessSearch, StreamAccess},
-    chunks::{ChunkReader, OpenedReading, PostedBatch},
-    gateway::access_error,
-    share::Share,
-};
+use super::access::AccessSearch;
 use crate::{Error, ErrorKind, Notes, devices::names::default_registry};
 
 /// Streams whose access is remembered. Beyond this limit, one is looked up again when needed.

@@ -16,17 +16,14 @@ use weft_api::{
     series::Tags,
 };
 use weft_core::{address::NetworkKind, digest::BodyId, time::Time, tx::StreamName};
+use weft_readings::{
+    private::{ChunkReader, OpenedReading, PostedBatch, Share, StreamAccess, access_error},
+    signatures::require,
+};
 use weft_sealed::access::{AccessClientError, Denial};
 use weft_text::argument::{SINCE, UNTIL};
 
-use super::{
-    access::{AccessSearch, StreamAccess},
-    chunks::{ChunkReader, OpenedReading, PostedBatch},
-    gateway::access_error,
-    lookup,
-    share::{Share, SharedPlace},
-    sorted::SortedReadings,
-};
+use super::{access::AccessSearch, lookup, share::SharedPlace, sorted::SortedReadings};
 use crate::{
     Error, ErrorKind, Notes,
     devices::names::default_registry,
@@ -35,7 +32,7 @@ use crate::{
         ALL_ISSUERS,
         newest::{NewestRows, group_of},
     },
-    signatures::{AcceptedDemands, add_mark, require},
+    signatures::{AcceptedDemands, add_mark},
 };
 
 /// Readings that a query selects in memory: those of `last`, and bought ones.

@@ -1,13 +1,13 @@
-//! Shares: the gateway and the Grant for a private device of another machine.
+//! Saved shares: the gateway and the Grant for a private device of another machine.
 //!
 //! `shares.toml` beside the default key keeps the last share of each device name. A share is no
 //! secret: its Grant works only with the key of the receiver.
 
-use std::{collections::BTreeMap, fmt, str::FromStr};
+use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use weft_api::FixedPeer;
-use weft_text::{files::SettingsFile, ids::ShortId};
+use weft_text::files::SettingsFile;
 
 use crate::Error;
 
@@ -16,16 +16,6 @@ const FILE: SettingsFile =
 
 /// Content of `shares.toml`, by device name.
 type SavedShares = BTreeMap<String, SavedShare>;
-
-/// The way to a private stream, written `[GRANT@]ID@HOST:PORT`. It is no secret.
-#[derive(Clone, Debug)]
-pub struct Share {
-    /// `None` for the owner.
-    #[doc(hidden)]
-    pub grant: Option<ShortId>,
-    #[doc(hidden)]
-    pub gateway: FixedPeer,
-}
 
 /// The device of a partner, and the endpoint of its gateway.
 #[derive(Clone, Debug)]
@@ -51,26 +41,6 @@ pub(super) struct SavedShare {
     /// Id of the Grant. A reader also finds a later Grant to its account.
     pub(super) grant: Option<String>,
     pub(super) gateway: FixedPeer,
-}
-
-impl FromStr for Share {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Self, String> {
-        let (grant, gateway) = match text.split_once('@') {
-            Some((grant, gateway)) if gateway.contains('@') => (Some(grant.parse()?), gateway),
-            _ => (None, text),
-        };
-        let expected = |_| "expected GRANT@ID@HOST:PORT, as `weft grant create` prints it";
-        Ok(Self { grant, gateway: gateway.parse().map_err(expected)? })
-    }
-}
-
-impl fmt::Display for Share {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.grant.iter().try_for_each(|grant| write!(f, "{grant}@"))?;
-        self.gateway.fmt(f)
-    }
 }
 
 impl SavedShare {

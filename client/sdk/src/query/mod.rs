@@ -44,6 +44,7 @@ use weft_core::{
     time::Time,
     tx::{ContentType, StreamName},
 };
+use weft_readings::{signatures::require, trusted};
 use weft_text::{
     argument::{AT, Argument, COMMITTEE, ISSUER, KEY, SHARE, SINCE, UNTIL, parse_optional},
     labels::{self, labelled},
@@ -54,10 +55,9 @@ use crate::{
     Error, ErrorKind, Notes,
     counts::QueryProver,
     devices::resolver::full_name,
-    files::committee_file,
     market::{bought_file::BoughtFile, folders},
     private::{page::PrivateAccess, sorted::SortedReadings},
-    signatures::{parse_demand, require},
+    signatures::parse_demand,
 };
 use newest::{NewestRows, group_of};
 
@@ -176,7 +176,7 @@ impl Query {
     pub async fn with_proofs(mut self, file: Option<&Path>) -> Result<Self, Error> {
         let Some(file) = file else { return Ok(self) };
         self.selector.node = self.selector.node.with_committee_file(Some(file.to_owned()));
-        let trust = committee_file::select_or_genesis(&self.selector.node, None).await?;
+        let trust = trusted::select_or_genesis(&self.selector.node, None).await?;
         self.private.requires_proofs = true;
         Ok(Self { prover: Some(Box::new(QueryProver::new(trust))), ..self })
     }

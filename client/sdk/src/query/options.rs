@@ -3,8 +3,7 @@
 use std::path::PathBuf;
 
 use weft_api::series::Selector;
-
-use crate::private::share::Share;
+use weft_readings::private::Share;
 
 /// The issuer that stands for all accounts that post to a stream.
 pub const ALL_ISSUERS: &str = "all";

@@ -7,12 +7,12 @@ use std::{collections::BTreeSet, mem};
 
 use weft_api::{StreamFilter, series::RunningSeries};
 use weft_core::time::Time;
+use weft_readings::private::CUT_NOTE;
 use weft_text::format::{date, time_span};
 
 use super::Query;
 use crate::{
     Error, ErrorKind, Notes,
-    private::chunks::CUT_NOTE,
     site::{
         SiteClient,
         api::{CopyState, ListedShare, ReadingsRequest},

@@ -82,7 +82,7 @@ impl ReaderOrder {
 
 /// Asks the context's site for a signature that `key` has refused. `None` unless the site has that
 /// key, and signs the request. Blocks.
-pub(crate) fn sign_at_site(
+pub fn sign_at_site(
     request: &Request,
     exporter: &Exporter,
     key: &dyn Sign,

@@ -29,13 +29,13 @@ use weft_core::{
     time::{Span, Time},
 };
 use weft_keys::Key;
+use weft_readings::private::BodyProver;
 use weft_sdk::{
     Client,
     account::{named_or_default_key, open_unlocked},
     commands::{CommandGateway, require_success},
     devices::{Ledger, names::default_registry},
     ids::IdKind,
-    private::gateway::BodyProver,
 };
 use weft_sealed::access::{Receipt, ReceiptLog, ReceiptPage, Response};
 use weft_text::{

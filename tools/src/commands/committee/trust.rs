@@ -15,6 +15,7 @@ use serde_json::{Map, Value, json};
 use weft_api::{NodeClient, network::TrustError};
 use weft_core::epoch::{Handover, Trust};
 use weft_keys::committee_file::VARIABLE;
+use weft_readings::trusted;
 use weft_sdk::{
     devices::names::is_url,
     files::{committee_file, contexts},
@@ -144,7 +145,7 @@ impl Args {
 /// Reads a file that the command may replace.
 fn load_present(file: &Path) -> Result<Trust, Failure> {
     let other = || Failure::usage(format!("{} is no committee file", file.display()));
-    let loaded = committee_file::load_saved(file).map_err(Failure::from);
+    let loaded = trusted::load_saved(file).map_err(Failure::from);
     let loaded = loaded.and_then(|trust| trust.ok_or_else(other));
     loaded.map_err(|failure| failure.next("add --replace, or with --out select another file"))
 }
@@ -188,7 +189,7 @@ async fn named(
     node: &NodeClient,
     output: Output,
 ) -> Result<Trust, Failure> {
-    let mut trust = committee_file::load(source)?;
+    let mut trust = trusted::load(source)?;
     let genesis = trust.genesis;
     let epoch = trust.config.number;
     for (_, old) in present.iter().filter(|(_, old)| old.genesis == genesis) {
@@ -229,7 +230,7 @@ fn store(file: &Path, trust: &Trust) -> Result<(), Failure> {
 
 fn show_all(files: &[PathBuf], output: Output) -> Result<(), Failure> {
     files.iter().try_for_each(|file| {
-        let trust = is_taken(file).then(|| committee_file::load(file)).transpose()?;
+        let trust = is_taken(file).then(|| trusted::load(file)).transpose()?;
         let mut value = fields(trust.as_ref());
         value.insert("file".into(), json!(file));
         let unset = rows("committee", ["none is set, so the genesis of the node is trusted"]);
@@ -284,14 +285,14 @@ pub(super) async fn save(
 ) -> Result<(), Failure> {
     let file = args.file.display().to_string();
     let taken = |kind: &str| Failure::usage(format!("{file} is {kind}")).next("select a new file");
-    let load = || committee_file::load_saved(&args.file)?.ok_or_else(|| taken("no committee file"));
+    let load = || trusted::load_saved(&args.file)?.ok_or_else(|| taken("no committee file"));
     let old = is_taken(&args.file).then(load).transpose()?;
     // Names the cause if the node has no epochs.
     fetch(node).await?;
     let mut trust = match (&args.committee, &old) {
-        (Some(trusted), _) => committee_file::load(trusted)?,
+        (Some(trusted), _) => trusted::load(trusted)?,
         (None, Some(old)) => committee_file::newer_than(old.clone())?,
-        (None, None) => committee_file::select_or_genesis(node, None).await?,
+        (None, None) => trusted::select_or_genesis(node, None).await?,
     };
     if let Some(recovery) = &args.recovery {
         let handover = recovery_file::load(recovery, trust.network())?;

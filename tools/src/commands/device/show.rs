@@ -19,11 +19,11 @@ use weft_core::{
     time::Time,
     tx::{DeviceOperation, Payload, Transaction},
 };
+use weft_readings::trusted;
 use weft_registry::DeviceRecord;
 use weft_sdk::{
     Client,
     devices::{Ledger, PAGE, await_proof, registry::RegistryAccess, try_for_each},
-    files::committee_file,
 };
 use weft_text::{
     format::{date, device_state, minute, span, until_text},
@@ -171,7 +171,7 @@ async fn show_proven(
     let invalid = |cause: String| {
         Failure::new(Exit::NotProven, cause).next("check the committee file, or ask another node")
     };
-    let mut trust = committee_file::load(file)?;
+    let mut trust = trusted::load(file)?;
     let text = address.text(ledger.kind);
     let proof = await_proof(async || ledger.node.device_proof(&text).await).await?;
     ledger.node.advance_trust(&mut trust).await?;

@@ -25,15 +25,14 @@ use weft_core::{
     time::Time,
     tx::StreamName,
 };
+use weft_readings::private::{ChunkReader, OpenedReading, PostedBatch, RemoteGateway};
 use weft_sdk::{
     account::open_unlocked,
     devices::{Ledger, names::DeviceNames},
     grants::start_of,
     ids::IdKind,
-    private::{
-        chunks::{ChunkReader, OpenedReading, PostedBatch},
-        gateway::{RemoteGateway, default_endpoint},
-    },
+    private::gateway::default_endpoint,
+    site::reader::sign_at_site,
 };
 use weft_sealed::access::{
     ChunkQuery, FLEET_DEVICE, FLEET_STREAM, Query, Receipt, ReceiptEvent, ReceiptLog, TokenQuery,
@@ -82,7 +81,8 @@ impl GatewayArgs {
             None => default_endpoint(registry, Some(device)).await?,
         };
         let (reader, key) = open_unlocked(self.signer.key.as_deref(), ledger.notes)?;
-        Ok(RemoteGateway::open(&ledger.node, &peer, reader, key, self.committee.as_deref()).await?)
+        let committee = self.committee.as_deref();
+        Ok(RemoteGateway::open(&ledger.node, &peer, reader, key, sign_at_site, committee).await?)
     }
 }
 

@@ -25,6 +25,7 @@ use weft_core::{
 };
 use weft_job::ExportedReading;
 use weft_market::buyer::Exposure;
+use weft_readings::signatures::sensor_text;
 use weft_sdk::{
     PeriodPrice,
     market::{
@@ -33,7 +34,7 @@ use weft_sdk::{
         purchase::{OfferBuyer, Purchase},
         trust::BatchTrust,
     },
-    signatures::{parse_demand, sensor_text},
+    signatures::parse_demand,
 };
 use weft_text::{
     format::{grouped, hex, text_or_hex},

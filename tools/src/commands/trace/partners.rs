@@ -22,6 +22,7 @@ use weft_core::{
 };
 use weft_keys::Location;
 use weft_node::config::FixedPeer;
+use weft_readings::private::RemoteGateway;
 use weft_registry::{
     Claim, CompanySettings, DeviceChange, DeviceName, DeviceRecord, Partner, READER_KEYS_FOLDER,
     Registrar, Source, TraceSettings,
@@ -31,8 +32,8 @@ use weft_sdk::{
     devices::{Session, registry::RegistryAccess},
     ids::IdKind,
     key_source,
-    private::gateway::{RemoteGateway, default_endpoint},
-    site::{SiteClient, finder},
+    private::gateway::default_endpoint,
+    site::{SiteClient, finder, reader::sign_at_site},
 };
 use weft_sealed::access::{AccessClientError, ChunkQuery, Denial, Query};
 use weft_site::Folder;
@@ -247,7 +248,7 @@ pub(super) async fn follow(
         None => default_endpoint(&file, None).await?,
     };
     let (reader, key) = open_unlocked(Some(&args.key), output.notes())?;
-    let gateway = RemoteGateway::open(&node, &endpoint, reader, key, None).await?;
+    let gateway = RemoteGateway::open(&node, &endpoint, reader, key, sign_at_site, None).await?;
     // A query beyond the end tests the access, and releases nothing.
     let query = ChunkQuery { grant: Some(grant), stream, next: u64::MAX, follow: false };
     match gateway.connect(device.address, Query::Chunks(query)).await {

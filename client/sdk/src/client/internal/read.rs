@@ -6,6 +6,7 @@ use std::{path::Path, time::Duration};
 
 use weft_api::{FinalReading, StreamFilter, StreamPage, TimeQuery, series::SeriesPage};
 use weft_core::epoch::Trust;
+use weft_readings::trusted;
 use weft_registry::{DeviceName, ErasedSpan};
 use weft_report::ReportOptions;
 use weft_text::parse::wildcard_filter;
@@ -16,7 +17,6 @@ pub use crate::counts::report::{PendingReport, ReportFile};
 use crate::{
     Error, ErrorKind, Notes, ReadOptions, VerifiedRange,
     counts::{StampSource, download, report},
-    files::committee_file,
     private::SharedPlace,
     query::{MergedQuery, Query, Selector},
     site::{
@@ -236,7 +236,7 @@ impl Internal<'_> {
             client.node = client.node.with_committee_file(Some(file.to_owned()));
         }
         let query = client.query(stream, options).await?;
-        let trust = committee_file::select_or_genesis(&client.node, None).await?;
+        let trust = trusted::select_or_genesis(&client.node, None).await?;
         Ok((query, trust))
     }
 }

@@ -16,6 +16,7 @@ use weft_core::{
     time::Span,
 };
 use weft_keys::Location;
+use weft_readings::trusted;
 use weft_text::ids::ShortId;
 
 use super::Internal;
@@ -23,7 +24,6 @@ use crate::{
     Applied, Error, Transfer,
     account::{Account, address_of, report_open},
     devices::resolver,
-    files::committee_file,
     ids::IdKind,
     query::proof,
     session::{
@@ -209,7 +209,7 @@ impl Internal<'_> {
 
     /// The epoch of the committee in `file`, or else of the trusted one; 0 for the genesis.
     pub async fn trusted_epoch(&self, file: Option<&Path>) -> Result<u32, Error> {
-        let trust = committee_file::select(&self.client.node, file).await?;
+        let trust = trusted::select(&self.client.node, file).await?;
         Ok(trust.map_or(0, |trust| trust.config.number))
     }
 

@@ -33,7 +33,10 @@ use weft_market::{
     store::{BuyerRecords, StoreError, SubscriptionRecords},
     subscription::{Funds, OfferTerms, TaskEnd},
 };
-use weft_readings::BuyerEndpoint;
+use weft_readings::{
+    BuyerEndpoint,
+    signatures::{require, sensor_text},
+};
 use weft_trade::drive::{
     ChannelSurvey, GroupCommitWriter, Ledger as _, OpenError, TermsRequestError,
 };
@@ -53,7 +56,6 @@ use crate::{
         purchase::{ChunkFiles, describe_chunk_demand, file_of, partly_signed_warning},
         stream_lock::{OTHER_RECORDS, StreamLock, refuse_typescript},
     },
-    signatures::{require, sensor_text},
 };
 
 /// Time for the seller's answers about the start and the backlog of a stream.
