@@ -62,6 +62,7 @@ pub mod names;
 pub mod network;
 pub mod offer_search;
 mod operation;
+pub mod pages;
 pub mod payloads;
 #[cfg(feature = "peer-quic")]
 pub mod peer;

@@ -48,11 +48,12 @@ use weft_market::{
     store::{MarketStore, SellerRecords, Store, Table, WriteBatch},
 };
 use weft_readings::{BuyerEndpoint, SellerEndpoint};
+use weft_sealed::{
+    dial::Dial as _, ledger_error::LedgerFuture, store::group_commit::GroupCommitWriter,
+};
 use weft_trade::{
-    drive::{
-        BuyerChannel, BuyerSession, BuyerSessionEvent, Dial as _, GroupCommitWriter, Ledger,
-        LedgerFuture,
-    },
+    buy::{BuyerChannel, BuyerSession, BuyerSessionEvent},
+    ledger::Ledger,
     sell::{SellerService, SellerServiceSettings, ServiceOptions},
 };
 

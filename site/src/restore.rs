@@ -11,15 +11,12 @@ use std::{fs, sync::Arc, time::Duration};
 use tokio::time::{sleep, timeout};
 use weft_api::machine_time;
 use weft_core::{address::Address, digest::GenesisId, time::Time};
-use weft_sdk::{
-    Error, ErrorKind,
-    account::address_of,
-    market::{context::ENDPOINT_FILE, restores},
-};
+use weft_sdk::{Error, ErrorKind, account::address_of};
 use weft_text::{
     files::canonical_path,
     format::{date, quote},
 };
+use weft_trade::{context::ENDPOINT_FILE, restores};
 
 use crate::{
     access::{Access, AccessStore, Suspension},

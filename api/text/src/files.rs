@@ -1,6 +1,7 @@
 //! Small files of the user: those that operators pass to each other, and settings in TOML.
 
 use std::{
+    env,
     fmt::Display,
     fs::{self, File},
     io::{self, ErrorKind, Read as _, Write as _},
@@ -14,6 +15,13 @@ use crate::Error;
 
 /// Bytes of a file that are read. The keys of 100 validators take 400 kB in hexadecimal digits.
 const FILE_BYTES_MAX: u64 = 1 << 20;
+
+/// The folder in which Weft keeps the data of this user. `None` without a home.
+pub fn data_folder() -> Option<PathBuf> {
+    let set = |name| env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
+    let data = set("XDG_DATA_HOME").or_else(|| Some(set("HOME")?.join(".local/share")));
+    Some(data.or_else(|| set("LOCALAPPDATA"))?.join("weft"))
+}
 
 /// Creates a file. Never overwrites a file.
 pub fn create_file(file: &Path, content: &(impl AsRef<[u8]> + ?Sized)) -> Result<(), Error> {

@@ -140,7 +140,10 @@ pub use weft_core::{
 pub use weft_readings::private::Share;
 pub use weft_registry::{InputSettings, Quota, RetainMode, TopicPattern, TopicRule};
 pub use weft_text::{ChangeResult, Error, ErrorKind, Note, Notes, measurement::Measurement};
-pub use weft_trade::{Budget, PeriodPrice, sell::ClaimResult};
+pub use weft_trade::{
+    buy::{Budget, PeriodPrice, SubscribeOptions, Subscription},
+    sell::ClaimResult,
+};
 
 pub use self::{
     agreements::{
@@ -166,7 +169,6 @@ pub use self::{
         sale::{Sale, SaleEvent, SaleSummary},
         sell_options::SellOptions,
         seller::Seller,
-        subscription::{SubscribeOptions, Subscription},
     },
     query::{ALL_ISSUERS, ReadOptions},
     session::{

@@ -6,8 +6,9 @@ use weft_api::{
     time_text::TimeZone,
 };
 use weft_text::argument::parse_optional;
+use weft_trade::buy::period::parse_period;
 
-use crate::{Error, devices::resolver, market::period::parse_period};
+use crate::{Error, devices::resolver};
 
 /// The entries that a statement selects. The default selects all that the node has.
 #[derive(Clone, Debug, Default, serde::Deserialize)]

@@ -5,8 +5,8 @@ use weft_sdk::{
     AcceptOptions, BuyOptions, ChangeResult, Client, Error, ErrorKind, FollowOptions, NewGrant,
     Proposal, ReadOptions, SellOptions, Settings, Settlement, SubscribeOptions, Terms, Transfer,
 };
-use weft_trade::MarketError;
-use weft_trade::drive::{FailedBody, LedgerError, OpenError};
+use weft_sealed::ledger_error::{FailedBody, LedgerError};
+use weft_trade::{MarketError, buy::OpenError};
 
 #[tokio::test]
 async fn each_call_can_be_spawned_and_reports_a_missing_node() {

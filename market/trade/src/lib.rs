@@ -1,134 +1,66 @@
-//! Market client: sells and buys paid streams in a few calls.
+//! Buys and sells paid streams: drives the machines of `weft-market` over network, disk and ledger.
 //!
 //! ```text
-//!  sell      a stream of readings -> an offer, chunks on the ledger, buyers served
 //!  buy       an offer and a budget -> readings, each verified against the ledger
-//!  buyer     prices of periods, and refunds; `purchase_driver` does the I/O for it and for `buy`
-//!  resume    seller and buyer under a key that is not in force, or without a membership
-//!  ledger    ledger interface of both
-//!  history   lookups whose answer depends on the history that a node has
-//!  kept_proofs  the proofs of batches that sellers keep
+//!  sell      a stream of readings -> an offer, chunks on the ledger, buyers served
+//!  ledger    the interface of both to the ledger, and its implementation over HTTP
+//!  offers    searches of the listed offers
+//!  context   the node, the account and the directory that an operation takes
+//!  folders   where an account keeps its records; `restores` tells which of them are incomplete
+//!  bill      the purchases and sales in those records, by month
 //! ```
-//! Invariant: all state that must survive a crash is stored in the directory that the caller names.
-//! Another call with the same directory resumes there: nothing is paid twice, and no acknowledged
-//! payment is lost.
 //!
-//! Left out on purpose: choosing offers, and encryption of stored keys.
+//! Invariants:
+//! - All state that must survive a crash is stored in the directory that the caller names. Another
+//!   call with the same directory resumes there: nothing is paid twice, and no acknowledged payment
+//!   is lost.
+//! - A driver reports a write to its machine only after the sync, and all queues are bounded.
+//!   Drivers make no decision about payments.
+//!
+//! Left out on purpose: finding keys and resolving names, which the caller does.
 
-mod budget;
-mod buy;
-mod buyer;
-mod channel_watch;
-mod convert;
-pub mod drive;
-mod history;
-mod kept_proofs;
-mod ledger;
-mod other_work;
-mod purchase_driver;
-mod resume;
+pub mod bill;
+pub mod buy;
+mod clock;
+pub mod context;
+mod error;
+pub mod folders;
+pub mod ledger;
+pub mod offers;
+pub mod restores;
 pub mod sell;
 
-use crate::drive::{
-    BuyerSessionError, Ledger as _, LedgerError, OpenError, SellerTerms, TermsRequestError,
-    request_terms,
-};
-use crate::sell::SellerServiceError;
-use tokio::task::spawn_blocking;
-use weft_core::digest::BodyId;
-use weft_core::keys::KeyError;
-use weft_core::market::batch::SealLevel;
-use weft_core::tx::Payload;
-use weft_market::buyer::EndReason;
-use weft_market::store::StoreError;
-use weft_readings::{BuyerEndpoint, EndpointError};
+use std::time::{Duration, Instant};
 
-use weft_api::{ClientError, PostError};
+use tokio::{task::spawn_blocking, time::sleep};
+use weft_market::store::StoreError;
+use weft_text::Error;
 
 pub use self::{
-    budget::{Budget, PurchaseEvent, PurchasedReading},
-    buy::StreamPurchase,
-    buyer::{MarketBuyer, PeriodPrice},
-    ledger::{HttpLedger, SealGuard},
+    context::{MarketAccount, MarketContext},
+    error::{DIRECTORY_LOCKED, MarketError, SPENDING_LIMIT},
 };
 
-#[doc(hidden)]
-pub use self::purchase_driver::{find_held, locate_gap};
+/// Number of offers or channels per request.
+const PAGE: u16 = 1_000;
 
-/// Error of a sale or a purchase.
-#[derive(Debug, thiserror::Error)]
-pub enum MarketError {
-    /// The node refused a request or cannot be reached.
-    #[error(transparent)]
-    Client(#[from] ClientError),
-    /// A body was not posted.
-    #[error(transparent)]
-    Post(#[from] PostError),
-    /// The ledger refused a body.
-    #[error(transparent)]
-    Ledger(#[from] LedgerError),
-    /// The store in the directory cannot be used.
-    #[error(transparent)]
-    Store(#[from] StoreError),
-    /// The seller stopped.
-    #[error(transparent)]
-    Seller(#[from] SellerServiceError),
-    /// The buyer stopped.
-    #[error(transparent)]
-    Buyer(#[from] BuyerSessionError),
-    /// No channel could be opened.
-    #[error(transparent)]
-    Open(#[from] OpenError),
-    /// The seller sent no terms.
-    #[error(transparent)]
-    TermsRequest(#[from] TermsRequestError),
-    /// The purchase ended early.
-    #[error(transparent)]
-    Ended(#[from] EndReason),
-    /// No socket could be opened.
-    #[error(transparent)]
-    Endpoint(#[from] EndpointError),
-    /// The offer is not listed.
-    #[error("offer not found: it never existed, was withdrawn, or has expired")]
-    NoOffer,
-    /// A field of the offer is invalid.
-    #[error("invalid {what}: {rule}")]
-    Terms {
-        /// Name of the field.
-        what: &'static str,
-        /// Violated rule.
-        rule: String,
-    },
-    /// The operating system returned no random bytes.
-    #[error("the operating system returned no random bytes")]
-    NoRandomness,
-}
+/// Time in which a cancelled purchase releases its directory.
+const RELEASE_TIME: Duration = Duration::from_secs(3);
 
-impl MarketError {
-    /// The cause, if the account's key gave no signature.
-    pub const fn key_error(&self) -> Option<&KeyError> {
-        match self {
-            Self::Ledger(LedgerError::Key(error))
-            | Self::Open(OpenError::Ledger(LedgerError::Key(error)))
-            | Self::Ended(EndReason::Unsigned(error)) => Some(error),
-            _ => None,
+/// Repeats `open` while a cancelled call or a short command may still hold a store.
+pub async fn await_release<T, F>(open: impl Fn() -> F) -> Result<T, Error>
+where
+    F: Future<Output = Result<T, Error>>,
+{
+    let start = Instant::now();
+    loop {
+        match open().await {
+            Err(error)
+                if error.code() == Some(DIRECTORY_LOCKED) && start.elapsed() < RELEASE_TIME => {}
+            opened => return opened,
         }
+        sleep(RELEASE_TIME / 30).await;
     }
-}
-
-/// Posts a payload for the ledger's account, and waits until it took effect.
-pub async fn post(ledger: &HttpLedger, payload: Payload) -> Result<(), MarketError> {
-    let sealed = ledger.seal(payload).await?;
-    ledger.send(&sealed).await?;
-    Ok(ledger.finish(sealed.body.id()).await?)
-}
-
-/// Requests terms and sample readings from the seller of `offer`, and verifies them against the
-/// ledger.
-pub async fn sample(offer: BodyId, ledger: &HttpLedger) -> Result<SellerTerms, MarketError> {
-    let listing = ledger.listing(offer).await?.ok_or(MarketError::NoOffer)?;
-    let caller = BuyerEndpoint::open().await?;
-    Ok(request_terms(ledger, &*caller, &listing, SealLevel::Gateway, true).await?)
 }
 
 /// Runs blocking `work` on a copy of `records`.
@@ -137,12 +69,14 @@ async fn blocking<R: Clone + Send + 'static, T: Send + 'static>(
     work: impl FnOnce(R) -> Result<T, StoreError> + Send + 'static,
 ) -> Result<T, MarketError> {
     let records = records.clone();
-    Ok(spawn_blocking(move || work(records)).await.map_err(|_| OpenError::Stopping)??)
+    let done = spawn_blocking(move || work(records)).await;
+    Ok(done.map_err(|_| Error::failed("the program is shutting down"))??)
 }
 
-/// Returns 32 random bytes for a key.
-fn random_secret() -> Result<[u8; 32], MarketError> {
-    let mut bytes = [0; 32];
-    getrandom::fill(&mut bytes).map_err(|_| MarketError::NoRandomness)?;
+/// Returns random bytes for a key or a secret.
+fn random_secret<const BYTES: usize>() -> Result<[u8; BYTES], MarketError> {
+    let mut bytes = [0; BYTES];
+    getrandom::fill(&mut bytes)
+        .map_err(|_| Error::failed("the operating system returned no random bytes"))?;
     Ok(bytes)
 }

@@ -17,8 +17,7 @@ use weft_core::{
 };
 use weft_keys::Seed;
 use weft_node::{Node, StopCause};
-use weft_trade::HttpLedger;
-use weft_trade::drive::Ledger as _;
+use weft_trade::ledger::{HttpLedger, Ledger as _};
 
 use crate::support::{
     World,

@@ -17,13 +17,10 @@ use weft_core::{
 use weft_keys::Seed;
 use weft_node::Node;
 use weft_readings::SellerEndpoint;
+use weft_sealed::ledger_error::LedgerError;
 use weft_trade::{
-    HttpLedger,
-    sell::{SaleDetails, SaleSettings, SaleStore, SellerSite, StreamSale},
-};
-use weft_trade::{
-    drive::{Ledger as _, LedgerError},
-    sell::SellerServiceEvent,
+    ledger::{HttpLedger, Ledger as _},
+    sell::{SaleDetails, SaleSettings, SaleStore, SellerServiceEvent, SellerSite, StreamSale},
 };
 
 use crate::support::{World, account::Account, http::Api};

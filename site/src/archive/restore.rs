@@ -15,7 +15,8 @@ use tempfile::TempDir;
 use weft_api::machine_time;
 use weft_core::time::Time;
 use weft_gateway::GatewayFiles;
-use weft_sdk::{Error, market::restores};
+use weft_sdk::Error;
+use weft_trade::restores;
 
 use super::{
     MARKET_KIND, Place,

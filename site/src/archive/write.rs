@@ -12,8 +12,9 @@ use tar::{Builder, EntryType, Header};
 use tempfile::NamedTempFile;
 use weft_api::machine_time;
 use weft_durable::{OpenFiles, SnapshotEntry, snapshot_files};
-use weft_sdk::{Error, market::folders};
+use weft_sdk::Error;
 use weft_text::files::canonical_path;
+use weft_trade::folders;
 
 use super::{
     BackupKey, CheckedBackup, DigestWriter, FILES, FORMAT, MANIFEST, MARKET_KIND, Manifest, Place,

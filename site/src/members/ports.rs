@@ -20,8 +20,8 @@ use weft_api::{Authorities, GatewayClient};
 use weft_core::{digest::NodeId, message::PeerAddress};
 use weft_readings::BuyerEndpoint;
 use weft_sdk::site::code::fingerprint;
+use weft_sealed::dial::Dial as _;
 use weft_text::format::url_host;
-use weft_trade::drive::Dial as _;
 
 use super::{
     ALPN, Member, Network,

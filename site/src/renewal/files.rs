@@ -21,8 +21,9 @@ use weft_keys::{
     account_file::{self, AccountLink},
 };
 use weft_registry::{PrivateDevices, Registrar};
-use weft_sdk::{Error, account::address_of, market::context::ENDPOINT_FILE};
+use weft_sdk::{Error, account::address_of};
 use weft_text::files::beside;
+use weft_trade::context::ENDPOINT_FILE;
 
 use super::{Request, Secret, Stage, Stages};
 use crate::{

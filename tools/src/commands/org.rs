@@ -7,7 +7,7 @@ use std::{
 };
 
 use serde_json::json;
-use weft_api::machine_time;
+use weft_api::{machine_time, pages::try_for_each};
 use weft_core::{
     address::Address,
     device::{Actions, Grant, Receiver, Rights, Scope},
@@ -16,7 +16,7 @@ use weft_core::{
     tx::{GrantIssuance, GrantUpdate, Payload},
 };
 use weft_sdk::{
-    devices::{Ledger, PAGE, try_for_each},
+    devices::{Ledger, PAGE},
     grants::revoke,
 };
 use weft_text::{

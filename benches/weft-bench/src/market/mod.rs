@@ -20,6 +20,9 @@ use tokio::{
     time::{Duration, Instant},
 };
 use weft_api::{Attach, NodeClient};
+use weft_cli::{
+    account::Account, failure::Failure, output::Output, signals::shutdown_signal, target::Target,
+};
 use weft_core::{
     address::Address,
     digest::BodyId,
@@ -37,15 +40,14 @@ use weft_market::{
     store::{BuyerRecords, MarketStore, Store},
 };
 use weft_readings::BuyerEndpoint;
-use weft_trade::drive::{
-    BuyerSession, BuyerSessionEvent, ChannelSettings, GroupCommitWriter, Ledger, LedgerError,
-    LedgerFuture, open_channel, request_terms,
+use weft_sealed::{
+    ledger_error::{LedgerError, LedgerFuture},
+    store::group_commit::GroupCommitWriter,
 };
-use weft_trade::{HttpLedger, MarketError};
-
-use self::tally::{Tally, take};
-use weft_cli::{
-    account::Account, failure::Failure, output::Output, signals::shutdown_signal, target::Target,
+use weft_trade::{
+    MarketError,
+    buy::{BuyerSession, BuyerSessionEvent, ChannelSettings, open_channel, request_terms},
+    ledger::{HttpLedger, Ledger},
 };
 
 /// Channels to open concurrently.

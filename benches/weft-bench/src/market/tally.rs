@@ -9,11 +9,11 @@ use std::{
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 use tokio::time::Instant;
+use weft_cli::time::now_ms;
 use weft_market::buyer::{EndReason, Event};
-use weft_trade::drive::{BuyerSession, BuyerSessionEvent};
+use weft_trade::buy::{BuyerSession, BuyerSessionEvent};
 
 use crate::stats::Latencies;
-use weft_cli::time::now_ms;
 
 /// Results of all buyers.
 #[derive(Clone)]

@@ -20,6 +20,7 @@ use weft_text::{
     argument::{FIELD, FIELD_UNIT, SENSOR, START_AT_LOADING, TAG, UNCHECKED, UNIT},
     ids::short,
 };
+use weft_trade::folders;
 
 use super::{
     field::{Selection, in_units},
@@ -29,7 +30,7 @@ use super::{
     source::{DefinedSource, GatewaySensor},
     units::{self, CountedValue, SensorUnit},
 };
-use crate::{Error, ErrorKind, devices::Ledger, market::folders, private::page::PrivateAccess};
+use crate::{Error, ErrorKind, devices::Ledger, private::page::PrivateAccess};
 
 /// Maximum number of fields or streams that a message lists.
 const LISTED_MAX: usize = 20;

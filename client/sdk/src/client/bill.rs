@@ -7,12 +7,10 @@ use std::{
 
 use weft_api::bill::Bill;
 use weft_text::{argument::DIRECTORY, labels};
+use weft_trade::folders::{LOCAL, MarketFolders};
 
 use super::Client;
-use crate::{
-    Error, ErrorKind,
-    market::folders::{LOCAL, MarketFolders},
-};
+use crate::{Error, ErrorKind};
 
 /// The selection of a bill. The default has all rows of the user's accounts.
 #[derive(Clone, Debug, Default)]

@@ -14,19 +14,22 @@ use weft_api::{
 };
 use weft_core::{address::NetworkKind, digest::BodyId, time::Time};
 use weft_readings::signatures::sensor_text;
-use weft_trade::{Budget, PeriodPrice, PurchasedReading};
-
-use super::{Client, internal::shop::ProofSaver};
-use crate::{
-    Error, Notes, SubscribeOptions, Subscription,
-    devices::{PAGE, for_each},
-    market::{
-        SPENDING_LIMIT, await_release, offers,
+use weft_trade::{
+    SPENDING_LIMIT, await_release,
+    buy::{
+        Budget, PeriodPrice, PurchasedReading,
         period::{KeptReading, parse_period},
         period_rows::rows_at,
         purchase::{OfferBuyer, Purchase},
         trust::BatchTrust,
     },
+    offers,
+};
+
+use super::{Client, internal::shop::ProofSaver};
+use crate::{
+    Error, Notes, SubscribeOptions, Subscription,
+    devices::{PAGE, for_each},
     signatures::parse_demand,
 };
 

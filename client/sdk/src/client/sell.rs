@@ -3,16 +3,15 @@
 use std::path::Path;
 
 use weft_api::ListedOffer;
-use weft_trade::sell::ClaimResult;
+use weft_trade::{
+    MarketAccount, MarketContext,
+    folders::{MarketFolders, is_named},
+    sell::ClaimResult,
+};
 
 use super::Client;
 use crate::{
-    Error, Notes, Sale, SellOptions, Seller,
-    account::open_unlocked,
-    market::{
-        context::MarketContext,
-        folders::{MarketFolders, is_named},
-    },
+    Error, Notes, Sale, SellOptions, Seller, account::open_unlocked, session::shared_key::SharedKey,
 };
 
 impl Client {
@@ -52,8 +51,7 @@ impl Client {
 
     /// The context with exactly this directory.
     pub(crate) fn market(&self, directory: &Path) -> MarketContext {
-        let key = self.settings.key.clone();
-        MarketContext::new(self.node.clone(), key, MarketFolders::only(directory))
+        MarketContext::new(self.node.clone(), MarketFolders::only(directory))
     }
 
     /// The context with the folders of the account, unless the user has `named` one.
@@ -64,6 +62,12 @@ impl Client {
         let network = self.node.constants().await?;
         let address = open_unlocked(self.key(), self.notes)?.0.text(network.kind);
         let folders = MarketFolders::of_account(named, network.genesis, &address)?;
-        Ok(MarketContext::new(self.node.clone(), self.settings.key.clone(), folders))
+        Ok(MarketContext::new(self.node.clone(), folders))
+    }
+
+    /// Locks the key, and connects its account to the node.
+    #[doc(hidden)]
+    pub async fn market_account(&self) -> Result<MarketAccount, Error> {
+        Ok(SharedKey::open(self.key(), &self.node, self.notes).await?.1)
     }
 }

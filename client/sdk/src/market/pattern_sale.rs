@@ -11,10 +11,9 @@ use weft_api::{StreamFilter, machine_time};
 use weft_core::{time::Time, tx::StreamName};
 use weft_readings::private::Gateways;
 use weft_sealed::access::SESSIONS_MAX;
-use weft_trade::sell::SaleDetails;
+use weft_trade::{MarketContext, sell::SaleDetails};
 
 use super::{
-    context::MarketContext,
     private_source::PrivateSource,
     sale::Sale,
     sell_options::SellOptions,

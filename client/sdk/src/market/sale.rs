@@ -25,12 +25,11 @@ use weft_market::store::RepeatFilter;
 use weft_readings::private::ChunkReader;
 use weft_text::{argument::parse_optional, measurement::guess};
 use weft_trade::{
-    MarketError,
+    MarketContext, MarketError,
     sell::{SellerServiceEvent, StreamSale},
 };
 
 use super::{
-    context::MarketContext,
     private_source::PrivateSource,
     row_cursor::{FileRows, RowCursor},
     sale_notes::{describe_expiry, is_repeat, report_unclaimed, report_warnings},

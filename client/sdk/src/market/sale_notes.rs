@@ -12,11 +12,13 @@ use weft_text::{
     format::date,
 };
 use weft_trade::{
-    HttpLedger, MarketError,
+    MarketError,
+    buy::report_gap,
+    ledger::HttpLedger,
     sell::{SaleStart, StreamSale},
 };
 
-use super::{OFFER_EXPIRED, report_gap};
+use super::OFFER_EXPIRED;
 use crate::{Error, ErrorKind, Notes};
 
 pub(super) fn report_start(start: &SaleStart, notes: Notes) {

@@ -21,19 +21,16 @@ use weft_text::{
     files::replace_private_file,
 };
 use weft_trade::{
-    HttpLedger, MarketError,
-    drive::Ledger as _,
-    post,
+    MarketContext, MarketError,
+    ledger::{HttpLedger, Ledger as _, post},
+    offers, restores,
     sell::{SaleStart, SaleStore, SellerSite, SharedStore, StreamSale},
 };
 
 use super::{
-    context::MarketContext,
     kept_terms::TermsFile,
-    offers,
     payments_file::PaymentsFile,
     private_source::PrivateSource,
-    restores,
     sale::Sale,
     sale_notes::{
         report_blinding, report_lost_at_site, report_lost_readings, report_start, report_warnings,

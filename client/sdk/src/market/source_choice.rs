@@ -7,9 +7,9 @@ use std::path::Path;
 
 use weft_core::tx::StreamName;
 use weft_text::argument::{DIRECTORY, FROM_STREAM, GATEWAY, KEY, parse_optional};
+use weft_trade::MarketContext;
 
 use super::{
-    context::MarketContext,
     private_source::{PrivateSource, cursor_file},
     sell_options::SellOptions,
 };

@@ -22,14 +22,15 @@ use weft_readings::{
 };
 use weft_sealed::access::{AccessClientError, Denial};
 use weft_text::argument::{SINCE, UNTIL};
+use weft_trade::buy::BoughtFile;
 
 use super::{access::AccessSearch, lookup, share::SharedPlace, sorted::SortedReadings};
 use crate::{
     Error, ErrorKind, Notes,
     devices::names::default_registry,
-    market::{bought_file::BoughtFile, bought_query::BoughtReadings},
     query::{
         ALL_ISSUERS,
+        bought::BoughtReadings,
         newest::{NewestRows, group_of},
     },
     signatures::{AcceptedDemands, add_mark},

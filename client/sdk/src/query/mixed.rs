@@ -18,6 +18,7 @@ use weft_core::{
 };
 use weft_registry::DeviceName;
 use weft_text::argument::ISSUER;
+use weft_trade::buy::BoughtFile;
 
 use super::{
     PAGE_READINGS, Query, is_sealed,
@@ -26,7 +27,7 @@ use super::{
 };
 use crate::{
     Error, ErrorKind, Notes, Settings, devices::registry::RegistryAccess,
-    market::bought_file::BoughtFile, private::sorted::SortedReadings,
+    private::sorted::SortedReadings,
 };
 
 /// The newest readings of one query that has both parts. A query with more fails.

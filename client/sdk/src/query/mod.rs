@@ -6,6 +6,7 @@
 //!
 //! Invariant: a stream takes its part of a shared answer only if its own query gives the same.
 
+pub(crate) mod bought;
 pub(crate) mod issuers;
 mod merge;
 mod mixed;
@@ -27,6 +28,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use newest::{NewestRows, group_of};
 use parking_lot::Mutex;
 use weft_api::{
     ClientError, CsvDownload, NodeClient, SeriesFilter, StreamSummary, TimePage, TimeQuery, codes,
@@ -50,16 +52,15 @@ use weft_text::{
     labels::{self, labelled},
     parse::time_zone,
 };
+use weft_trade::{buy::BoughtFile, folders};
 
 use crate::{
     Error, ErrorKind, Notes,
     counts::QueryProver,
     devices::resolver::full_name,
-    market::{bought_file::BoughtFile, folders},
     private::{page::PrivateAccess, sorted::SortedReadings},
     signatures::parse_demand,
 };
-use newest::{NewestRows, group_of};
 
 pub use self::{
     merge::{MergedQuery, STREAMS_MAX},

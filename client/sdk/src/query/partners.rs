@@ -7,11 +7,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use weft_api::{Resolution, StreamSummary};
 use weft_text::parse::wildcard_filter;
+use weft_trade::buy::BoughtFile;
 
 use super::{Query, is_sealed};
 use crate::{
     Error, Notes,
-    market::bought_file::BoughtFile,
     site::{SiteClient, api::ListedShare},
 };
 

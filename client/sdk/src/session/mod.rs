@@ -23,7 +23,7 @@ pub mod payment;
 pub mod readings;
 pub mod refill;
 pub mod sender;
-pub mod shared_key;
+pub(crate) mod shared_key;
 pub mod unanswered;
 
 use serde_json::Value;

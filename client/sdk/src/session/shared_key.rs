@@ -3,24 +3,28 @@
 //! Invariant: the next sequence is read after the lock is taken, and stored before its release.
 //! Each body other than a batch is a [`Change`]; the seller's store keeps the batches.
 
-use std::{collections::VecDeque, path::PathBuf, sync::Arc};
+use std::{collections::VecDeque, path::Path, sync::Arc};
 
+use futures_util::future::BoxFuture;
 use parking_lot::MutexGuard;
 use tokio::{sync::Mutex, time::sleep};
-use weft_api::Poster;
+use weft_api::{Attach, NodeClient, Poster};
 use weft_core::{
     digest::BodyId,
     tx::{Payload, SealedBody},
     units::{Amount, Sequence},
 };
+use weft_sealed::ledger_error::{FailedBody, LedgerError, LedgerFuture};
 use weft_trade::{
-    SealGuard,
-    drive::{FailedBody, LedgerError, LedgerFuture},
+    MarketAccount,
+    buy::StreamPurchase,
+    ledger::{HttpLedger, INVALID_CALL, LOCAL_FAILURE, SealGuard},
 };
 
 use super::{
     change::{Change, signed_before},
     funds::Funds,
+    once::resumable,
     owner::{Order, Signed},
     unanswered::{self, Stake},
 };
@@ -32,17 +36,13 @@ use crate::{
 /// Tries after which a note explains the wait.
 const QUIET_TRIES: u64 = 500;
 
-/// Codes of failures before a body is sent: an id that stands for another call, and all others.
-pub(crate) const INVALID_CALL: &str = "id_used";
-pub(crate) const LOCAL_FAILURE: &str = "failed";
-
 /// Changes in flight. Beyond, the ledger interface follows the oldest one without the journal.
 const CHANGES_MAX: usize = 1_024;
 
 type SharedChange = Arc<Mutex<Change>>;
 
 /// The account of a market command, which checks the funds and locks the key for each signature.
-pub struct SharedKey {
+pub(crate) struct SharedKey {
     state: Mutex<KeyState>,
     changes: parking_lot::Mutex<VecDeque<(BodyId, SharedChange)>>,
     poster: Arc<Poster>,
@@ -57,28 +57,27 @@ struct KeyState {
 }
 
 impl SharedKey {
-    /// The key stays locked until [`Self::share`].
-    pub fn new(account: Account, poster: Arc<Poster>, funds: Funds, notes: Notes) -> Self {
-        let state = Mutex::new(KeyState { account, is_shared: false });
-        Self { state, changes: parking_lot::Mutex::default(), poster, funds, notes }
-    }
-
-    /// Lets other commands use the key. A registration must be final before: it stores no sequence.
-    pub async fn share(&self) -> Result<(), Error> {
-        let mut state = self.state.lock().await;
-        state.is_shared = true;
-        state.account.remember(&self.poster).await.map_err(|it| refusal(&it))?;
-        state.account.unlock()
-    }
-
-    /// Whether this is the owner of a site, for which several programs sign.
-    pub(crate) async fn is_of_site(&self) -> bool {
-        self.state.lock().await.account.is_of_site()
-    }
-
-    /// The path to which the files of the key append their endings.
-    pub(crate) async fn stem(&self) -> PathBuf {
-        self.state.lock().await.account.stem().to_owned()
+    /// Locks `key`, or else the default key file, and connects its account to `node`.
+    pub(crate) async fn open(
+        key: Option<&Path>,
+        node: &NodeClient,
+        notes: Notes,
+    ) -> Result<(Arc<Self>, MarketAccount), Error> {
+        let mut account = Account::lock(key, notes).await?;
+        let poster = Arc::new(account.poster(node.clone(), Attach::Here).await?);
+        let key = account.signer();
+        let key_stem = account.stem().to_owned();
+        let is_of_site = account.is_of_site();
+        let shared = Arc::new(Self {
+            funds: Funds::new(node, account.address(), notes),
+            state: Mutex::new(KeyState { account, is_shared: false }),
+            changes: parking_lot::Mutex::default(),
+            poster: poster.clone(),
+            notes,
+        });
+        let lock: Arc<dyn SealGuard> = shared.clone();
+        let ledger = Arc::new(HttpLedger::open(node.clone(), poster).await?.guarded(lock.clone()));
+        Ok((shared, MarketAccount { key, lock, ledger, key_stem, is_of_site }))
     }
 
     /// Continues an unanswered call with these `terms`. The key must not be shared yet.
@@ -233,5 +232,22 @@ impl SealGuard for SharedKey {
             self.changes().retain(|(id, _)| *id != body);
             Ok(applied.commit)
         }))
+    }
+
+    /// A registration must be final before this call, because it stores no sequence.
+    fn share(&self) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(async move {
+            let mut state = self.state.lock().await;
+            state.is_shared = true;
+            state.account.remember(&self.poster).await?;
+            state.account.unlock()
+        })
+    }
+
+    fn track_opening<'a>(
+        &self,
+        opening: BoxFuture<'a, Result<StreamPurchase, Error>>,
+    ) -> BoxFuture<'a, Result<StreamPurchase, Error>> {
+        Box::pin(resumable(opening))
     }
 }

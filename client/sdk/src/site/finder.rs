@@ -15,7 +15,7 @@ use data_encoding::HEXLOWER;
 use weft_api::{AbsentSite, Authorities, GatewayClient, guard_url};
 use weft_keys::account_file::user_folder;
 use weft_registry::RunFile;
-use weft_text::argument::DEVICES;
+use weft_text::{argument::DEVICES, files::data_folder};
 
 use super::{SiteClient, api::SiteStatus, code::fingerprint};
 use crate::{
@@ -59,9 +59,7 @@ pub fn ignore_sites() {
 
 /// The folder of a user's first site.
 pub fn default_folder() -> Option<PathBuf> {
-    let set = |name| env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
-    let data = set("XDG_DATA_HOME").or_else(|| Some(set("HOME")?.join(".local/share")));
-    Some(data.or_else(|| set("LOCALAPPDATA"))?.join("weft").join("site"))
+    Some(data_folder()?.join("site"))
 }
 
 /// Notes that this user has a site in `folder`, an absolute path. Does nothing without a home.

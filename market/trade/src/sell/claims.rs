@@ -11,7 +11,10 @@ use weft_core::{
 use weft_market::store::{MarketStore, SellerRecords};
 
 use super::SellerServiceError;
-use crate::{HttpLedger, MarketError, drive::Ledger};
+use crate::{
+    MarketError,
+    ledger::{HttpLedger, Ledger},
+};
 
 /// Result of a claim.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

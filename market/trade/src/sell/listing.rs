@@ -24,10 +24,13 @@ use weft_market::{
     seal::ChunkLimits,
     store::{ListingState, SellerRecords},
 };
+use weft_readings::ledger_error;
 
 use super::{NetPrice, SaleDetails, signers::join_statements};
-use crate::{HttpLedger, MarketError, blocking, drive::Ledger as _, post};
-use weft_readings::ledger_error;
+use crate::{
+    MarketError, blocking,
+    ledger::{HttpLedger, Ledger as _, post},
+};
 
 /// The offer that a seller asks for.
 #[derive(Clone)]
@@ -61,7 +64,7 @@ impl WantedOffer {
                 format!("it has {bytes} bytes; shorten it to {DESCRIPTION_BYTES_MAX} bytes"),
             ),
         };
-        Err(MarketError::Terms { what, rule })
+        Err(MarketError::invalid(what, rule))
     }
 
     /// Returns the listed offer, and whether it is net: the one of `before` if it can stay, and

@@ -8,7 +8,7 @@ use std::collections::VecDeque;
 
 use weft_core::{market::batch::SealedBatch, time::Time};
 
-use crate::history::REORDERED_MAX;
+use crate::ledger::history::REORDERED_MAX;
 
 /// The newest batches of the lost chunks.
 #[derive(Clone, Debug, Default)]

@@ -21,6 +21,7 @@ use weft_market::{
     seal::{self, StreamSecret},
     store::{ListingState, SellerRecords},
 };
+use weft_readings::{found_or_none, ledger_error};
 
 use super::{
     SellerService,
@@ -28,10 +29,9 @@ use super::{
     sockets::Offers,
 };
 use crate::{
-    HttpLedger, MarketError, blocking,
-    drive::{Ledger as _, retry_transient},
+    MarketError, blocking,
+    ledger::{HttpLedger, Ledger as _, retry_transient},
 };
-use weft_readings::{found_or_none, ledger_error};
 
 /// Pause between two requests for the offer.
 const FOLLOW_PAUSE: Duration = Duration::from_secs(1);

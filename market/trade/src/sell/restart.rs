@@ -19,13 +19,15 @@ use weft_core::{
     units::Sequence,
 };
 use weft_market::store::{SellerRecords, StoreError, StoredChunk};
+use weft_sealed::ledger_error::LedgerError;
 
 use super::{STREAM_BATCHES_MAX, SaleDetails, listing::WantedOffer, lost_chunks::LostChunks};
 use crate::{
-    HttpLedger, MarketError, blocking,
-    drive::Ledger as _,
-    history::{BatchSearch, Coverage, POLL, indexed_batches, newest_batches},
-    ledger::refused,
+    MarketError, blocking,
+    ledger::{
+        HttpLedger, Ledger as _,
+        history::{BatchSearch, Coverage, POLL, indexed_batches, newest_batches},
+    },
 };
 
 /// Age of the newest commit up to which a node is current, if the account has nothing in flight.
@@ -196,7 +198,7 @@ fn describe_unknown_sales(stream: &str) -> MarketError {
         "customers could pay again for readings of {stream}: another directory has sold this \
          stream, and the node does not show how far"
     );
-    refused(SaleDetails::UNKNOWN_SALES, &cause).into()
+    LedgerError::refused(SaleDetails::UNKNOWN_SALES, &cause).into()
 }
 
 /// The warning for a directory that shows no sign of a copy.

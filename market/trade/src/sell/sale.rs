@@ -29,6 +29,8 @@ use weft_market::{
     seller::Revenue,
     store::{ListingState, MarketStore, SellerRecords},
 };
+use weft_readings::BuyerEndpoint;
+use weft_sealed::ledger_error::LedgerError;
 
 use super::{
     SaleDetails, SaleSettings, SaleStore, SellerService, SellerServiceEvent, SellerServiceSettings,
@@ -41,11 +43,10 @@ use super::{
     signers::{Signers, join_statements},
 };
 use crate::{
-    HttpLedger, MarketError, blocking,
-    drive::{Ledger, request_period},
-    ledger::refused,
+    MarketError, blocking,
+    buy::request_period,
+    ledger::{HttpLedger, Ledger},
 };
-use weft_readings::BuyerEndpoint;
 
 /// Longest wait for the ledger to show the claims of a sale that stops.
 const CLAIM_TIME: Duration = Duration::from_secs(30);
@@ -410,7 +411,7 @@ async fn is_served(listing: &Listing) -> Result<bool, MarketError> {
 /// The failure of a sale whose offer stays ended, with the `warnings` about its channels.
 fn describe_ended(mut warnings: Vec<String>) -> MarketError {
     warnings.insert(0, "its owner has ended the offer".to_owned());
-    refused(SaleDetails::ENDED, &warnings.join("; ")).into()
+    LedgerError::refused(SaleDetails::ENDED, &warnings.join("; ")).into()
 }
 
 /// Opens the records of `stream`. Returns them with the secret, and with the last offer.

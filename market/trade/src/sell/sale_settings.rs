@@ -15,7 +15,7 @@ use weft_core::{
 use weft_market::{seal::ChunkLimits, seller::Limits};
 
 use super::{SellerSite, SharedStore};
-use crate::{MarketError, drive::Ledger as _};
+use crate::{MarketError, ledger::Ledger as _};
 
 /// Settings of an offer.
 #[derive(Clone, Debug)]
@@ -62,12 +62,8 @@ impl SaleSettings {
     }
 
     pub(crate) fn offer(&self, site: &SellerSite) -> Result<Offer, MarketError> {
-        let wrong = |what| {
-            move |error: weft_core::codec::DecodeError| MarketError::Terms {
-                what,
-                rule: error.to_string(),
-            }
-        };
+        let wrong =
+            |what| move |error: weft_core::codec::DecodeError| MarketError::invalid(what, error);
         Ok(Offer {
             stream: StreamName::parse(&self.stream).map_err(wrong("stream"))?,
             source: site.ledger.account(),

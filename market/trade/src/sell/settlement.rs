@@ -16,9 +16,10 @@ use weft_market::{
     seller::{Collected, Write},
     store::{SellerRecords, StoreError, WriteBatch, write_items},
 };
+use weft_sealed::ledger_error::LedgerError;
 
 use super::SellerServiceError;
-use crate::drive::{Ledger, LedgerError, post_sealed};
+use crate::ledger::{Ledger, post_sealed};
 
 /// Maximum number of channels whose requests are in flight.
 const CHANNELS_MAX: usize = 32;

@@ -16,11 +16,15 @@ use weft_core::{
     tx::{NetworkId, StreamName},
 };
 use weft_net::{AlpnEndpoint, AlpnListener};
+use weft_readings::SellerEndpoint;
 use weft_tls::{ServedCertificate, bind_tcp};
 
 use super::{Lapse, LapseReceiver, SellerPort, SellerRouter, web};
-use crate::{HttpLedger, MarketError, drive::Ledger as _, random_secret};
-use weft_readings::SellerEndpoint;
+use crate::{
+    MarketError,
+    ledger::{HttpLedger, Ledger as _},
+    random_secret,
+};
 
 /// The sockets of a seller. Dropping the site closes them.
 pub struct SellerSite {
@@ -110,13 +114,12 @@ impl SellerSite {
         tls: Option<(&Path, &Path)>,
     ) -> Result<SocketAddr, MarketError> {
         let certificate = tls.map(|(chain, key)| ServedCertificate::open(chain, key)).transpose();
-        let certificate = certificate
-            .map_err(|error| MarketError::Terms { what: "certificate", rule: error.to_string() })?;
+        let certificate =
+            certificate.map_err(|error| MarketError::invalid("certificate", error))?;
         let listener = bind_tcp(listen).and_then(TcpListener::from_std);
         let bound = listener.and_then(|tcp| Ok((tcp.local_addr()?, tcp)));
-        let (address, listener) = bound.map_err(|error| MarketError::Terms {
-            what: "address for HTTP",
-            rule: format!("cannot listen on {listen}: {error}"),
+        let (address, listener) = bound.map_err(|error| {
+            MarketError::invalid("address for HTTP", format!("cannot listen on {listen}: {error}"))
         })?;
         let (stop, stopping) = watch::channel(false);
         let offers = self.offers.clone();

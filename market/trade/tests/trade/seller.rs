@@ -16,8 +16,7 @@ use weft_core::{
     units::Sequence,
 };
 use weft_device::Builder;
-use weft_trade::HttpLedger;
-use weft_trade::drive::{Ledger as _, Resumption};
+use weft_trade::ledger::{HttpLedger, Ledger as _, Resumption};
 
 use crate::{
     posts::{account_with, described, problem, tips},

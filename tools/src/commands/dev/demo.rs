@@ -32,10 +32,7 @@ use weft_market::ALPN;
 use weft_node::{FaucetRequest, Node};
 use weft_readings::SellerEndpoint;
 use weft_sdk::{
-    Client, Error, Notes, Settings,
-    account::Account,
-    key_source::create_missing_file,
-    market::{context::MarketContext, folders::MarketFolders},
+    Client, Error, Notes, Settings, account::Account, key_source::create_missing_file,
     session::payment::Payment,
 };
 use weft_trade::sell::{SaleDetails, SaleSettings, SaleStore, SellerSite, StreamSale};
@@ -143,7 +140,8 @@ impl Sensor {
 
 /// Demo seller, ready to start.
 pub(super) struct DemoSeller {
-    market: MarketContext,
+    client: Client,
+    dir: PathBuf,
     has_posted: watch::Receiver<bool>,
     endpoint: SellerEndpoint,
     http: SocketAddr,
@@ -156,11 +154,9 @@ impl DemoSeller {
         let http = node.p2p_addr();
         let endpoint =
             SellerEndpoint { guests, endpoint: node.id(), addresses: vec![http], door: None };
-        let client = sensor.client();
-        let folders = MarketFolders::only(&network.dir().join(MARKET));
-        let market =
-            MarketContext::new(client.node().clone(), client.settings().key.clone(), folders);
-        Ok(Self { market, has_posted: sensor.has_posted(), endpoint, http })
+        let client = sensor.client().clone();
+        let dir = network.dir().join(MARKET);
+        Ok(Self { client, dir, has_posted: sensor.has_posted(), endpoint, http })
     }
 
     /// Sells until `stop` is set. Reports the first offer, or why there is none.
@@ -186,7 +182,7 @@ impl DemoSeller {
         if self.has_posted.wait_for(|has_posted| *has_posted).await.is_err() {
             return Ok(());
         }
-        let context = self.market.open(Notes::NONE).await?;
+        let context = self.client.market_account().await?;
         context.lock.share().await?;
         let mut site = SellerSite::for_many(self.endpoint, context.ledger);
         // The receiver of the events may have ended already.
@@ -194,7 +190,7 @@ impl DemoSeller {
             let _ = events.send(DemoEvent::Failed(format!("browsers cannot buy: {error}"))).await;
         }
         let site = Arc::new(site);
-        let dir = &self.market.dir;
+        let dir = &self.dir;
         let whole =
             open_offer(&site, format!("{STREAM}/paid"), "Telemetry of this machine", dir.clone())
                 .await?;

@@ -8,7 +8,7 @@ use std::{
 use serde_json::{Value, json};
 use weft_api::{
     BodyView, ClientError, Cursor, NodeClient, Page, devices::DeviceEvent, machine_time,
-    names::PublishedName,
+    names::PublishedName, pages::try_for_each,
 };
 use weft_core::{
     address::Address,
@@ -23,7 +23,7 @@ use weft_readings::trusted;
 use weft_registry::DeviceRecord;
 use weft_sdk::{
     Client,
-    devices::{Ledger, PAGE, await_proof, registry::RegistryAccess, try_for_each},
+    devices::{Ledger, PAGE, await_proof, registry::RegistryAccess},
 };
 use weft_text::{
     format::{date, device_state, minute, span, until_text},

@@ -26,22 +26,19 @@ use weft_core::{
 use weft_job::ExportedReading;
 use weft_market::buyer::Exposure;
 use weft_readings::signatures::sensor_text;
-use weft_sdk::{
-    PeriodPrice,
-    market::{
-        period::{KeptReading, parse_period, require_limit, require_proofs},
-        period_rows::sorted_rows,
-        purchase::{OfferBuyer, Purchase},
-        trust::BatchTrust,
-    },
-    signatures::parse_demand,
-};
+use weft_sdk::{PeriodPrice, signatures::parse_demand};
 use weft_text::{
     format::{grouped, hex, text_or_hex},
     ids::ShortId,
     parse::{parse_level, time_zone},
 };
-use weft_trade::{Budget, PurchasedReading};
+use weft_trade::buy::{
+    Budget, PurchasedReading,
+    period::{KeptReading, parse_period, require_limit, require_proofs},
+    period_rows::sorted_rows,
+    purchase::{OfferBuyer, Purchase},
+    trust::BatchTrust,
+};
 
 use super::offers::with_money;
 use crate::{

@@ -19,7 +19,7 @@ mod subscribe;
 
 use clap::Subcommand;
 use weft_core::{market::terms::WITHDRAW_DELAY, units::Amount};
-use weft_trade::drive::ChannelSettings;
+use weft_trade::buy::ChannelSettings;
 
 use crate::{
     args::{

@@ -33,10 +33,10 @@ use weft_node::{
 };
 use weft_tls::wait_until_set;
 use weft_trade::{
-    self as market, Budget, HttpLedger, MarketError, PurchasedReading, StreamPurchase,
+    self as market, MarketError,
+    buy::{Budget, PurchasedReading, StreamPurchase},
+    ledger::HttpLedger,
 };
-
-use self::seller_probe::SellerProbe;
 
 /// Readings buffered for a slow reader; a reader that falls further behind is disconnected.
 const BEHIND_MAX: usize = 1_024;

@@ -22,7 +22,7 @@ use tokio::time::timeout;
 use weft_core::{digest::BodyId, market::objects::Listing};
 use weft_node::Config;
 use weft_readings::BuyerEndpoint;
-use weft_trade::drive::request_quote;
+use weft_trade::buy::request_quote;
 
 /// Time for handshake and response, with one retransmission.
 const TIMEOUT: Duration = Duration::from_secs(3);

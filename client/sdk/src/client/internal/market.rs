@@ -3,17 +3,24 @@
 
 use std::path::{Path, PathBuf};
 
-use weft_api::{ChannelState, LedgerChannel, ListedOffer, machine_time};
+use weft_api::{ChannelState, LedgerChannel, ListedOffer, NodeClient, machine_time};
 use weft_core::{
     time::Span,
     tx::{ChannelTopUp, OfferEnd, Payload, StreamName},
     units::Amount,
 };
 use weft_market::bill::Month;
-use weft_text::{argument::DIRECTORY, ids::ShortId};
+use weft_text::{
+    argument::{DIRECTORY, KEY},
+    ids::ShortId,
+};
 use weft_trade::{
-    drive::SellerTerms,
-    post, sample,
+    bill::read_bill,
+    buy::{SellerTerms, period, purchase::OfferBuyer, sample, trust::BatchTrust},
+    context::seller_dirs,
+    folders,
+    ledger::post,
+    offers,
     sell::{ClaimResult, claim, close},
 };
 
@@ -23,16 +30,10 @@ use crate::{
     devices::for_each,
     ids::IdKind,
     market::{
-        bill::read_bill,
-        context::{AccountContext, seller_dirs},
-        folders, offers,
         payments_file::{self, PaidTicks},
-        period,
-        purchase::OfferBuyer,
         source_choice::SaleSource,
-        trust::BatchTrust,
     },
-    session::unanswered::repeatable,
+    session::{shared_key::SharedKey, unanswered::repeatable},
 };
 
 /// Number of channels per request.
@@ -66,9 +67,9 @@ impl Internal<'_> {
     /// also before an error.
     pub async fn end_offers(&self, offer: &str, ended: &mut Vec<ListedOffer>) -> Result<(), Error> {
         let _turn = self.client.posts.lock().await;
-        let context = self.market_account().await?;
+        let context = self.client.market_account().await?;
         let seller = context.ledger.poster().address();
-        for offer in offers::select(&context.node, &seller, offer).await? {
+        for offer in select_offers(&self.client.node, &seller, offer).await? {
             post(&context.ledger, Payload::OfferEnd(OfferEnd { offer: offer.id })).await?;
             ended.push(offer);
         }
@@ -93,8 +94,8 @@ impl Internal<'_> {
         claimed: &mut Vec<ClaimResult>,
     ) -> Result<(), Error> {
         let _turn = self.client.posts.lock().await;
-        let context = self.market_account().await?;
-        let only = IdKind::Channel.resolve_some(channel, &context.node).await?;
+        let context = self.client.market_account().await?;
+        let only = IdKind::Channel.resolve_some(channel, &self.client.node).await?;
         let market = self.client.market_of_account(directory).await?;
         // The store of a running seller must not keep the payments of the others unclaimed.
         let mut result = Ok(());
@@ -173,7 +174,7 @@ impl Internal<'_> {
             return Err(Error::new(ErrorKind::NotFound, cause).next(next));
         };
         let _turn = self.client.posts.lock().await;
-        close(&dir, channel.id, &self.market_account().await?.ledger).await?;
+        close(&dir, channel.id, &self.client.market_account().await?.ledger).await?;
         Ok(node.channel(channel.id).await?)
     }
 
@@ -200,12 +201,13 @@ impl Internal<'_> {
         let terms = format!("top-up of {} for {} ms, channel", amount.0, lifetime.as_millis());
         repeatable(self.client.key(), &format!("{terms} {channel}"), async {
             let _turn = self.client.posts.lock().await;
-            let context = self.market_account().await?;
-            let channel = IdKind::Channel.resolve(channel, &context.node).await?;
-            context.lock.resume(&format!("{terms} {channel}")).await?;
+            let (key, context) =
+                SharedKey::open(self.client.key(), &self.client.node, self.client.notes).await?;
+            let channel = IdKind::Channel.resolve(channel, &self.client.node).await?;
+            key.resume(&format!("{terms} {channel}")).await?;
             let top_up = ChannelTopUp { channel, amount, expiry: machine_time() + lifetime };
             post(&context.ledger, Payload::ChannelTopUp(top_up)).await?;
-            Ok(context.node.channel(channel).await?)
+            Ok(self.client.node.channel(channel).await?)
         })
         .await
     }
@@ -213,8 +215,8 @@ impl Internal<'_> {
     /// The stream of an offer, and the terms of its seller with the free chunks.
     pub async fn sample(&self, offer: &ShortId) -> Result<(String, SellerTerms), Error> {
         let offer = IdKind::Offer.resolve(offer, &self.client.node).await?;
-        let context = self.market_account().await?;
-        let stream = context.node.offer(offer).await?.offer.stream;
+        let context = self.client.market_account().await?;
+        let stream = self.client.node.offer(offer).await?.offer.stream;
         context.lock.share().await?;
         Ok((stream, sample(offer, &context.ledger).await?))
     }
@@ -229,9 +231,27 @@ impl Internal<'_> {
         let market = self.client.market_of_account(directory).await?;
         OfferBuyer::open(offer, &market, trust, self.client.notes).await
     }
+}
 
-    async fn market_account(&self) -> Result<AccountContext, Error> {
-        // The account needs no records.
-        self.client.market(Path::new("")).open(self.client.notes).await
+/// The offer with the id `text`, or all offers of `seller` for the stream `text`.
+pub(super) async fn select_offers(
+    node: &NodeClient,
+    seller: &str,
+    text: &str,
+) -> Result<Vec<ListedOffer>, Error> {
+    let offers = offers::of_stream(node, seller, text).await?;
+    if !offers.is_empty() {
+        return Ok(offers.into_iter().map(|offer| offer.listed).collect());
     }
+    let next = &format!("check {KEY} and `weft market list`");
+    let id: ShortId = text.parse().map_err(|_| {
+        Error::new(ErrorKind::NotFound, format!("{seller} has no offer of stream {text:?}"))
+            .next(next)
+    })?;
+    let listed = node.offer(IdKind::Offer.resolve(&id, node).await?).await?;
+    if listed.seller != seller {
+        let cause = format!("offer {id} belongs to {}", listed.seller);
+        return Err(Error::new(ErrorKind::Refused, cause).next(next));
+    }
+    Ok(vec![listed])
 }

@@ -3,20 +3,19 @@
 use std::path::Path;
 
 use weft_api::{ListedOffer, StreamFilter};
-use weft_text::format::quote;
+use weft_text::{argument::KEY, format::quote};
 
-use super::Internal;
-
-pub use crate::site::sales::{EndedSales, ListedSale, SaleTerms, SoldStream};
+use super::{Internal, market::select_offers};
 use crate::{
     Error, ErrorKind, OfferSearch,
-    market::{offers, payments_file::PaidTicks},
+    market::payments_file::PaidTicks,
     site::{
         OWNER_KEY, SiteClient,
         sales::{ConfirmedSales, device_of},
     },
 };
-use weft_text::argument::KEY;
+
+pub use crate::site::sales::{EndedSales, ListedSale, SaleTerms, SoldStream};
 
 impl Internal<'_> {
     /// Stores a sale, and waits for a limited time until the site serves its offers.
@@ -51,7 +50,7 @@ impl Internal<'_> {
         }
         let owner = self.selected_account(None).await?;
         let mut stream = text.to_owned();
-        if let Ok([named]) = offers::select(&self.client.node, &owner, text).await.as_deref() {
+        if let Ok([named]) = select_offers(&self.client.node, &owner, text).await.as_deref() {
             stream.clone_from(&named.offer.stream);
         }
         let Ok(pattern) = stream.parse::<StreamFilter>() else { return Ok(None) };

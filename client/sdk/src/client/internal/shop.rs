@@ -32,13 +32,13 @@ use weft_core::{
     tx::Payload,
 };
 use weft_keys::genesis_file;
+use weft_trade::folders::MarketFolders;
 
 use super::Internal;
 use crate::{
     Client, Error, ErrorKind, Notes,
     account::{address_of, open_unlocked},
     devices::resolver,
-    market::folders::MarketFolders,
     query::proof,
     session::once,
     site::{

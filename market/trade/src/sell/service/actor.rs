@@ -16,6 +16,7 @@ use weft_market::{
     },
     store::{put_closing, put_collected, write_items},
 };
+use weft_sealed::store::group_commit::GroupCommitWriter;
 
 use super::{
     SellerServiceEvent, ServiceCommand,
@@ -28,7 +29,7 @@ use super::{
     task_event::TaskEvent,
 };
 use crate::{
-    drive::{GroupCommitWriter, clock},
+    clock,
     sell::settlement::{Lapse, LapseReceiver},
 };
 

@@ -22,11 +22,12 @@ use weft_market::{
     seal::random,
     store::{SharedRecords, StoreError, StoredChunk, WriteBatch},
 };
+use weft_sealed::ledger_error::LedgerError;
 
 use super::{
     batch_publisher::BatchPublisher, chunk_sealer::ChunkSealerError, shared_store::KeyFailure,
 };
-use crate::drive::{LedgerError, clock, retry_transient};
+use crate::{clock, ledger::retry_transient};
 
 /// Maximum number of bodies in flight.
 const IN_FLIGHT_MAX: usize = 32;

@@ -9,11 +9,10 @@ use std::{sync::Arc, time::Duration};
 use tokio::time::sleep;
 use weft_core::{digest::BodyId, tx::SealedBody};
 use weft_market::store::WriteBatch;
+use weft_sealed::{ledger_error::LedgerError, store::group_commit::GroupCommitWriter};
 
 use super::chunk_sealer::ChunkSealerError;
-use crate::drive::{
-    GroupCommitWriter, Ledger, LedgerError, Resumption, post_sealed, retry_transient,
-};
+use crate::ledger::{Ledger, Resumption, post_sealed, retry_transient};
 
 /// Pause after a refusal, before the ledger is asked again.
 const PAUSE: Duration = Duration::from_secs(1);

@@ -28,6 +28,7 @@ use weft_market::{
         put_times, replace_body,
     },
 };
+use weft_sealed::{ledger_error::LedgerError, store::group_commit::GroupCommitWriter};
 
 use super::{
     batch_bundler::{BatchRequest, BundlerQueue, Caller},
@@ -35,7 +36,10 @@ use super::{
     chunk_eraser::ChunkEraser,
     retention::Retention,
 };
-use crate::drive::{GroupCommitWriter, Ledger, LedgerError, clock, retry_transient};
+use crate::{
+    clock,
+    ledger::{Ledger, retry_transient},
+};
 
 /// Maximum number of batches in flight. If a batch is final after one second, this is also the
 /// maximum number of chunks per second.

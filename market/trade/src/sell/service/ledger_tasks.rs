@@ -21,9 +21,10 @@ use weft_core::{
     tx::{ChannelClaim, ChannelClose, Payload},
 };
 use weft_market::seller::Input;
+use weft_sealed::ledger_error::LedgerError;
 
 use super::task_event::TaskEvent;
-use crate::drive::{Ledger, LedgerError, post_sealed, retry_transient};
+use crate::ledger::{Ledger, post_sealed, retry_transient};
 
 /// Maximum number of lookups in flight, and of claims and closes.
 const REQUESTS_MAX: usize = 32;

@@ -52,21 +52,10 @@ use weft_market::{
         MeasuredChunk, Scope, SellerRecords, SharedRecords, StoreError, StoredChunk, WriteBatch,
     },
 };
+use weft_sealed::{ledger_error::LedgerError, store::group_commit::GroupCommitWriter};
 
-use self::{
-    actor::SellerActor,
-    chunk_eraser::ChunkEraser,
-    chunk_sealer::{ChunkSealer, SealerEvent, SealerInput},
-    ciphertext_cache::CiphertextCache,
-    ledger_tasks::{LedgerPermits, LedgerTasks},
-    pricing::Pricing,
-    proof_keeper::ProofKeeper,
-    retention::Retention,
-    shared_store::KeyFailure,
-    supply::SupplyCounter,
-    task_event::TaskEvent,
-};
-use crate::drive::{GroupCommitWriter, Ledger, LedgerError, clock};
+use super::service;
+use crate::{clock, ledger::Ledger};
 
 pub use self::{
     batch_bundler::STREAM_BATCHES_MAX,

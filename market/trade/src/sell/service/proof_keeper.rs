@@ -19,9 +19,10 @@ use weft_market::{
     frame::{InquiryAnswer, PROOF_BYTES_MAX},
     store::{SellerRecords, StoreError, WriteBatch},
 };
+use weft_sealed::{ledger_error::LedgerError, store::group_commit::GroupCommitWriter};
 
 use super::SellerServiceError;
-use crate::drive::{GroupCommitWriter, Ledger, LedgerError};
+use crate::ledger::Ledger;
 
 /// Maximum number of proofs per write.
 const ROUND_MAX: usize = 64;
@@ -258,12 +259,12 @@ mod tests {
     };
 
     use super::*;
-    use crate::drive::LedgerFuture;
     use weft_market::{
         ledger::OpenChannel,
         seal,
         store::{MemoryStore, StoredChunk, finish_chunk},
     };
+    use weft_sealed::ledger_error::LedgerFuture;
 
     /// Gives proofs, and nothing else. Each byte of a body's id is the number of its chunk.
     #[derive(Default)]

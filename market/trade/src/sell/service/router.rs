@@ -16,7 +16,7 @@ use weft_market::{
 use weft_sealed::link::{EitherFrame, LinkError, Receiver};
 
 use super::port::{Inbound, Outbound, SellerPort, SellerSession};
-use crate::drive::Ledger;
+use crate::ledger::Ledger;
 
 /// Maximum number of channel lookups in flight.
 const LOOKUPS_MAX: usize = 32;

@@ -12,6 +12,7 @@ use tokio::{
 };
 use weft_core::{keys::KeyError, tx::StreamName};
 use weft_market::store::{SellerRecords, SharedRecords, Store};
+use weft_sealed::store::group_commit::GroupCommitWriter;
 
 use super::{
     LedgerPermits,
@@ -19,7 +20,7 @@ use super::{
     batch_publisher::BatchPublisher,
     chunk_sealer::ChunkSealerError,
 };
-use crate::drive::{GroupCommitWriter, Ledger};
+use crate::ledger::Ledger;
 
 /// The failure of the key that has ended a task, which sets it before it closes its queue.
 pub(super) type KeyFailure = Arc<OnceLock<KeyError>>;

@@ -17,8 +17,10 @@ use weft_market::{
     store::{BuyerRecords, MarketStore, Store, StoreError, StoredBill, Table, WriteBatch},
 };
 use weft_sealed::store::FjallStore;
-use weft_trade::{Budget, PurchaseEvent};
-use weft_trade::{drive::ChannelSurvey, sell::settle_channels};
+use weft_trade::{
+    buy::{Budget, ChannelSurvey, PurchaseEvent},
+    sell::settle_channels,
+};
 
 use super::{DAY, FROM_START, run, sale::Sale};
 

@@ -9,7 +9,8 @@ use weft_market::{
     store::BuyerRecords,
 };
 use weft_trade::{
-    drive::{ChannelSurvey, Ledger as _},
+    buy::ChannelSurvey,
+    ledger::Ledger as _,
     sell::{SellerService, SellerSession},
 };
 

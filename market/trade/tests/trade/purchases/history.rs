@@ -15,9 +15,9 @@ use weft_market::{
     store::{BuyerRecords, Table, WriteBatch},
 };
 use weft_readings::BuyerEndpoint;
-use weft_trade::{Budget, MarketBuyer, PeriodPrice};
+use weft_sealed::store::group_commit::GroupCommitWriter;
 use weft_trade::{
-    drive::{GroupCommitWriter, Inquirer, request_period, request_terms},
+    buy::{Budget, Inquirer, MarketBuyer, PeriodPrice, request_period, request_terms},
     sell::SellerService,
 };
 

@@ -16,7 +16,8 @@ use weft_core::{
     units::{Amount, Sequence},
 };
 use weft_market::ledger::OpenChannel;
-use weft_trade::drive::{Ledger, LedgerError, LedgerFuture};
+use weft_sealed::ledger_error::{LedgerError, LedgerFuture};
+use weft_trade::ledger::Ledger;
 
 pub(crate) const DUST: u64 = 100;
 

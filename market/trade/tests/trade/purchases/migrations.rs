@@ -6,7 +6,7 @@ use weft_core::{market::terms::Unit, tx::Payload};
 use weft_market::store::{
     BuyerRecords, ListingState, MarketStore, SellerRecords, Store, Table, WriteBatch,
 };
-use weft_trade::drive::Ledger as _;
+use weft_trade::ledger::Ledger as _;
 
 use super::{FROM_START, run, sale::Sale};
 

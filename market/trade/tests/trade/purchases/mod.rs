@@ -16,10 +16,10 @@ use std::assert_matches;
 use weft_core::market::{batch::SealLevel, terms::Unit};
 use weft_market::{buyer::EndReason, store::Table};
 use weft_readings::BuyerEndpoint;
-use weft_trade::drive::request_terms;
-use weft_trade::{Budget, MarketError, PurchaseEvent, StreamPurchase};
-
-use self::sale::Sale;
+use weft_trade::{
+    MarketError,
+    buy::{Budget, PurchaseEvent, StreamPurchase, request_terms},
+};
 
 const DAY: u64 = 24 * 60;
 

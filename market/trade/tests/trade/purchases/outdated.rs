@@ -5,8 +5,7 @@ use std::assert_matches;
 use weft_core::{codec::Encode as _, market::terms::Unit, time::Span};
 use weft_market::frame::{Code, Quote, Refusal, ToBuyer};
 use weft_readings::SellerEndpoint;
-use weft_trade::MarketError;
-use weft_trade::drive::TermsRequestError;
+use weft_trade::{MarketError, buy::TermsRequestError};
 
 use super::{FROM_START, run, sale::Sale};
 

@@ -21,10 +21,12 @@ use weft_market::{
     store::{BuyerRecords, MemoryStore, SellerRecords, Store, Table, WriteBatch},
 };
 use weft_readings::{BuyerEndpoint, SellerEndpoint};
+use weft_sealed::store::group_commit::GroupCommitWriter;
 use weft_testing::{DEADLINE, Wait};
-use weft_trade::{Budget, MarketError, StreamPurchase};
 use weft_trade::{
-    drive::{GroupCommitWriter, Ledger as _},
+    MarketError,
+    buy::{Budget, StreamPurchase},
+    ledger::Ledger as _,
     sell::{SellerService, SellerServiceEvent, SellerServiceSettings, ServiceOptions},
 };
 

@@ -4,8 +4,10 @@ use std::time::Duration;
 
 use weft_core::{codec::Reader, market::terms::Unit, time::Time};
 use weft_market::store::{ListingState, Table, WriteBatch};
-use weft_trade::Budget;
-use weft_trade::sell::{LapseReceiver, SellerServiceEvent, settle_channels};
+use weft_trade::{
+    buy::Budget,
+    sell::{LapseReceiver, SellerServiceEvent, settle_channels},
+};
 
 use super::{
     DAY, FROM_START, receive, run,

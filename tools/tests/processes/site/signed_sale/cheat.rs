@@ -20,10 +20,11 @@ use weft_core::{
     tx::ContentType,
 };
 use weft_readings::SellerEndpoint;
-use weft_trade::sell::SellerServiceEvent;
 use weft_trade::{
-    HttpLedger,
-    sell::{NetPrice, SaleDetails, SaleSettings, SaleStore, SellerSite, StreamSale},
+    ledger::HttpLedger,
+    sell::{
+        NetPrice, SaleDetails, SaleSettings, SaleStore, SellerServiceEvent, SellerSite, StreamSale,
+    },
 };
 
 use super::*;
