@@ -2,6 +2,7 @@
 //!
 //! Invariants: the file has hashes, and no secret. A change is on disk before anybody sees it.
 
+pub(crate) mod audiences;
 pub(crate) mod caller;
 pub(crate) mod last_use;
 pub(crate) mod local;

@@ -1,7 +1,7 @@
 //! Principals: the kinds of callers that a site tells apart.
 
 /// A kind of caller.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Principal {
     /// Anybody.
     Outsider,

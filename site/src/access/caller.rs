@@ -8,10 +8,11 @@
 use serde_json::{Map, Value, json};
 use weft_node::TokenReach;
 use weft_registry::{DeviceName, DeviceRecord, TokenHash};
+use weft_routes::Principal;
 use weft_sdk::site::credentials::{LoginRole, ROLE_CODE};
 use weft_sdk::{Error, ErrorKind, NewDevice};
 
-use super::table::{Principal, Row};
+use super::table::Row;
 use crate::api::devices::load_files;
 use crate::counter::{BOND_IN_DUST, FIRST_STREAMS};
 use crate::site::Site;
@@ -63,7 +64,9 @@ impl Caller {
 
     fn admission_as(&self, principal: Principal) -> Option<Admission> {
         let (is_such, admission) = match principal {
-            Principal::Login(least) => (self.role >= Some(least), Admission::Login),
+            Principal::Viewer | Principal::Operator | Principal::Owner => {
+                (self.role >= role_of(principal), Admission::Login)
+            }
             Principal::Buyer => (self.finds_shop_open, Admission::Visitor),
             Principal::Local => (self.is_local, Admission::Visitor),
             Principal::Inside => (self.is_inside, Admission::Unchanged),
@@ -84,10 +87,7 @@ impl Caller {
 impl Row {
     /// The lowest role to which the row is open.
     pub(crate) fn role(&self) -> Option<LoginRole> {
-        self.open_to.iter().find_map(|principal| match principal {
-            Principal::Login(role) => Some(*role),
-            _ => None,
-        })
+        self.open_to.iter().copied().filter_map(role_of).min()
     }
 
     pub(crate) fn has(&self, principal: Principal) -> bool {
@@ -176,6 +176,16 @@ impl LoggedIn {
             self.require(LoginRole::Owner, "a change of a device that an agreement reads")?;
         }
         Ok(())
+    }
+}
+
+/// The role of a login; `None` for each other principal.
+const fn role_of(principal: Principal) -> Option<LoginRole> {
+    match principal {
+        Principal::Viewer => Some(LoginRole::Viewer),
+        Principal::Operator => Some(LoginRole::Operator),
+        Principal::Owner => Some(LoginRole::Owner),
+        _ => None,
     }
 }
 

@@ -46,7 +46,7 @@ impl RecentSignatures {
 
 impl AccessRules for GatewayRules {
     fn is_open(&self, route: &str) -> bool {
-        table::row_of(route).is_some()
+        table::is_open(route)
     }
 
     fn admit(&self, request: &ReaderRequest<'_>) -> Option<String> {

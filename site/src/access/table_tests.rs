@@ -1,19 +1,18 @@
-//! Tests that each route of node and gateway has a row, and that the manual has the table.
+//! Tests of the decisions that follow from the table, and that the manual has the table.
 
-use std::{collections::BTreeSet, fs, path::Path};
+use std::{collections::BTreeSet, fs};
 
 use axum::http::Method;
 use weft_node::TokenReach;
+use weft_routes::Principal;
 use weft_sdk::site::credentials::LoginRole;
 
 use super::{
     caller::{Admission, Caller},
-    table::{Principal, TABLE, Unlisted, find, http_routes, row_of},
+    table::{Row, TABLE, Unlisted, find, http_routes},
 };
 
 const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference/site-routes.md");
-const GATEWAY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../gateway/src/front");
-const NODE_DOCUMENT: &str = include_str!("../../../node/src/api/openapi.json");
 
 /// A path without the names of its parameters.
 fn shape(path: &str) -> String {
@@ -22,54 +21,9 @@ fn shape(path: &str) -> String {
 }
 
 #[test]
-fn each_route_of_the_node_has_a_row() {
-    let listed = BTreeSet::from_iter(http_routes().map(|(method, path, _)| (method, shape(path))));
-    let document: serde_json::Value = serde_json::from_str(NODE_DOCUMENT).unwrap();
-    for (path, operations) in document["paths"].as_object().unwrap() {
-        // The node also accepts a name whose slashes are not encoded.
-        let path = shape(&path.replace("{stream}/readings", "{*stream}"));
-        for method in operations.as_object().unwrap().keys().map(|it| it.to_uppercase()) {
-            let has = |method| listed.contains(&(method, path.clone()));
-            assert!(has(&method) || has("*"), "{method} {path} is closed; give it a row");
-        }
-    }
-}
-
-/// The source text of the gateway's HTTP routes. A router of axum cannot list its paths.
-fn gateway_source() -> String {
-    let files = fs::read_dir(Path::new(GATEWAY).join("http")).unwrap().map(|it| it.unwrap().path());
-    let files = files.filter(|path| path.is_file()).chain([Path::new(GATEWAY).join("http.rs")]);
-    files.map(|path| fs::read_to_string(path).unwrap()).collect()
-}
-
-#[test]
-fn each_route_of_the_gateway_has_a_row() {
-    let listed = BTreeSet::from_iter(http_routes().map(|(_, path, _)| shape(path)));
-    let source = gateway_source();
-    let mut computed = Vec::new();
-    for start in [".route(", ".nest(", "Route::new(Method::"] {
-        for call in source.split(start).skip(1) {
-            let mut arguments = call.split(',').map(str::trim);
-            let path = arguments.nth(usize::from(start.starts_with("Route"))).unwrap();
-            match path.strip_prefix('"').and_then(|path| path.strip_suffix('"')) {
-                Some(path) => assert!(listed.contains(&shape(path)), "{path} is closed"),
-                None => computed.push(path),
-            }
-        }
-    }
-    computed.sort_unstable();
-    // One row has all of EPCIS, one the other query languages, and `route` is a `Route::new`.
-    assert_eq!(computed, ["epcis::ROOT", "path", "route.path"], "give the new paths rows");
-
-    for route in weft_gateway::hosted::device_routes() {
-        assert!(row_of(&route).is_some(), "{route} is closed; give it a row");
-    }
-}
-
-#[test]
 fn no_route_has_two_rows() {
     let mut seen = BTreeSet::new();
-    for route in TABLE.iter().flat_map(|row| row.routes) {
+    for route in TABLE.iter().flat_map(|row| &row.routes) {
         assert!(seen.insert(shape(route)), "{route}");
     }
     for (_, path, _) in http_routes().filter(|(method, ..)| *method == "*") {
@@ -83,6 +37,13 @@ fn a_request_without_a_row_is_closed_to_everybody() {
         assert_eq!(find(&Method::GET, path).err(), Some(Unlisted::Path), "{path}");
     }
     assert_eq!(find(&Method::PUT, "/v1/peers").err(), Some(Unlisted::Method(vec!["GET"])));
+}
+
+#[test]
+fn a_row_without_principals_is_closed_to_the_owner() {
+    let row = Row { subject: "nothing", open_to: &[], routes: Vec::new() };
+    let owner = Caller { role: Some(LoginRole::Owner), is_local: true, ..Caller::default() };
+    assert_eq!(owner.admission(&row), None);
 }
 
 #[test]
@@ -101,6 +62,8 @@ fn each_caller_gets_its_own_routes_and_no_higher_ones() {
         (outsider, "GET /healthz", Some(Unchanged)),
         (outsider, "GET /v1/status", None),
         (outsider, "POST /v1/bodies", None),
+        (outsider, "TRACE /up/door/state", Some(Unchanged)),
+        (outsider, "OPTIONS /query", Some(Unchanged)),
         (buyer, "POST /v1/bodies", Some(Visitor)),
         (buyer, "HEAD /metrics", None),
         (buyer, "GET /v1/devices", None),
@@ -146,7 +109,9 @@ fn name_of(principal: Principal) -> &'static str {
         Principal::FullReader => "reader token with `--all`",
         Principal::Inside => "the site itself",
         Principal::Hook => "token of the payment hook",
-        Principal::Login(role) => role.name(),
+        Principal::Viewer => "viewer",
+        Principal::Operator => "operator",
+        Principal::Owner => "owner",
         Principal::CodeHolder => "ticket or login code",
         Principal::Guest => "link",
         Principal::Device => "device token",
@@ -157,14 +122,14 @@ fn name_of(principal: Principal) -> &'static str {
 
 fn page() -> String {
     let mut text =
-        "<!-- Generated by `cargo xtask reference` from site/src/access/table.rs. -->\n\n\
+        "<!-- Generated by `cargo xtask reference` from the declarations of the routes. -->\n\n\
         # Who can call what at a site\n\n\
         A site closes each route that this table does not open. A role includes the lower ones: \
         viewer, operator, owner.\n\
         [Access to a site](site-access.md) explains the callers. `*` stands for all methods.\n\n\
         | Purpose | Open to | Routes |\n|---|---|---|\n"
             .to_owned();
-    for row in TABLE {
+    for row in TABLE.iter() {
         let callers = Vec::from_iter(row.open_to.iter().copied().map(name_of)).join(", ");
         let routes = Vec::from_iter(row.routes.iter().map(|route| format!("`{route}`")));
         text += &format!("| {} | {callers} | {} |\n", row.subject, routes.join(", "));

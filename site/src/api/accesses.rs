@@ -12,10 +12,11 @@ use serde::Serialize;
 use weft_core::{address::Address, digest::BodyId, tx::StreamName};
 use weft_gateway::hosted::LoggedAccess;
 use weft_registry::parse_address;
+use weft_routes::routes;
 use weft_sdk::{CommandResult, Error};
 
-use super::{Answer, devices::find_record};
-use crate::{readings::failure, site::Site};
+use super::{Answer, Routes, devices::find_record};
+use crate::{access::audiences::SHARING, journal::Effect, readings::failure, site::Site};
 
 /// Entries of an answer. Older ones stay in the log.
 const ACCESSES_MAX: u64 = 100;
@@ -46,6 +47,17 @@ struct SentCommand {
     name: String,
     value: Option<String>,
     result: CommandResult,
+}
+
+pub(super) fn routes() -> Routes {
+    routes! {
+        tag "shares";
+
+        /// Returns the newest 100 reads and commands, the newest first.
+        get "/site/v1/devices/{name}/accesses" => list, (SHARING, Effect::None), (
+            operation_id = "listAccesses", responses((status = 200, body = Vec<ListedAccess>)),
+        );
+    }
 }
 
 pub(super) async fn list(

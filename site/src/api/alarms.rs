@@ -8,20 +8,102 @@ use axum::{
 };
 use serde::de::DeserializeOwned;
 use serde_json::Value;
+use weft_routes::routes;
 use weft_sdk::{Error, site::credentials::CredentialKind};
 use weft_watch::{Sensor, incidents::Acknowledgement};
 
-use super::{Answer, JsonBody};
+use super::{Answer, JsonBody, Routes};
 use crate::{
-    access::caller::LoggedIn,
+    access::{
+        audiences::{INCIDENTS, OPERATING, VIEWING},
+        caller::LoggedIn,
+    },
     alarms::{
         self, IncidentPage, ListedIncident, ListedRule, NewAcknowledgement, NewRule, Pause,
         RuleChange, SensorSelection,
         incidents::{self, IncidentQuery},
     },
     credentials,
+    journal::{Effect, Source},
     site::Site,
 };
+
+pub(super) fn routes() -> Routes {
+    routes! {
+        tag "alarms";
+
+        /// Stores an alarm rule, and applies it to the newest readings.
+        post "/site/v1/alarms" => add, (OPERATING, Effect::Changes(&[Source::Rules])), (
+            operation_id = "addAlarmRule", request_body = NewRule,
+            responses((status = 200, body = ListedRule)),
+        );
+
+        /// Lists the alarm rules, with their open alarms and problems.
+        get "/site/v1/alarms" => list, (VIEWING, Effect::None), (
+            operation_id = "listAlarmRules", responses((status = 200, body = Vec<ListedRule>)),
+        );
+
+        /// Sends a test message to each receiver of a rule.
+        ///
+        /// A receiver whose problem is null has accepted the message.
+        post "/site/v1/alarms/{name}/tests" => test, (OPERATING, Effect::None), (
+            operation_id = "testAlarmRule", responses((status = 200, body = ListedRule)),
+        );
+
+        /// Removes an alarm rule and its waiting reports.
+        delete "/site/v1/alarms/{name}" => remove, (OPERATING, Effect::Changes(&[Source::Rules])), (
+            operation_id = "removeAlarmRule", responses((status = 200, body = ListedRule)),
+        );
+
+        /// Changes an alarm rule, and keeps the open incidents that it still checks.
+        patch "/site/v1/alarms/{name}" => edit, (OPERATING, Effect::Changes(&[Source::Rules])), (
+            operation_id = "editAlarmRule", request_body = RuleChange,
+            responses((status = 200, body = ListedRule)),
+        );
+
+        /// Holds back the alarms and reminders of a rule for a time.
+        post "/site/v1/alarms/{name}/pause" => pause,
+            (OPERATING, Effect::Changes(&[Source::Rules])), (
+            operation_id = "pauseAlarmRule", request_body = Pause,
+            responses((status = 200, body = ListedRule)),
+        );
+
+        /// Ends the pause of a rule.
+        delete "/site/v1/alarms/{name}/pause" => resume,
+            (OPERATING, Effect::Changes(&[Source::Rules])), (
+            operation_id = "resumeAlarmRule", responses((status = 200, body = ListedRule)),
+        );
+
+        /// Ends the incidents of sensors, and stops watching each one until it sends again.
+        ///
+        /// If a stream has a sensor with exactly these tags, only that one is forgotten. Otherwise
+        /// each sensor with at least these tags is.
+        post "/site/v1/forgotten-sensors" => forget, (OPERATING, Effect::Writes), (
+            operation_id = "forgetSensors", request_body = SensorSelection,
+            responses((status = 200, body = Vec<Sensor>)),
+        );
+
+        /// Lists incidents, the newest first.
+        get "/site/v1/incidents" => list_incidents, (INCIDENTS, Effect::None), (
+            operation_id = "listIncidents", params(IncidentQuery),
+            responses((status = 200, body = IncidentPage)),
+        );
+
+        /// Returns one incident.
+        get "/site/v1/incidents/{id}" => show_incident, (INCIDENTS, Effect::None), (
+            operation_id = "showIncident", params(("id" = u64, Path)),
+            responses((status = 200, body = ListedIncident)),
+        );
+
+        /// Stops the reminders of incidents, and adds a note to each one, also after its end.
+        ///
+        /// With an unknown id, nothing changes.
+        post "/site/v1/acknowledgements" => acknowledge, (INCIDENTS, Effect::Writes), (
+            operation_id = "acknowledgeIncidents", request_body = NewAcknowledgement,
+            responses((status = 200, body = Acknowledgement)),
+        );
+    }
+}
 
 pub(super) async fn add(
     State(site): State<Arc<Site>>,

@@ -16,12 +16,15 @@ use futures_util::stream;
 use serde::{Deserialize, Serialize};
 use tokio::{sync::mpsc, task::spawn_blocking};
 use weft_api::machine_time;
+use weft_routes::routes;
 use weft_sdk::Error;
 
-use super::{Answer, JsonBody, Refusal};
+use super::{Answer, JsonBody, Refusal, Routes};
 use crate::{
+    access::audiences::BACKUPS,
     archive::{BackupKey, PublicBackupKey},
     backup::{self, BackupStatus, Erased, LastBackup, NewBackupKey, NewSchedule, schedule},
+    journal::{Effect, Source},
     site::Site,
 };
 
@@ -63,6 +66,68 @@ pub(super) struct GeneratedKey {
     key: PublicBackupKey,
     /// The text of the key file, with the secret.
     file: String,
+}
+
+pub(super) fn routes() -> Routes {
+    routes! {
+        tag "backups";
+
+        /// Returns the backup key, the schedule and the newest downloads.
+        get "/site/v1/backups" => show, (BACKUPS, Effect::None), (
+            operation_id = "showBackups", responses((status = 200, body = BackupStatus)),
+        );
+
+        /// Generates a backup key.
+        ///
+        /// The site keeps nothing of it. Save `file`, then set the key.
+        post "/site/v1/backup-keys" => generate_key, (BACKUPS, Effect::None), (
+            operation_id = "generateBackupKey", responses((status = 200, body = GeneratedKey)),
+        );
+
+        /// Encrypts each later backup for this key.
+        post "/site/v1/backup-key" => set_key, (BACKUPS, Effect::Changes(&[Source::Backups])), (
+            operation_id = "setBackupKey", request_body = NewBackupKey,
+            responses((status = 200, body = BackupStatus)),
+        );
+
+        /// Writes an encrypted backup into a folder each day.
+        ///
+        /// It needs a backup key. The first backup begins at once, and `GET /site/v1/backups` shows
+        /// its result.
+        post "/site/v1/backup-schedule" => set_schedule,
+            (BACKUPS, Effect::Changes(&[Source::Backups])), (
+            operation_id = "scheduleBackups", request_body = NewSchedule,
+            responses((status = 200, body = BackupStatus)),
+        );
+
+        /// Ends the daily backups.
+        ///
+        /// Their files stay.
+        delete "/site/v1/backup-schedule" => end_schedule,
+            (BACKUPS, Effect::Changes(&[Source::Backups])), (
+            operation_id = "endBackupSchedule", responses((status = 200, body = BackupStatus)),
+        );
+
+        /// Downloads a backup of the whole site.
+        ///
+        /// It has all keys and readings. With a backup key, it is a file of `age`. Without one, it
+        /// is a tar archive, and needs `unencrypted`. A cut archive lacks the final digest. The
+        /// site logs each download.
+        get "/site/v1/backup" => download, (BACKUPS, Effect::Changes(&[Source::Downloads])), (
+            operation_id = "downloadBackup", params(DownloadParams),
+            responses((status = 200, content(
+                ("application/x-tar"), (Vec<u8> = "application/octet-stream"),
+            ))),
+        );
+
+        /// Records that a downloaded backup is stored.
+        ///
+        /// The status then gives no warning of an old backup for seven days.
+        post "/site/v1/last-backup" => record, (BACKUPS, Effect::None), (
+            operation_id = "recordBackup", request_body = LastBackup,
+            responses((status = 200, body = LastBackup)),
+        );
+    }
 }
 
 pub(super) async fn show(State(site): State<Arc<Site>>) -> Answer<BackupStatus> {

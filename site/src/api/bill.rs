@@ -7,10 +7,11 @@ use axum::{
     extract::{Query, State, rejection::QueryRejection},
 };
 use serde::Deserialize;
+use weft_routes::routes;
 use weft_sdk::{Bill, Error};
 
-use super::Answer;
-use crate::site::Site;
+use super::{Answer, Routes};
+use crate::{access::audiences::MONEY, journal::Effect, site::Site};
 
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
@@ -18,6 +19,19 @@ use crate::site::Site;
 pub(super) struct BillParams {
     /// Only this month in UTC, such as `2027-01`.
     month: Option<String>,
+}
+
+pub(super) fn routes() -> Routes {
+    routes! {
+        tag "sales";
+
+        /// Lists the sales of the site by month, partner and stream.
+        get "/site/v1/bill" => show, (MONEY, Effect::None), (
+            operation_id = "bill", params(BillParams),
+            responses((status = 200, body = Option<Bill>,
+                description = "As `weft market bill --json`, without names. Null before a sale.")),
+        );
+    }
 }
 
 pub(super) async fn show(

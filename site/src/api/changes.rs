@@ -12,6 +12,7 @@ use weft_core::{
     tx::Payload,
 };
 use weft_registry::parse_address;
+use weft_routes::routes;
 use weft_sdk::{
     Error, Notes,
     account::Account,
@@ -26,8 +27,13 @@ use weft_sdk::{
     site::{credentials::CredentialKind, credits::GivenAmount},
 };
 
-use super::{Answer, JsonBody};
-use crate::{access::caller::LoggedIn, credentials, site::Site};
+use super::{Answer, JsonBody, Routes};
+use crate::{
+    access::{audiences::MONEY, caller::LoggedIn},
+    credentials,
+    journal::Effect,
+    site::Site,
+};
 
 /// Default and longest wait for the outcome of a payment, in ms.
 const TIMEOUT_MS: u64 = 20_000;
@@ -78,6 +84,56 @@ pub(super) struct Paid {
 #[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 pub(super) struct CallId {
     id: String,
+}
+
+pub(super) fn routes() -> Routes {
+    routes! {
+        tag "payments";
+
+        /// Pays, at most once for each id.
+        ///
+        /// After a lost answer or the result `open`, repeat the request.
+        post "/site/v1/payments" => pay, (MONEY, Effect::Signs), (
+            operation_id = "pay", request_body = NewPayment, responses((status = 200, body = Paid)),
+        );
+
+        /// Signs and stores a change, or finds the body of its id.
+        ///
+        /// The site sends the body only after `POST /site/v1/deliveries`.
+        post "/site/v1/changes" => sign, (MONEY, Effect::Signs), (
+            operation_id = "signChange", request_body = Order,
+            responses((status = 200, body = Signed)),
+        );
+
+        /// Sends a signed body, or waits for its outcome.
+        post "/site/v1/deliveries" => deliver, (MONEY, Effect::None), (
+            operation_id = "deliverChange", request_body = Delivery,
+            responses((status = 200, body = Delivered)),
+        );
+
+        /// Reserves sequences for payloads that depend on them.
+        post "/site/v1/sequences" => reserve, (MONEY, Effect::None), (
+            operation_id = "reserveSequences", request_body = Reservation,
+            responses((status = 200, body = Reserved)),
+        );
+
+        /// Returns the stored record of an id.
+        get "/site/v1/call-ids" => find, (MONEY, Effect::None), (
+            operation_id = "findCallId", params(CallId),
+            responses((status = 200, body = Option<Record>)),
+        );
+
+        /// Stores a record of `KEYFILE.changes`, unless the site knows its id.
+        post "/site/v1/call-ids" => adopt, (MONEY, Effect::None), (
+            operation_id = "adoptCallId", request_body = Record,
+            responses((status = 200, body = ())),
+        );
+
+        /// Frees the id of the claim of a device.
+        delete "/site/v1/call-ids" => forget, (MONEY, Effect::None), (
+            operation_id = "freeCallId", params(CallId), responses((status = 200, body = ())),
+        );
+    }
 }
 
 pub(super) async fn pay(

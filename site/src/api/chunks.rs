@@ -13,10 +13,11 @@ use data_encoding::BASE64;
 use serde::Deserialize;
 use weft_api::site_streams::{ChunkedStream, StreamList};
 use weft_core::{address::Address, codec::Encode as _, device::AccountRef, digest::KeyId};
+use weft_routes::routes;
 use weft_sdk::Error;
 
-use super::Answer;
-use crate::{readings::failure, site::Site};
+use super::{Answer, Routes};
+use crate::{access::audiences::VIEWING, journal::Effect, readings::failure, site::Site};
 
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
@@ -26,6 +27,28 @@ pub(super) struct ChunkParams {
     device: String,
     generation: u32,
     next: u64,
+}
+
+pub(super) fn routes() -> Routes {
+    routes! {
+        tag "readings";
+
+        /// Returns the private streams, each with the number of its next chunk.
+        ///
+        /// For history tables and connectors. `device` is the id of the device's first key.
+        get "/site/v1/readings/streams" => list, (VIEWING, Effect::None), (
+            operation_id = "listChunkedStreams", responses((status = 200, body = StreamList)),
+        );
+
+        /// Returns some final chunks of a private stream, from the number `next` on.
+        ///
+        /// Frames 23, 28, 30 and 31 of a session, in base64. The list is empty after the last final
+        /// chunk, and once the name belongs to another device.
+        get "/site/v1/readings/chunks" => read, (VIEWING, Effect::None), (
+            operation_id = "readChunks", params(ChunkParams),
+            responses((status = 200, body = Vec<String>)),
+        );
+    }
 }
 
 pub(super) async fn list(State(site): State<Arc<Site>>) -> Answer<StreamList> {

@@ -7,11 +7,12 @@ use serde::Deserialize;
 use tokio::task::spawn_blocking;
 use weft_api::{machine_time, network::NodeClocks};
 use weft_core::time::Time;
+use weft_routes::routes;
 use weft_sdk::{Error, ErrorKind};
 use weft_text::format::date;
 
-use super::{Answer, JsonBody};
-use crate::site::Site;
+use super::{Answer, JsonBody, Routes};
+use crate::{access::audiences::CLOCK, journal::Effect, site::Site};
 
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
@@ -19,6 +20,21 @@ use crate::site::Site;
 pub(super) struct Confirmation {
     /// The present time, as the owner knows it, in ms.
     time: u64,
+}
+
+pub(super) fn routes() -> Routes {
+    routes! {
+        tag "time";
+
+        /// Confirms that the clock of the site is right.
+        ///
+        /// Ends a doubt about the clock, and accepts a refused step. Fails with `clock_changed` if
+        /// the clock is more than 10 minutes from `time`.
+        post "/site/v1/clock" => confirm, (CLOCK, Effect::None), (
+            operation_id = "confirmClock", request_body = Confirmation,
+            responses((status = 200, body = NodeClocks)),
+        );
+    }
 }
 
 pub(super) async fn confirm(

@@ -11,6 +11,7 @@ use axum::{
 use serde::Serialize;
 use weft_api::network::ProposalInfo;
 use weft_core::digest::{BodyId, NodeId};
+use weft_routes::routes;
 use weft_sdk::{
     Error, Notes,
     governance::{
@@ -21,8 +22,13 @@ use weft_sdk::{
     },
 };
 
-use super::{Answer, JsonBody};
-use crate::{committee, site::Site};
+use super::{Answer, JsonBody, Routes};
+use crate::{
+    access::audiences::{MEMBERS, VIEWING},
+    committee,
+    journal::Effect,
+    site::Site,
+};
 
 /// Nodes in one request for connections. More are refused.
 const NODES_MAX: usize = 256;
@@ -76,6 +82,50 @@ struct ListedProposal {
 pub(super) struct ApprovalState {
     /// The given and the missing approvals; `None` once the proposal has all.
     approvals: Option<String>,
+}
+
+pub(super) fn routes() -> Routes {
+    routes! {
+        tag "members";
+
+        /// Lists the nodes of this site and of all other members.
+        ///
+        /// A demo lists none.
+        get "/site/v1/nodes" => nodes, (VIEWING, Effect::None), (
+            operation_id = "listNodes", responses((status = 200, body = Vec<SiteNode>)),
+        );
+
+        /// Asks the sites of these nodes whom they reach.
+        ///
+        /// It takes up to 8 s with `connect`, and otherwise up to 2 s.
+        post "/site/v1/connections" => connections, (MEMBERS, Effect::None), (
+            operation_id = "checkConnections", request_body = ConnectionRequest,
+            responses((status = 200, body = Vec<ListedPair>)),
+        );
+
+        /// Returns the validators and the open proposals.
+        ///
+        /// The texts are for people, and name the sites.
+        get "/site/v1/committee" => show, (VIEWING, Effect::None), (
+            operation_id = "showCommittee", responses((status = 200, body = CommitteeState)),
+        );
+
+        /// Checks a proposal, and shows its effect.
+        ///
+        /// It needs the whole id. A change whose validators cannot connect is refused with the code
+        /// `not_connected`.
+        get "/site/v1/proposals/{id}" => preview, (MEMBERS, Effect::None), (
+            operation_id = "previewProposal", responses((status = 200, body = Preview)),
+        );
+
+        /// Approves a proposal.
+        ///
+        /// It repeats the checks of the preview, and signs with the owner's key if that account
+        /// governs, or else with the key of the node. A repeat posts nothing.
+        post "/site/v1/proposals/{id}/approvals" => approve, (MEMBERS, Effect::Signs), (
+            operation_id = "approveProposal", responses((status = 200, body = ApprovalState)),
+        );
+    }
 }
 
 pub(super) async fn nodes(State(site): State<Arc<Site>>) -> Answer<Vec<SiteNode>> {

@@ -9,6 +9,7 @@ use axum::{
 };
 use weft_api::machine_time;
 use weft_registry::TokenHash;
+use weft_routes::routes;
 use weft_sdk::{
     Error,
     site::{
@@ -20,17 +21,63 @@ use weft_sdk::{
     },
 };
 
-use super::{Answer, JsonBody, Refusal};
+use super::{Answer, JsonBody, Refusal, Routes};
 use crate::{
-    access::caller::LoggedIn,
+    access::{
+        audiences::{CREDITING, TOP_UPS},
+        caller::LoggedIn,
+    },
     credits::{self, HOOK_PREFIX, Sender},
     front::{bearer_token, no_hook},
-    journal,
+    journal::{self, Effect, Source},
     site::{Site, new_secret},
 };
 
 /// The name under which the journal lists the credits of the hook. No login has a space.
 const HOOK_ACTOR: &str = "payment hook";
+
+pub(super) fn routes() -> Routes {
+    routes! {
+        tag "payments";
+
+        /// Credits a customer's payment, once per id.
+        ///
+        /// The token of the payment hook also opens this route, up to its daily limit. A repeat
+        /// pays nothing. The same id with another address or amount gets the code `id_used`. Repeat
+        /// the request after status 503 or a lost answer.
+        post "/site/v1/credits" => add, (CREDITING, Effect::Changes(&[Source::Credits])), (
+            operation_id = "credit", request_body = NewCredit,
+            responses(
+                (status = 200, body = ListedCredit),
+                (status = 202, body = ListedCredit,
+                    description = "The credit waits for the owner, or the owner has declined it"),
+            ),
+        );
+
+        /// Returns the limit of the hook, and the waiting and declined top-ups.
+        get "/site/v1/credits" => list, (TOP_UPS, Effect::None), (
+            operation_id = "listCredits", responses((status = 200, body = CreditStatus)),
+        );
+
+        /// Approves or declines a top-up.
+        ///
+        /// A credit that the ledger refuses keeps waiting. A decline is recorded on the ledger, and
+        /// fails while the ledger stands still.
+        post "/site/v1/credits/decisions" => decide,
+            (TOP_UPS, Effect::Changes(&[Source::Credits])), (
+            operation_id = "decideCredit", request_body = CreditDecision,
+            responses((status = 200, body = ListedCredit)),
+        );
+
+        /// Creates or renews the token of the payment hook, or changes its limit.
+        ///
+        /// `DELETE /site/v1/credentials/hook/top-up` ends the token.
+        post "/site/v1/hook" => change_hook, (TOP_UPS, Effect::Changes(&[Source::Tokens])), (
+            operation_id = "changeHook", request_body = HookChange,
+            responses((status = 200, body = CreditStatus)),
+        );
+    }
+}
 
 pub(super) async fn add(
     State(site): State<Arc<Site>>,

@@ -17,6 +17,7 @@ use weft_registry::{
     Claim, DeviceFiles, DeviceName, NamedEntry, NewEntry, PrivateDevices, Registry, add_entries,
     check_shown_name, parse_address,
 };
+use weft_routes::routes;
 use weft_sdk::{
     Error, ErrorKind,
     devices::manage::claim_id,
@@ -29,9 +30,13 @@ use weft_sdk::{
 };
 use weft_text::format::grouped;
 
-use super::{Answer, JsonBody, devices::load_files, rights};
+use super::{Answer, JsonBody, Routes, devices::load_files, rights};
 use crate::{
-    access::caller::LoggedIn,
+    access::{
+        audiences::{DEVICES, SHARING},
+        caller::LoggedIn,
+    },
+    journal::{Effect, Source},
     owner::claims::{ClaimLock, Wanted},
     signers,
     site::Site,
@@ -56,6 +61,37 @@ enum Step {
 
 /// The step of a device, or the reason why it cannot be added.
 type Finding = Result<Step, String>;
+
+pub(super) fn routes() -> Routes {
+    routes! {
+        tag "devices";
+
+        /// Checks a list of new devices, and adds none.
+        post "/site/v1/device-lists/checks" => check, (DEVICES, Effect::None), (
+            operation_id = "checkDeviceList", request_body = DeviceList,
+            responses((status = 200, body = ListCheck)),
+        );
+
+        /// Adds many devices.
+        ///
+        /// Adds as many of the first devices as the site can claim in about 30 s. A problem of any
+        /// device refuses the request. A device that exists with its token stays as it is.
+        post "/site/v1/device-lists" => add, (DEVICES, Effect::Changes(&[Source::Devices])), (
+            operation_id = "addDeviceList", request_body = DeviceList,
+            responses((status = 200, body = ListProgress)),
+        );
+
+        /// Extends the earlier rights to many devices.
+        ///
+        /// Extends each sale, reader token and share that leaves out one of the named devices, and
+        /// describes those rights.
+        post "/site/v1/device-lists/rights" => inherit,
+            (SHARING, Effect::Changes(&[Source::Rights])), (
+            operation_id = "inheritListRights", request_body = Vec<String>,
+            responses((status = 200, body = Vec<String>)),
+        );
+    }
+}
 
 pub(super) async fn check(
     State(site): State<Arc<Site>>,

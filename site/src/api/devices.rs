@@ -13,6 +13,7 @@ use weft_registry::{
     CommandChange, CommandDefinition, CommandName, DeviceFiles, DeviceName, DeviceRecord,
     ErasedSpan, QuotaChange, RetentionChange,
 };
+use weft_routes::routes;
 use weft_sdk::{
     Command, CommandReport, CountOptions, DeviceToken, DisableReason, Error, ErrorKind,
     ListedDevice, NewDevice, StreamCount,
@@ -20,8 +21,18 @@ use weft_sdk::{
     site::{api::CountRequest, credentials::CredentialKind},
 };
 
-use super::{Answer, JsonBody};
-use crate::{access::caller::LoggedIn, credentials, owner::claims::ClaimLock, signers, site::Site};
+use super::{Answer, JsonBody, Routes};
+use crate::{
+    access::{
+        audiences::{DEVICES, MONEY, OPERATING, VIEWING},
+        caller::LoggedIn,
+    },
+    credentials,
+    journal::Effect,
+    owner::claims::ClaimLock,
+    signers,
+    site::Site,
+};
 
 /// Request of `PATCH /devices/{name}`: an object with one member.
 #[derive(Deserialize)]
@@ -36,6 +47,60 @@ pub(super) enum DeviceUpdate {
     /// Defines each command, or removes it with `None`.
     #[cfg_attr(test, schema(value_type = Object))]
     Commands(BTreeMap<CommandName, Option<CommandDefinition>>),
+}
+
+pub(super) fn routes() -> Routes {
+    routes! {
+        tag "devices";
+
+        /// Lists the devices.
+        get "/site/v1/devices" => list, (VIEWING, Effect::None), (
+            operation_id = "listDevices", responses((status = 200, body = Vec<ListedDevice>)),
+        );
+
+        /// Adds a device.
+        ///
+        /// The name of a removed device is refused until that device is retired.
+        post "/site/v1/devices" => add, (DEVICES, Effect::DEVICE), (
+            operation_id = "addDevice", request_body = NewDevice,
+            responses((status = 200, body = DeviceToken)),
+        );
+
+        /// Starts the counts of streams.
+        ///
+        /// Without this call, a stream gets its count before its first proof.
+        post "/site/v1/counts" => count, (MONEY, Effect::None), (
+            operation_id = "countStreams", request_body = CountRequest,
+            responses((status = 200, body = Vec<StreamCount>)),
+        );
+
+        /// Enables, disables or renames a device, or changes its commands.
+        ///
+        /// The body has one member. During a standstill, a device is disabled only at the gateway.
+        /// Null in place of a definition removes that command.
+        patch "/site/v1/devices/{name}" => change, (DEVICES, Effect::DEVICE), (
+            operation_id = "changeDevice", request_body = DeviceUpdate,
+            responses((status = 200, body = ())),
+        );
+
+        /// Disables and hides a device; its readings and shares stay.
+        delete "/site/v1/devices/{name}" => remove, (DEVICES, Effect::DEVICE), (
+            operation_id = "removeDevice", responses((status = 200, body = ())),
+        );
+
+        /// Replaces the token of a device, and brings a removed one back.
+        post "/site/v1/devices/{name}/tokens" => replace_token, (DEVICES, Effect::DEVICE), (
+            operation_id = "replaceDeviceToken", responses((status = 200, body = DeviceToken)),
+        );
+
+        /// Sends a command as the owner.
+        ///
+        /// A command that has not arrived is a refusal. With the code `open`, it may have.
+        post "/site/v1/commands" => send_command, (OPERATING, Effect::None), (
+            operation_id = "sendCommand", request_body = Command,
+            responses((status = 200, body = CommandReport)),
+        );
+    }
 }
 
 pub(super) async fn list(State(site): State<Arc<Site>>) -> Answer<Vec<ListedDevice>> {

@@ -25,16 +25,19 @@ use weft_api::{
 };
 use weft_core::time::Time;
 use weft_gateway::live::LiveQuery;
+use weft_routes::routes;
 use weft_sdk::{Error, ErrorKind};
 use weft_text::parse::wildcard_filter;
 
 use super::{
-    Refusal,
+    Refusal, Routes,
     devices::find_record,
     download::{Download, Encoder, field_columns},
     readings::parse_filter,
 };
 use crate::{
+    access::audiences::VIEWING,
+    journal::Effect,
     readings::{self, Omissions, Order, RowQuery, Rows, Scope, SiteStream, StreamSearch},
     site::Site,
 };
@@ -122,6 +125,34 @@ struct Selection {
     rights: ReadRights,
     /// Whether the public streams of other companies count too.
     has_ledger: bool,
+}
+
+pub(super) fn routes() -> Routes {
+    routes! {
+        tag "readings";
+
+        /// Returns the readings of a stream or a pattern as CSV with one column per field.
+        ///
+        /// It also has readings that are not proved yet. A pattern adds the column `stream`. The
+        /// other parameters are those of `/site/v1/readings/export`.
+        get "/site/v1/readings.csv" => table, (VIEWING, Effect::None), (
+            operation_id = "exportReadings", params(ChartParams),
+            responses((status = 200, body = String, content_type = "text/csv")),
+        );
+
+        /// Returns the readings of all devices, or of a pattern, with their content as sent.
+        ///
+        /// A file of any size, also with readings that are not proved yet. `until` is exclusive. A
+        /// failure aborts the answer. With `end_mark`, and always in line protocol, a complete file
+        /// ends with the line `# end of weft export`. The header `Weft-Pruned-Before` has the time
+        /// before which the site has deleted public readings.
+        get "/site/v1/readings/export" => content, (VIEWING, Effect::None), (
+            operation_id = "exportContent", params(ExportParams),
+            responses((status = 200, content(
+                (String = "text/csv"), (String = "application/x-ndjson"), (String = "text/plain"),
+            ))),
+        );
+    }
 }
 
 /// CSV with one column per field.

@@ -21,6 +21,7 @@ use weft_core::{
 };
 use weft_gateway::hosted::{FieldQuery, HostedReader, HostedSender, NewestQuery, NewestRow};
 use weft_registry::{CommandDefinition, CommandName, DeviceRecord};
+use weft_routes::routes;
 use weft_sdk::{
     Command, CommandReport, Error, ErrorKind,
     commands::require_success,
@@ -29,11 +30,13 @@ use weft_sdk::{
 };
 
 use super::{
-    Answer, JsonBody, Refusal, devices::find_record, overview::SENSOR_STREAMS_MAX,
+    Answer, JsonBody, Refusal, Routes, devices::find_record, overview::SENSOR_STREAMS_MAX,
     readings::prove_waiting, values::StateParams,
 };
 use crate::{
+    access::audiences::GUESTS,
     front::{GatewayRoutes, bearer_token},
+    journal::Effect,
     readings::failure,
     site::{Site, stalled_since},
     values::{
@@ -52,6 +55,43 @@ const REPLY_TIME: Duration = Duration::from_secs(1);
 pub(super) struct GuestValues {
     streams: Vec<NewestReading>,
     states: BTreeMap<String, SwitchState>,
+}
+
+pub(super) fn routes() -> Routes {
+    routes! {
+        tag "guests";
+
+        /// Returns the device and the period of a link.
+        get "/site/v1/guest/share" => share, (GUESTS, Effect::None), (
+            operation_id = "guestShare", responses((status = 200, body = GuestShare)),
+        );
+
+        /// Returns the final readings of a link, with the parameters and the answer of
+        /// `/v1/series`.
+        get "/site/v1/guest/series" => series, (GUESTS, Effect::None), (
+            operation_id = "guestSeries", params(weft_api::SeriesParams),
+            responses((status = 200, body = weft_series::SeriesPage)),
+        );
+
+        /// Returns the newest final readings of a link, and the states of its commands.
+        get "/site/v1/guest/values" => values, (GUESTS, Effect::None), (
+            operation_id = "guestValues", responses((status = 200, body = GuestValues)),
+        );
+
+        /// As `/site/v1/states`, for the final readings of a link.
+        get "/site/v1/guest/states" => states, (GUESTS, Effect::None), (
+            operation_id = "guestStates", params(StateParams),
+            responses((status = 200, body = Timeline)),
+        );
+
+        /// Sends a command that a link permits.
+        ///
+        /// An id has up to 47 characters.
+        post "/site/v1/guest/commands" => send_command, (GUESTS, Effect::None), (
+            operation_id = "guestCommand", request_body = Command,
+            responses((status = 200, body = CommandReport)),
+        );
+    }
 }
 
 pub(super) async fn share(State(site): State<Arc<Site>>, headers: HeaderMap) -> Answer<GuestShare> {

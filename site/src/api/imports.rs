@@ -9,13 +9,14 @@ use axum::{
 };
 use serde::Deserialize;
 use tokio::task::spawn_blocking;
+use weft_routes::routes;
 use weft_sdk::{
     Error,
     site::imports::{ImportSettings, ImportStatus, NewImport, PIECE_BYTES_MAX},
 };
 
-use super::{Answer, BODY_BYTES_MAX, JsonBody, read_body};
-use crate::{imports, site::Site};
+use super::{Answer, BODY_BYTES_MAX, JsonBody, Routes, read_body};
+use crate::{access::audiences::IMPORTS, imports, journal::Effect, site::Site};
 
 const _: () = assert!(PIECE_BYTES_MAX <= BODY_BYTES_MAX);
 
@@ -24,6 +25,56 @@ const _: () = assert!(PIECE_BYTES_MAX <= BODY_BYTES_MAX);
 #[serde(deny_unknown_fields)]
 pub(super) struct PieceParams {
     offset: u64,
+}
+
+pub(super) fn routes() -> Routes {
+    routes! {
+        tag "imports";
+
+        /// Begins the import of a file into private devices.
+        ///
+        /// Send the pieces, start a check, read its preview, and confirm it. The site deletes an
+        /// import that is idle for 30 minutes.
+        post "/site/v1/imports" => begin, (IMPORTS, Effect::None), (
+            operation_id = "beginImport", request_body = NewImport,
+            responses((status = 200, body = ImportStatus)),
+        );
+
+        /// Takes up to 256 KiB of the file.
+        ///
+        /// A piece begins at or before the end of the earlier ones.
+        post "/site/v1/imports/{id}/pieces" => add_piece, (IMPORTS, Effect::None), (
+            operation_id = "sendImportPiece", params(PieceParams), request_body = Vec<u8>,
+            responses((status = 200, body = ImportStatus)),
+        );
+
+        /// Starts a check of the whole file.
+        ///
+        /// The members are the options of `weft import`. The stage becomes `checked` or `failed`.
+        post "/site/v1/imports/{id}/checks" => check, (IMPORTS, Effect::None), (
+            operation_id = "checkImport", request_body = ImportSettings,
+            responses((status = 200, body = ImportStatus)),
+        );
+
+        /// Starts to store the readings of the last check.
+        ///
+        /// The stage becomes `done` when all readings are proved.
+        post "/site/v1/imports/{id}/confirmation" => confirm, (IMPORTS, Effect::Writes), (
+            operation_id = "confirmImport", responses((status = 200, body = ImportStatus)),
+        );
+
+        /// Returns the stage and the progress of an import.
+        get "/site/v1/imports/{id}" => show, (IMPORTS, Effect::None), (
+            operation_id = "showImport", responses((status = 200, body = ImportStatus)),
+        );
+
+        /// Stops an import, and deletes its file.
+        ///
+        /// Its stored readings stay. A repeat stores only the missing ones.
+        delete "/site/v1/imports/{id}" => end, (IMPORTS, Effect::None), (
+            operation_id = "endImport", responses((status = 200, body = ImportStatus)),
+        );
+    }
 }
 
 pub(super) async fn begin(

@@ -17,14 +17,18 @@ use weft_api::{
     time_text::{self, TimeZone},
 };
 use weft_core::time::Time;
+use weft_routes::routes;
 use weft_sdk::{Error, site::credentials::LoginRole};
 use weft_series::Intervals;
 
-use super::{Answer, JsonBody, Refusal, download::csv_bytes};
+use super::{Answer, JsonBody, Refusal, Routes, download::csv_bytes};
 use crate::{
-    access::caller::LoggedIn,
+    access::{
+        audiences::{JOURNAL, NOTES},
+        caller::LoggedIn,
+    },
     journal::{
-        self, Entry, JournalPage, JournalQuery, NewNote, OPEN_KINDS, OWNER_KINDS,
+        self, Effect, Entry, JournalPage, JournalQuery, NewNote, OPEN_KINDS, OWNER_KINDS,
         text::{CSV_COLUMNS, csv_row},
     },
     site::Site,
@@ -53,6 +57,37 @@ pub(super) struct JournalParams {
     /// Whether a CSV file ends with the mark of a complete export.
     #[serde(default)]
     end_mark: bool,
+}
+
+pub(super) fn routes() -> Routes {
+    routes! {
+        tag "journal";
+
+        /// Returns a page of the journal, the newest entries first.
+        ///
+        /// Only an owner gets the entries about shares, members, logins, tokens, sales, money,
+        /// keys, backups and settings. A page can be short or empty although `next` is set.
+        get "/site/v1/journal" => list, (JOURNAL, Effect::None), (
+            operation_id = "listJournal", params(JournalParams),
+            responses((status = 200, body = JournalPage)),
+        );
+
+        /// Returns all selected entries of the journal as CSV.
+        ///
+        /// The newest entry is first, and times are in `zone`.
+        get "/site/v1/journal.csv" => table, (JOURNAL, Effect::None), (
+            operation_id = "exportJournal", params(JournalParams),
+            responses((status = 200, body = String, content_type = "text/csv")),
+        );
+
+        /// Adds a note on a device to the journal.
+        ///
+        /// Nobody can change or erase a note.
+        post "/site/v1/devices/{name}/notes" => add_note, (NOTES, Effect::Writes), (
+            operation_id = "addNote", request_body = NewNote,
+            responses((status = 200, body = Entry)),
+        );
+    }
 }
 
 pub(super) async fn list(

@@ -10,6 +10,7 @@ use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
 use weft_api::commands::{CommandQuery, CommandRequest};
 use weft_core::{codec::Encode as _, digest::BodyId, keys::Sign as _};
 use weft_keys::{Key, genesis_file};
+use weft_routes::routes;
 use weft_sdk::{
     Error, ErrorKind,
     site::{
@@ -19,8 +20,44 @@ use weft_sdk::{
     },
 };
 
-use super::{Answer, JsonBody};
-use crate::{access::caller::LoggedIn, journal, site::Site};
+use super::{Answer, JsonBody, Routes};
+use crate::{
+    access::{
+        audiences::{MONEY, OPERATING, VIEWING},
+        caller::LoggedIn,
+    },
+    journal::{self, Effect},
+    site::Site,
+};
+
+pub(super) fn routes() -> Routes {
+    routes! {
+        tag "keys";
+
+        /// Returns the public key `owner` or `node`.
+        get "/site/v1/keys/{name}" => show, (VIEWING, Effect::None), (
+            operation_id = "showKey", responses((status = 200, body = SiteKey)),
+        );
+
+        /// Signs a message with the key `owner` or `node`.
+        post "/site/v1/keys/{name}/signatures" => sign, (MONEY, Effect::Signs), (
+            operation_id = "sign", request_body = HexBytes,
+            responses((status = 200, body = HexBytes)),
+        );
+
+        /// Signs a request to send or to list commands, for `POST /commands` of a gateway.
+        post "/site/v1/commands/signatures" => sign_command, (OPERATING, Effect::None), (
+            operation_id = "signCommand", request_body = CommandRequest,
+            responses((status = 200, body = HexBytes)),
+        );
+
+        /// Signs a request for private readings, for a gateway's endpoint for readers.
+        post "/site/v1/readings/signatures" => sign_reader, (VIEWING, Effect::None), (
+            operation_id = "signReader", request_body = ReaderOrder,
+            responses((status = 200, body = HexBytes)),
+        );
+    }
+}
 
 pub(super) async fn show(
     State(site): State<Arc<Site>>,

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use axum::{Extension, Json, extract::State};
 use weft_api::machine_time;
+use weft_routes::routes;
 use weft_sdk::{
     Error,
     site::{
@@ -14,9 +15,12 @@ use weft_sdk::{
     },
 };
 
-use super::{Answer, JsonBody, grants::ShareTerms, readings::prove_waiting, shares::find_device};
+use super::{
+    Answer, JsonBody, Routes, grants::ShareTerms, readings::prove_waiting, shares::find_device,
+};
 use crate::{
-    access::{Access, Guest, Link, caller::LoggedIn, pending::PendingGrants},
+    access::{Access, Guest, Link, audiences::SHARING, caller::LoggedIn, pending::PendingGrants},
+    journal::{Effect, Source},
     site::{Site, new_secret},
 };
 
@@ -27,6 +31,20 @@ const GUEST_CHARS_MAX: usize = 64;
 
 /// Default term of a link, in ms. A link gets passed on, and its owner forgets it.
 const TERM_MS: u64 = 30 * 86_400_000;
+
+pub(super) fn routes() -> Routes {
+    routes! {
+        tag "shares";
+
+        /// Creates a link that shows a private device.
+        ///
+        /// The URL has the secret in its fragment. Nobody can show it again.
+        post "/site/v1/links" => give, (SHARING, Effect::Changes(&[Source::Shares])), (
+            operation_id = "shareByLink", request_body = LinkRequest,
+            responses((status = 200, body = NewLink)),
+        );
+    }
+}
 
 pub(super) async fn give(
     State(site): State<Arc<Site>>,

@@ -10,6 +10,7 @@ use data_encoding::HEXLOWER;
 use serde::Deserialize;
 use weft_api::machine_time;
 use weft_registry::TokenHash;
+use weft_routes::routes;
 use weft_sdk::{
     Error,
     site::{
@@ -21,11 +22,17 @@ use weft_sdk::{
 };
 use weft_text::labels::parse_name;
 
-use super::{Answer, JsonBody, Refusal};
+use super::{Answer, JsonBody, Refusal, Routes};
 use crate::{
-    access::{LOGIN_CODE_MS, Login, OpenCode, caller::LoggedIn, take_code},
+    access::{
+        LOGIN_CODE_MS, Login, OpenCode,
+        audiences::{AUTHORITY, CREDENTIALS, ENTRY},
+        caller::LoggedIn,
+        take_code,
+    },
     credentials,
     hosts::parse_host,
+    journal::{Effect, Source},
     site::{Site, new_secret},
     tls,
 };
@@ -40,6 +47,43 @@ pub(super) struct EndParams {
     /// Whether the credentials that the login has created stay valid.
     #[serde(default)]
     keep: bool,
+}
+
+pub(super) fn routes() -> Routes {
+    routes! {
+        tag "credentials";
+
+        /// Returns the certificate of the site's authority, as PEM.
+        ///
+        /// Compare it with the fingerprint in a code before you trust it.
+        get "/site/v1/authority" => authority, (AUTHORITY, Effect::None), (
+            operation_id = "authority", responses((status = 200, body = String)),
+        );
+
+        /// Creates a login code, by default for 15 minutes.
+        post "/site/v1/login-codes" => issue_code,
+            (CREDENTIALS, Effect::Changes(&[Source::Codes])), (
+            operation_id = "issueLoginCode", request_body = CodeRequest,
+            responses((status = 200, body = IssuedCode)),
+        );
+
+        /// Exchanges a login code for a login.
+        post "/site/v1/logins" => log_in, (ENTRY, Effect::LOGIN), (
+            operation_id = "logIn", request_body = LoginRequest,
+            responses((status = 200, body = NewLogin)),
+        );
+
+        /// Lists the logins.
+        get "/site/v1/logins" => list, (CREDENTIALS, Effect::None), (
+            operation_id = "listLogins", responses((status = 200, body = Vec<ListedLogin>)),
+        );
+
+        /// Ends a login or an unused login code, with the credentials that it has created.
+        delete "/site/v1/logins/{name}" => end, (CREDENTIALS, Effect::LOGIN), (
+            operation_id = "endLogin", params(EndParams),
+            responses((status = 200, body = EndedCredential)),
+        );
+    }
 }
 
 pub(super) async fn authority(State(site): State<Arc<Site>>) -> Result<String, Refusal> {

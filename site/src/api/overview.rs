@@ -16,17 +16,20 @@ use serde::{Deserialize, Serialize};
 use weft_api::machine_time;
 use weft_gateway::shared::SharedDevice;
 use weft_registry::{CommandDefinition, CommandName, DeviceRecord};
+use weft_routes::routes;
 use weft_sdk::{
     Error, ErrorKind, Tags,
     site::api::{CopyState, CopyStatus},
 };
 
-use super::{Answer, devices::find_record, readings::parse_filter};
+use super::{Answer, Routes, devices::find_record, readings::parse_filter};
 use crate::{
+    access::audiences::VIEWING,
     alarms::{
         ListedRule,
         views::{self, OpenAlarms},
     },
+    journal::Effect,
     readings::{Scope, StreamSearch},
     site::Site,
     values::{
@@ -117,6 +120,37 @@ struct DeviceSummary {
     /// Only for the device of a partner.
     #[serde(skip_serializing_if = "Option::is_none")]
     copy: Option<CopyStatus>,
+}
+
+pub(super) fn routes() -> Routes {
+    routes! {
+        tag "devices";
+
+        /// Returns a page of 24 devices, each with its first 8 streams and commands.
+        ///
+        /// `filter` is a part of the name or the shown name, in any case. With `sensors`, it also
+        /// finds sensors, and a device has up to 300 streams, without the chatter of a bridge.
+        get "/site/v1/overview" => list, (VIEWING, Effect::None), (
+            operation_id = "overview", params(Selection),
+            responses((status = 200, body = Overview)),
+        );
+
+        /// Returns a device with its commands, and the newest readings of 100 streams.
+        ///
+        /// `filter` and `after` select streams by name.
+        get "/site/v1/devices/{name}" => show, (VIEWING, Effect::None), (
+            operation_id = "showDevice", params(Selection),
+            responses((status = 200, body = DeviceDetails)),
+        );
+
+        /// Returns a device that a partner shares, with the newest readings of 100 streams.
+        ///
+        /// `filter` and `after` select streams by name.
+        get "/site/v1/shared-devices/{partner}/{name}" => show_shared, (VIEWING, Effect::None), (
+            operation_id = "showSharedDevice", params(Selection),
+            responses((status = 200, body = DeviceDetails)),
+        );
+    }
 }
 
 pub(super) async fn list(

@@ -11,6 +11,7 @@ use axum::{
 use serde::Deserialize;
 use weft_api::machine_time;
 use weft_registry::{DeviceFiles, TokenHash, parse_address};
+use weft_routes::routes;
 use weft_sdk::{
     Error, ErrorKind,
     site::{
@@ -25,14 +26,20 @@ use weft_sdk::{
 use weft_text::labels::parse_name;
 
 use super::{
-    Answer, JsonBody, departure,
+    Answer, JsonBody, Routes, departure,
     logins::new_code,
     shares,
     starting_balance::{self, Joiner},
 };
 use crate::{
-    access::{Access, OpenCode, Partner, caller::LoggedIn, take_code},
+    access::{
+        Access, OpenCode, Partner,
+        audiences::{ENTRY, MEMBERS, VIEWING},
+        caller::LoggedIn,
+        take_code,
+    },
     join::{JoinRequest, Welcome, WelcomeLink, card, check_card},
+    journal::{Effect, Source},
     members::{CheckedCard, Counterpart, Member, Roster},
     site::Site,
 };
@@ -49,6 +56,65 @@ pub(super) struct RemoveParams {
     /// Whether the owner accepts the effects on the sites that drop out.
     #[serde(default)]
     confirmed: bool,
+}
+
+pub(super) fn routes() -> Routes {
+    routes! {
+        tag "members";
+
+        /// Creates the ticket of a partner, by default for 7 days.
+        ///
+        /// It replaces an open one of that name, and keeps a balance that was named. A member is
+        /// linked at once. Once a unit has a value or is sold, `balance` is required.
+        post "/site/v1/tickets" => invite, (MEMBERS, Effect::Changes(&[Source::Tickets])), (
+            operation_id = "invite", request_body = CodeRequest,
+            responses((status = 200, body = IssuedCode)),
+        );
+
+        /// Uses a ticket.
+        ///
+        /// The same site can repeat a request whose answer was lost.
+        post "/site/v1/partners" => join,
+            (ENTRY, Effect::Changes(&[Source::Members, Source::Tickets])), (
+            operation_id = "join", request_body = JoinRequest,
+            responses((status = 200, body = Welcome)),
+        );
+
+        /// Lists the partners by a ticket, and the open tickets.
+        get "/site/v1/partners" => list, (VIEWING, Effect::None), (
+            operation_id = "listPartners", responses((status = 200, body = Vec<ListedPartner>)),
+        );
+
+        /// Lists all other sites of the network, and the open tickets.
+        get "/site/v1/members" => list_members, (VIEWING, Effect::None), (
+            operation_id = "listMembers", responses((status = 200, body = Vec<ListedPartner>)),
+        );
+
+        /// Renames or blocks a member, which its name or its account selects.
+        ///
+        /// Each request also marks the member as seen. A block ends its shares.
+        patch "/site/v1/members/{name}" => change,
+            (MEMBERS, Effect::Changes(&[Source::Members, Source::Tickets, Source::Shares])), (
+            operation_id = "changeMember", request_body = MemberChange,
+            responses((status = 200, body = Changed<ListedPartner>)),
+        );
+
+        /// Returns the money and the duties of the sites that would drop out with a link.
+        get "/site/v1/partners/{name}/departure" => preview_removal, (MEMBERS, Effect::None), (
+            operation_id = "previewDeparture", params(RemoveParams),
+            responses((status = 200, body = Departure)),
+        );
+
+        /// Ends a ticket, or a link with the shares of each site that drops out.
+        ///
+        /// A link to a validator ends only with `leave`, at a site without a vote. One whose end
+        /// strands money or duties ends only with `confirmed`.
+        delete "/site/v1/partners/{name}" => remove,
+            (MEMBERS, Effect::Changes(&[Source::Members, Source::Tickets, Source::Shares])), (
+            operation_id = "removePartner", params(RemoveParams),
+            responses((status = 200, body = Changed<EndedShares>)),
+        );
+    }
 }
 
 /// A further ticket for the same name replaces the open one. A member is linked at once. Its ticket

@@ -22,6 +22,7 @@ use weft_gateway::{
     local::{LocalFollower, LocalMessage},
 };
 use weft_registry::DeviceName;
+use weft_routes::routes;
 use weft_sdk::{
     Error, ErrorKind, SeriesPage,
     site::{
@@ -33,8 +34,10 @@ use weft_sdk::{
     },
 };
 
-use super::{Answer, JsonBody, Refusal};
+use super::{Answer, JsonBody, Refusal, Routes};
 use crate::{
+    access::audiences::VIEWING,
+    journal::Effect,
     readings::{self, RowQuery, Rows, Scope, StreamSearch, failure},
     site::{Site, stalled_since},
 };
@@ -54,6 +57,45 @@ const FLUSH_TIME: Duration = Duration::from_secs(30);
 pub(super) struct FeedParams {
     stream: String,
     after: Option<u64>,
+}
+
+pub(super) fn routes() -> Routes {
+    routes! {
+        tag "readings";
+
+        /// Reads up to 100,000 private readings, from their acknowledgement on.
+        post "/site/v1/readings/search" => search, (VIEWING, Effect::None), (
+            operation_id = "searchReadings", request_body = ReadingsRequest,
+            responses((status = 200, body = ReadingsPage)),
+        );
+
+        /// Reads the streams that have private readings by time, in a range of any size.
+        ///
+        /// One JSON object per line. Only an answer with the line `end` is complete.
+        post "/site/v1/readings/rows" => rows, (VIEWING, Effect::None), (
+            operation_id = "readRows", request_body = RowsRequest,
+            responses((status = 200, body = RowsLine, content_type = "application/x-ndjson")),
+        );
+
+        /// Returns private readings, with the parameters and the answer of `/v1/series`.
+        get "/site/v1/series" => series, (VIEWING, Effect::None), (
+            operation_id = "privateSeries", params(SeriesParams),
+            responses((status = 200, body = SeriesPage)),
+        );
+
+        /// Follows the private readings of a stream or a pattern.
+        ///
+        /// One JSON object per line, and at least one line in 10 s.
+        get "/site/v1/readings/feed" => feed, (VIEWING, Effect::None), (
+            operation_id = "followReadings", params(FeedParams),
+            responses((status = 200, body = FeedLine, content_type = "application/x-ndjson")),
+        );
+
+        /// Ends the proof interval and all batches, and waits until their readings are final.
+        post "/site/v1/flush" => flush, (VIEWING, Effect::None), (
+            operation_id = "flush", responses((status = 200, body = ())),
+        );
+    }
 }
 
 /// Only private readings, in one document.

@@ -3,10 +3,32 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State};
+use weft_routes::routes;
 use weft_sdk::{Error, site::api::CopyChoice};
 
-use super::{Answer, JsonBody};
-use crate::{received, site::Site};
+use super::{Answer, JsonBody, Routes};
+use crate::{
+    access::audiences::SHARING,
+    journal::{Effect, Source},
+    received,
+    site::Site,
+};
+
+pub(super) fn routes() -> Routes {
+    routes! {
+        tag "shares";
+
+        /// Accepts or declines the copy of a device that a partner shares.
+        ///
+        /// The shares of linked sites need no acceptance. Declining deletes the copy. The answer
+        /// has the names of the devices.
+        post "/site/v1/shares/acceptances" => choose,
+            (SHARING, Effect::Changes(&[Source::Acceptances])), (
+            operation_id = "chooseCopy", request_body = CopyChoice,
+            responses((status = 200, body = Vec<String>)),
+        );
+    }
+}
 
 pub(super) async fn choose(
     State(site): State<Arc<Site>>,

@@ -13,6 +13,7 @@ use weft_core::{
 };
 use weft_gateway::hosted::{DeviceRights as _, TokenGroup, TokenRules as _};
 use weft_registry::{DeviceName, DeviceRecord, parse_address};
+use weft_routes::routes;
 use weft_sdk::{
     Error,
     devices::{PAGE, for_each},
@@ -25,11 +26,17 @@ use weft_sdk::{
 use weft_text::{format::exact_span, ids::short};
 
 use super::{
-    Answer, JsonBody,
+    Answer, JsonBody, Routes,
     devices::{find_record, load_files},
     shares,
 };
-use crate::{alarms, credentials, rights::reaches, site::Site};
+use crate::{
+    access::audiences::{DEVICES, SHARING},
+    alarms, credentials,
+    journal::{Effect, Source},
+    rights::reaches,
+    site::Site,
+};
 
 /// The rights of the site that can reach many devices.
 struct Given {
@@ -38,6 +45,24 @@ struct Given {
     query_groups: Vec<TokenGroup>,
     /// The Grants to read or command.
     shares: Vec<Grant>,
+}
+
+pub(super) fn routes() -> Routes {
+    routes! {
+        tag "shares";
+
+        /// Returns the sales, tokens, Grants and alarm rules that reach a device.
+        get "/site/v1/devices/{name}/rights" => list, (DEVICES, Effect::None), (
+            operation_id = "listDeviceRights", responses((status = 200, body = DeviceRights)),
+        );
+
+        /// Extends the listed rights to a device that is newer than they are.
+        post "/site/v1/devices/{name}/rights" => inherit,
+            (SHARING, Effect::ChangesDevice(&[Source::Rights])), (
+            operation_id = "inheritRights", request_body = DeviceRights,
+            responses((status = 200, body = DeviceRights)),
+        );
+    }
 }
 
 pub(super) async fn list(

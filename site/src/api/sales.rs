@@ -8,6 +8,7 @@ use axum::{
 };
 use serde::Deserialize;
 use tokio::time::{Instant, sleep, timeout};
+use weft_routes::routes;
 use weft_sdk::{
     DetailedOffer, Error, ErrorKind, SellOptions,
     devices::{PAGE, for_each},
@@ -18,8 +19,10 @@ use weft_sdk::{
 };
 use weft_text::{ids::short, parse::wildcard_filter};
 
-use super::{Answer, JsonBody, readings::prove_waiting, shares::find_device};
+use super::{Answer, JsonBody, Routes, readings::prove_waiting, shares::find_device};
 use crate::{
+    access::audiences::SHARING,
+    journal::{Effect, Source},
     restore::{await_caught_up, require_caught_up},
     sales::StoredSales,
     site::{Site, stalled_since},
@@ -38,6 +41,43 @@ const NOTES_MAX: usize = 8;
 pub(super) struct EndParams {
     /// A name or a pattern.
     stream: String,
+}
+
+pub(super) fn routes() -> Routes {
+    routes! {
+        tag "sales";
+
+        /// Sells a private stream or a pattern, or changes the terms of that sale.
+        ///
+        /// Waits up to 120 s for the offers. A sale of which no stream starts is refused.
+        post "/site/v1/sales" => store, (SHARING, Effect::Changes(&[Source::Sales])), (
+            operation_id = "sell", request_body = SaleTerms,
+            responses((status = 200, body = Changed<ListedSale>)),
+        );
+
+        /// Lists the sales with their streams.
+        get "/site/v1/sales" => list, (SHARING, Effect::None), (
+            operation_id = "listSales", responses((status = 200, body = Vec<ListedSale>)),
+        );
+
+        /// Ends the suspension of all sales after a restore.
+        post "/site/v1/sales/confirmation" => confirm,
+            (SHARING, Effect::Changes(&[Source::Sales])), (
+            operation_id = "confirmSales",
+            responses((status = 200, body = Changed<ConfirmedSales>)),
+        );
+
+        /// Takes a stream, or all with a pattern, off the market.
+        delete "/site/v1/sales" => end, (SHARING, Effect::Changes(&[Source::Sales])), (
+            operation_id = "endSales", params(EndParams),
+            responses((status = 200, body = Changed<EndedSales>)),
+        );
+
+        /// Returns the paid units of each channel that can have unclaimed payments.
+        get "/site/v1/sales/payments" => payments, (SHARING, Effect::None), (
+            operation_id = "listPayments", responses((status = 200, body = BTreeMap<String, u32>)),
+        );
+    }
 }
 
 /// A sale of which no stream starts is taken back.

@@ -16,6 +16,7 @@ use weft_core::{
     time::Time,
 };
 use weft_registry::{DeviceFiles, DeviceRecord, parse_address};
+use weft_routes::routes;
 use weft_sdk::{
     Error, ErrorKind,
     devices::{PAGE, for_each},
@@ -26,9 +27,16 @@ use weft_sdk::{
     },
 };
 
-use super::{Answer, JsonBody, grants::ShareTerms, links, partners, readings::prove_waiting};
+use super::{
+    Answer, JsonBody, Routes, grants::ShareTerms, links, partners, readings::prove_waiting,
+};
 use crate::{
-    access::{caller::LoggedIn, pending::PendingGrants},
+    access::{
+        audiences::{SHARING, VIEWING},
+        caller::LoggedIn,
+        pending::PendingGrants,
+    },
+    journal::{Effect, Source},
     members::Member,
     restore::await_caught_up,
     site::Site,
@@ -50,6 +58,41 @@ pub(super) struct EndParams {
     /// Whether only links end.
     #[serde(default)]
     link: bool,
+}
+
+pub(super) fn routes() -> Routes {
+    routes! {
+        tag "shares";
+
+        /// Shares a device with a partner.
+        ///
+        /// An earlier share of this device with this partner keeps each term that the request
+        /// omits.
+        post "/site/v1/shares" => give, (SHARING, Effect::Changes(&[Source::Shares])), (
+            operation_id = "share", request_body = ShareRequest,
+            responses((status = 200, body = Changed<ListedShare>)),
+        );
+
+        /// Lists the given and the received shares.
+        get "/site/v1/shares" => list, (VIEWING, Effect::None), (
+            operation_id = "listShares", responses((status = 200, body = Vec<ListedShare>)),
+        );
+
+        /// Ends the shares of a device, only its links, or only that with one partner or link.
+        delete "/site/v1/shares" => end, (SHARING, Effect::Changes(&[Source::Shares])), (
+            operation_id = "endShares", params(EndParams),
+            responses((status = 200, body = Changed<EndedShares>)),
+        );
+
+        /// Ends the suspension of all Grants after a restore.
+        ///
+        /// It waits up to 120 s for the site to catch up with the ledger, and is refused if further
+        /// shares arrive meanwhile.
+        post "/site/v1/shares/confirmation" => confirm,
+            (SHARING, Effect::Changes(&[Source::Shares])), (
+            operation_id = "confirmShares", responses((status = 200, body = Vec<ListedShare>)),
+        );
+    }
 }
 
 /// A further share of the same device with the same partner replaces the earlier one, and keeps the

@@ -10,14 +10,20 @@ use data_encoding::BASE64;
 use serde::Deserialize;
 use tokio::task::spawn_blocking;
 use weft_core::codec::Encode as _;
+use weft_routes::routes;
 use weft_sdk::{
     Error, ErrorKind,
     counts::StampSource as _,
     site::stamps::{ExportedStamp, NewAuthority, StampSearch, StampStatus},
 };
 
-use super::{Answer, JsonBody, Refusal};
-use crate::{site::Site, stamps};
+use super::{Answer, JsonBody, Refusal, Routes};
+use crate::{
+    access::audiences::{STAMPING, STAMPS},
+    journal::{Effect, Source},
+    site::Site,
+    stamps,
+};
 
 /// Query of `GET /stamps/token`.
 #[derive(Deserialize)]
@@ -26,6 +32,59 @@ use crate::{site::Site, stamps};
 pub(super) struct ExportParams {
     /// Selects the first stamp from this time on. The default is the newest stamp.
     since: Option<u64>,
+}
+
+pub(super) fn routes() -> Routes {
+    routes! {
+        tag "time";
+
+        /// Returns the authority and the newest time stamp.
+        ///
+        /// The site requests a stamp by RFC 3161 on all its counts each hour.
+        get "/site/v1/stamps" => show, (STAMPS, Effect::None), (
+            operation_id = "showStamps", responses((status = 200, body = StampStatus)),
+        );
+
+        /// Names the time-stamp authority.
+        ///
+        /// The site requests a first stamp, and changes nothing if that fails.
+        post "/site/v1/stamp-authority" => set_authority,
+            (STAMPING, Effect::Changes(&[Source::Stamps])), (
+            operation_id = "setStampAuthority", request_body = NewAuthority,
+            responses((status = 200, body = StampStatus)),
+        );
+
+        /// Requests no further time stamps.
+        ///
+        /// The stored ones stay.
+        delete "/site/v1/stamp-authority" => remove_authority,
+            (STAMPING, Effect::Changes(&[Source::Stamps])), (
+            operation_id = "removeStampAuthority", responses((status = 200, body = StampStatus)),
+        );
+
+        /// Gets a time stamp at once.
+        ///
+        /// The site first proves its waiting readings.
+        post "/site/v1/stamps" => stamp_now, (STAMPING, Effect::None), (
+            operation_id = "stampNow", responses((status = 200, body = StampStatus)),
+        );
+
+        /// Returns one time stamp, with the stamped data.
+        ///
+        /// `openssl ts -verify -token_in` checks the token against the data.
+        get "/site/v1/stamps/token" => export, (STAMPS, Effect::None), (
+            operation_id = "exportStamp", params(ExportParams),
+            responses((status = 200, body = ExportedStamp)),
+        );
+
+        /// Returns the time stamps of a count that a report can need.
+        ///
+        /// The answer is a stamp list of docs/spec/stamps.md.
+        get "/site/v1/stamps/list" => list, (STAMPS, Effect::None), (
+            operation_id = "listStamps", params(StampSearch),
+            responses((status = 200, body = Vec<u8>)),
+        );
+    }
 }
 
 pub(super) async fn show(State(site): State<Arc<Site>>) -> Json<StampStatus> {

@@ -5,15 +5,19 @@ use std::sync::Arc;
 use axum::{Json, extract::State};
 use weft_api::machine_time;
 use weft_durable::DiskSpace;
+use weft_routes::routes;
 use weft_sdk::{
     Error,
     site::api::{NamedPorts, SitePorts, SiteStatus},
 };
 use weft_text::format::date;
 
-use super::Answer;
+use super::{Answer, Routes};
 use crate::{
-    backup, clock, missed_commits,
+    access::audiences::{MEMBERS, VIEWING},
+    backup, clock,
+    journal::Effect,
+    missed_commits,
     reach::{self, ReachReport},
     sales,
     site::{Role, Site, stalled_since},
@@ -21,6 +25,29 @@ use crate::{
         device_problems, owner_key_warning, queue_warning, restore_warnings, running_warnings,
     },
 };
+
+pub(super) fn routes() -> Routes {
+    routes! {
+        tag "status";
+
+        /// Returns the status of the site.
+        get "/site/v1/status" => show, (VIEWING, Effect::None), (
+            operation_id = "status", responses((status = 200, body = SiteStatus)),
+        );
+
+        /// Returns the name and the ports of the site, without a look at the ledger.
+        get "/site/v1/ports" => show_ports, (VIEWING, Effect::None), (
+            operation_id = "ports", responses((status = 200, body = NamedPorts)),
+        );
+
+        /// Lets members try the ports of the site, and checks its certificates.
+        ///
+        /// It asks up to four connected members, and takes up to 8 s.
+        post "/site/v1/reach-checks" => check_reach, (MEMBERS, Effect::None), (
+            operation_id = "checkReach", responses((status = 200, body = ReachReport)),
+        );
+    }
+}
 
 pub(super) async fn show(State(site): State<Arc<Site>>) -> Answer<SiteStatus> {
     Ok(Json(of(&site).await?))

@@ -8,6 +8,7 @@ use axum::{
 };
 use weft_api::machine_time;
 use weft_node::tokens::{ReaderToken, Scope, TokenFileError, TokenName, TokenStore};
+use weft_routes::routes;
 use weft_sdk::{
     Error, ErrorKind,
     site::{
@@ -18,12 +19,36 @@ use weft_sdk::{
 };
 use weft_text::parse::parse_token_pattern;
 
-use super::{Answer, JsonBody};
+use super::{Answer, JsonBody, Routes};
 use crate::{
-    access::caller::LoggedIn,
+    access::{audiences::CREDENTIALS, caller::LoggedIn},
     credentials,
+    journal::{Effect, Source},
     site::{Role, Site},
 };
+
+pub(super) fn routes() -> Routes {
+    routes! {
+        tag "credentials";
+
+        /// Creates a reader token, which also opens private streams.
+        post "/site/v1/tokens" => create, (CREDENTIALS, Effect::Changes(&[Source::Tokens])), (
+            operation_id = "createToken", request_body = ListedToken,
+            responses((status = 200, body = IssuedToken)),
+        );
+
+        /// Lists the reader tokens.
+        get "/site/v1/tokens" => list, (CREDENTIALS, Effect::None), (
+            operation_id = "listTokens", responses((status = 200, body = Vec<ListedToken>)),
+        );
+
+        /// Removes a reader token.
+        delete "/site/v1/tokens/{name}" => remove,
+            (CREDENTIALS, Effect::Changes(&[Source::Tokens])), (
+            operation_id = "removeToken", responses((status = 200, body = ())),
+        );
+    }
+}
 
 pub(super) async fn create(
     State(site): State<Arc<Site>>,

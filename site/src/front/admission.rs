@@ -14,6 +14,7 @@ use weft_api::{ProblemReason, codes, machine_time};
 use weft_gateway::hosted::{AnonymousRequest, PlainPorts as _, is_device_query, presented_token};
 use weft_node::Visitor;
 use weft_registry::{OperatorToken, TokenHash, parse_address};
+use weft_routes::Principal;
 use weft_sdk::{
     Error,
     site::{
@@ -30,7 +31,7 @@ use crate::{
         caller::{Admission, Caller, LoggedIn},
         local::{self, Arrival},
         plain,
-        table::{self, Principal, Row, Unlisted},
+        table::{self, Row, Unlisted},
     },
     api,
     site::{Role, Site},
@@ -108,7 +109,8 @@ pub(super) async fn admit(
 
     // The body decides whether a change of a device needs more than the role of its row.
     if let Some(login) = login
-        && row.routes == ["PATCH /admin/devices/{name}"]
+        && request.method() == Method::PATCH
+        && request.uri().path().starts_with("/admin/devices/")
         && let Ok(body) = api::read_body(std::mem::take(request.body_mut())).await
         && let Err(error) = login.may_send_change(&body)
         && error.code() == Some(ROLE_CODE)

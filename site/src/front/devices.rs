@@ -12,9 +12,13 @@ use super::{GatewayRoutes, read_while_logged_in};
 use crate::{
     access::caller::LoggedIn,
     api::devices::{find_record, refuse_source},
-    credentials, journal,
+    credentials,
+    journal::{self, Effect},
     site::{Site, stalled_since},
 };
+
+/// The only path at which the management routes change anything.
+const DEVICE_PATH: &str = "/admin/devices/{name}";
 
 /// Longest wait for the last public readings of a device. A client waits 30 s for the answer, and
 /// shows the new token only then.
@@ -73,8 +77,8 @@ pub(super) async fn call(site: &Arc<Site>, gateway: GatewayRoutes, request: Requ
 }
 
 async fn attend(site: &Arc<Site>, gateway: GatewayRoutes, request: Request) -> Response {
-    let route = format!("{} /admin/devices/{{name}}", request.method());
-    Box::pin(journal::attend(site, route, request, |it| gateway.call(it))).await
+    let effect = if changed_device(&request).is_some() { Effect::DEVICE } else { Effect::None };
+    Box::pin(journal::attend(site, DEVICE_PATH, effect, request, |it| gateway.call(it))).await
 }
 
 fn changed_device(request: &Request) -> Option<String> {
@@ -93,5 +97,21 @@ async fn await_last_public(site: &Site, name: &str) {
         && timeout(PUBLIC_TIME, parts.queue.flush_public(Some(device.name))).await != Ok(Ok(()))
     {
         tracing::info!(name, "a device is private before its public readings are final");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_change_by_a_management_route_reaches_the_journal() {
+        for (method, path, _) in weft_gateway::route_audiences() {
+            if path.starts_with("/admin") && method != Method::GET {
+                let is_recorded =
+                    path == DEVICE_PATH && [Method::PUT, Method::PATCH].contains(&method);
+                assert!(is_recorded, "{method} {path} needs an effect on the journal");
+            }
+        }
     }
 }

@@ -22,7 +22,7 @@ use crate::{
 /// A group of facts that is read at once. `journal.toml` has these names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(super) enum Source {
+pub(crate) enum Source {
     Settings,
     TimeZone,
     Stamps,
