@@ -23,7 +23,7 @@ const ACCESSES_MAX: u64 = 100;
 
 #[derive(Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
-pub(super) struct ListedAccess {
+struct ListedAccess {
     time: u64,
     by: Party,
     /// The stream of a read.
@@ -60,7 +60,7 @@ pub(super) fn routes() -> Routes {
     }
 }
 
-pub(super) async fn list(
+async fn list(
     State(site): State<Arc<Site>>,
     Path(name): Path<String>,
 ) -> Answer<Vec<ListedAccess>> {

@@ -105,7 +105,7 @@ pub(super) fn routes() -> Routes {
     }
 }
 
-pub(super) async fn add(
+async fn add(
     State(site): State<Arc<Site>>,
     Extension(login): Extension<LoggedIn>,
     JsonBody(request): JsonBody<Value>,
@@ -117,25 +117,19 @@ pub(super) async fn add(
     Ok(Json(added))
 }
 
-pub(super) async fn list(State(site): State<Arc<Site>>) -> Answer<Vec<ListedRule>> {
+async fn list(State(site): State<Arc<Site>>) -> Answer<Vec<ListedRule>> {
     Ok(Json(alarms::list(&site)))
 }
 
-pub(super) async fn test(
-    State(site): State<Arc<Site>>,
-    Path(name): Path<String>,
-) -> Answer<ListedRule> {
+async fn test(State(site): State<Arc<Site>>, Path(name): Path<String>) -> Answer<ListedRule> {
     Ok(Json(alarms::test(&site, &name).await?))
 }
 
-pub(super) async fn remove(
-    State(site): State<Arc<Site>>,
-    Path(name): Path<String>,
-) -> Answer<ListedRule> {
+async fn remove(State(site): State<Arc<Site>>, Path(name): Path<String>) -> Answer<ListedRule> {
     Ok(Json(alarms::remove(&site, name).await?))
 }
 
-pub(super) async fn edit(
+async fn edit(
     State(site): State<Arc<Site>>,
     Path(name): Path<String>,
     Extension(login): Extension<LoggedIn>,
@@ -155,7 +149,7 @@ fn parse<T: DeserializeOwned>(site: &Site, name: &str, mut request: Value) -> Re
         .map_err(|error| Error::usage(format!("invalid request: {error}")))
 }
 
-pub(super) async fn pause(
+async fn pause(
     State(site): State<Arc<Site>>,
     Path(name): Path<String>,
     Extension(login): Extension<LoggedIn>,
@@ -164,14 +158,11 @@ pub(super) async fn pause(
     Ok(Json(alarms::pause(&site, name, Some(pause), login.name).await?))
 }
 
-pub(super) async fn resume(
-    State(site): State<Arc<Site>>,
-    Path(name): Path<String>,
-) -> Answer<ListedRule> {
+async fn resume(State(site): State<Arc<Site>>, Path(name): Path<String>) -> Answer<ListedRule> {
     Ok(Json(alarms::pause(&site, name, None, None).await?))
 }
 
-pub(super) async fn forget(
+async fn forget(
     State(site): State<Arc<Site>>,
     Extension(login): Extension<LoggedIn>,
     JsonBody(selection): JsonBody<SensorSelection>,
@@ -179,21 +170,21 @@ pub(super) async fn forget(
     Ok(Json(alarms::forget(&site, login.actor(), selection).await?))
 }
 
-pub(super) async fn list_incidents(
+async fn list_incidents(
     State(site): State<Arc<Site>>,
     query: Result<Query<IncidentQuery>, QueryRejection>,
 ) -> Answer<IncidentPage> {
     Ok(Json(incidents::list(&site, &query.map_err(Error::usage)?.0).await?))
 }
 
-pub(super) async fn show_incident(
+async fn show_incident(
     State(site): State<Arc<Site>>,
     Path(id): Path<String>,
 ) -> Answer<ListedIncident> {
     Ok(Json(incidents::show(&site, &id).await?))
 }
 
-pub(super) async fn acknowledge(
+async fn acknowledge(
     State(site): State<Arc<Site>>,
     Extension(login): Extension<LoggedIn>,
     JsonBody(new): JsonBody<NewAcknowledgement>,

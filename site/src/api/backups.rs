@@ -37,7 +37,7 @@ struct BodyWriter(mpsc::Sender<io::Result<Vec<u8>>>);
 /// Query of `GET /backup`. Other parameters are ignored, as in earlier releases.
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
-pub(super) struct DownloadParams {
+struct DownloadParams {
     /// A site with a backup key refuses a request without it.
     #[cfg_attr(test, param(inline))]
     accept: Option<Format>,
@@ -62,7 +62,7 @@ enum Format {
 /// Answer of `POST /backup-keys`.
 #[derive(Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
-pub(super) struct GeneratedKey {
+struct GeneratedKey {
     key: PublicBackupKey,
     /// The text of the key file, with the secret.
     file: String,
@@ -130,18 +130,18 @@ pub(super) fn routes() -> Routes {
     }
 }
 
-pub(super) async fn show(State(site): State<Arc<Site>>) -> Answer<BackupStatus> {
+async fn show(State(site): State<Arc<Site>>) -> Answer<BackupStatus> {
     require_lasting(&site)?;
     Ok(Json(backup::status(&site)))
 }
 
 /// For the console. The site keeps nothing, so a secret that the owner fails to save does no harm.
-pub(super) async fn generate_key() -> Json<GeneratedKey> {
+async fn generate_key() -> Json<GeneratedKey> {
     let key = BackupKey::generate();
     Json(GeneratedKey { key: key.public(), file: key.file_text() })
 }
 
-pub(super) async fn set_key(
+async fn set_key(
     State(site): State<Arc<Site>>,
     JsonBody(new): JsonBody<NewBackupKey>,
 ) -> Answer<BackupStatus> {
@@ -154,7 +154,7 @@ pub(super) async fn set_key(
     Ok(Json(backup::status(&site)))
 }
 
-pub(super) async fn set_schedule(
+async fn set_schedule(
     State(site): State<Arc<Site>>,
     JsonBody(new): JsonBody<NewSchedule>,
 ) -> Answer<BackupStatus> {
@@ -163,14 +163,14 @@ pub(super) async fn set_schedule(
     Ok(Json(BackupStatus { notes, ..backup::status(&site) }))
 }
 
-pub(super) async fn end_schedule(State(site): State<Arc<Site>>) -> Answer<BackupStatus> {
+async fn end_schedule(State(site): State<Arc<Site>>) -> Answer<BackupStatus> {
     require_lasting(&site)?;
     site.backups.state.update(|state| Ok(state.schedule.take()))?;
     site.backups.retry();
     Ok(Json(backup::status(&site)))
 }
 
-pub(super) async fn download(
+async fn download(
     State(site): State<Arc<Site>>,
     params: Result<Query<DownloadParams>, QueryRejection>,
 ) -> Result<Response, Refusal> {
@@ -209,7 +209,7 @@ pub(super) async fn download(
 }
 
 /// A route of its own, because only the client knows that the whole file is on its disk.
-pub(super) async fn record(
+async fn record(
     State(site): State<Arc<Site>>,
     JsonBody(last): JsonBody<LastBackup>,
 ) -> Answer<LastBackup> {

@@ -16,7 +16,7 @@ use crate::{access::audiences::MONEY, journal::Effect, site::Site};
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 #[serde(deny_unknown_fields)]
-pub(super) struct BillParams {
+struct BillParams {
     /// Only this month in UTC, such as `2027-01`.
     month: Option<String>,
 }
@@ -34,7 +34,7 @@ pub(super) fn routes() -> Routes {
     }
 }
 
-pub(super) async fn show(
+async fn show(
     State(site): State<Arc<Site>>,
     params: Result<Query<BillParams>, QueryRejection>,
 ) -> Answer<Option<Bill>> {

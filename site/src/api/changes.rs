@@ -43,7 +43,7 @@ const TIMEOUT_MAX_MS: u64 = 120_000;
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
-pub(super) struct NewPayment {
+struct NewPayment {
     /// 1 to 64 bytes: the id of `--once`.
     id: String,
     /// The address of the receiver.
@@ -63,7 +63,7 @@ pub(super) struct NewPayment {
 /// Answer of `POST /payments`.
 #[derive(Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
-pub(super) struct Paid {
+struct Paid {
     /// The id of the transaction.
     #[serde(with = "weft_api::text")]
     #[cfg_attr(test, schema(value_type = String))]
@@ -82,7 +82,7 @@ pub(super) struct Paid {
 
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
-pub(super) struct CallId {
+struct CallId {
     id: String,
 }
 
@@ -136,7 +136,7 @@ pub(super) fn routes() -> Routes {
     }
 }
 
-pub(super) async fn pay(
+async fn pay(
     State(site): State<Arc<Site>>,
     JsonBody(request): JsonBody<NewPayment>,
 ) -> Answer<Paid> {
@@ -171,7 +171,7 @@ pub(super) async fn pay(
     }))
 }
 
-pub(super) async fn sign(
+async fn sign(
     State(site): State<Arc<Site>>,
     Extension(login): Extension<LoggedIn>,
     JsonBody(order): JsonBody<Order>,
@@ -184,35 +184,32 @@ pub(super) async fn sign(
     Ok(Json(signed))
 }
 
-pub(super) async fn deliver(
+async fn deliver(
     State(site): State<Arc<Site>>,
     JsonBody(delivery): JsonBody<Delivery>,
 ) -> Answer<Delivered> {
     Ok(Json(signer(&site)?.deliver(delivery).await?))
 }
 
-pub(super) async fn reserve(
+async fn reserve(
     State(site): State<Arc<Site>>,
     JsonBody(Reservation { count }): JsonBody<Reservation>,
 ) -> Answer<Reserved> {
     Ok(Json(signer(&site)?.reserve(count).await?))
 }
 
-pub(super) async fn find(
+async fn find(
     State(site): State<Arc<Site>>,
     query: Result<Query<CallId>, QueryRejection>,
 ) -> Answer<Option<Record>> {
     Ok(Json(signer(&site)?.find(&query.map_err(Error::usage)?.id).await?))
 }
 
-pub(super) async fn adopt(
-    State(site): State<Arc<Site>>,
-    JsonBody(record): JsonBody<Record>,
-) -> Answer<()> {
+async fn adopt(State(site): State<Arc<Site>>, JsonBody(record): JsonBody<Record>) -> Answer<()> {
     Ok(Json(signer(&site)?.adopt(record).await?))
 }
 
-pub(super) async fn forget(
+async fn forget(
     State(site): State<Arc<Site>>,
     query: Result<Query<CallId>, QueryRejection>,
 ) -> Answer<()> {

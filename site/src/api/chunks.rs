@@ -22,7 +22,7 @@ use crate::{access::audiences::VIEWING, journal::Effect, readings::failure, site
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 #[serde(deny_unknown_fields)]
-pub(super) struct ChunkParams {
+struct ChunkParams {
     stream: String,
     device: String,
     generation: u32,
@@ -51,7 +51,7 @@ pub(super) fn routes() -> Routes {
     }
 }
 
-pub(super) async fn list(State(site): State<Arc<Site>>) -> Answer<StreamList> {
+async fn list(State(site): State<Arc<Site>>) -> Answer<StreamList> {
     let counts = site.parts()?.live.chunk_counts().await.map_err(failure)?;
     let streams = counts.into_iter().map(|(stream, chunks)| ChunkedStream {
         name: stream.name.to_string(),
@@ -62,7 +62,7 @@ pub(super) async fn list(State(site): State<Arc<Site>>) -> Answer<StreamList> {
     Ok(Json(StreamList { issuer: site.gateway.clone(), streams: streams.collect() }))
 }
 
-pub(super) async fn read(
+async fn read(
     State(site): State<Arc<Site>>,
     params: Result<Query<ChunkParams>, QueryRejection>,
 ) -> Answer<Vec<String>> {

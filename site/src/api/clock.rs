@@ -37,7 +37,7 @@ pub(super) fn routes() -> Routes {
     }
 }
 
-pub(super) async fn confirm(
+async fn confirm(
     State(site): State<Arc<Site>>,
     JsonBody(Confirmation { time }): JsonBody<Confirmation>,
 ) -> Answer<NodeClocks> {

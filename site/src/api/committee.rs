@@ -36,7 +36,7 @@ const NODES_MAX: usize = 256;
 /// Answer of `GET /committee`.
 #[derive(Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
-pub(super) struct CommitteeState {
+struct CommitteeState {
     validators: Vec<ListedValidator>,
     /// The weight that may fail, by the size of the committee.
     tolerates: u64,
@@ -79,7 +79,7 @@ struct ListedProposal {
 /// Answer of `POST /proposals/{id}/approvals`.
 #[derive(Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
-pub(super) struct ApprovalState {
+struct ApprovalState {
     /// The given and the missing approvals; `None` once the proposal has all.
     approvals: Option<String>,
 }
@@ -128,11 +128,11 @@ pub(super) fn routes() -> Routes {
     }
 }
 
-pub(super) async fn nodes(State(site): State<Arc<Site>>) -> Answer<Vec<SiteNode>> {
+async fn nodes(State(site): State<Arc<Site>>) -> Answer<Vec<SiteNode>> {
     Ok(Json(committee::sites(&site)?.0))
 }
 
-pub(super) async fn connections(
+async fn connections(
     State(site): State<Arc<Site>>,
     JsonBody(request): JsonBody<ConnectionRequest>,
 ) -> Answer<Vec<ListedPair>> {
@@ -151,7 +151,7 @@ pub(super) async fn connections(
     Ok(Json(pairs.listed()))
 }
 
-pub(super) async fn show(State(site): State<Arc<Site>>) -> Answer<CommitteeState> {
+async fn show(State(site): State<Arc<Site>>) -> Answer<CommitteeState> {
     site.settings()?;
     let view = committee::view(&site).await?;
     let NetworkView { node, info, kind, sites } = &view;
@@ -190,10 +190,7 @@ pub(super) async fn show(State(site): State<Arc<Site>>) -> Answer<CommitteeState
     }))
 }
 
-pub(super) async fn preview(
-    State(site): State<Arc<Site>>,
-    Path(id): Path<String>,
-) -> Answer<Preview> {
+async fn preview(State(site): State<Arc<Site>>, Path(id): Path<String>) -> Answer<Preview> {
     site.settings()?;
     let id = parse_id(&id)?;
     let view = committee::view(&site).await?;
@@ -205,10 +202,7 @@ pub(super) async fn preview(
     Ok(Json(check(&site, &view, open).await?))
 }
 
-pub(super) async fn approve(
-    State(site): State<Arc<Site>>,
-    Path(id): Path<String>,
-) -> Answer<ApprovalState> {
+async fn approve(State(site): State<Arc<Site>>, Path(id): Path<String>) -> Answer<ApprovalState> {
     site.settings()?;
     let id = parse_id(&id)?;
     let _permit = site.approvals.acquire().await.map_err(Error::failed)?;

@@ -49,23 +49,23 @@ pub(super) fn routes() -> Routes {
     }
 }
 
-pub(super) async fn list(State(site): State<Arc<Site>>) -> Answer<Vec<ListedCredential>> {
+async fn list(State(site): State<Arc<Site>>) -> Answer<Vec<ListedCredential>> {
     Ok(Json(credentials::list(&site).await?))
 }
 
-pub(super) async fn end(
+async fn end(
     State(site): State<Arc<Site>>,
     Path((kind, name)): Path<(String, String)>,
 ) -> Answer<EndedCredential> {
     Ok(Json(credentials::end(&site, kind.parse().map_err(Error::usage)?, &name).await?))
 }
 
-pub(super) async fn show_session(Extension(login): Extension<LoggedIn>) -> Json<Session> {
+async fn show_session(Extension(login): Extension<LoggedIn>) -> Json<Session> {
     Json(Session { name: login.name, role: login.role })
 }
 
 /// The login of the folder's users has no end, so for them this changes nothing.
-pub(super) async fn log_out(
+async fn log_out(
     State(site): State<Arc<Site>>,
     Extension(login): Extension<LoggedIn>,
 ) -> Answer<()> {

@@ -79,7 +79,7 @@ pub(super) fn routes() -> Routes {
     }
 }
 
-pub(super) async fn add(
+async fn add(
     State(site): State<Arc<Site>>,
     login: Option<Extension<LoggedIn>>,
     headers: HeaderMap,
@@ -104,11 +104,11 @@ pub(super) async fn add(
     Ok((status, Json(listed)))
 }
 
-pub(super) async fn list(State(site): State<Arc<Site>>) -> Answer<CreditStatus> {
+async fn list(State(site): State<Arc<Site>>) -> Answer<CreditStatus> {
     Ok(Json(credits::status(&site)))
 }
 
-pub(super) async fn decide(
+async fn decide(
     State(site): State<Arc<Site>>,
     JsonBody(CreditDecision { id, approve }): JsonBody<CreditDecision>,
 ) -> Answer<ListedCredit> {
@@ -118,7 +118,7 @@ pub(super) async fn decide(
     }))
 }
 
-pub(super) async fn change_hook(
+async fn change_hook(
     State(site): State<Arc<Site>>,
     Extension(login): Extension<LoggedIn>,
     JsonBody(HookChange { daily_limit, renew }): JsonBody<HookChange>,

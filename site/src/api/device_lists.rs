@@ -93,7 +93,7 @@ pub(super) fn routes() -> Routes {
     }
 }
 
-pub(super) async fn check(
+async fn check(
     State(site): State<Arc<Site>>,
     Extension(login): Extension<LoggedIn>,
     JsonBody(list): JsonBody<DeviceList>,
@@ -103,7 +103,7 @@ pub(super) async fn check(
     Ok(Json(summarize(&site, &login, &list, &findings).await?))
 }
 
-pub(super) async fn add(
+async fn add(
     State(site): State<Arc<Site>>,
     Extension(login): Extension<LoggedIn>,
     JsonBody(list): JsonBody<DeviceList>,
@@ -141,7 +141,7 @@ pub(super) async fn add(
 }
 
 /// A request of its own, so that the journal has the rights both before and after it.
-pub(super) async fn inherit(
+async fn inherit(
     State(site): State<Arc<Site>>,
     JsonBody(names): JsonBody<Vec<DeviceName>>,
 ) -> Answer<Vec<String>> {

@@ -103,12 +103,12 @@ pub(super) fn routes() -> Routes {
     }
 }
 
-pub(super) async fn list(State(site): State<Arc<Site>>) -> Answer<Vec<ListedDevice>> {
+async fn list(State(site): State<Arc<Site>>) -> Answer<Vec<ListedDevice>> {
     Ok(Json(site.client.devices().await?))
 }
 
 /// A device of a site has an owner, and is private unless the request says otherwise.
-pub(super) async fn add(
+async fn add(
     State(site): State<Arc<Site>>,
     Extension(login): Extension<LoggedIn>,
     JsonBody(mut device): JsonBody<NewDevice>,
@@ -135,7 +135,7 @@ pub(super) async fn add(
     hand_over(&site, &login, token)
 }
 
-pub(super) async fn count(
+async fn count(
     State(site): State<Arc<Site>>,
     JsonBody(request): JsonBody<CountRequest>,
 ) -> Answer<Vec<StreamCount>> {
@@ -146,7 +146,7 @@ pub(super) async fn count(
     Ok(Json(counts))
 }
 
-pub(super) async fn change(
+async fn change(
     State(site): State<Arc<Site>>,
     Path(name): Path<String>,
     Extension(login): Extension<LoggedIn>,
@@ -199,8 +199,7 @@ async fn disable(site: &Site, record: &DeviceRecord) -> Result<(), Error> {
     site.client.disable_device(record.name.as_str(), DisableReason::Unspecified).await.map(drop)
 }
 
-/// Disables and hides the device. Its readings and shares stay.
-pub(super) async fn remove(
+async fn remove(
     State(site): State<Arc<Site>>,
     Path(name): Path<String>,
     Extension(login): Extension<LoggedIn>,
@@ -223,8 +222,7 @@ pub(crate) fn refuse_source(site: &Site, name: &DeviceName) -> Result<(), Error>
     )))
 }
 
-/// Also brings a removed device back.
-pub(super) async fn replace_token(
+async fn replace_token(
     State(site): State<Arc<Site>>,
     Path(name): Path<String>,
     Extension(login): Extension<LoggedIn>,
@@ -246,7 +244,7 @@ fn hand_over(site: &Site, login: &LoggedIn, token: DeviceToken) -> Answer<Device
     Ok(Json(token))
 }
 
-pub(super) async fn send_command(
+async fn send_command(
     State(site): State<Arc<Site>>,
     JsonBody(command): JsonBody<Command>,
 ) -> Answer<CommandReport> {

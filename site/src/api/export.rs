@@ -48,7 +48,7 @@ const LEDGER_PARAMETERS: [&str; 4] = ["long", "issuer", "owner", "caller"];
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 #[serde(deny_unknown_fields)]
-pub(super) struct ChartParams {
+struct ChartParams {
     stream: String,
     since: Option<u64>,
     until: Option<u64>,
@@ -155,8 +155,7 @@ pub(super) fn routes() -> Routes {
     }
 }
 
-/// CSV with one column per field.
-pub(super) async fn table(
+async fn table(
     State(site): State<Arc<Site>>,
     params: Result<Query<ChartParams>, QueryRejection>,
 ) -> Result<Response, Refusal> {
@@ -169,7 +168,7 @@ pub(super) async fn table(
 }
 
 /// The content as sent, in a format that an import reads.
-pub(super) async fn content(
+async fn content(
     State(site): State<Arc<Site>>,
     params: Result<Query<ExportParams>, QueryRejection>,
 ) -> Result<Response, Refusal> {

@@ -52,7 +52,7 @@ const REPLY_TIME: Duration = Duration::from_secs(1);
 
 #[derive(Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
-pub(super) struct GuestValues {
+struct GuestValues {
     streams: Vec<NewestReading>,
     states: BTreeMap<String, SwitchState>,
 }
@@ -94,7 +94,7 @@ pub(super) fn routes() -> Routes {
     }
 }
 
-pub(super) async fn share(State(site): State<Arc<Site>>, headers: HeaderMap) -> Answer<GuestShare> {
+async fn share(State(site): State<Arc<Site>>, headers: HeaderMap) -> Answer<GuestShare> {
     let grant = find_grant(&site, &headers).await?;
     let device = device_of(&grant);
     let record = find_record(&site, &device).await?;
@@ -113,8 +113,7 @@ pub(super) async fn share(State(site): State<Arc<Site>>, headers: HeaderMap) -> 
     }))
 }
 
-/// Has the parameters and the answer of `/v1/series`.
-pub(super) async fn series(
+async fn series(
     State(site): State<Arc<Site>>,
     Extension(gateway): Extension<GatewayRoutes>,
     mut request: Request,
@@ -129,10 +128,7 @@ pub(super) async fn series(
 }
 
 /// The newest final readings, described as on Home, with the state of each command of the link.
-pub(super) async fn values(
-    State(site): State<Arc<Site>>,
-    headers: HeaderMap,
-) -> Answer<GuestValues> {
+async fn values(State(site): State<Arc<Site>>, headers: HeaderMap) -> Answer<GuestValues> {
     let grant = find_grant(&site, &headers).await?;
     let device = device_of(&grant);
     let query = NewestQuery {
@@ -150,7 +146,7 @@ pub(super) async fn values(
     Ok(Json(GuestValues { states: switches::states(&commands, &streams), streams }))
 }
 
-pub(super) async fn states(
+async fn states(
     State(site): State<Arc<Site>>,
     headers: HeaderMap,
     params: Result<Query<StateParams>, QueryRejection>,
@@ -166,7 +162,7 @@ pub(super) async fn states(
     Ok(Json(timeline.map_err(failure)?.finish()))
 }
 
-pub(super) async fn send_command(
+async fn send_command(
     State(site): State<Arc<Site>>,
     headers: HeaderMap,
     JsonBody(mut command): JsonBody<Command>,

@@ -23,7 +23,7 @@ const _: () = assert!(PIECE_BYTES_MAX <= BODY_BYTES_MAX);
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 #[serde(deny_unknown_fields)]
-pub(super) struct PieceParams {
+struct PieceParams {
     offset: u64,
 }
 
@@ -77,14 +77,14 @@ pub(super) fn routes() -> Routes {
     }
 }
 
-pub(super) async fn begin(
+async fn begin(
     State(site): State<Arc<Site>>,
     JsonBody(request): JsonBody<NewImport>,
 ) -> Answer<ImportStatus> {
     Ok(Json(imports::begin(&site, request.bytes)?))
 }
 
-pub(super) async fn add_piece(
+async fn add_piece(
     State(site): State<Arc<Site>>,
     Path(id): Path<String>,
     params: Result<Query<PieceParams>, QueryRejection>,
@@ -97,7 +97,7 @@ pub(super) async fn add_piece(
     Ok(Json(added.map_err(Error::failed)??))
 }
 
-pub(super) async fn check(
+async fn check(
     State(site): State<Arc<Site>>,
     Path(id): Path<String>,
     JsonBody(settings): JsonBody<ImportSettings>,
@@ -105,23 +105,14 @@ pub(super) async fn check(
     Ok(Json(imports::check(&site, site.imports.get(&id)?, settings)?))
 }
 
-pub(super) async fn confirm(
-    State(site): State<Arc<Site>>,
-    Path(id): Path<String>,
-) -> Answer<ImportStatus> {
+async fn confirm(State(site): State<Arc<Site>>, Path(id): Path<String>) -> Answer<ImportStatus> {
     Ok(Json(imports::confirm(&site, site.imports.get(&id)?)?))
 }
 
-pub(super) async fn show(
-    State(site): State<Arc<Site>>,
-    Path(id): Path<String>,
-) -> Answer<ImportStatus> {
+async fn show(State(site): State<Arc<Site>>, Path(id): Path<String>) -> Answer<ImportStatus> {
     Ok(Json(site.imports.get(&id)?.status()))
 }
 
-pub(super) async fn end(
-    State(site): State<Arc<Site>>,
-    Path(id): Path<String>,
-) -> Answer<ImportStatus> {
+async fn end(State(site): State<Arc<Site>>, Path(id): Path<String>) -> Answer<ImportStatus> {
     Ok(Json(site.imports.end(&id)?))
 }

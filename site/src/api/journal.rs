@@ -37,7 +37,7 @@ use crate::{
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 #[serde(deny_unknown_fields)]
-pub(super) struct JournalParams {
+struct JournalParams {
     /// The earliest time, such as `2027-01-04` or `7d`.
     since: Option<String>,
     /// The end of the times, exclusive.
@@ -90,7 +90,7 @@ pub(super) fn routes() -> Routes {
     }
 }
 
-pub(super) async fn list(
+async fn list(
     State(site): State<Arc<Site>>,
     Extension(login): Extension<LoggedIn>,
     params: Result<Query<JournalParams>, QueryRejection>,
@@ -104,7 +104,7 @@ pub(super) async fn list(
 }
 
 /// All selected entries. An error after the first page cuts the answer.
-pub(super) async fn table(
+async fn table(
     State(site): State<Arc<Site>>,
     Extension(login): Extension<LoggedIn>,
     params: Result<Query<JournalParams>, QueryRejection>,
@@ -135,7 +135,7 @@ pub(super) async fn table(
     Ok(([(CONTENT_TYPE, "text/csv; charset=utf-8")], body).into_response())
 }
 
-pub(super) async fn add_note(
+async fn add_note(
     State(site): State<Arc<Site>>,
     Path(name): Path<String>,
     Extension(login): Extension<LoggedIn>,

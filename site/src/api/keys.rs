@@ -59,10 +59,7 @@ pub(super) fn routes() -> Routes {
     }
 }
 
-pub(super) async fn show(
-    State(site): State<Arc<Site>>,
-    Path(name): Path<String>,
-) -> Answer<SiteKey> {
+async fn show(State(site): State<Arc<Site>>, Path(name): Path<String>) -> Answer<SiteKey> {
     let key = open(&site, &name)?;
     let account = key.signs_for().text(site.plan.kind);
     let refusal = require_signing(&site, &name).err().as_ref().map(SiteProblem::from);
@@ -74,7 +71,7 @@ pub(super) async fn show(
     Ok(Json(SiteKey { key, account, refusal, genesis }))
 }
 
-pub(super) async fn sign(
+async fn sign(
     State(site): State<Arc<Site>>,
     Path(name): Path<String>,
     Extension(login): Extension<LoggedIn>,
@@ -95,7 +92,7 @@ pub(super) async fn sign(
 }
 
 /// Signs a request about commands. The site sees its content, so an operator can be allowed this.
-pub(super) async fn sign_command(
+async fn sign_command(
     State(site): State<Arc<Site>>,
     Extension(login): Extension<LoggedIn>,
     JsonBody(request): JsonBody<CommandRequest>,
@@ -108,7 +105,7 @@ pub(super) async fn sign_command(
 }
 
 /// Signs a request for private readings, of this site or of a partner's share.
-pub(super) async fn sign_reader(
+async fn sign_reader(
     State(site): State<Arc<Site>>,
     Extension(login): Extension<LoggedIn>,
     JsonBody(order): JsonBody<ReaderOrder>,

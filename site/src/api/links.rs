@@ -46,7 +46,7 @@ pub(super) fn routes() -> Routes {
     }
 }
 
-pub(super) async fn give(
+async fn give(
     State(site): State<Arc<Site>>,
     Extension(login): Extension<LoggedIn>,
     JsonBody(request): JsonBody<LinkRequest>,

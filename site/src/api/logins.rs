@@ -43,7 +43,7 @@ const CODE_MS_MAX: u64 = 366 * 86_400_000;
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 #[serde(deny_unknown_fields)]
-pub(super) struct EndParams {
+struct EndParams {
     /// Whether the credentials that the login has created stay valid.
     #[serde(default)]
     keep: bool,
@@ -86,11 +86,11 @@ pub(super) fn routes() -> Routes {
     }
 }
 
-pub(super) async fn authority(State(site): State<Arc<Site>>) -> Result<String, Refusal> {
+async fn authority(State(site): State<Arc<Site>>) -> Result<String, Refusal> {
     Ok(read_authority(&site)?)
 }
 
-pub(super) async fn issue_code(
+async fn issue_code(
     State(site): State<Arc<Site>>,
     Extension(login): Extension<LoggedIn>,
     JsonBody(mut request): JsonBody<CodeRequest>,
@@ -114,7 +114,7 @@ pub(super) async fn issue_code(
 }
 
 /// A login replaces an earlier one of its name.
-pub(super) async fn log_in(
+async fn log_in(
     State(site): State<Arc<Site>>,
     JsonBody(request): JsonBody<LoginRequest>,
 ) -> Answer<NewLogin> {
@@ -136,7 +136,7 @@ pub(super) async fn log_in(
     Ok(Json(NewLogin { site: site.name().to_owned(), name, token, role }))
 }
 
-pub(super) async fn list(State(site): State<Arc<Site>>) -> Json<Vec<ListedLogin>> {
+async fn list(State(site): State<Arc<Site>>) -> Json<Vec<ListedLogin>> {
     let listed = |(name, login): (&String, &Login)| ListedLogin {
         name: name.clone(),
         created: login.created,
@@ -145,7 +145,7 @@ pub(super) async fn list(State(site): State<Arc<Site>>) -> Json<Vec<ListedLogin>
     Json(site.access.get().logins.iter().map(listed).collect())
 }
 
-pub(super) async fn end(
+async fn end(
     State(site): State<Arc<Site>>,
     Path(name): Path<String>,
     params: Result<Query<EndParams>, QueryRejection>,

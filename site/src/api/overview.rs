@@ -58,7 +58,7 @@ const LISTED_STREAMS_MAX: usize = 5_000;
 #[derive(Default, Deserialize)]
 #[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 #[serde(deny_unknown_fields, default)]
-pub(super) struct Selection {
+struct Selection {
     /// A part of the name, in any case.
     filter: String,
     /// Only later names are selected.
@@ -79,7 +79,7 @@ struct Summarizer<'a> {
 
 #[derive(Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
-pub(super) struct Overview {
+struct Overview {
     devices: Vec<DeviceSummary>,
     /// Number of the devices that match the filter, on all pages.
     total: usize,
@@ -91,7 +91,7 @@ pub(super) struct Overview {
 
 #[derive(Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
-pub(super) struct DeviceDetails {
+struct DeviceDetails {
     #[serde(flatten)]
     summary: DeviceSummary,
     /// The address of the key that has last signed private readings.
@@ -153,7 +153,7 @@ pub(super) fn routes() -> Routes {
     }
 }
 
-pub(super) async fn list(
+async fn list(
     State(site): State<Arc<Site>>,
     selection: Result<Query<Selection>, QueryRejection>,
 ) -> Answer<Overview> {
@@ -210,8 +210,7 @@ pub(super) async fn list(
     Ok(Json(Overview { devices, total, next, alarms }))
 }
 
-/// The selection applies to the streams of the device.
-pub(super) async fn show(
+async fn show(
     State(site): State<Arc<Site>>,
     Path(name): Path<String>,
     selection: Result<Query<Selection>, QueryRejection>,
@@ -227,7 +226,7 @@ pub(super) async fn show(
     Ok(Json(DeviceDetails { sensor, ..add_alarms(&site, summary) }))
 }
 
-pub(super) async fn show_shared(
+async fn show_shared(
     State(site): State<Arc<Site>>,
     Path((partner, name)): Path<(String, String)>,
     selection: Result<Query<Selection>, QueryRejection>,

@@ -49,7 +49,7 @@ const TICKET_MS: u64 = 7 * 86_400_000;
 
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
-pub(super) struct RemoveParams {
+struct RemoveParams {
     /// Whether this site leaves, so that the link can end although the other site validates.
     #[serde(default)]
     leave: bool,
@@ -119,7 +119,7 @@ pub(super) fn routes() -> Routes {
 
 /// A further ticket for the same name replaces the open one. A member is linked at once. Its ticket
 /// is for programs that expect one, and only that member can use it.
-pub(super) async fn invite(
+async fn invite(
     State(site): State<Arc<Site>>,
     Extension(login): Extension<LoggedIn>,
     JsonBody(mut request): JsonBody<CodeRequest>,
@@ -174,7 +174,7 @@ fn partner_already(name: &str) -> Error {
         .next(format!("select another name, or first run `weft invite {name} --end`"))
 }
 
-pub(super) async fn join(
+async fn join(
     State(site): State<Arc<Site>>,
     JsonBody(request): JsonBody<JoinRequest>,
 ) -> Answer<Welcome> {
@@ -297,13 +297,13 @@ pub(super) fn roster(site: &Site) -> Result<Arc<Roster>, Error> {
 }
 
 /// Only the partners by a ticket, because released commands let these names replace labels.
-pub(super) async fn list(State(site): State<Arc<Site>>) -> Answer<Vec<ListedPartner>> {
+async fn list(State(site): State<Arc<Site>>) -> Answer<Vec<ListedPartner>> {
     let Json(mut listed) = list_members(State(site)).await?;
     listed.retain(|it| it.by_ticket || it.card.is_none());
     Ok(Json(listed))
 }
 
-pub(super) async fn list_members(State(site): State<Arc<Site>>) -> Answer<Vec<ListedPartner>> {
+async fn list_members(State(site): State<Arc<Site>>) -> Answer<Vec<ListedPartner>> {
     let roster = roster(&site)?;
     let access = site.access.get();
     let now = machine_time().as_millis();
@@ -333,8 +333,7 @@ pub(super) fn describe(site: &Site, member: &Member) -> ListedPartner {
     }
 }
 
-/// Each change also tells the site that its owner has seen the member.
-pub(super) async fn change(
+async fn change(
     State(site): State<Arc<Site>>,
     Path(name): Path<String>,
     JsonBody(change): JsonBody<MemberChange>,
@@ -369,7 +368,7 @@ pub(super) async fn change(
 }
 
 /// The effects that [`remove`] would have. A ticket has none.
-pub(super) async fn preview_removal(
+async fn preview_removal(
     State(site): State<Arc<Site>>,
     Path(name): Path<String>,
     params: Result<Query<RemoveParams>, QueryRejection>,
@@ -393,8 +392,7 @@ fn find_linked<'a>(roster: &'a Roster, name: &str) -> Result<&'a Member, Error> 
     Ok(member)
 }
 
-/// Ends a ticket, or a link with the shares of each site that drops out.
-pub(super) async fn remove(
+async fn remove(
     State(site): State<Arc<Site>>,
     Path(name): Path<String>,
     params: Result<Query<RemoveParams>, QueryRejection>,

@@ -54,7 +54,7 @@ const FLUSH_TIME: Duration = Duration::from_secs(30);
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 #[serde(deny_unknown_fields)]
-pub(super) struct FeedParams {
+struct FeedParams {
     stream: String,
     after: Option<u64>,
 }
@@ -99,7 +99,7 @@ pub(super) fn routes() -> Routes {
 }
 
 /// Only private readings, in one document.
-pub(super) async fn search(
+async fn search(
     State(site): State<Arc<Site>>,
     JsonBody(request): JsonBody<ReadingsRequest>,
 ) -> Answer<ReadingsPage> {
@@ -130,7 +130,7 @@ pub(super) async fn search(
 }
 
 /// All readings of the streams that have private or shared ones, in lines.
-pub(super) async fn rows(
+async fn rows(
     State(site): State<Arc<Site>>,
     JsonBody(request): JsonBody<RowsRequest>,
 ) -> Result<Response, Refusal> {
@@ -166,7 +166,7 @@ pub(super) async fn rows(
 }
 
 /// As `/v1/series`, without public readings. The open node of a demo has only those.
-pub(super) async fn series(
+async fn series(
     State(site): State<Arc<Site>>,
     params: Result<Query<SeriesParams>, QueryRejection>,
 ) -> Answer<SeriesPage> {
@@ -180,7 +180,7 @@ pub(super) async fn series(
     })?))
 }
 
-pub(super) async fn feed(
+async fn feed(
     State(site): State<Arc<Site>>,
     params: Result<Query<FeedParams>, QueryRejection>,
 ) -> Result<Response, Refusal> {
@@ -212,7 +212,7 @@ pub(super) async fn feed(
     Ok(respond_in_lines(stream::iter([first]).chain(later)))
 }
 
-pub(super) async fn flush(State(site): State<Arc<Site>>) -> Answer<()> {
+async fn flush(State(site): State<Arc<Site>>) -> Answer<()> {
     Ok(Json(prove_all(&site, None).await?))
 }
 

@@ -30,7 +30,7 @@ pub(super) fn routes() -> Routes {
     }
 }
 
-pub(super) async fn choose(
+async fn choose(
     State(site): State<Arc<Site>>,
     JsonBody(choice): JsonBody<CopyChoice>,
 ) -> Answer<Vec<String>> {

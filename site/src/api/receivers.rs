@@ -51,7 +51,7 @@ pub(super) fn routes() -> Routes {
     }
 }
 
-pub(super) async fn add(
+async fn add(
     State(site): State<Arc<Site>>,
     Extension(login): Extension<LoggedIn>,
     JsonBody(new): JsonBody<NewReceiver>,
@@ -61,20 +61,14 @@ pub(super) async fn add(
     Ok(Json(added))
 }
 
-pub(super) async fn list(State(site): State<Arc<Site>>) -> Answer<Vec<NamedReceiver>> {
+async fn list(State(site): State<Arc<Site>>) -> Answer<Vec<NamedReceiver>> {
     Ok(Json(receivers::list(&site)))
 }
 
-pub(super) async fn test(
-    State(site): State<Arc<Site>>,
-    Path(name): Path<String>,
-) -> Answer<NamedReceiver> {
+async fn test(State(site): State<Arc<Site>>, Path(name): Path<String>) -> Answer<NamedReceiver> {
     Ok(Json(receivers::test(&site, &name).await?))
 }
 
-pub(super) async fn remove(
-    State(site): State<Arc<Site>>,
-    Path(name): Path<String>,
-) -> Answer<NamedReceiver> {
+async fn remove(State(site): State<Arc<Site>>, Path(name): Path<String>) -> Answer<NamedReceiver> {
     Ok(Json(receivers::remove(&site, &name)?))
 }

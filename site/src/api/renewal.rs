@@ -54,21 +54,18 @@ pub(super) fn routes() -> Routes {
     }
 }
 
-pub(super) async fn plan(
-    State(site): State<Arc<Site>>,
-    JsonBody(request): JsonBody<Request>,
-) -> Answer<Plan> {
+async fn plan(State(site): State<Arc<Site>>, JsonBody(request): JsonBody<Request>) -> Answer<Plan> {
     Ok(Json(renewal::plan(&site, &request).await?))
 }
 
-pub(super) async fn create_keys(
+async fn create_keys(
     State(site): State<Arc<Site>>,
     JsonBody(request): JsonBody<Request>,
 ) -> Answer<CreatedKeys> {
     Ok(Json(renewal::create_keys(&site, &request).await?))
 }
 
-pub(super) async fn confirm(
+async fn confirm(
     State(site): State<Arc<Site>>,
     JsonBody(keys): JsonBody<CreatedKeys>,
 ) -> Answer<Progress> {
@@ -76,6 +73,6 @@ pub(super) async fn confirm(
     Ok(Json(site.renewal.progress()))
 }
 
-pub(super) async fn show(State(site): State<Arc<Site>>) -> Answer<Progress> {
+async fn show(State(site): State<Arc<Site>>) -> Answer<Progress> {
     Ok(Json(site.renewal.progress()))
 }

@@ -21,7 +21,7 @@ use crate::{
 
 #[derive(Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
-pub(super) struct CommitteeFile {
+struct CommitteeFile {
     text: String,
 }
 
@@ -64,7 +64,7 @@ pub(super) fn routes() -> Routes {
     }
 }
 
-pub(super) async fn make(
+async fn make(
     State(site): State<Arc<Site>>,
     JsonBody(request): JsonBody<ReportRequest>,
 ) -> Answer<MadeReport> {
@@ -72,18 +72,18 @@ pub(super) async fn make(
     Ok(Json(reports::make(&site, request).await?))
 }
 
-pub(super) async fn context(
+async fn context(
     State(site): State<Arc<Site>>,
     JsonBody(subject): JsonBody<ReportSubject>,
 ) -> Answer<ReportContext> {
     Ok(Json(reports::context(&site, &subject).await?))
 }
 
-pub(super) async fn committee_file(State(site): State<Arc<Site>>) -> Answer<CommitteeFile> {
+async fn committee_file(State(site): State<Arc<Site>>) -> Answer<CommitteeFile> {
     Ok(Json(CommitteeFile { text: reports::committee_file(&site).await? }))
 }
 
-pub(super) async fn preview_erasure(
+async fn preview_erasure(
     State(site): State<Arc<Site>>,
     Path(name): Path<String>,
     JsonBody(span): JsonBody<ErasedSpan>,

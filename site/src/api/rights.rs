@@ -65,15 +65,12 @@ pub(super) fn routes() -> Routes {
     }
 }
 
-pub(super) async fn list(
-    State(site): State<Arc<Site>>,
-    Path(name): Path<String>,
-) -> Answer<DeviceRights> {
+async fn list(State(site): State<Arc<Site>>, Path(name): Path<String>) -> Answer<DeviceRights> {
     Ok(Json(rights_of(&site, &name).await?))
 }
 
 /// Extends only the rights that the request lists, so that the owner has seen each one.
-pub(super) async fn inherit(
+async fn inherit(
     State(site): State<Arc<Site>>,
     Path(name): Path<String>,
     JsonBody(request): JsonBody<DeviceRights>,

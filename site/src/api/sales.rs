@@ -38,7 +38,7 @@ const NOTES_MAX: usize = 8;
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 #[serde(deny_unknown_fields)]
-pub(super) struct EndParams {
+struct EndParams {
     /// A name or a pattern.
     stream: String,
 }
@@ -81,7 +81,7 @@ pub(super) fn routes() -> Routes {
 }
 
 /// A sale of which no stream starts is taken back.
-pub(super) async fn store(
+async fn store(
     State(site): State<Arc<Site>>,
     JsonBody(mut terms): JsonBody<SaleTerms>,
 ) -> Answer<Changed<ListedSale>> {
@@ -125,11 +125,11 @@ pub(super) async fn store(
     Ok(Json(Changed { value, notes }))
 }
 
-pub(super) async fn list(State(site): State<Arc<Site>>) -> Answer<Vec<ListedSale>> {
+async fn list(State(site): State<Arc<Site>>) -> Answer<Vec<ListedSale>> {
     Ok(Json(site.sales.list()))
 }
 
-pub(super) async fn confirm(State(site): State<Arc<Site>>) -> Answer<Changed<ConfirmedSales>> {
+async fn confirm(State(site): State<Arc<Site>>) -> Answer<Changed<ConfirmedSales>> {
     await_caught_up(&site).await?;
     require_ledger(&site).await?;
     let mut notes = warn_of_unserved_offers(&site).await?;
@@ -143,7 +143,7 @@ pub(super) async fn confirm(State(site): State<Arc<Site>>) -> Answer<Changed<Con
 }
 
 /// The seller leaves its buyers at once, also while the ledger stands still.
-pub(super) async fn end(
+async fn end(
     State(site): State<Arc<Site>>,
     params: Result<Query<EndParams>, QueryRejection>,
 ) -> Answer<Changed<EndedSales>> {
@@ -167,7 +167,7 @@ pub(super) async fn end(
     Ok(Json(Changed { value, notes }))
 }
 
-pub(super) async fn payments(State(site): State<Arc<Site>>) -> Answer<BTreeMap<String, u32>> {
+async fn payments(State(site): State<Arc<Site>>) -> Answer<BTreeMap<String, u32>> {
     Ok(Json(site.client.internal().paid_units(&site.plan.folder.market())))
 }
 

@@ -51,7 +51,7 @@ const REVOCATION_TIME: Duration = Duration::from_secs(20);
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 #[serde(deny_unknown_fields)]
-pub(super) struct EndParams {
+struct EndParams {
     device: String,
     /// The name of a partner, a link or a guest, or the address of another receiver.
     with: Option<String>,
@@ -97,7 +97,7 @@ pub(super) fn routes() -> Routes {
 
 /// A further share of the same device with the same partner replaces the earlier one, and keeps the
 /// terms that it does not name. Other Grants on that device stay as they are.
-pub(super) async fn give(
+async fn give(
     State(site): State<Arc<Site>>,
     Extension(login): Extension<LoggedIn>,
     JsonBody(request): JsonBody<ShareRequest>,
@@ -213,7 +213,7 @@ fn opens_all_streams(grant: &Grant, device: &str) -> bool {
 }
 
 /// Staff gets only the received shares, which it needs to read them.
-pub(super) async fn list(
+async fn list(
     State(site): State<Arc<Site>>,
     Extension(login): Extension<LoggedIn>,
 ) -> Answer<Vec<ListedShare>> {
@@ -231,7 +231,7 @@ pub(super) async fn list(
     Ok(Json(shares))
 }
 
-pub(super) async fn end(
+async fn end(
     State(site): State<Arc<Site>>,
     params: Result<Query<EndParams>, QueryRejection>,
 ) -> Answer<Changed<EndedShares>> {
@@ -261,8 +261,7 @@ pub(super) async fn end(
     Ok(Json(end_all(&site, shares).await?))
 }
 
-/// Ends the suspension of all Grants after a restore. Returns the shares.
-pub(super) async fn confirm(
+async fn confirm(
     State(site): State<Arc<Site>>,
     login: Extension<LoggedIn>,
 ) -> Answer<Vec<ListedShare>> {

@@ -29,7 +29,7 @@ use crate::{
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 #[serde(deny_unknown_fields)]
-pub(super) struct ExportParams {
+struct ExportParams {
     /// Selects the first stamp from this time on. The default is the newest stamp.
     since: Option<u64>,
 }
@@ -87,11 +87,11 @@ pub(super) fn routes() -> Routes {
     }
 }
 
-pub(super) async fn show(State(site): State<Arc<Site>>) -> Json<StampStatus> {
+async fn show(State(site): State<Arc<Site>>) -> Json<StampStatus> {
     Json(site.stamps.status())
 }
 
-pub(super) async fn set_authority(
+async fn set_authority(
     State(site): State<Arc<Site>>,
     JsonBody(new): JsonBody<NewAuthority>,
 ) -> Answer<StampStatus> {
@@ -103,17 +103,17 @@ pub(super) async fn set_authority(
     Ok(Json(status))
 }
 
-pub(super) async fn remove_authority(State(site): State<Arc<Site>>) -> Answer<StampStatus> {
+async fn remove_authority(State(site): State<Arc<Site>>) -> Answer<StampStatus> {
     site.stamps.remove_authority()?;
     Ok(Json(site.stamps.status()))
 }
 
-pub(super) async fn stamp_now(State(site): State<Arc<Site>>) -> Answer<StampStatus> {
+async fn stamp_now(State(site): State<Arc<Site>>) -> Answer<StampStatus> {
     stamps::stamp_now(&site).await?;
     Ok(Json(site.stamps.status()))
 }
 
-pub(super) async fn export(
+async fn export(
     State(site): State<Arc<Site>>,
     params: Result<Query<ExportParams>, QueryRejection>,
 ) -> Answer<ExportedStamp> {
@@ -131,7 +131,7 @@ pub(super) async fn export(
     }))
 }
 
-pub(super) async fn list(
+async fn list(
     State(site): State<Arc<Site>>,
     search: Result<Query<StampSearch>, QueryRejection>,
 ) -> Result<Vec<u8>, Refusal> {

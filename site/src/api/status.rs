@@ -49,15 +49,15 @@ pub(super) fn routes() -> Routes {
     }
 }
 
-pub(super) async fn show(State(site): State<Arc<Site>>) -> Answer<SiteStatus> {
+async fn show(State(site): State<Arc<Site>>) -> Answer<SiteStatus> {
     Ok(Json(of(&site).await?))
 }
 
-pub(super) async fn show_ports(State(site): State<Arc<Site>>) -> Answer<NamedPorts> {
+async fn show_ports(State(site): State<Arc<Site>>) -> Answer<NamedPorts> {
     Ok(Json(named_ports(&site)?))
 }
 
-pub(super) async fn check_reach(State(site): State<Arc<Site>>) -> Answer<ReachReport> {
+async fn check_reach(State(site): State<Arc<Site>>) -> Answer<ReachReport> {
     Ok(Json(Box::pin(reach::check(&site)).await?))
 }
 

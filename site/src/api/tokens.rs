@@ -50,7 +50,7 @@ pub(super) fn routes() -> Routes {
     }
 }
 
-pub(super) async fn create(
+async fn create(
     State(site): State<Arc<Site>>,
     Extension(login): Extension<LoggedIn>,
     JsonBody(request): JsonBody<ListedToken>,
@@ -88,7 +88,7 @@ pub(super) async fn create(
     Ok(Json(IssuedToken { token: token.as_str().to_owned() }))
 }
 
-pub(super) async fn list(State(site): State<Arc<Site>>) -> Answer<Vec<ListedToken>> {
+async fn list(State(site): State<Arc<Site>>) -> Answer<Vec<ListedToken>> {
     Ok(Json(stored(&site)?))
 }
 
@@ -103,7 +103,7 @@ pub(crate) fn stored(site: &Site) -> Result<Vec<ListedToken>, Error> {
     Ok(tokens)
 }
 
-pub(super) async fn remove(State(site): State<Arc<Site>>, Path(name): Path<String>) -> Answer<()> {
+async fn remove(State(site): State<Arc<Site>>, Path(name): Path<String>) -> Answer<()> {
     if remove_file(&site, &name)? {
         site.access.update(|access| {
             access.forget_origins(CredentialKind::Reader, &name);
