@@ -25,10 +25,8 @@ use tokio::sync::watch;
 use weft_api::machine_time;
 use weft_node::NodeHandle;
 use weft_registry::TokenHash;
-use weft_sdk::{
-    Error, ErrorKind,
-    site::{api::SiteCard, credentials::LoginRole},
-};
+use weft_sdk::{Error, ErrorKind};
+use weft_site_api::{api::SiteCard, credentials::LoginRole};
 
 use self::{caller::LoggedIn, origins::Origin};
 use crate::{

@@ -10,13 +10,11 @@ use weft_api::machine_time;
 use weft_core::time::Time;
 use weft_gateway::hosted::TokenGroup;
 use weft_registry::{DeviceRecord, parse_address};
-use weft_sdk::{
-    Error, ErrorKind,
-    site::{
-        api::ListedShare,
-        credentials::{CredentialKind, EndedCredential, ListedCredential},
-        credits::HOOK_NAME,
-    },
+use weft_sdk::{Error, ErrorKind};
+use weft_site_api::{
+    api::ListedShare,
+    credentials::{CredentialKind, EndedCredential, ListedCredential},
+    credits::HOOK_NAME,
 };
 
 use crate::{

@@ -19,10 +19,8 @@ use weft_core::{
 use weft_keys::{Seed, genesis_file};
 use weft_node::{ChainMarker, Setting, copy};
 use weft_registry::{PrivateDevices, Registrar};
-use weft_sdk::{
-    Error,
-    site::code::{SiteCode, is_host},
-};
+use weft_sdk::Error;
+use weft_site_api::code::{SiteCode, is_host};
 
 use crate::{
     access::{AccessStore, plain},

@@ -6,7 +6,8 @@ use std::{
 };
 
 use tokio::{net::lookup_host, time::timeout};
-use weft_sdk::{Error, site::code::is_host};
+use weft_sdk::Error;
+use weft_site_api::code::is_host;
 
 use crate::sockets::has_ipv6;
 

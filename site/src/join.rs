@@ -18,14 +18,10 @@ use weft_core::{
 };
 use weft_keys::genesis_file;
 use weft_registry::TokenHash;
-use weft_sdk::{
-    Error,
-    account::address_of,
-    devices::private,
-    site::{
-        api::SiteCard,
-        code::{InvitingNetwork, SiteCode, is_host},
-    },
+use weft_sdk::{Error, account::address_of, devices::private};
+use weft_site_api::{
+    api::SiteCard,
+    code::{InvitingNetwork, SiteCode, is_host},
 };
 use weft_text::{format::url_host, labels::parse_name};
 

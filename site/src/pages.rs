@@ -8,13 +8,10 @@ use axum::{
     response::Redirect,
 };
 use weft_api::machine_time;
-use weft_sdk::{
-    Error,
-    site::{
-        api::{CodeRequest, IssuedCode},
-        credentials::{CredentialKind, LoginRole},
-        finder,
-    },
+use weft_sdk::{Error, site::finder};
+use weft_site_api::{
+    api::{CodeRequest, IssuedCode},
+    credentials::{CredentialKind, LoginRole},
 };
 use weft_text::format::url_host;
 

@@ -6,10 +6,8 @@ use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 use weft_api::{Authorities, GatewayClient, SiteRequest};
-use weft_sdk::{
-    Error,
-    site::{api::SitePorts, code::fingerprint},
-};
+use weft_sdk::Error;
+use weft_site_api::{api::SitePorts, code::fingerprint};
 
 use crate::{
     folder::Folder,

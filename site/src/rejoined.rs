@@ -1,6 +1,6 @@
 //! Rejoin of a site after a second history, for `weft status` and `weft doctor`.
 
-use weft_sdk::site::api::{AbandonedState, Rejoined};
+use weft_site_api::api::{AbandonedState, Rejoined};
 use weft_text::{format::date, labels::labelled};
 
 pub fn summary(rejoined: &Rejoined) -> String {

@@ -16,10 +16,8 @@ use weft_node::{
     Setting,
     config::{self, ByteSize, Readers},
 };
-use weft_sdk::{
-    Error,
-    site::{api::SitePorts, code::is_host},
-};
+use weft_sdk::Error;
+use weft_site_api::{api::SitePorts, code::is_host};
 
 use crate::{
     access::{

@@ -26,10 +26,10 @@ use weft_sdk::{
     Client, Error, ErrorKind, Notes, Settings,
     account::address_of,
     session::owner::{OwnerSigner, host},
-    site::{
-        LOGIN_PREFIX,
-        api::{SitePorts, SiteStatus},
-    },
+};
+use weft_site_api::{
+    LOGIN_PREFIX,
+    api::{SitePorts, SiteStatus},
 };
 use weft_trade::sell::BuyerRoutes;
 

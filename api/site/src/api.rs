@@ -2,18 +2,14 @@
 //!
 //! Times are in ms since the Unix epoch, amounts in base units, and bytes in hexadecimal.
 
-use std::collections::BTreeMap;
-
 use serde::{Deserialize, Serialize};
 use weft_api::{
     FixedPeer, StreamPattern,
     content::{Decoded, foreign},
 };
-use weft_registry::CommandDefinition;
-use weft_text::format::date;
+use weft_text::{ChangeResult, Error, ErrorKind, format::date};
 
-use super::credentials::{LoginRole, ROLE_CODE};
-use crate::{ChangeResult, Error, ErrorKind};
+use crate::credentials::{LoginRole, ROLE_CODE};
 
 /// A refusal: a problem document (RFC 9457) with the parts of an [`Error`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -534,24 +530,6 @@ pub struct NewLink {
     pub share: ListedShare,
     /// Has the secret in its fragment.
     pub url: String,
-}
-
-/// Answer of `GET /guest/share`.
-#[derive(Serialize, Deserialize)]
-pub struct GuestShare {
-    /// Name of the site.
-    pub site: String,
-    pub device: String,
-    /// The earliest reading that the link opens; 0 for all history.
-    pub since: u64,
-    pub until: Option<u64>,
-    pub shown_name: Option<String>,
-    /// Whether the link has a Grant for commands.
-    pub may_switch: bool,
-    /// The commands that the link may send now, each with only its values.
-    pub commands: BTreeMap<String, CommandDefinition>,
-    /// The time of the site.
-    pub now: u64,
 }
 
 /// Request of `POST /tokens`, and an entry of `GET /tokens`: a reader token without its secret.

@@ -2,22 +2,28 @@
 //!
 //! Invariant: a login crosses a network only inside of TLS, and only to the URL of its context.
 
-use std::{path::Path, thread, time::Duration};
+use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use serde::{Serialize, de::DeserializeOwned};
 use tokio::time::{sleep, timeout};
 use weft_api::{
     ClientError, GatewayClient, SiteAnswer, SiteRequest,
+    bill::Bill,
     content::signed::{MessageCopy, Route, SeenReadings},
 };
 use weft_core::{epoch::Trust, tx::NetworkId};
+use weft_text::{Error, ErrorKind, Notes};
 
-use super::{
+use crate::{
     api::{Changed, FeedLine, ListedPartner, MemberChange, SiteProblem, SiteReading},
     credentials::{LoginRole, Session},
 };
-use crate::{Bill, Error, ErrorKind, Notes, Settings, devices::registry::remote, files::contexts};
+
+/// The next step if a site does not answer, or has another authority than its login names.
+pub const UNREACHABLE_STEP: &str = "run `weft doctor` on its machine, with sudo for a service; \
+    after a new address or a renewal of its secrets, run `weft login` again, because a login needs \
+    the authority that it has saved";
 
 /// Limit of a request. A change waits up to a minute for each of its transactions.
 const REQUEST_TIME: Duration = Duration::from_secs(200);
@@ -38,7 +44,7 @@ pub struct SiteClient(GatewayClient);
 /// The new private readings of a site. Each one arrives once, also across lost connections.
 pub struct SiteFeed {
     /// For a follower of the ledger that runs beside this feed.
-    pub(crate) seen: SeenReadings,
+    pub seen: SeenReadings,
     site: SiteClient,
     stream: String,
     position: Option<String>,
@@ -50,32 +56,6 @@ pub struct SiteFeed {
 impl SiteClient {
     pub const fn new(client: GatewayClient) -> Self {
         Self(client)
-    }
-
-    /// The site of the context, unless `settings` select another node or gateway.
-    pub fn of(settings: &Settings) -> Option<Self> {
-        let context = contexts::active().ok()?;
-        let (url, token) = context.site()?;
-        let has_other_node = settings.nodes.as_deref().is_some_and(|nodes| nodes != url);
-        let has_other_gateway = settings.devices.as_deref().is_some_and(|it| it != Path::new(url));
-        if has_other_node || has_other_gateway {
-            return None;
-        }
-        let settings = Settings { ca_file: context.ca.clone(), ..Settings::default() };
-        Some(Self(remote::client(Path::new(url), &settings).ok()?.with_token(token)))
-    }
-
-    /// Makes a request of the context's site for code that cannot await, also inside of a runtime.
-    pub(crate) fn blocking<T: Send>(
-        call: impl AsyncFnOnce(&Self) -> Result<T, Error> + Send,
-    ) -> Result<T, Error> {
-        let run = || {
-            let site = Self::of(&Settings::default()).ok_or_else(super::finder::missing)?;
-            let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-            runtime.map_err(Error::failed)?.block_on(call(&site))
-        };
-        let ended = thread::scope(|scope| scope.spawn(run).join());
-        ended.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
     }
 
     pub fn url(&self) -> &str {
@@ -132,7 +112,7 @@ impl SiteClient {
     }
 
     /// Enables or disables a device as the console does. An operator cannot sign that change.
-    pub(crate) async fn switch_device(&self, name: &str, enabled: bool) -> Result<(), Error> {
+    pub async fn switch_device(&self, name: &str, enabled: bool) -> Result<(), Error> {
         let body = serde_json::json!({ "enabled": enabled }).to_string();
         self.call("PATCH", &["devices", name], &[], Some(body.into_bytes())).await
     }
@@ -169,7 +149,7 @@ impl SiteClient {
     }
 
     /// As [`Self::download`], for a request with a body.
-    pub(super) async fn post_for_stream(
+    pub(crate) async fn post_for_stream(
         &self,
         path: &[&str],
         body: &(impl Serialize + Sync),
@@ -200,7 +180,7 @@ impl SiteClient {
         Ok(feed)
     }
 
-    pub(super) async fn call<T: DeserializeOwned>(
+    pub(crate) async fn call<T: DeserializeOwned>(
         &self,
         method: &'static str,
         path: &[&str],
@@ -250,7 +230,7 @@ impl SiteClient {
     }
 
     /// The sales of the site in one month, or in all. `None` before its first sale.
-    pub(crate) async fn bill(&self, month: Option<&str>) -> Result<Option<Bill>, Error> {
+    pub async fn bill(&self, month: Option<&str>) -> Result<Option<Bill>, Error> {
         let query = month.map(|month| ("month", month.to_owned()));
         self.call("GET", &["bill"], query.as_slice(), None).await
     }
@@ -262,7 +242,7 @@ impl SiteClient {
     }
 
     /// The genesis of the site's network, as the committee that its owner trusts.
-    pub(crate) async fn trust(&self) -> Result<Trust, Error> {
+    pub async fn trust(&self) -> Result<Trust, Error> {
         let genesis = self.0.site_node().genesis().await;
         Ok(Trust::from(&genesis.map_err(|error| self.failure(error))?))
     }
@@ -271,7 +251,7 @@ impl SiteClient {
     pub fn failure(&self, error: ClientError) -> Error {
         let ClientError::Unreachable { reason, .. } = error else { return error.into() };
         let cause = format!("cannot reach the site at {}: {reason}", self.url());
-        Error::new(ErrorKind::Unreachable, cause).next(super::UNREACHABLE_STEP)
+        Error::new(ErrorKind::Unreachable, cause).next(UNREACHABLE_STEP)
     }
 
     fn not_a_site(&self, cause: impl std::fmt::Display) -> Error {

@@ -17,10 +17,9 @@ use weft_core::{
     address::NetworkKind,
     digest::{GenesisId, Hasher, NodeId},
 };
-use weft_text::format::url_host;
+use weft_text::{Error, ErrorKind, format::url_host};
 
-use super::SiteClient;
-use crate::{Error, ErrorKind};
+use crate::SiteClient;
 
 const TICKET: &str = "weft-ticket-";
 const LOGIN: &str = "weft-login-";

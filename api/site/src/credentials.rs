@@ -5,8 +5,6 @@ use std::{fmt, str::FromStr};
 use serde::{Deserialize, Serialize};
 use weft_api::content::foreign;
 
-use crate::DeviceToken;
-
 /// The code of an error whose login has too low a role.
 pub const ROLE_CODE: &str = "role";
 
@@ -93,6 +91,35 @@ pub struct EndedCredential {
     /// The new tokens of those devices. A client adds them, if it replaces the tokens.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub replaced: Vec<DeviceToken>,
+}
+
+/// A new device token. Nobody can show it again.
+#[derive(Clone, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct DeviceToken {
+    /// The name of the device, which is its user name in MQTT.
+    pub name: String,
+    /// The password for MQTT, HTTP and CoAP.
+    pub token: String,
+    /// The address of a claimed device.
+    pub address: Option<String>,
+    /// For a private device: the endpoint for its readers, as `ID@HOST:PORT`.
+    pub endpoint: Option<String>,
+}
+
+impl DeviceToken {
+    /// The token of a device without an address or an endpoint.
+    #[doc(hidden)]
+    pub fn new(name: &str, token: &str) -> Self {
+        Self { name: name.to_owned(), token: token.to_owned(), address: None, endpoint: None }
+    }
+}
+
+/// Omits the token.
+impl fmt::Debug for DeviceToken {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("DeviceToken").field("name", &self.name).finish_non_exhaustive()
+    }
 }
 
 impl LoginRole {

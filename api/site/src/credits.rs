@@ -1,6 +1,7 @@
 //! JSON types of the routes below `/site/v1/credits`, and of the payment hook.
 
 use serde::{Deserialize, Serialize};
+use weft_text::Error;
 
 /// The name of the hook's token among the credentials.
 pub const HOOK_NAME: &str = "top-up";
@@ -88,19 +89,17 @@ pub struct HookChange {
 }
 
 impl NewCredit {
-    pub(crate) fn new(id: &str, to: &str, amount: u64) -> Self {
+    pub fn new(id: &str, to: &str, amount: u64) -> Self {
         let amount = GivenAmount::Number(amount);
         Self { id: id.to_owned(), to: to.to_owned(), amount, dry_run: false }
     }
 }
 
 impl GivenAmount {
-    pub fn parse(&self) -> Result<u64, crate::Error> {
+    pub fn parse(&self) -> Result<u64, Error> {
         match self {
             Self::Number(amount) => Ok(*amount),
-            Self::Digits(text) => {
-                text.parse().map_err(|it| crate::Error::usage(it).during("amount"))
-            }
+            Self::Digits(text) => text.parse().map_err(|it| Error::usage(it).during("amount")),
         }
     }
 }
@@ -110,7 +109,7 @@ impl ListedCredit {
         self.state == CreditState::Waiting
     }
 
-    pub(crate) fn is_missing(&self) -> bool {
+    pub fn is_missing(&self) -> bool {
         self.state == CreditState::Missing
     }
 

@@ -3,9 +3,9 @@
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
+use weft_text::Error;
 
-use super::{SiteClient, api::SiteProblem};
-use crate::Error;
+use crate::{SiteClient, api::SiteProblem};
 
 /// Maximum length of a piece of an upload, in bytes.
 pub const PIECE_BYTES_MAX: usize = 256 << 10;

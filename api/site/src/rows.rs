@@ -7,12 +7,12 @@ use std::{collections::BTreeMap, time::Duration, vec};
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 use weft_api::{BodyPosition, FinalReading, SiteAnswer, content::Decoded};
+use weft_text::{Error, ErrorKind};
 
-use super::{
+use crate::{
     SiteClient,
     api::{ReadingsRequest, SiteProblem},
 };
-use crate::{Error, ErrorKind};
 
 /// Silence after which an answer counts as lost. A site sends a line for each part that it loads.
 const SILENCE_MAX: Duration = Duration::from_secs(200);
@@ -92,10 +92,10 @@ pub struct SiteRow {
 }
 
 /// An answer that is read line by line.
-pub(crate) struct RowsAnswer {
-    pub(crate) head: RowsHead,
+pub struct RowsAnswer {
+    pub head: RowsHead,
     /// Known after the last row.
-    pub(crate) pruned_before: Option<u64>,
+    pub pruned_before: Option<u64>,
     page: vec::IntoIter<SiteRow>,
     /// `None` after the last line.
     lines: Option<Lines>,
@@ -152,7 +152,7 @@ pub fn order_by_ledger(rows: &mut Vec<SiteRow>) {
 }
 
 impl RowsAnswer {
-    pub(crate) async fn open(site: &SiteClient, request: &RowsRequest) -> Result<Self, Error> {
+    pub async fn open(site: &SiteClient, request: &RowsRequest) -> Result<Self, Error> {
         let answer = site.post_for_stream(&["readings", "rows"], request).await?;
         let mut lines = Lines { answer, buffer: Vec::new(), searched: 0 };
         let RowsLine::Head(head) = lines.next().await? else { return Err(incomplete()) };
@@ -160,7 +160,7 @@ impl RowsAnswer {
     }
 
     /// Returns the next row by time; `None` after the last one.
-    pub(crate) async fn next(&mut self) -> Result<Option<SiteRow>, Error> {
+    pub async fn next(&mut self) -> Result<Option<SiteRow>, Error> {
         loop {
             if let Some(row) = self.page.next() {
                 return Ok(Some(row));

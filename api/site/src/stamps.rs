@@ -1,6 +1,5 @@
 //! Time stamps of a site: the JSON types of their routes (docs/spec/stamps.md).
 
-use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 use weft_api::content::foreign;
 use weft_core::codec::Decode as _;
@@ -8,10 +7,9 @@ use weft_report::{
     stamp_list::{Stamp, StampList},
     text::counted,
 };
-use weft_text::format::date;
+use weft_text::{Error, format::date};
 
-use super::SiteClient;
-use crate::{Error, counts::StampSource};
+use crate::SiteClient;
 
 /// Answer of `GET /stamps`, and of each change.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -87,24 +85,16 @@ impl StampSearch {
 }
 
 impl SiteClient {
-    pub(crate) async fn export_stamp(&self, since: Option<u64>) -> Result<ExportedStamp, Error> {
-        let query = Vec::from_iter(since.map(|since| ("since", since.to_string())));
-        self.call("GET", &["stamps", "token"], &query, None).await
-    }
-}
-
-impl StampSource for SiteClient {
-    fn search(&self, search: StampSearch) -> BoxFuture<'_, Result<StampList, Error>> {
+    /// The stamps of a count that a report can need.
+    pub async fn stamps(&self, search: StampSearch) -> Result<StampList, Error> {
         let query = [
             ("count", search.count),
             ("since", search.since.to_string()),
             ("until", search.until.to_string()),
             ("committed", search.committed.to_string()),
         ];
-        Box::pin(async move {
-            let answer = self.download(&["stamps", "list"], &query).await?;
-            let bytes = answer.bytes().await.map_err(|error| self.failure(error))?;
-            StampList::from_bytes(&bytes).map_err(Error::failed)
-        })
+        let answer = self.download(&["stamps", "list"], &query).await?;
+        let bytes = answer.bytes().await.map_err(|error| self.failure(error))?;
+        StampList::from_bytes(&bytes).map_err(Error::failed)
     }
 }

@@ -3,7 +3,8 @@
 use clap::ValueEnum;
 use encoding_rs::Encoding;
 use jiff::{Timestamp, tz::TimeZone};
-use weft_sdk::{Error, site::imports::ImportSettings};
+use weft_sdk::Error;
+use weft_site_api::imports::ImportSettings;
 use weft_text::{
     argument::parse_optional,
     timestamp::{TimeFormat, parse_zone},

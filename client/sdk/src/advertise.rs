@@ -17,16 +17,13 @@ use tokio::net::lookup_host;
 use weft_api::{DEFAULT_NODES, FixedPeer, NodeClient};
 use weft_core::{address::NetworkKind, market::terms::REACH_MAX, message::PeerAddress};
 use weft_readings::SellerEndpoint;
+use weft_site_api::api::SiteStatus;
 use weft_text::{
     argument::{ADVERTISE, LISTEN},
     format::quote,
 };
 
-use crate::{
-    Error, Notes,
-    files::contexts,
-    site::{SiteClient, api::SiteStatus},
-};
+use crate::{Error, Notes, files::contexts, site::finder};
 
 /// Variable with the advertised host. It wins over the context.
 pub const VARIABLE: &str = "WEFT_ADVERTISE";
@@ -72,7 +69,7 @@ fn local_site() -> Option<&'static str> {
 /// The host of the site on this machine, if `url` is that site. Blocks for one request.
 pub(crate) fn site_host(url: &str) -> Option<&'static str> {
     static HOST: LazyLock<Option<String>> = LazyLock::new(|| {
-        let status = SiteClient::blocking(async |site| site.get::<SiteStatus>(&["status"]).await);
+        let status = finder::ask_site(async |site| site.get::<SiteStatus>(&["status"]).await);
         status.ok()?.hosts.into_iter().next()
     });
     if local_site() == Some(url) { HOST.as_deref() } else { None }

@@ -16,6 +16,7 @@ use weft_api::{
     },
 };
 use weft_core::{address::Address, codec::Decode as _, keys::Sign};
+use weft_site_api::{SiteClient, api::HexBytes};
 
 use crate::{
     Error, ErrorKind, Notes, Settings,
@@ -23,7 +24,6 @@ use crate::{
         names::is_url,
         registry::{remote, running},
     },
-    site::{SiteClient, api::HexBytes},
 };
 
 /// Timeout of a request, in addition to the expiry of its command.

@@ -139,6 +139,7 @@ pub use weft_core::{
 };
 pub use weft_readings::private::Share;
 pub use weft_registry::{InputSettings, Quota, RetainMode, TopicPattern, TopicRule};
+pub use weft_site_api::credentials::DeviceToken;
 pub use weft_text::{ChangeResult, Error, ErrorKind, Note, Notes, measurement::Measurement};
 pub use weft_trade::{
     buy::{Budget, PeriodPrice, SubscribeOptions, Subscription},
@@ -163,7 +164,7 @@ pub use self::{
         FollowOptions, FollowedReading, Follower, NewGrant, Readings, Settings, Transfer,
     },
     counts::{CountOptions, Period, RangeCheck, RangeReading, VerifiedRange, verify_range},
-    devices::manage::{DeviceToken, ListedDevice, NamedDevice, NewDevice},
+    devices::manage::{ListedDevice, NamedDevice, NewDevice},
     grants::{GivenGrant, SharedStreams},
     market::{
         sale::{Sale, SaleEvent, SaleSummary},

@@ -7,13 +7,10 @@ use weft_api::{
 };
 use weft_core::address::NetworkKind;
 use weft_readings::signatures::sensor_text;
+use weft_site_api::{SiteClient, api::ListedShare};
 use weft_text::argument::SENSOR_SIGNATURE;
 
-use crate::{
-    Error,
-    devices::names::resolve_offline,
-    site::{SiteClient, api::ListedShare},
-};
+use crate::{Error, devices::names::resolve_offline};
 
 /// The demands with which a site has accepted shares. They also hold for the queries of its users,
 /// which read from the owner's gateway.

@@ -4,7 +4,8 @@
 //! the devices that it has added.
 
 use serde::{Deserialize, Serialize};
-use weft_registry::{DeviceName, InputSettings, Quota, Token};
+
+use crate::{DeviceName, InputSettings, Quota, Token};
 
 /// Maximum devices of one request.
 pub const DEVICES_MAX: usize = 500;
@@ -13,20 +14,29 @@ pub const DEVICES_MAX: usize = 500;
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct DeviceList {
+    /// The devices, in the order of their addition.
     pub devices: Vec<ListItem>,
+    /// Whether anybody can read their readings.
     pub public: bool,
+    /// Whether their readings are batched.
     pub batch: bool,
+    /// The daily quota of each one.
     pub quota: Quota,
+    /// How the gateway reads their messages.
     pub input: InputSettings,
     /// The unclaimed devices of other requests, for which limits and balance must suffice too.
     pub further: usize,
 }
 
+/// A device of a list.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ListItem {
+    /// The name of the device.
     pub name: DeviceName,
+    /// The token that the caller has chosen.
     pub token: Token,
+    /// The name that the console shows.
     #[serde(default)]
     pub shown_name: Option<String>,
 }
@@ -38,6 +48,7 @@ pub struct ListCheck {
     pub new: usize,
     /// The new devices without a claim, for [`DeviceList::further`].
     pub unclaimed: usize,
+    /// The devices that the site cannot add.
     pub problems: Vec<ItemProblem>,
     /// The amount that the new and the further devices would lock, in base units.
     pub bonds: String,
@@ -48,7 +59,9 @@ pub struct ListCheck {
 /// The reason why a device cannot be added, with the next step.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct ItemProblem {
+    /// The name of the device.
     pub name: DeviceName,
+    /// The cause and the next step.
     pub cause: String,
 }
 

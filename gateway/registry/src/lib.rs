@@ -6,6 +6,7 @@ mod change;
 mod claims;
 mod commands;
 mod device;
+pub mod device_lists;
 mod inputs;
 mod operator;
 mod owner;

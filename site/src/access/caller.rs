@@ -9,13 +9,15 @@ use serde_json::{Map, Value, json};
 use weft_node::TokenReach;
 use weft_registry::{DeviceName, DeviceRecord, TokenHash};
 use weft_routes::Principal;
-use weft_sdk::site::credentials::{LoginRole, ROLE_CODE};
 use weft_sdk::{Error, ErrorKind, NewDevice};
+use weft_site_api::credentials::{LoginRole, ROLE_CODE};
 
 use super::table::Row;
-use crate::api::devices::load_files;
-use crate::counter::{BOND_IN_DUST, FIRST_STREAMS};
-use crate::site::Site;
+use crate::{
+    api::devices::load_files,
+    counter::{BOND_IN_DUST, FIRST_STREAMS},
+    site::Site,
+};
 
 /// The members of `PATCH /admin/devices/NAME` that an operator may send. Any other one is refused.
 const OPERATOR_MEMBERS: [&str; 7] =

@@ -8,7 +8,8 @@ use std::collections::BTreeMap;
 
 use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
-use weft_sdk::{Error, site::credentials::CredentialKind};
+use weft_sdk::Error;
+use weft_site_api::credentials::CredentialKind;
 
 use crate::{
     folder::Folder,

@@ -12,7 +12,8 @@ use axum::http::{
     uri::Authority,
 };
 use ipnet::IpNet;
-use weft_sdk::{Error, site::code::is_host};
+use weft_sdk::Error;
+use weft_site_api::code::is_host;
 
 /// The key of the setting.
 pub(crate) const SETTING: &str = "access.local";

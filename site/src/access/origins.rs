@@ -5,7 +5,8 @@
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
-use weft_sdk::{Error, site::credentials::CredentialKind};
+use weft_sdk::Error;
+use weft_site_api::credentials::CredentialKind;
 
 use super::{Access, Login, caller::LoggedIn};
 use crate::api::no_login;
@@ -166,7 +167,7 @@ mod tests {
 
     use proptest::prelude::*;
     use weft_registry::TokenHash;
-    use weft_sdk::site::credentials::LoginRole;
+    use weft_site_api::credentials::LoginRole;
 
     use super::*;
     use crate::access::OpenCode;

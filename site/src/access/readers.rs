@@ -10,7 +10,7 @@ use weft_api::machine_time;
 use weft_core::address::Address;
 use weft_gateway::hosted::{AccessRules, ReaderRequest, TokenGroup};
 use weft_registry::TokenHash;
-use weft_sdk::site::credentials::CredentialKind;
+use weft_site_api::credentials::CredentialKind;
 
 use super::{caller::LoggedIn, table};
 use crate::site::Site;

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, fs};
 use axum::http::Method;
 use weft_node::TokenReach;
 use weft_routes::Principal;
-use weft_sdk::site::credentials::LoginRole;
+use weft_site_api::credentials::LoginRole;
 
 use super::{
     caller::{Admission, Caller},

@@ -17,7 +17,8 @@ use tokio::{
 };
 use weft_gateway::{device::DeviceProblem, hosted::next_tick};
 use weft_registry::{DeviceFiles, DeviceName, DeviceRecord};
-use weft_sdk::{Error, SeriesSelector, site::sales::device_of};
+use weft_sdk::{Error, SeriesSelector};
+use weft_site_api::sales::device_of;
 use weft_watch::{Quiet, Sensor};
 
 use super::{awaited::Expected, definition::Definition};

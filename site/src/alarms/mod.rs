@@ -39,17 +39,19 @@ use futures_util::future::join_all;
 use serde_json::{Value, json};
 use weft_api::machine_time;
 use weft_registry::DeviceRecord;
-use weft_sdk::{Error, ErrorKind, site::credentials::LoginRole};
+use weft_sdk::{Error, ErrorKind};
+use weft_site_api::credentials::LoginRole;
 use weft_text::format::exact_span;
 use weft_watch::{Event, Finding, Report, Sensor};
 
-use self::outbox::Notification;
-use self::state::State;
-use crate::api::readings::parse_filter;
-use crate::journal::{self, Entry, Fact, Facts, JournalQuery, ListedEntry, digest, of_stream};
-use crate::readings::follow::Positions;
-use crate::site::Site;
-use crate::values::{Descriptions, words::NamedStates};
+use self::{outbox::Notification, state::State};
+use crate::{
+    api::readings::parse_filter,
+    journal::{self, Entry, Fact, Facts, JournalQuery, ListedEntry, digest, of_stream},
+    readings::follow::Positions,
+    site::Site,
+    values::{Descriptions, words::NamedStates},
+};
 use rule::Rule;
 
 pub use self::{

@@ -12,7 +12,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use tokio::time::timeout;
 use weft_api::webhook::FailedAttempt;
-use weft_sdk::{Error, ErrorKind, site::credentials::LoginRole};
+use weft_sdk::{Error, ErrorKind};
+use weft_site_api::credentials::LoginRole;
 use weft_text::labels::parse_name;
 use weft_watch::{Event, Finding, Report};
 

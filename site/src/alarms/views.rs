@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 
 use serde::Serialize;
 use weft_api::StreamOrigin;
-use weft_sdk::{Tags, site::sales::device_of};
+use weft_sdk::Tags;
+use weft_site_api::sales::device_of;
 use weft_watch::{AlarmCause, OpenAlarm, Rules, Sensor};
 
 use super::definition::{ListedAlarm, ListedRule};

@@ -9,7 +9,8 @@ use axum::{
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use weft_routes::routes;
-use weft_sdk::{Error, site::credentials::CredentialKind};
+use weft_sdk::Error;
+use weft_site_api::credentials::CredentialKind;
 use weft_watch::{Sensor, incidents::Acknowledgement};
 
 use super::{Answer, JsonBody, Routes};

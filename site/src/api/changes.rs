@@ -18,13 +18,14 @@ use weft_sdk::{
     account::Account,
     confirm_unpaid, once,
     session::{
-        journal::Record,
-        owner::{
-            Delivered, Delivery, Order, OwnerSigner, Reservation, Reserved, Signed, UNCONFIRMED,
-        },
+        owner::{OwnerSigner, UNCONFIRMED},
         payment::Payment,
     },
-    site::{credentials::CredentialKind, credits::GivenAmount},
+};
+use weft_site_api::{
+    changes::{Delivered, Delivery, Order, Record, Reservation, Reserved, Signed},
+    credentials::CredentialKind,
+    credits::GivenAmount,
 };
 
 use super::{Answer, JsonBody, Routes};

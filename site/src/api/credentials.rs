@@ -7,10 +7,8 @@ use axum::{
     extract::{Path, State},
 };
 use weft_routes::routes;
-use weft_sdk::{
-    Error,
-    site::credentials::{EndedCredential, ListedCredential, Session},
-};
+use weft_sdk::Error;
+use weft_site_api::credentials::{EndedCredential, ListedCredential, Session};
 
 use super::{Answer, Routes};
 use crate::{

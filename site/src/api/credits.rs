@@ -10,14 +10,11 @@ use axum::{
 use weft_api::machine_time;
 use weft_registry::TokenHash;
 use weft_routes::routes;
-use weft_sdk::{
-    Error,
-    site::{
-        credentials::CredentialKind,
-        credits::{
-            CreditDecision, CreditState, CreditStatus, HOOK_NAME, HookChange, ListedCredit,
-            NewCredit,
-        },
+use weft_sdk::Error;
+use weft_site_api::{
+    credentials::CredentialKind,
+    credits::{
+        CreditDecision, CreditState, CreditStatus, HOOK_NAME, HookChange, ListedCredit, NewCredit,
     },
 };
 

@@ -12,8 +12,8 @@ use weft_registry::parse_address;
 use weft_sdk::{
     Error, ErrorKind,
     agreements::rules::{role_in, template_of},
-    site::api::Departure,
 };
+use weft_site_api::api::Departure;
 use weft_text::{format::grouped, ids::short};
 
 use crate::{

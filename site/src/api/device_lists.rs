@@ -15,18 +15,15 @@ use weft_api::{machine_time, names::PublishedName};
 use weft_core::{device::AccountRef, market::terms::offer_bond, units::Amount};
 use weft_registry::{
     Claim, DeviceFiles, DeviceName, NamedEntry, NewEntry, PrivateDevices, Registry, add_entries,
-    check_shown_name, parse_address,
+    check_shown_name,
+    device_lists::{DEVICES_MAX, DeviceList, ItemProblem, ListCheck, ListItem, ListProgress},
+    parse_address,
 };
 use weft_routes::routes;
-use weft_sdk::{
-    Error, ErrorKind,
-    devices::manage::claim_id,
-    session::owner::OwnerSigner as _,
-    site::{
-        credentials::{CredentialKind, LoginRole},
-        device_lists::{DEVICES_MAX, DeviceList, ItemProblem, ListCheck, ListItem, ListProgress},
-        rights::DeviceRights,
-    },
+use weft_sdk::{Error, ErrorKind, devices::manage::claim_id, session::owner::OwnerSigner as _};
+use weft_site_api::{
+    credentials::{CredentialKind, LoginRole},
+    rights::DeviceRights,
 };
 use weft_text::format::grouped;
 

@@ -17,8 +17,10 @@ use weft_routes::routes;
 use weft_sdk::{
     Command, CommandReport, CountOptions, DeviceToken, DisableReason, Error, ErrorKind,
     ListedDevice, NewDevice, StreamCount,
-    site::credentials::LoginRole,
-    site::{api::CountRequest, credentials::CredentialKind},
+};
+use weft_site_api::{
+    api::CountRequest,
+    credentials::{CredentialKind, LoginRole},
 };
 
 use super::{Answer, JsonBody, Routes};

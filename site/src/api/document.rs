@@ -9,7 +9,7 @@ use utoipa::openapi::{
     security::{HttpAuthScheme, HttpBuilder, SecurityScheme},
 };
 use weft_routes::{Audience, Principal, document};
-use weft_sdk::site::api::SiteProblem;
+use weft_site_api::api::SiteProblem;
 
 const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/src/api/openapi.json");
 

@@ -23,7 +23,8 @@ use weft_api::{
     time_text::{self, TimeZone},
 };
 use weft_core::time::Time;
-use weft_sdk::{Error, site::rows::SiteRow};
+use weft_sdk::Error;
+use weft_site_api::rows::SiteRow;
 
 use crate::readings::Rows;
 

@@ -26,8 +26,8 @@ use weft_sdk::{
     Command, CommandReport, Error, ErrorKind,
     commands::require_success,
     grants::{start_of, streams_of},
-    site::{api::GuestShare, credentials::CredentialKind},
 };
+use weft_site_api::credentials::CredentialKind;
 
 use super::{
     Answer, JsonBody, Refusal, Routes, devices::find_record, overview::SENSOR_STREAMS_MAX,
@@ -49,6 +49,25 @@ use crate::{
 
 /// The time in which a relay reports its new state.
 const REPLY_TIME: Duration = Duration::from_secs(1);
+
+/// Answer of `GET /guest/share`.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub(super) struct GuestShare {
+    /// Name of the site.
+    site: String,
+    device: String,
+    /// The earliest reading that the link opens; 0 for all history.
+    since: u64,
+    until: Option<u64>,
+    shown_name: Option<String>,
+    /// Whether the link has a Grant for commands.
+    may_switch: bool,
+    /// The commands that the link may send now, each with only its values.
+    commands: BTreeMap<String, CommandDefinition>,
+    /// The time of the site.
+    now: u64,
+}
 
 #[derive(Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]

@@ -18,8 +18,9 @@ use weft_api::{
 };
 use weft_core::time::Time;
 use weft_routes::routes;
-use weft_sdk::{Error, site::credentials::LoginRole};
+use weft_sdk::Error;
 use weft_series::Intervals;
+use weft_site_api::credentials::LoginRole;
 
 use super::{Answer, JsonBody, Refusal, Routes, download::csv_bytes};
 use crate::{

@@ -8,16 +8,24 @@ use axum::{
 };
 use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
 use weft_api::commands::{CommandQuery, CommandRequest};
-use weft_core::{codec::Encode as _, digest::BodyId, keys::Sign as _};
+use weft_core::{
+    address::Address,
+    codec::Encode as _,
+    digest::{BodyId, KeyId},
+    keys::Sign,
+    tx::StreamName,
+};
 use weft_keys::{Key, genesis_file};
 use weft_routes::routes;
-use weft_sdk::{
-    Error, ErrorKind,
-    site::{
-        api::{HexBytes, SiteKey, SiteProblem},
-        credentials::LoginRole,
-        reader::ReaderOrder,
-    },
+use weft_sdk::{Error, ErrorKind};
+use weft_sealed::{
+    access::{ChunkQuery, Query, Request},
+    frame::Exporter,
+};
+use weft_site_api::{
+    api::{HexBytes, SiteKey, SiteProblem},
+    credentials::LoginRole,
+    reader::ReaderOrder,
 };
 
 use super::{Answer, JsonBody, Routes};
@@ -110,9 +118,33 @@ async fn sign_reader(
     Extension(login): Extension<LoggedIn>,
     JsonBody(order): JsonBody<ReaderOrder>,
 ) -> Answer<HexBytes> {
-    let (signed, signature) = order.sign(&open(&site, "owner")?)?;
+    let (signed, signature) = sign_order(&order, &open(&site, "owner")?)?;
     site.signatures.add(&signature, &login);
     Ok(Json(signed))
+}
+
+/// Returns the signed request, and its signature alone.
+fn sign_order(order: &ReaderOrder, key: &dyn Sign) -> Result<(HexBytes, Vec<u8>), Error> {
+    let exporter = HEXLOWER.decode(order.exporter.as_bytes()).map_err(Error::usage)?;
+    let exporter = Exporter::try_from(exporter.as_slice()).map_err(Error::usage)?;
+    let query = ChunkQuery {
+        grant: order.grant.as_deref().map(str::parse).transpose().map_err(Error::usage)?,
+        stream: StreamName::parse(&order.stream).map_err(Error::usage)?,
+        next: order.next,
+        follow: order.follow,
+    };
+    let request = Request {
+        account: key.signs_for(),
+        device: Address::of(order.device.parse::<KeyId>().map_err(Error::usage)?),
+        query: match (order.signatures, order.erasures) {
+            (true, _) => Query::Signed(query),
+            (false, true) => Query::Readings(query),
+            (false, false) => Query::Chunks(query),
+        },
+    };
+    let signed = request.sign(key, &exporter)?;
+    let bytes = HEXLOWER.encode(&signed.to_bytes());
+    Ok((HexBytes { bytes }, signed.signature.as_bytes().to_vec()))
 }
 
 fn require_signing(site: &Site, name: &str) -> Result<(), Error> {

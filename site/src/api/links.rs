@@ -7,12 +7,10 @@ use std::sync::Arc;
 use axum::{Extension, Json, extract::State};
 use weft_api::machine_time;
 use weft_routes::routes;
-use weft_sdk::{
-    Error,
-    site::{
-        api::{LinkRequest, ListedShare, NewLink},
-        credentials::CredentialKind,
-    },
+use weft_sdk::Error;
+use weft_site_api::{
+    api::{LinkRequest, ListedShare, NewLink},
+    credentials::CredentialKind,
 };
 
 use super::{

@@ -11,14 +11,12 @@ use serde::Deserialize;
 use weft_api::machine_time;
 use weft_registry::TokenHash;
 use weft_routes::routes;
-use weft_sdk::{
-    Error,
-    site::{
-        LOGIN_PREFIX,
-        api::{CodeRequest, IssuedCode, ListedLogin, LoginRequest, NewLogin},
-        code::{InvitingNetwork, SiteCode, fingerprint},
-        credentials::{CredentialKind, EndedCredential, LoginRole},
-    },
+use weft_sdk::Error;
+use weft_site_api::{
+    LOGIN_PREFIX,
+    api::{CodeRequest, IssuedCode, ListedLogin, LoginRequest, NewLogin},
+    code::{InvitingNetwork, SiteCode, fingerprint},
+    credentials::{CredentialKind, EndedCredential, LoginRole},
 };
 use weft_text::labels::parse_name;
 

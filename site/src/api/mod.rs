@@ -1,4 +1,4 @@
-//! HTTP API of a site, below `/site/v1`. `weft_sdk::site::api` has its JSON types.
+//! HTTP API of a site, below `/site/v1`. `weft_site_api::api` has its JSON types.
 //!
 //! Invariant: [`all_routes`] is the only source of the router, of these routes in the
 //! [table of access](crate::access::table), and of the OpenAPI document.
@@ -59,7 +59,8 @@ use axum::{
 };
 use serde::de::DeserializeOwned;
 use weft_routes::{Audience, Route, audiences::HEALTH, routes};
-use weft_sdk::{Error, ErrorKind, site::api::SiteProblem};
+use weft_sdk::{Error, ErrorKind};
+use weft_site_api::api::SiteProblem;
 
 use crate::{
     journal::{Effect, attend},

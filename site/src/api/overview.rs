@@ -17,10 +17,8 @@ use weft_api::machine_time;
 use weft_gateway::shared::SharedDevice;
 use weft_registry::{CommandDefinition, CommandName, DeviceRecord};
 use weft_routes::routes;
-use weft_sdk::{
-    Error, ErrorKind, Tags,
-    site::api::{CopyState, CopyStatus},
-};
+use weft_sdk::{Error, ErrorKind, Tags};
+use weft_site_api::api::{CopyState, CopyStatus};
 
 use super::{Answer, Routes, devices::find_record, readings::parse_filter};
 use crate::{

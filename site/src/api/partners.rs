@@ -12,16 +12,14 @@ use serde::Deserialize;
 use weft_api::machine_time;
 use weft_registry::{DeviceFiles, TokenHash, parse_address};
 use weft_routes::routes;
-use weft_sdk::{
-    Error, ErrorKind,
-    site::{
-        api::{
-            Changed, CodeRequest, Departure, EndedShares, IssuedCode, ListedPartner, MemberChange,
-            SiteCard,
-        },
-        code::InvitingNetwork,
-        credentials::CredentialKind,
+use weft_sdk::{Error, ErrorKind};
+use weft_site_api::{
+    api::{
+        Changed, CodeRequest, Departure, EndedShares, IssuedCode, ListedPartner, MemberChange,
+        SiteCard,
     },
+    code::InvitingNetwork,
+    credentials::CredentialKind,
 };
 use weft_text::labels::parse_name;
 

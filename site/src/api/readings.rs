@@ -23,15 +23,13 @@ use weft_gateway::{
 };
 use weft_registry::DeviceName;
 use weft_routes::routes;
-use weft_sdk::{
-    Error, ErrorKind, SeriesPage,
-    site::{
-        api::{
-            FeedLine, LiveStream, ReadingsPage, ReadingsRequest, SignedMessage, SiteProblem,
-            SiteReading,
-        },
-        rows::{RowsHead, RowsLine, RowsRequest, order_by_ledger},
+use weft_sdk::{Error, ErrorKind, SeriesPage};
+use weft_site_api::{
+    api::{
+        FeedLine, LiveStream, ReadingsPage, ReadingsRequest, SignedMessage, SiteProblem,
+        SiteReading,
     },
+    rows::{RowsHead, RowsLine, RowsRequest, order_by_ledger},
 };
 
 use super::{Answer, JsonBody, Refusal, Routes};

@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use axum::{Json, extract::State};
 use weft_routes::routes;
-use weft_sdk::{Error, site::api::CopyChoice};
+use weft_sdk::Error;
+use weft_site_api::api::CopyChoice;
 
 use super::{Answer, JsonBody, Routes};
 use crate::{

@@ -9,7 +9,7 @@ use axum::{
 use serde::Serialize;
 use weft_registry::ErasedSpan;
 use weft_routes::routes;
-use weft_sdk::site::reports::{LostProof, ReportContext, ReportSubject};
+use weft_site_api::reports::{LostProof, ReportContext, ReportSubject};
 
 use super::{Answer, JsonBody, Routes};
 use crate::{

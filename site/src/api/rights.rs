@@ -18,10 +18,10 @@ use weft_sdk::{
     Error,
     devices::{PAGE, for_each},
     grants::is_share,
-    site::{
-        rights::{DeviceRights, ListedRight, RightKind},
-        sales::device_of,
-    },
+};
+use weft_site_api::{
+    rights::{DeviceRights, ListedRight, RightKind},
+    sales::device_of,
 };
 use weft_text::{format::exact_span, ids::short};
 

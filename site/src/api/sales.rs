@@ -12,10 +12,10 @@ use weft_routes::routes;
 use weft_sdk::{
     DetailedOffer, Error, ErrorKind, SellOptions,
     devices::{PAGE, for_each},
-    site::{
-        api::Changed,
-        sales::{ConfirmedSales, EndedSales, ListedSale, SaleTerms},
-    },
+};
+use weft_site_api::{
+    api::Changed,
+    sales::{ConfirmedSales, EndedSales, ListedSale, SaleTerms},
 };
 use weft_text::{ids::short, parse::wildcard_filter};
 

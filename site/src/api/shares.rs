@@ -21,10 +21,10 @@ use weft_sdk::{
     Error, ErrorKind,
     devices::{PAGE, for_each},
     grants::{is_share, start_of, streams_of},
-    site::{
-        api::{Changed, EndedShares, ListedShare, ShareRequest},
-        credentials::CredentialKind,
-    },
+};
+use weft_site_api::{
+    api::{Changed, EndedShares, ListedShare, ShareRequest},
+    credentials::CredentialKind,
 };
 
 use super::{

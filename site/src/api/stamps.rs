@@ -11,11 +11,8 @@ use serde::Deserialize;
 use tokio::task::spawn_blocking;
 use weft_core::codec::Encode as _;
 use weft_routes::routes;
-use weft_sdk::{
-    Error, ErrorKind,
-    counts::StampSource as _,
-    site::stamps::{ExportedStamp, NewAuthority, StampSearch, StampStatus},
-};
+use weft_sdk::{Error, ErrorKind, counts::StampSource as _};
+use weft_site_api::stamps::{ExportedStamp, NewAuthority, StampSearch, StampStatus};
 
 use super::{Answer, JsonBody, Refusal, Routes};
 use crate::{

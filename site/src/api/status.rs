@@ -6,10 +6,8 @@ use axum::{Json, extract::State};
 use weft_api::machine_time;
 use weft_durable::DiskSpace;
 use weft_routes::routes;
-use weft_sdk::{
-    Error,
-    site::api::{NamedPorts, SitePorts, SiteStatus},
-};
+use weft_sdk::Error;
+use weft_site_api::api::{NamedPorts, SitePorts, SiteStatus};
 use weft_text::format::date;
 
 use super::{Answer, Routes};

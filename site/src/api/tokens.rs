@@ -9,13 +9,11 @@ use axum::{
 use weft_api::machine_time;
 use weft_node::tokens::{ReaderToken, Scope, TokenFileError, TokenName, TokenStore};
 use weft_routes::routes;
-use weft_sdk::{
-    Error, ErrorKind,
-    site::{
-        LOGIN_PREFIX,
-        api::{IssuedToken, ListedToken},
-        credentials::CredentialKind,
-    },
+use weft_sdk::{Error, ErrorKind};
+use weft_site_api::{
+    LOGIN_PREFIX,
+    api::{IssuedToken, ListedToken},
+    credentials::CredentialKind,
 };
 use weft_text::parse::parse_token_pattern;
 

@@ -29,9 +29,9 @@ use tokio::{
 use weft_api::machine_time;
 use weft_core::time::Time;
 use weft_gateway::{GatewayFiles, hosted::purge_stopped};
-use weft_registry::OperatorToken;
-use weft_registry::Retentions;
-use weft_sdk::{Error, ErrorKind, site::SiteClient};
+use weft_registry::{OperatorToken, Retentions};
+use weft_sdk::{Error, ErrorKind};
+use weft_site_api::SiteClient;
 
 pub use self::schedule::{ListedSchedule, NewSchedule};
 pub(crate) use self::{

@@ -14,11 +14,8 @@ use serde_json::{Value, json};
 use weft_api::machine_time;
 use weft_core::tx::Body;
 use weft_registry::parse_address;
-use weft_sdk::{
-    Error, ErrorKind, addresses,
-    session::change::COLLISIONS_MAX,
-    site::credits::{CreditState, CreditStatus, ListedCredit, NewCredit},
-};
+use weft_sdk::{Error, ErrorKind, addresses, session::change::COLLISIONS_MAX};
+use weft_site_api::credits::{CreditState, CreditStatus, ListedCredit, NewCredit};
 
 pub(crate) use self::book::Sender;
 use self::book::{Book, Entry, Held, id_used};

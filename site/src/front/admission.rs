@@ -15,13 +15,11 @@ use weft_gateway::hosted::{AnonymousRequest, PlainPorts as _, is_device_query, p
 use weft_node::Visitor;
 use weft_registry::{OperatorToken, TokenHash, parse_address};
 use weft_routes::Principal;
-use weft_sdk::{
-    Error,
-    site::{
-        LOGIN_PREFIX,
-        api::SiteProblem,
-        credentials::{CredentialKind, LoginRole, ROLE_CODE},
-    },
+use weft_sdk::Error;
+use weft_site_api::{
+    LOGIN_PREFIX,
+    api::SiteProblem,
+    credentials::{CredentialKind, LoginRole, ROLE_CODE},
 };
 use weft_tls::Accepted;
 

@@ -6,7 +6,8 @@ use axum::{body::Body, extract::Request, http::Method, response::Response};
 use percent_encoding::percent_decode_str;
 use serde::{Deserialize, de::IgnoredAny};
 use tokio::time::timeout;
-use weft_sdk::{Error, site::credentials::CredentialKind};
+use weft_sdk::Error;
+use weft_site_api::credentials::CredentialKind;
 
 use super::{GatewayRoutes, read_while_logged_in};
 use crate::{

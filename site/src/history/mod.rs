@@ -30,10 +30,8 @@ use weft_core::{
 };
 use weft_gateway::hosted::Rewind;
 use weft_node::history::{HistoryEvidenceView, StoppedStore};
-use weft_sdk::{
-    Error, ErrorKind,
-    site::api::{AbandonedState, AbandonedTransaction, Rejoined},
-};
+use weft_sdk::{Error, ErrorKind};
+use weft_site_api::api::{AbandonedState, AbandonedTransaction, Rejoined};
 use weft_text::format::date;
 
 use crate::{

@@ -29,8 +29,8 @@ use weft_registry::parse_address;
 use weft_sdk::{
     ChangeResult, Error, ErrorKind,
     session::{change::FINAL_TIME, refill},
-    site::api::{AbandonedKind, AbandonedState, AbandonedTransaction},
 };
+use weft_site_api::api::{AbandonedKind, AbandonedState, AbandonedTransaction};
 
 use super::{
     LIST_FORMAT, List, Rejoin,

@@ -18,10 +18,8 @@ use weft_import::{
     history::{HistoryFile, SortedReadings, SourceReading},
     options::FormatOptions,
 };
-use weft_sdk::{
-    Error, ErrorKind,
-    site::imports::{ImportPreview, ImportSettings, PreviewReading, PreviewStream},
-};
+use weft_sdk::{Error, ErrorKind};
+use weft_site_api::imports::{ImportPreview, ImportSettings, PreviewReading, PreviewStream};
 use weft_text::format;
 
 use super::{

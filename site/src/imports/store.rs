@@ -18,8 +18,9 @@ use weft_import::{
     history::{Batch, JoinedReading, SortedReadings},
     known_rows::KnownRows,
 };
-use weft_sdk::{Error, site::imports::ImportCounts};
+use weft_sdk::Error;
 use weft_series::repeats::{RepeatFinder, Version};
+use weft_site_api::imports::ImportCounts;
 
 use super::{
     Import,

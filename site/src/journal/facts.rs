@@ -9,7 +9,8 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use weft_registry::{DeviceFiles, DeviceRecord, Retentions, TokenHash};
-use weft_sdk::{Error, site::sales::device_of};
+use weft_sdk::Error;
+use weft_site_api::sales::device_of;
 
 use super::changes::{Fact, Facts};
 use crate::{

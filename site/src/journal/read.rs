@@ -7,7 +7,8 @@ use std::{cmp::Reverse, collections::BTreeSet};
 use serde::{Deserialize, Serialize};
 use weft_gateway::live::{JournalHandle, LiveQuery};
 use weft_report::journal::{NOTE, OWNER_STREAM, SITE_STREAM, device_of};
-use weft_sdk::{Error, ErrorKind, site::credentials::LoginRole};
+use weft_sdk::{Error, ErrorKind};
+use weft_site_api::credentials::LoginRole;
 
 use super::{Entry, is_of_devices, stream_of, stream_of_kind};
 use crate::{readings::failure, site::Site};

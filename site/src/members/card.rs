@@ -14,10 +14,8 @@ use weft_core::{
     keys::{HostVerifier, PublicKey, Sign, Signature, Verify as _},
 };
 use weft_registry::parse_address;
-use weft_sdk::{
-    Error,
-    site::{api::SiteCard, code::is_host},
-};
+use weft_sdk::Error;
+use weft_site_api::{api::SiteCard, code::is_host};
 use weft_text::{format::url_host, labels::parse_name};
 
 /// Maximum number of sites that one site has ever been linked to. A further link is refused.

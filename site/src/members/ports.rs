@@ -19,8 +19,8 @@ use tokio::{net::TcpStream, time::timeout};
 use weft_api::{Authorities, GatewayClient};
 use weft_core::{digest::NodeId, message::PeerAddress};
 use weft_readings::BuyerEndpoint;
-use weft_sdk::site::code::fingerprint;
 use weft_sealed::dial::Dial as _;
+use weft_site_api::code::fingerprint;
 use weft_text::format::url_host;
 
 use super::{

@@ -9,10 +9,8 @@ use std::{
 
 use weft_core::{address::Address, digest::NodeId};
 use weft_registry::parse_address;
-use weft_sdk::{
-    Error, ErrorKind,
-    site::api::{SiteCard, ambiguous_name},
-};
+use weft_sdk::{Error, ErrorKind};
+use weft_site_api::api::{SiteCard, ambiguous_name};
 use weft_text::format::url_host;
 
 use super::{

@@ -10,10 +10,9 @@ use weft_sdk::{
     session::{
         change::{COLLISIONS_MAX, Change},
         funds::Funds,
-        journal::{Record, Settled},
-        owner::{Delivery, Order},
     },
 };
+use weft_site_api::changes::{Delivery, Order, Record, Settled};
 
 use super::{close, poster, sign};
 use crate::site::Site;

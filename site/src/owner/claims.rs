@@ -25,8 +25,9 @@ use weft_registry::{Claim, DeviceName, add_claims, parse_address};
 use weft_sdk::{
     Error,
     devices::manage::{name_payload, update::single_use_key},
-    session::{change::FINAL_TIME, owner::Order, refill::filler},
+    session::{change::FINAL_TIME, refill::filler},
 };
+use weft_site_api::changes::Order;
 
 use super::{SigningLock, apply, poster};
 use crate::{

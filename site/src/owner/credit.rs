@@ -24,10 +24,10 @@ use weft_sdk::{
     Error, ErrorKind,
     session::{
         change::{COLLISIONS_MAX, Change},
-        journal::{CREDIT_ID_PREFIX, Record, Settled},
-        owner::{Delivery, Order, Signed},
+        journal::CREDIT_ID_PREFIX,
     },
 };
+use weft_site_api::changes::{Delivery, Order, Record, Settled, Signed};
 
 use super::{SigningLock, await_current, close, journal, poster};
 use crate::{members::former, site::Site};

@@ -3,7 +3,8 @@
 //! Invariant: a stored result is only a claim. It counts where the ledger has pruned the outcome,
 //! and no restore or rejoin can have undone it.
 
-use weft_sdk::session::{journal::Settled, owner::Verdict};
+use weft_sdk::session::owner::Verdict;
+use weft_site_api::changes::Settled;
 
 /// An earlier body of an id.
 #[derive(Clone, Copy, Debug)]

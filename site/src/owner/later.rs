@@ -23,12 +23,9 @@ use weft_core::{
 };
 use weft_sdk::{
     Error, ErrorKind,
-    session::{
-        journal::{Record, Settled},
-        once,
-        owner::UNCONFIRMED,
-    },
+    session::{once, owner::UNCONFIRMED},
 };
+use weft_site_api::changes::{Record, Settled};
 use weft_text::format::date;
 
 use super::id_tag::IdTag;

@@ -51,15 +51,13 @@ use weft_sdk::{
         LIFETIME,
         change::Change,
         funds::Funds,
-        journal::{Journal, Record, Settled},
+        journal::Journal,
         once,
-        owner::{
-            Delivered, Delivery, Order, OwnerSigner, Reply, Reserved, Signed, Verdict,
-            next_sequence,
-        },
+        owner::{OwnerSigner, Reply, Verdict, next_sequence},
         refill::filler,
     },
 };
+use weft_site_api::changes::{Delivered, Delivery, Order, Record, Reserved, Settled, Signed};
 
 pub(crate) use self::{change::change, later::UsedSequences, sweep::run};
 use self::{

@@ -9,11 +9,9 @@ use weft_api::machine_time;
 use weft_core::time::Time;
 use weft_sdk::{
     Error,
-    session::{
-        journal::{OPEN_AGE_MAX, Settled},
-        owner::Verdict,
-    },
+    session::{journal::OPEN_AGE_MAX, owner::Verdict},
 };
+use weft_site_api::changes::Settled;
 
 use super::{SigningLock, close, journal};
 use crate::{migrations, site::Site};

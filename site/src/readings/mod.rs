@@ -31,7 +31,8 @@ use weft_gateway::{
     live::{LiveError, LiveQuery, LiveRow},
     local::{LocalReadings, LocalStream},
 };
-use weft_sdk::{Error, ErrorKind, site::rows::SiteRow};
+use weft_sdk::{Error, ErrorKind};
+use weft_site_api::rows::SiteRow;
 
 pub(crate) use self::{
     newest::newest,

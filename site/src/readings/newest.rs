@@ -1,7 +1,8 @@
 //! Newest rows: applies `last` to a stream whose readings can be private and public.
 
 use weft_gateway::live::LiveQuery;
-use weft_sdk::{Error, site::rows::SiteRow};
+use weft_sdk::Error;
+use weft_site_api::rows::SiteRow;
 
 use super::{RowQuery, SiteStream, failure, local};
 use crate::site::Site;

@@ -13,8 +13,8 @@ use weft_registry::DeviceRecord;
 use weft_sdk::{
     Error,
     query::public_part::{DeviceSigners, PageFilter, PublicPart},
-    site::sales::device_of,
 };
+use weft_site_api::sales::device_of;
 
 use super::{failure, local};
 use crate::{signers, site::Site};

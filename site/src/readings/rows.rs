@@ -29,8 +29,8 @@ use weft_sdk::{
         public_part::PublicPages,
         sorter::{Sorter, decoded_bytes},
     },
-    site::rows::{SiteRow, StreamState},
 };
+use weft_site_api::rows::{SiteRow, StreamState};
 
 use super::{Order, RowQuery, SiteStream, failure, local, local_row, newest};
 use crate::{disk, site::Site};

@@ -14,8 +14,9 @@ use tokio::{
 use weft_api::{NameScope, StreamPattern, content::signed::Demand, machine_time};
 use weft_core::{digest::BodyId, tx::StreamName};
 use weft_gateway::shared::SharedDevice;
-use weft_sdk::{Error, query::is_sealed, site::api::CopyState};
+use weft_sdk::{Error, query::is_sealed};
 use weft_sealed::access::Deletion;
+use weft_site_api::api::CopyState;
 
 use super::{
     catalog::{Catalog, Comparison, CopyRecord},

@@ -13,13 +13,9 @@ use weft_core::{address::Address, digest::KeyId, tx::SealedBody, units::Sequence
 use weft_sdk::{
     ChangeResult, Error, ErrorKind,
     account::address_of,
-    session::{
-        change::Change,
-        expiry, last_commit,
-        owner::{Delivery, OwnerSigner as _},
-        refill::filler,
-    },
+    session::{change::Change, expiry, last_commit, owner::OwnerSigner as _, refill::filler},
 };
+use weft_site_api::changes::Delivery;
 
 use super::{
     Secret, Stage,

@@ -22,13 +22,10 @@ use weft_core::{
 use weft_gateway::hosted::{DeviceRights, TokenRules};
 use weft_node::{Node, NodeHandle, tokens::TokenStore};
 use weft_registry::{Claims, DeviceName, Profiles, Registry};
-use weft_sdk::{
-    Error, ErrorKind,
-    grants::is_share,
-    site::{
-        rights::{self as api, RightKind},
-        sales::device_of,
-    },
+use weft_sdk::{Error, ErrorKind, grants::is_share};
+use weft_site_api::{
+    rights::{self as api, RightKind},
+    sales::device_of,
 };
 
 pub(crate) use self::record::reaches;

@@ -13,7 +13,7 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 use weft_registry::{Claim, Claims, Profiles, Registry, TokenHash};
-use weft_sdk::site::rights::RightKind;
+use weft_site_api::rights::RightKind;
 
 use crate::state_file::State;
 

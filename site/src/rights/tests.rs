@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use proptest::prelude::*;
 use weft_api::{StreamFilter, StreamPattern};
 use weft_registry::{Claim, Claims, Device, DeviceName, Profiles, Registry, TokenHash};
-use weft_sdk::site::rights::RightKind;
+use weft_site_api::rights::RightKind;
 
 use super::record::{Addition, GrantTerms, Record, reaches};
 

@@ -16,11 +16,8 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use tokio::sync::{Notify, watch};
 use weft_api::machine_time;
-use weft_sdk::{
-    Error,
-    market::pattern_sale::STREAMS_MAX,
-    site::sales::{ListedSale, SoldStream},
-};
+use weft_sdk::{Error, market::pattern_sale::STREAMS_MAX};
+use weft_site_api::sales::{ListedSale, SoldStream};
 use weft_text::format::date;
 
 pub(crate) use self::{

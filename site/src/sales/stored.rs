@@ -6,11 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
-use weft_sdk::{
-    Error, SellOptions,
-    market::pattern_sale::STREAMS_MAX,
-    site::sales::{EndedSales, SaleTerms, device_of, includes, matches},
-};
+use weft_sdk::{Error, SellOptions, market::pattern_sale::STREAMS_MAX};
+use weft_site_api::sales::{EndedSales, SaleTerms, device_of, includes, matches};
 use weft_text::parse::wildcard_filter;
 
 use crate::{rights::reaches, state_file::State};

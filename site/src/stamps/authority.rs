@@ -4,7 +4,8 @@
 
 use serde::{Deserialize, Serialize};
 use weft_api::{Authorities, webhook::WebhookEndpoint};
-use weft_sdk::{Error, ErrorKind, site::stamps::NewAuthority};
+use weft_sdk::{Error, ErrorKind};
+use weft_site_api::stamps::NewAuthority;
 use weft_stamp::{ANSWER_BYTES_MAX, Batch, Request, StampError, StoredStamp, TrustedAuthorities};
 
 const MEDIA_TYPE: &str = "application/timestamp-query";

@@ -14,7 +14,8 @@ use weft_report::{
     stamp_list::{STAMPS_MAX, StampList},
     text::Clock,
 };
-use weft_sdk::{Error, site::stamps::StampSearch};
+use weft_sdk::Error;
+use weft_site_api::stamps::StampSearch;
 use weft_stamp::{Segment, StoredStamp};
 
 use crate::folder::{Folder, cannot_use};

@@ -12,7 +12,8 @@ use rcgen::{
     KeyUsagePurpose, SanType, SerialNumber,
 };
 use rustls::pki_types::{CertificateDer, PrivatePkcs8KeyDer, pem::PemObject as _};
-use weft_sdk::{Error, site::code::is_host};
+use weft_sdk::Error;
+use weft_site_api::code::is_host;
 use yasna::{Tag, models::ObjectIdentifier, parse_der};
 
 use super::{AUTHORITY, CERTIFICATE, KEY, SPARE};

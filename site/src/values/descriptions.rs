@@ -10,7 +10,8 @@ use std::{
 
 use weft_api::{StreamFilter, content::NamedValue, series::Selector};
 use weft_registry::Profiles;
-use weft_sdk::{Tags, site::sales::device_of};
+use weft_sdk::Tags;
+use weft_site_api::sales::device_of;
 use weft_watch::has_state;
 
 use super::{

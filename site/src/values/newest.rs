@@ -2,7 +2,8 @@
 
 use weft_api::content::NamedValue;
 use weft_gateway::live::LiveQuery;
-use weft_sdk::{Error, site::rows::SiteRow};
+use weft_sdk::Error;
+use weft_site_api::rows::SiteRow;
 
 use super::sensors::NewestReading;
 use crate::{

@@ -25,7 +25,7 @@ const FIELD_PAUSE_MAX: Duration = Duration::from_secs(600);
 
 /// The parts of the descriptions that an offer of `stream` can state.
 pub(crate) fn published(all: &[Description], stream: &str) -> Vec<Description> {
-    let of_stream = all.iter().filter(|it| weft_sdk::site::sales::matches(&it.stream, stream));
+    let of_stream = all.iter().filter(|it| weft_site_api::sales::matches(&it.stream, stream));
     let public = of_stream.map(|it| Description {
         sensor: it.sensor.clone(),
         name: it.name.clone(),

@@ -16,7 +16,8 @@ use tokio::time::Instant;
 use weft_core::device::{Actions, Grant};
 use weft_gateway::{hosted::DeviceRights as _, shared::SharedDevice};
 use weft_registry::{DeviceRecord, parse_address};
-use weft_sdk::{Error, grants::is_share, site::sales::device_of};
+use weft_sdk::{Error, grants::is_share};
+use weft_site_api::sales::device_of;
 use weft_views::ReadScope;
 
 use super::{

@@ -16,8 +16,8 @@ use weft_sdk::{
         source::DefinedSource,
         units::{CountedValue, SensorUnit},
     },
-    site::sales::device_of,
 };
+use weft_site_api::sales::device_of;
 use weft_text::ids::short;
 
 use super::{Descriptions, api::Description};

@@ -2,11 +2,12 @@
 
 use serde_json::{Value, json};
 use weft_api::content::foreign;
-use weft_sdk::{Error, ErrorKind, Settings, Tags, site::SiteClient};
+use weft_sdk::{Error, ErrorKind, Settings, Tags};
 use weft_site::alarms::{
     Definition, ListedAlarm, ListedReminders, ListedRule, NamedReceiver, NewRule, Pause, Receiver,
     RuleChange, SensorSelection,
 };
+use weft_site_api::SiteClient;
 use weft_text::{
     format::{date, exact_span},
     labels::parse_name,

@@ -5,8 +5,9 @@ use weft_api::{
     machine_time,
     time_text::{self, TimeZone},
 };
-use weft_sdk::{Settings, site::SiteClient};
+use weft_sdk::Settings;
 use weft_site::alarms::{IncidentPage, ListedIncident, NewAcknowledgement};
+use weft_site_api::SiteClient;
 use weft_text::format::{date, span};
 use weft_watch::incidents::{Acknowledgement, Ending};
 

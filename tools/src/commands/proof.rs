@@ -6,7 +6,7 @@ use serde::Serialize;
 use weft_api::{content::history::HistoryPosition, series::Selector};
 use weft_job::{ProofQuery, Task};
 use weft_report::{Choices, Report, ReportOptions};
-use weft_sdk::{ReadOptions, Share, VerifiedRange, site::SiteClient};
+use weft_sdk::{ReadOptions, Share, VerifiedRange, site::finder};
 use weft_text::{format::date, ids::ShortId, labels::labelled};
 
 use crate::{
@@ -188,7 +188,7 @@ impl Args {
         fs::write(&self.out, bytes)
             .map_err(|error| Failure::failed(format!("cannot write {file}: {error}")))?;
         let known = if trust == 0 { "GENESIS" } else { "COMMITTEE_FILE" };
-        let is_at_site = trust == 0 && SiteClient::of(&self.target.settings()).is_some();
+        let is_at_site = trust == 0 && finder::selected_site(&self.target.settings()).is_some();
         let stamps = match content {
             Some(Content::Report(report)) if report.stamps.count > 0 => {
                 " --stamp-authority ROOT.pem"

@@ -1,8 +1,9 @@
 //! `weft receiver`: adds, lists, tests and removes the named receivers of a site.
 
 use weft_api::content::foreign;
-use weft_sdk::{Settings, site::SiteClient};
+use weft_sdk::Settings;
 use weft_site::alarms::{NamedReceiver, NewReceiver};
+use weft_site_api::SiteClient;
 use weft_text::labels::parse_name;
 
 use crate::{args::receivers::ReceiverArgs, failure::Failure, output::Output, target::open_client};

@@ -12,12 +12,13 @@ use serde_json::json;
 use tokio::time::{Instant, sleep};
 use weft_core::keys::Scheme;
 use weft_keys::Seed;
-use weft_sdk::site::{SiteClient, finder};
+use weft_sdk::site::finder;
 use weft_site::{
     archive::BackupKey,
     backup::{self, BackupStatus, Erased, Waivers},
     renewal::{CreatedKeys, Plan, Progress, Request, Secret},
 };
+use weft_site_api::SiteClient;
 use weft_text::format::{hex, rows};
 
 use crate::{

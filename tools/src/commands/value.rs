@@ -6,11 +6,9 @@ use weft_api::{
     content::{NamedValue, foreign},
     series::Selector,
 };
-use weft_sdk::{
-    Settings,
-    site::{SiteClient, api::SiteStatus},
-};
+use weft_sdk::Settings;
 use weft_site::values::api::{Description, DescriptionPatch, ListedValue, SiteZone, ValueKind};
+use weft_site_api::{SiteClient, api::SiteStatus};
 use weft_text::format::exact_span;
 use weft_watch::has_state;
 

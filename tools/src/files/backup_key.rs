@@ -8,12 +8,13 @@ use std::{
     path::Path,
 };
 
-use weft_sdk::site::{SiteClient, finder};
+use weft_sdk::site::finder;
 use weft_site::{
     Folder,
     archive::{BackupKey, PublicBackupKey},
     backup::{self, BackupStatus, NewBackupKey},
 };
+use weft_site_api::SiteClient;
 use weft_text::files::canonical_path;
 
 use crate::{failure::Failure, output::Output};

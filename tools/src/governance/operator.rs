@@ -8,7 +8,7 @@ use weft_keys::Key;
 use weft_sdk::{
     Settings, key_source,
     network::fetch,
-    site::{NODE_KEY, SiteClient},
+    site::{NODE_KEY, finder},
 };
 use weft_text::ids::short;
 
@@ -20,7 +20,7 @@ pub(crate) async fn node_key(
     node: &NodeClient,
 ) -> Result<Arc<Key>, Failure> {
     let next = "select the node with --config FILE or --node URL, and its node.key with --key FILE";
-    let site = SiteClient::of(&Settings::default().with_nodes(node.url()));
+    let site = finder::selected_site(&Settings::default().with_nodes(node.url()));
     let file = file.or_else(|| site.map(|_| NODE_KEY.into()));
     let file =
         file.ok_or_else(|| Failure::usage("the command needs the key of the node").next(next))?;

@@ -3,10 +3,8 @@
 use std::{fs, io, path::Path, process::Command, time::Duration};
 
 use tokio::time::{Instant, sleep};
-use weft_sdk::site::{
-    api::SiteStatus,
-    finder::{SERVICE_FOLDER, status_of},
-};
+use weft_sdk::site::finder::{SERVICE_FOLDER, status_of};
+use weft_site_api::api::SiteStatus;
 use weft_text::files::canonical_path;
 
 use crate::{failure::Failure, output::Output};

@@ -22,7 +22,8 @@ use std::{
 
 use weft_api::content::{line_protocol::Point, transfer};
 use weft_core::{time::Time, tx::ContentType};
-use weft_sdk::{Error, site::imports::FileFormat};
+use weft_sdk::Error;
+use weft_site_api::imports::FileFormat;
 
 pub use self::sorted::{Batch, JoinedReading, SortedReadings};
 use crate::{

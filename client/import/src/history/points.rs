@@ -5,7 +5,8 @@ use std::io::{BufRead, BufReader};
 use weft_api::content::line_protocol::{self, Point, Precision};
 use weft_core::{params::PAYLOAD_BYTES_MAX, tx::ContentType};
 use weft_influxql::stream_name::policy_topic;
-use weft_sdk::{Error, site::imports::FileFormat};
+use weft_sdk::Error;
+use weft_site_api::imports::FileFormat;
 
 use super::{Origin, SourceReading, Visitor};
 use crate::text::TextFile;

@@ -36,6 +36,7 @@ use weft_keys::{
     Key, Seed,
     account_file::{self, AccountLink},
 };
+use weft_site_api::changes::{Order, Signed};
 use weft_text::{
     argument::{CONFIRM_UNPAID, KEY, ONCE},
     files::beside,
@@ -45,9 +46,9 @@ use self::lock::{LOCK_PAUSE, note_wait, open_counts, overwrite, try_lock, wait_f
 use crate::{
     Error, Notes, key_source,
     session::{
-        journal::Journal,
+        journal::{Journal, announce},
         once,
-        owner::{self, Order, OwnerSigner, Signed, UNCONFIRMED},
+        owner::{self, OwnerSigner, UNCONFIRMED},
     },
     site::{OWNER_KEY, finder::SETTINGS_FILE},
 };
@@ -394,7 +395,7 @@ impl Account {
         if let (Some(site), Some(id)) = (&self.site, once::id())
             && let Some(record) = site.find(&id).await?
         {
-            record.announce();
+            announce(&record);
             once::mark_recalled();
         }
         Ok(())

@@ -11,7 +11,7 @@ use super::{
     sensors::is_same_unit,
     source::DefinedSource,
 };
-use crate::{Error, ErrorKind, Settings, devices::Ledger, site::SiteClient};
+use crate::{Error, ErrorKind, Settings, devices::Ledger, site::finder};
 
 /// An entry of `GET /site/v1/units`: the unit that a site has for one series.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -95,7 +95,7 @@ pub(super) async fn at_site(
     field: &Field,
     ledger: &Ledger,
 ) -> Result<Vec<SensorUnit>, Error> {
-    let site = SiteClient::of(&Settings::default());
+    let site = finder::selected_site(&Settings::default());
     let Some(site) = site.filter(|site| site.node().url() == ledger.node.url()) else {
         return Ok(Vec::new());
     };

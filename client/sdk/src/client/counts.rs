@@ -1,13 +1,14 @@
 //! Counted streams of a client: starts, ends and lists counts, and downloads range proofs.
 
 use weft_api::StreamCount;
+use weft_site_api::api::CountRequest;
 
 use super::Client;
 use crate::{
     CountOptions, Error, ReadOptions,
     counts::{CountManager, download},
     devices::registry::RegistryAccess,
-    site::{OWNER_KEY, api::CountRequest},
+    site::OWNER_KEY,
 };
 
 impl Client {

@@ -24,6 +24,7 @@ use weft_report::{
     log::{HALT_LEAD_MS, LATE_MS, Log},
     text::{Clock, counted},
 };
+use weft_site_api::reports::{ReportContext, ReportSubject};
 use weft_text::{
     argument::{CUT_OFF, FIELD, SHARE, SINCE, TAG, UNTIL},
     format::{date, quote},
@@ -36,11 +37,7 @@ use super::{
     stamps::{self, OfferedStamps, StampSource},
     verified::verify,
 };
-use crate::{
-    Error, ErrorKind, Notes,
-    query::Query,
-    site::reports::{ReportContext, ReportSubject},
-};
+use crate::{Error, ErrorKind, Notes, query::Query};
 
 /// A report with its file.
 pub struct ReportFile {

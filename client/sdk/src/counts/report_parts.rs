@@ -18,13 +18,13 @@ use weft_core::{
     time::Time,
 };
 use weft_report::{Choices, Journal, Period, SENSORS_MAX, journal::Entry, log::Log};
+use weft_site_api::reports::JournalChunks;
 
 use super::{download::RangeParts, manage::list};
 use crate::{
     Error, Notes, ReadOptions,
     devices::await_certified,
     query::{MergedQuery, Query, Selector},
-    site::reports::JournalChunks,
 };
 
 /// Maximum size of the proof of a journal, in bytes, so that a browser still verifies the file.

@@ -11,10 +11,11 @@ use weft_report::{
     stamp_list::{STAMPS_MAX, StampList},
     text::{counted, duration},
 };
+use weft_site_api::{SiteClient, stamps::StampSearch};
 use weft_stamp::{CountHistory, StampError, TrustedAuthorities};
 use weft_text::format::date;
 
-use crate::{Error, ErrorKind, site::stamps::StampSearch};
+use crate::{Error, ErrorKind};
 
 /// Longest time by which a stamp moves the cut-off, in ms. A later stamp is of little use, and the
 /// proof would reveal all entries up to it.
@@ -26,6 +27,12 @@ const LOOK_BACK_MS: u64 = 31 * 24 * 3_600_000;
 /// A site that stores stamps.
 pub trait StampSource: Sync {
     fn search(&self, search: StampSearch) -> BoxFuture<'_, Result<StampList, Error>>;
+}
+
+impl StampSource for SiteClient {
+    fn search(&self, search: StampSearch) -> BoxFuture<'_, Result<StampList, Error>> {
+        Box::pin(self.stamps(search))
+    }
 }
 
 /// The stamps that a site has on the count of a report.

@@ -20,7 +20,7 @@ use crate::{Error, session::Applied};
 
 pub(crate) use self::naming::NameState;
 pub use self::{
-    entry::{DeviceToken, NewDevice, replace_token},
+    entry::{NewDevice, replace_token},
     list::ListedDevice,
     naming::{NamedDevice, claim_id, name_payload},
     replace::Replacement,

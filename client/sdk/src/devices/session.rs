@@ -17,6 +17,7 @@ use weft_core::{
     units::Sequence,
 };
 use weft_registry::DeviceName;
+use weft_site_api::changes::{Order, Signed};
 use weft_text::format::hex;
 
 use super::{
@@ -32,9 +33,7 @@ use crate::{
     session::{
         Applied, LIFETIME, change,
         funds::Funds,
-        once,
-        owner::{Order, Signed},
-        refill,
+        once, refill,
         unanswered::{self, Stake},
     },
 };

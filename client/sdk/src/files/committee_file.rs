@@ -21,7 +21,7 @@ use crate::{
         names::{is_in_use, is_url},
         registry::running::find_registry,
     },
-    site::SiteClient,
+    site::finder,
 };
 
 /// The next step after a proof that is invalid under `trust`. The proof may be genuine, because
@@ -90,8 +90,8 @@ pub fn newer_than(known: Trust) -> Result<Trust, Error> {
 /// The committee in `named`, or else the saved one, or else that of the user's own site.
 pub fn require(named: Option<&Path>) -> Result<Trust, Error> {
     let file = named.map(Path::to_owned).or_else(saved);
-    if file.is_none() && SiteClient::of(&Settings::default()).is_some() {
-        return SiteClient::blocking(async |site| site.trust().await);
+    if file.is_none() && finder::selected_site(&Settings::default()).is_some() {
+        return finder::ask_site(async |site| site.trust().await);
     }
     let file = file.ok_or_else(|| {
         Error::usage("no committee is trusted").next(format!(

@@ -14,6 +14,7 @@ use std::{
 use serde::{Deserialize, Serialize};
 use weft_core::address::NetworkKind;
 use weft_keys::Location;
+use weft_site_api::{LOGIN_PREFIX, UNREACHABLE_STEP, api::ListedPartner};
 use weft_text::{
     files::SettingsFile,
     labels::{self, Labels},
@@ -22,7 +23,7 @@ use weft_text::{
 use crate::{
     Error, ErrorKind,
     devices::names::is_url,
-    site::{LOGIN_PREFIX, OWNER_KEY, SiteClient, UNREACHABLE_STEP, api::ListedPartner, finder},
+    site::{OWNER_KEY, finder},
 };
 
 /// Variable that selects a context in one terminal. The empty value selects none.
@@ -129,7 +130,7 @@ pub(crate) fn is_other_site(nodes: Option<&str>) -> bool {
 
 /// The members of the site. A site that does not answer has none, and the command reports that.
 fn partner_labels() -> Labels {
-    let mut members = SiteClient::blocking(async |site| site.members().await).unwrap_or_default();
+    let mut members = finder::ask_site(async |site| site.members().await).unwrap_or_default();
     // Only a partner by a ticket replaces a label. Any other member chooses its name itself.
     let stored = labels::stored().unwrap_or_default();
     members.retain(|it| {

@@ -7,9 +7,10 @@ use data_encoding::HEXLOWER;
 use serde::{Deserialize, Serialize};
 use weft_api::{FixedPeer, NodeClient};
 use weft_core::{codec::Decode as _, committee::Committee, digest::NodeId, keys::PublicKey};
+use weft_site_api::SiteClient;
 use weft_text::ids::short;
 
-use crate::{Error, Settings, site::SiteClient};
+use crate::{Error, Settings, site::finder};
 
 /// An entry of `GET /nodes`: the node of a member, or of the site itself.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -30,7 +31,7 @@ pub struct Sites(pub Vec<SiteNode>);
 impl Sites {
     /// The site of the context, if `node` is a part of it.
     pub fn client(node: &NodeClient) -> Option<SiteClient> {
-        SiteClient::of(&Settings::default().with_nodes(node.url()))
+        finder::selected_site(&Settings::default().with_nodes(node.url()))
     }
 
     /// Asks the site of `node`. Without an answer, the nodes keep their ids.

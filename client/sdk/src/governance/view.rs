@@ -17,6 +17,7 @@ use weft_core::{
     time::Time,
     tx::{GovernanceApproval, GovernanceProposal, Payload},
 };
+use weft_site_api::changes::Order;
 use weft_text::{format::date, ids::short};
 
 use super::{
@@ -32,7 +33,7 @@ use crate::{
     account::{Account, address_of},
     key_source,
     network::watch,
-    session::{change, owner::Order},
+    session::change,
     site::{NODE_KEY, OWNER_KEY},
 };
 

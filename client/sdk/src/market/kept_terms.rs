@@ -6,10 +6,11 @@
 use std::path::{Path, PathBuf};
 
 use weft_api::DetailedOffer;
+use weft_site_api::sales::SaleTerms;
 use weft_text::files::replace_private_file;
 
 use super::context::file_id;
-use crate::{Error, site::sales::SaleTerms};
+use crate::Error;
 
 /// The file with the terms of one stream or pattern.
 pub struct TermsFile(PathBuf);

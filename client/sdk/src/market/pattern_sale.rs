@@ -11,6 +11,7 @@ use weft_api::{StreamFilter, machine_time};
 use weft_core::{time::Time, tx::StreamName};
 use weft_readings::private::Gateways;
 use weft_sealed::access::SESSIONS_MAX;
+use weft_site_api::sales::device_of;
 use weft_trade::{MarketContext, sell::SaleDetails};
 
 use super::{
@@ -25,7 +26,6 @@ use crate::{
     devices::{PAGE, for_each},
     private::access::AccessSearch,
     query::is_sealed,
-    site::sales::device_of,
 };
 
 /// Maximum number of streams of a seller, which ignores further ones, with a note.

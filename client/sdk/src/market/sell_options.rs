@@ -11,10 +11,11 @@ use weft_core::{
     time::{Span, Time},
 };
 use weft_market::{seal::ChunkLimits, seller::Limits};
+use weft_site_api::sales::SaleTerms;
 use weft_text::{argument::parse_required, parse::parse_start};
 use weft_trade::sell::{NetPrice, SaleDetails, SaleSettings};
 
-use crate::{Error, Share, site::sales::SaleTerms};
+use crate::{Error, Share};
 
 const DAY_SECS: u64 = 24 * 60 * 60;
 

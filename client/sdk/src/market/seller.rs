@@ -16,6 +16,7 @@ use weft_core::{
 };
 use weft_market::store::{MarketStore, SellerRecords};
 use weft_readings::private::ChunkReader;
+use weft_site_api::sales::SaleTerms;
 use weft_text::{
     clock::{CorrectedClock, clock_correction},
     files::replace_private_file,
@@ -37,10 +38,7 @@ use super::{
     },
     sell_options::SellOptions,
 };
-use crate::{
-    Error, ErrorKind, Notes, advertise::Advertiser, session::shared_key::SharedKey,
-    site::sales::SaleTerms,
-};
+use crate::{Error, ErrorKind, Notes, advertise::Advertiser, session::shared_key::SharedKey};
 
 /// Ports that a seller tries for `--listen HOST:0`.
 const PORT_TRIES_MAX: usize = 8;

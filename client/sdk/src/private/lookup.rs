@@ -7,15 +7,16 @@ use std::path::Path;
 use weft_api::{FixedPeer, NodeClient, content::foreign};
 use weft_core::{address::Address, tx::StreamName};
 use weft_registry::{DeviceName, parse_address};
+use weft_site_api::{
+    SiteClient,
+    api::{ListedPartner, ListedShare, SiteStatus},
+};
 
 use super::share::SavedShare;
 use crate::{
     Error, ErrorKind, Notes, Settings,
     devices::{names::is_url, registry::RegistryAccess},
-    site::{
-        SiteClient,
-        api::{ListedPartner, ListedShare, SiteStatus},
-    },
+    site::finder,
 };
 
 /// A claimed device of the user's gateway.
@@ -145,7 +146,7 @@ pub(crate) async fn partner_of(url: &Path, gateway: Address) -> Option<String> {
 }
 
 fn site_at(url: &Path) -> Option<SiteClient> {
-    SiteClient::of(&Settings { devices: Some(url.to_owned()), ..Settings::default() })
+    finder::selected_site(&Settings { devices: Some(url.to_owned()), ..Settings::default() })
 }
 
 fn open_registry(url: &Path) -> Result<RegistryAccess, Error> {

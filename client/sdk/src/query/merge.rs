@@ -12,10 +12,11 @@ use weft_api::{
     time_text::{self, TimeZone},
 };
 use weft_core::{time::Time, tx::StreamName};
+use weft_site_api::rows::SiteRow;
 use weft_text::parse::wildcard_filter;
 
 use super::{PAGE_READINGS, Query, own_site::SiteRows};
-use crate::{Error, ErrorKind, Notes, site::rows::SiteRow};
+use crate::{Error, ErrorKind, Notes};
 
 /// Maximum number of streams of a pattern. A wider pattern is refused.
 pub const STREAMS_MAX: usize = 10_000;

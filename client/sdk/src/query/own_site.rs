@@ -8,17 +8,15 @@ use std::{collections::BTreeSet, mem};
 use weft_api::{StreamFilter, series::RunningSeries};
 use weft_core::time::Time;
 use weft_readings::private::CUT_NOTE;
+use weft_site_api::{
+    SiteClient,
+    api::{CopyState, ListedShare, ReadingsRequest},
+    rows::{RowsAnswer, RowsHead, RowsRequest, SiteRow, StreamState},
+};
 use weft_text::format::{date, time_span};
 
 use super::Query;
-use crate::{
-    Error, ErrorKind, Notes,
-    site::{
-        SiteClient,
-        api::{CopyState, ListedShare, ReadingsRequest},
-        rows::{RowsAnswer, RowsHead, RowsRequest, SiteRow, StreamState},
-    },
-};
+use crate::{Error, ErrorKind, Notes};
 
 const COPY_NOTE: &str = "note: some readings are not proved: the copy has only a part of their \
                          batch, or your node has lacked its proof";

@@ -6,14 +6,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use weft_api::{Resolution, StreamSummary};
+use weft_site_api::{SiteClient, api::ListedShare};
 use weft_text::parse::wildcard_filter;
 use weft_trade::buy::BoughtFile;
 
 use super::{Query, is_sealed};
-use crate::{
-    Error, Notes,
-    site::{SiteClient, api::ListedShare},
-};
+use crate::{Error, Notes};
 
 /// The stream in which each gateway describes itself.
 const GATEWAY_STREAM: &str = "weft-gateway";

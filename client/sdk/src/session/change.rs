@@ -15,13 +15,14 @@ use weft_core::{
     units::Sequence,
 };
 use weft_delivery::{Origin, Verdict};
+use weft_site_api::changes::{Delivered, Delivery, Record, Settled, Signed};
 use weft_text::argument::ONCE;
 
 use super::{
     Applied, expiry,
-    journal::{Journal, Record, Settled},
+    journal::{Journal, announce},
     once,
-    owner::{Delivered, Delivery, OwnerSigner, Signed},
+    owner::OwnerSigner,
     refill::filler,
     unanswered,
 };
@@ -170,14 +171,14 @@ impl Change {
         }
         // After the sequence is stored, because a repeat sends the body of this file.
         unanswered::keep(poster.node(), &record).await?;
-        record.announce();
+        announce(&record);
         let deadline = poster.node().outcome_timeout().map(|time| Instant::now() + time);
         Ok(Self { journal, site, record, is_repeat, begun: machine_time(), id: None, deadline })
     }
 
     /// The change of an earlier call, which has stored `record`.
     pub(super) fn of_record(account: &Account, poster: &Poster, record: Record) -> Self {
-        record.announce();
+        announce(&record);
         Self {
             journal: account.journal(poster),
             site: account.site().cloned(),
@@ -440,7 +441,7 @@ impl Change {
     fn close(&mut self, settled: Settled) {
         self.record.settled = Some(settled);
         self.journal.iter().for_each(|journal| journal.close(&self.record));
-        self.record.announce();
+        announce(&self.record);
     }
 
     fn late(&self, trouble: Option<ClientError>) -> Error {

@@ -14,18 +14,16 @@ use std::{
     time::Duration,
 };
 
-use data_encoding::HEXLOWER;
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use tokio::time::{Instant, timeout_at};
-use weft_api::{Finding, NodeClient, Poster, TxOutcome, TxStatus};
+use weft_api::{Finding, NodeClient, Poster};
 use weft_core::{
-    codec::{Decode, Encode},
-    digest::{BodyId, GenesisId, KeyId, TxId},
-    tx::{Payload, SealedBody},
-    units::CommitIndex,
+    digest::{BodyId, GenesisId, KeyId},
+    tx::Payload,
 };
-use weft_delivery::{Origin, Signer, Verdict};
+use weft_delivery::{Origin, Verdict};
 use weft_keys::account_file;
+use weft_site_api::changes::{Record, Settled};
 use weft_text::{argument::ONCE, files::beside, format::hex};
 
 use super::{once, owner::OwnerSigner};
@@ -57,102 +55,10 @@ const DONE_COUNT_MIN: usize = 10_000;
 /// are never deleted, because a payment provider can repeat a payment of any age.
 pub const CREDIT_ID_PREFIX: &str = "\0";
 
-/// A signed body.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Record {
-    body: String,
-    sequence: u64,
-    /// In ms since the Unix epoch; 0 = never.
-    expires: u64,
-    /// Receivers and amounts, if the body moves money.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub summary: Option<String>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub once: Option<String>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub settled: Option<Settled>,
-    /// Whether the body took effect in a history that the ledger has left. Its caller was not told
-    /// to take a new id, so a refusal frees the id.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub undone: bool,
-    #[serde(with = "encoded")]
-    pub sealed: SealedBody,
-}
-
-/// A status that can never change.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Settled {
-    /// The transaction id, if a node has attached the body.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub id: Option<String>,
-    /// Whether a site signs a new body for the call id, because this one has lost its sequence or
-    /// has expired. After any other refusal, the caller was told to take a new id.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub void: bool,
-    #[serde(flatten)]
-    pub status: TxStatus,
-}
-
 /// The records of one account on one network.
 pub struct Journal {
     folder: PathBuf,
     address: String,
-}
-
-impl Record {
-    pub fn new(sealed: SealedBody, summary: Option<String>, once: Option<String>) -> Self {
-        Self {
-            body: sealed.body.id().to_string(),
-            sequence: sealed.body.sequence.0,
-            expires: sealed.body.expires.as_millis(),
-            summary,
-            once,
-            settled: None,
-            undone: false,
-            sealed,
-        }
-    }
-
-    /// The verdict of a node that shows the whole history of the account at `address`.
-    pub async fn examine(&self, node: &NodeClient, address: &str) -> Result<Finding, Error> {
-        // A closed gap then counts as a refusal, as long as the node has pruned nothing.
-        let origin = Origin::Queue { after: CommitIndex::ZERO, signer: Signer::Absent };
-        Ok(node.examine(address, &self.sealed.body, origin).await?)
-    }
-
-    /// Tells the running call the state of the body, if the body moves money.
-    pub(crate) fn announce(&self) {
-        let result = match self.settled.as_ref().map(Settled::refusal) {
-            None => ChangeResult::Open,
-            Some(None) => ChangeResult::Applied,
-            Some(Some(_)) => ChangeResult::Refused,
-        };
-        if self.summary.is_some() || matches!(self.sealed.body.payload, Payload::ChannelOpen(_)) {
-            once::record(Some((self.sealed.body.id(), result)));
-        }
-    }
-
-    fn name(&self) -> String {
-        self.once.as_deref().map_or_else(|| format!("{}.json", self.body), name_of_id)
-    }
-}
-
-impl Settled {
-    pub fn of(id: Option<TxId>, status: TxStatus) -> Self {
-        Self { id: id.map(|id| id.to_string()), void: false, status }
-    }
-
-    /// Sets [`Self::void`] for a refusal that has not used the sequence.
-    #[must_use]
-    pub fn at_site(self) -> Self {
-        let void = self.refusal().is_some_and(|outcome| !outcome.typed().consumes_sequence());
-        Self { void, ..self }
-    }
-
-    /// The outcome, unless the body took effect.
-    pub fn refusal(&self) -> Option<&TxOutcome> {
-        self.status.outcome.as_ref().filter(|outcome| !outcome.is_applied())
-    }
 }
 
 impl Journal {
@@ -249,7 +155,7 @@ impl Journal {
 
     /// Tells the running call the state of an earlier body with its id. Returns whether one exists.
     pub fn recall(&self) -> Result<bool, Error> {
-        let found = self.find()?.inspect(Record::announce);
+        let found = self.find()?.inspect(announce);
         once::mark_recalled();
         Ok(found.is_some())
     }
@@ -309,7 +215,7 @@ impl Journal {
 
     /// The stored state of `record`, unless another body has taken over its call id.
     pub fn find_same(&self, record: &Record) -> Result<Option<Record>, Error> {
-        Ok(self.find_name(&record.name())?.filter(|stored| stored.body == record.body))
+        Ok(self.find_name(&file_name(record))?.filter(|stored| stored.body == record.body))
     }
 
     /// The readable records without a result, with their ages.
@@ -346,7 +252,7 @@ impl Journal {
         self.require_room()?;
         self.store(record)?;
         // A record in `done` hides the new one, so a crash before this leaves the earlier state.
-        let done = self.folder.join(DONE).join(record.name());
+        let done = self.folder.join(DONE).join(file_name(record));
         match fs::remove_file(&done).and_then(|()| weft_durable::sync_parent(&done)) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => Err(unusable(&done, &error)),
             _ => Ok(()),
@@ -393,10 +299,10 @@ impl Journal {
             record.undone && record.settled.as_ref().and_then(Settled::refusal).is_some();
         if is_freed {
             // A body that has stayed open for a day has a record there.
-            let _ = fs::remove_file(self.folder.join(DONE).join(record.name()));
+            let _ = fs::remove_file(self.folder.join(DONE).join(file_name(record)));
         }
         if record.once.is_none() || is_freed || self.write(DONE, record).is_ok() {
-            let _ = fs::remove_file(self.folder.join(OPEN).join(record.name()));
+            let _ = fs::remove_file(self.folder.join(OPEN).join(file_name(record)));
         }
         // One call in 256 pays for the listing.
         if record.once.is_some() && record.body.starts_with("00") {
@@ -414,7 +320,7 @@ impl Journal {
 
     fn write(&self, state: &str, record: &Record) -> Result<(), Error> {
         let folder = self.folder.join(state);
-        let path = folder.join(record.name());
+        let path = folder.join(file_name(record));
         let write = || {
             if !folder.is_dir() {
                 fs::create_dir_all(&folder)?;
@@ -464,6 +370,22 @@ fn note(record: &Record, verdict: Option<Verdict>, notes: Notes) {
     notes.note_with(&format!("the earlier transaction {}{what} {text}", record.body), &fields);
 }
 
+/// Tells the running call the state of the body, if the body moves money.
+pub(crate) fn announce(record: &Record) {
+    let result = match record.settled.as_ref().map(Settled::refusal) {
+        None => ChangeResult::Open,
+        Some(None) => ChangeResult::Applied,
+        Some(Some(_)) => ChangeResult::Refused,
+    };
+    if record.summary.is_some() || matches!(record.sealed.body.payload, Payload::ChannelOpen(_)) {
+        once::record(Some((record.sealed.body.id(), result)));
+    }
+}
+
+fn file_name(record: &Record) -> String {
+    record.once.as_deref().map_or_else(|| format!("{}.json", record.body), name_of_id)
+}
+
 /// Hexadecimal digits are a valid name on each file system, also where case does not count.
 fn name_of_id(id: &str) -> String {
     format!("id-{}.json", hex(id.as_bytes()))
@@ -485,22 +407,6 @@ fn unusable(path: &Path, cause: &dyn Display) -> Error {
     ))
 }
 
-/// The bytes of a value, in hexadecimal.
-pub(super) mod encoded {
-    use serde::{Deserializer, Serializer, de::Error as _};
-
-    use super::*;
-
-    pub(crate) fn serialize<S: Serializer>(value: &impl Encode, to: S) -> Result<S::Ok, S::Error> {
-        to.serialize_str(&hex(&value.to_bytes()))
-    }
-
-    pub(crate) fn deserialize<'a, D: Deserializer<'a>, T: Decode>(from: D) -> Result<T, D::Error> {
-        let bytes = HEXLOWER.decode(String::deserialize(from)?.as_bytes());
-        T::from_bytes(&bytes.map_err(D::Error::custom)?).map_err(D::Error::custom)
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use weft_core::address::NetworkKind;
@@ -512,7 +418,7 @@ mod tests {
         let text = include_str!("../../../../testing/compat/files/change.json");
         let record: Record = serde_json::from_str(text).unwrap();
         assert_eq!(record.body, record.sealed.body.id().to_string());
-        assert_eq!(record.name(), "id-696e766f6963652037.json");
+        assert_eq!(file_name(&record), "id-696e766f6963652037.json");
         assert!(record.settled.as_ref().unwrap().status.outcome.as_ref().unwrap().is_applied());
         let summary = once::summary(&record.sealed.body.payload, NetworkKind::Test);
         assert_eq!(summary, record.summary);

@@ -15,12 +15,11 @@ use std::{
 
 use futures_util::future::BoxFuture;
 use parking_lot::{Mutex, MutexGuard};
-use serde::{Deserialize, Serialize};
-use weft_core::tx::{Payload, SealedBody};
+use weft_site_api::changes::{Delivered, Delivery, Order, Record, Reserved, Signed};
+
 #[doc(hidden)]
 pub use weft_delivery::{Verdict, next_sequence};
 
-use super::journal::{Record, Settled, encoded};
 use crate::Error;
 
 /// Code of the refusal of a new id whose payment may be one that a backup lacks.
@@ -51,92 +50,6 @@ pub trait OwnerSigner: Send + Sync {
 
     /// Frees the id of a claim. The ids of other changes stay.
     fn forget<'a>(&'a self, id: &'a str) -> Reply<'a, ()>;
-}
-
-/// Request of `POST /changes`.
-#[derive(Clone, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Order {
-    #[serde(with = "encoded")]
-    pub payload: Payload,
-    /// A reserved sequence. By default, the site takes the next one.
-    pub sequence: Option<u64>,
-    /// Whether the body has no expiry.
-    #[serde(default)]
-    pub lasting: bool,
-    /// The call id.
-    pub once: Option<String>,
-    /// The caller's own record of that id, which the site or its backup can lack.
-    pub earlier: Option<Record>,
-    /// Whether the owner confirms that no payment after the backup has paid this id.
-    #[serde(default)]
-    pub confirm_unpaid: bool,
-}
-
-/// A signed body, and the answer of `POST /changes`.
-#[derive(Clone, Serialize, Deserialize)]
-pub struct Signed {
-    #[serde(with = "encoded")]
-    pub sealed: SealedBody,
-    /// Whether a site has signed the body for an earlier call.
-    pub repeat: bool,
-    /// The result, if that site has it already.
-    pub settled: Option<Settled>,
-}
-
-/// Request of `POST /deliveries`.
-#[derive(Clone, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Delivery {
-    #[serde(with = "encoded")]
-    pub sealed: SealedBody,
-    pub once: Option<String>,
-    /// As in [`Signed`].
-    #[serde(default)]
-    pub repeat: bool,
-    /// The transaction of an earlier answer. With it, the site waits for the outcome.
-    pub id: Option<String>,
-}
-
-/// Answer of `POST /deliveries`.
-#[derive(Serialize, Deserialize)]
-pub struct Delivered {
-    pub id: Option<String>,
-    pub settled: Option<Settled>,
-}
-
-/// Request of `POST /sequences`.
-#[derive(Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Reservation {
-    pub count: u32,
-}
-
-/// Answer of `POST /sequences`. The sequence that registers an account is alone.
-#[derive(Serialize, Deserialize)]
-pub struct Reserved {
-    pub first: u64,
-    pub count: u32,
-}
-
-impl Order {
-    /// A body with the next sequence and the usual expiry.
-    pub const fn new(payload: Payload) -> Self {
-        Self {
-            payload,
-            sequence: None,
-            lasting: false,
-            once: None,
-            earlier: None,
-            confirm_unpaid: false,
-        }
-    }
-}
-
-impl From<SealedBody> for Signed {
-    fn from(sealed: SealedBody) -> Self {
-        Self { sealed, repeat: false, settled: None }
-    }
 }
 
 /// Lets `signer` sign for each account that this process opens from the file `key`.

@@ -11,6 +11,7 @@ use weft_core::{
     units::{Amount, Sequence},
 };
 use weft_device::Builder;
+use weft_site_api::changes::{Order, Signed};
 
 use super::{
     Applied,
@@ -18,7 +19,6 @@ use super::{
     expiry,
     key_check::require_in_force,
     last_commit, once,
-    owner::{Order, Signed},
     unanswered::{self, Stake},
 };
 use crate::{Error, ErrorKind, account::Account, addresses};

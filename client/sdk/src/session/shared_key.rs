@@ -15,6 +15,7 @@ use weft_core::{
     units::{Amount, Sequence},
 };
 use weft_sealed::ledger_error::{FailedBody, LedgerError, LedgerFuture};
+use weft_site_api::changes::{Order, Signed};
 use weft_trade::{
     MarketAccount,
     buy::StreamPurchase,
@@ -25,7 +26,6 @@ use super::{
     change::{Change, signed_before},
     funds::Funds,
     once::resumable,
-    owner::{Order, Signed},
     unanswered::{self, Stake},
 };
 use crate::{

@@ -33,18 +33,14 @@ use weft_core::{
 };
 use weft_delivery::{Origin, Verdict};
 use weft_keys::{Location, account_file::keys_folder};
+use weft_site_api::changes::{Record, Signed};
 use weft_text::{
     argument::{AGAIN, is_command_line},
     clock::now_ms,
     format::{date, hex},
 };
 
-use super::{
-    change::Change,
-    journal::{self, Record},
-    once,
-    owner::Signed,
-};
+use super::{change::Change, journal, once};
 use crate::{
     ChangeResult, Error, ErrorKind,
     account::{Account, default_key_file},

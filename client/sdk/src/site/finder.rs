@@ -9,20 +9,21 @@ use std::{
     io::{self, Read as _},
     path::{Path, PathBuf},
     sync::atomic::{AtomicBool, Ordering},
+    thread,
 };
 
 use data_encoding::HEXLOWER;
 use weft_api::{AbsentSite, Authorities, GatewayClient, guard_url};
 use weft_keys::account_file::user_folder;
 use weft_registry::RunFile;
+use weft_site_api::{SiteClient, api::SiteStatus, code::fingerprint};
 use weft_text::{argument::DEVICES, files::data_folder};
 
-use super::{SiteClient, api::SiteStatus, code::fingerprint};
 use crate::{
-    Error, ErrorKind,
+    Error, ErrorKind, Settings,
     devices::{
         names::{REGISTRY, nearby_registry},
-        registry::running,
+        registry::{remote, running},
     },
     files::contexts::{self, Context, Contexts},
 };
@@ -140,6 +141,37 @@ pub fn client_of(folder: &Path) -> Result<SiteClient, Error> {
     let (url, login) = context.site().ok_or_else(stopped)?;
     let client = GatewayClient::new(url, Authorities::default())?.with_token(login);
     Ok(SiteClient::new(client))
+}
+
+/// The site of the context, unless `settings` select another node or gateway.
+pub fn selected_site(settings: &Settings) -> Option<SiteClient> {
+    let context = contexts::active().ok()?;
+    let (url, token) = context.site()?;
+    let has_other_node = settings.nodes.as_deref().is_some_and(|nodes| nodes != url);
+    let has_other_gateway = settings.devices.as_deref().is_some_and(|it| it != Path::new(url));
+    if has_other_node || has_other_gateway {
+        return None;
+    }
+    let settings = Settings { ca_file: context.ca.clone(), ..Settings::default() };
+    Some(SiteClient::new(remote::client(Path::new(url), &settings).ok()?.with_token(token)))
+}
+
+/// As [`selected_site`], for an operation that only a site has.
+pub fn require_site(settings: &Settings) -> Result<SiteClient, Error> {
+    selected_site(settings).ok_or_else(missing)
+}
+
+/// Makes a request of the context's site for code that cannot await, also inside of a runtime.
+pub(crate) fn ask_site<T: Send>(
+    call: impl AsyncFnOnce(&SiteClient) -> Result<T, Error> + Send,
+) -> Result<T, Error> {
+    let run = || {
+        let site = require_site(&Settings::default())?;
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+        runtime.map_err(Error::failed)?.block_on(call(&site))
+    };
+    let ended = thread::scope(|scope| scope.spawn(run).join());
+    ended.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
 }
 
 /// The context of the one running site.

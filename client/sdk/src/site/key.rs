@@ -3,6 +3,7 @@
 use std::{path::Path, sync::Arc};
 
 use data_encoding::HEXLOWER;
+use finder::OWNER_KEY_FILE;
 use weft_core::{
     codec::{Decode as _, Encode as _},
     digest::GenesisId,
@@ -10,18 +11,16 @@ use weft_core::{
 };
 use weft_keys::{BackendError, Fault, Key};
 use weft_registry::parse_address;
-
-use super::{
+use weft_site_api::{
     SiteClient,
     api::{HexBytes, SiteKey},
-    finder::OWNER_KEY_FILE,
+    changes::{Delivered, Delivery, Order, Record, Reservation, Reserved, Signed},
 };
+
+use super::finder;
 use crate::{
     Error, ErrorKind, Settings,
-    session::{
-        journal::Record,
-        owner::{Delivered, Delivery, Order, OwnerSigner, Reply, Reservation, Reserved, Signed},
-    },
+    session::owner::{OwnerSigner, Reply},
 };
 
 /// URI of the key of the owner's account.
@@ -39,7 +38,7 @@ pub(crate) fn open(uri: &Path) -> Option<Result<Key, Error>> {
 /// The context's site, if it signs whole changes for the network `genesis`. Fails with the cause
 /// for which it signs no change of its owner now.
 pub(crate) async fn signer(genesis: GenesisId) -> Result<Option<Arc<dyn OwnerSigner>>, Error> {
-    let site = SiteClient::of(&Settings::default()).ok_or_else(super::finder::missing)?;
+    let site = finder::require_site(&Settings::default())?;
     let key = site.get(&["keys", "owner"]).await?;
     as_signer(site, key, genesis)
 }
@@ -52,7 +51,7 @@ pub(crate) async fn signer_of_file(
     genesis: GenesisId,
 ) -> Result<Option<Arc<dyn OwnerSigner>>, Error> {
     let folder = path.parent().filter(|_| path.ends_with(OWNER_KEY_FILE));
-    let Some(Ok(site)) = folder.map(super::finder::client_of) else { return Ok(None) };
+    let Some(Ok(site)) = folder.map(finder::client_of) else { return Ok(None) };
     match site.get::<SiteKey>(&["keys", "owner"]).await {
         Ok(key) if key.key == HEXLOWER.encode(&own.to_bytes()) => as_signer(site, key, genesis),
         _ => Ok(None),
@@ -87,7 +86,7 @@ impl OwnerSigner for SiteClient {
     }
 
     fn find<'a>(&'a self, id: &'a str) -> Reply<'a, Option<Record>> {
-        Box::pin(async move { self.call("GET", &["call-ids"], &[("id", id.into())], None).await })
+        Box::pin(async move { self.get_with(&["call-ids"], &[("id", id.into())]).await })
     }
 
     fn adopt(&self, record: Record) -> Reply<'_, ()> {
@@ -100,7 +99,7 @@ impl OwnerSigner for SiteClient {
 }
 
 fn open_named(name: &'static str) -> Result<Key, Error> {
-    let found: SiteKey = SiteClient::blocking(async |site| site.get(&["keys", name]).await)?;
+    let found: SiteKey = finder::ask_site(async |site| site.get(&["keys", name]).await)?;
     let key = HEXLOWER.decode(found.key.as_bytes()).map_err(Error::failed)?;
     let key = PublicKey::from_bytes(&key).map_err(Error::failed)?;
     let account = parse_address(&found.account).map_err(Error::failed)?;
@@ -110,7 +109,7 @@ fn open_named(name: &'static str) -> Result<Key, Error> {
 fn sign(name: &str, message: &[u8]) -> Result<Vec<u8>, Error> {
     let message = HexBytes { bytes: HEXLOWER.encode(message) };
     let path = ["keys", name, "signatures"];
-    let signed: HexBytes = SiteClient::blocking(async |site| site.post(&path, &message).await)?;
+    let signed: HexBytes = finder::ask_site(async |site| site.post(&path, &message).await)?;
     HEXLOWER.decode(signed.bytes.as_bytes()).map_err(Error::failed)
 }
 

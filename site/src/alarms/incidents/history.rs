@@ -9,10 +9,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use tokio::time::sleep;
 use weft_report::journal::INCIDENT;
-use weft_sdk::{
-    Error,
-    site::{credentials::LoginRole, sales::device_of},
-};
+use weft_sdk::Error;
+use weft_site_api::{credentials::LoginRole, sales::device_of};
 use weft_watch::incidents::{Acknowledgement, Action, Evidence, Facts, Record};
 
 use super::{

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use weft_gateway::live::LiveQuery;
-use weft_sdk::{Decoded, Error, SeriesSelector, Tags, site::sales::device_of};
+use weft_sdk::{Decoded, Error, SeriesSelector, Tags};
+use weft_site_api::sales::device_of;
 use weft_watch::{
     AlarmCause,
     incidents::{Evidence, Facts},

@@ -11,12 +11,13 @@ use std::path::{Path, PathBuf};
 use serde_json::json;
 use weft_gateway::GatewayFiles;
 use weft_keys::Location;
-use weft_sdk::site::{SiteClient, finder};
+use weft_sdk::site::finder;
 use weft_site::{
     Folder,
     archive::{Backup, BackupKey},
     backup::{self, BackupStatus, Erased, Waivers, WrittenBackup},
 };
+use weft_site_api::SiteClient;
 use weft_text::files::beside;
 
 use crate::{
@@ -132,13 +133,13 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
 }
 
 fn running_site() -> Result<SiteClient, Failure> {
-    SiteClient::of(&weft_sdk::Settings::default()).ok_or_else(|| finder::missing().into())
+    finder::selected_site(&weft_sdk::Settings::default()).ok_or_else(|| finder::missing().into())
 }
 
 /// The site in `dir`, or else that of the context or the only one of this user.
 fn select_site(dir: Option<PathBuf>) -> Result<SelectedSite, Failure> {
     if dir.is_none()
-        && let Some(site) = SiteClient::of(&weft_sdk::Settings::default())
+        && let Some(site) = finder::selected_site(&weft_sdk::Settings::default())
     {
         return Ok(SelectedSite::Running(site));
     }

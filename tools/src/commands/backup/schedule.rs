@@ -3,8 +3,8 @@
 use std::{path::PathBuf, time::Duration};
 
 use tokio::time::sleep;
-use weft_sdk::site::SiteClient;
 use weft_site::backup::{BackupStatus, NewSchedule};
+use weft_site_api::SiteClient;
 use weft_text::format::date;
 
 use crate::{failure::Failure, output::Output, service::target_folder};

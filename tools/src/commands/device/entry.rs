@@ -20,8 +20,8 @@ use weft_sdk::{
         registry::RegistryAccess,
     },
     files::contexts::{self, Context, Contexts, VARIABLE},
-    site::{api::SiteStatus, rights::DeviceRights},
 };
+use weft_site_api::{api::SiteStatus, rights::DeviceRights};
 use weft_text::{format::url_host, timestamp::parse_zone};
 
 use super::{

@@ -25,8 +25,9 @@ use weft_sdk::{
         registry::RegistryAccess,
     },
     ids::IdKind,
-    session::{owner::Signed, unanswered::Stake},
+    session::unanswered::Stake,
 };
+use weft_site_api::changes::Signed;
 use weft_text::{
     format::until_text,
     ids::ShortId,

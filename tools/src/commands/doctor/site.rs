@@ -1,7 +1,8 @@
 //! Checks of a site for `weft doctor`: its own warnings, then those of its node and its gateway.
 
-use weft_sdk::site::{SiteClient, api::SiteStatus, finder};
+use weft_sdk::site::finder;
 use weft_site::{Folder, ReachFinding, ReachReport, rejoined::summary, warnings};
+use weft_site_api::{SiteClient, api::SiteStatus};
 
 use super::{Finding, expiry, gateway, running};
 use crate::{failure::Failure, print::waiting_text, target::Target};
@@ -15,7 +16,7 @@ pub(super) const TLS: &str = "tls";
 
 /// `None` if the command is not meant for a site.
 pub(super) async fn look(target: &Target) -> Result<Option<Vec<Finding>>, Failure> {
-    let Some(site) = SiteClient::of(&target.settings()) else {
+    let Some(site) = finder::selected_site(&target.settings()) else {
         return Ok(finder::unusable_site().map(|error| stopped(&error.into())));
     };
     let status = match site.get::<SiteStatus>(&["status"]).await {

@@ -33,7 +33,7 @@ use weft_sdk::{
     ids::IdKind,
     key_source,
     private::gateway::default_endpoint,
-    site::{SiteClient, finder, reader::sign_at_site},
+    site::{finder, reader::sign_at_site},
 };
 use weft_sealed::access::{AccessClientError, ChunkQuery, Denial, Query};
 use weft_site::Folder;
@@ -113,7 +113,7 @@ pub(super) async fn share(
     let mut line =
         format!("weft trace follow {name} {company} --grant {grant:.16} --gateway {endpoint}");
     // The partner of a site has a site too, and `--node` would hide that site from the command.
-    let is_site = SiteClient::of(&args.signer.target.settings()).is_some();
+    let is_site = finder::selected_site(&args.signer.target.settings()).is_some();
     if args.to.is_some() && advertiser.is_real() && !is_site {
         line = advertiser.with_node(&session.ledger.node, &line).await;
     }

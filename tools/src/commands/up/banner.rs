@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use serde_json::json;
-use weft_sdk::site::api::SiteStatus;
+use weft_site_api::api::SiteStatus;
 use weft_text::format::url_host;
 
 use crate::{failure::Failure, output::Output};

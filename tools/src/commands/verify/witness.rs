@@ -14,11 +14,9 @@ use weft_core::{
     checkpoint::Vote, codec::Decode as _, count::RangeProof, digest::GenesisId,
     epoch::InclusionProof,
 };
-use weft_sdk::{
-    Settings,
-    site::{SiteClient, api::SiteStatus, finder},
-};
+use weft_sdk::{Settings, site::finder};
 use weft_site::Folder;
+use weft_site_api::{SiteClient, api::SiteStatus};
 use weft_text::format::date;
 use weft_trace::TraceFile;
 
@@ -69,7 +67,7 @@ struct Statement {
 impl Witness {
     /// Asks the site of the context about a file of the network `genesis`.
     pub(super) async fn ask(file: &[u8], genesis: GenesisId) -> Self {
-        let Some(site) = SiteClient::of(&Settings::default()) else {
+        let Some(site) = finder::selected_site(&Settings::default()) else {
             return Self::of_stopped_site(genesis);
         };
         match compare(&site, file, genesis).await {

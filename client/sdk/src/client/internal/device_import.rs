@@ -2,16 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use weft_registry::{DeviceName, Token};
+use weft_registry::{
+    DeviceName, Token,
+    device_lists::{DEVICES_MAX, DeviceList, ListCheck, ListItem, ListProgress},
+};
+use weft_site_api::SiteClient;
 
 use super::Internal;
-use crate::{
-    Error, ErrorKind, NewDevice, Notes,
-    site::{
-        SiteClient,
-        device_lists::{DEVICES_MAX, DeviceList, ListCheck, ListItem, ListProgress},
-    },
-};
+use crate::{Error, ErrorKind, NewDevice, Notes};
 
 /// A list of devices for a site.
 pub struct DeviceImport {

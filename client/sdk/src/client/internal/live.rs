@@ -14,6 +14,10 @@ use weft_api::{
     content::signed::{MessageCopy, Route},
     series::SeriesPage,
 };
+use weft_site_api::{
+    SiteClient, SiteFeed,
+    api::{ReadingsPage, ReadingsRequest, SiteReading, SiteStatus},
+};
 use weft_text::parse::wildcard_filter;
 
 use super::{
@@ -25,10 +29,6 @@ use crate::{
     Error, FollowOptions, Follower, ReadOptions,
     devices::resolver::full_name,
     query::{Query, own_site::unproved_note},
-    site::{
-        SiteClient, SiteFeed,
-        api::{ReadingsPage, ReadingsRequest, SiteReading, SiteStatus},
-    },
 };
 
 impl Internal<'_> {

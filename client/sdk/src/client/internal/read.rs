@@ -19,11 +19,11 @@ use crate::{
     counts::{StampSource, download, report},
     private::SharedPlace,
     query::{MergedQuery, Query, Selector},
-    site::{
-        api::SiteReading,
-        reports::{LostProof, ReportContext},
-        rows::SiteRow,
-    },
+};
+use weft_site_api::{
+    api::SiteReading,
+    reports::{LostProof, ReportContext},
+    rows::SiteRow,
 };
 use weft_text::argument::{SINCE, parse_positional};
 

@@ -3,19 +3,16 @@
 use std::path::Path;
 
 use weft_api::{ListedOffer, StreamFilter};
+use weft_site_api::{
+    SiteClient,
+    sales::{ConfirmedSales, device_of},
+};
 use weft_text::{argument::KEY, format::quote};
 
 use super::{Internal, market::select_offers};
-use crate::{
-    Error, ErrorKind, OfferSearch,
-    market::payments_file::PaidTicks,
-    site::{
-        OWNER_KEY, SiteClient,
-        sales::{ConfirmedSales, device_of},
-    },
-};
+use crate::{Error, ErrorKind, OfferSearch, market::payments_file::PaidTicks, site::OWNER_KEY};
 
-pub use crate::site::sales::{EndedSales, ListedSale, SaleTerms, SoldStream};
+pub use weft_site_api::sales::{EndedSales, ListedSale, SaleTerms, SoldStream};
 
 impl Internal<'_> {
     /// Stores a sale, and waits for a limited time until the site serves its offers.

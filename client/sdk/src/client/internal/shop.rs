@@ -32,6 +32,12 @@ use weft_core::{
     tx::Payload,
 };
 use weft_keys::genesis_file;
+use weft_site_api::{
+    credentials::EndedCredential,
+    credits::{
+        CreditDecision, CreditStatus, GivenAmount, HOOK_NAME, HookChange, ListedCredit, NewCredit,
+    },
+};
 use weft_trade::folders::MarketFolders;
 
 use super::Internal;
@@ -41,14 +47,7 @@ use crate::{
     devices::resolver,
     query::proof,
     session::once,
-    site::{
-        account_token::AccountToken,
-        credentials::EndedCredential,
-        credits::{
-            CreditDecision, CreditStatus, GivenAmount, HOOK_NAME, HookChange, ListedCredit,
-            NewCredit,
-        },
-    },
+    site::account_token::AccountToken,
 };
 
 const GENESIS_FILE: &str = "genesis.toml";

@@ -9,6 +9,18 @@ use serde_json::json;
 use tokio::time::timeout;
 use weft_api::{StreamPattern, network::NodeClocks};
 use weft_core::{codec::Decode as _, keys::PublicKey, time::Time};
+use weft_site_api::{
+    SiteClient,
+    api::{
+        Changed, CodeRequest, CopyChoice, Departure, EndedShares, IssuedCode, IssuedToken,
+        LinkRequest, ListedLogin, ListedPartner, ListedShare, ListedToken, LoginRequest,
+        MemberChange, NamedPorts, NewLink, NewLogin, ShareRequest, SiteStatus, ambiguous_name,
+    },
+    code::SiteCode,
+    credentials::{CredentialKind, EndedCredential, ListedCredential, LoginRole},
+    rights::DeviceRights,
+    stamps::{ExportedStamp, NewAuthority, StampStatus},
+};
 use weft_text::{
     argument::parse_optional,
     files::replace_file,
@@ -21,22 +33,10 @@ use crate::{
     Error, ErrorKind, NewGrant,
     account::default_key_file,
     files::contexts::{Context, Contexts},
-    site::{
-        OWNER_KEY, SiteClient,
-        api::{
-            Changed, CodeRequest, CopyChoice, Departure, EndedShares, IssuedCode, IssuedToken,
-            LinkRequest, ListedLogin, ListedPartner, ListedShare, ListedToken, LoginRequest,
-            MemberChange, NamedPorts, NewLink, NewLogin, ShareRequest, SiteStatus, ambiguous_name,
-        },
-        code::SiteCode,
-        credentials::{CredentialKind, EndedCredential, ListedCredential, LoginRole},
-        finder,
-        rights::DeviceRights,
-        stamps::{ExportedStamp, NewAuthority, StampStatus},
-    },
+    site::{OWNER_KEY, finder},
 };
 
-pub use crate::site::api::SiteReading;
+pub use weft_site_api::api::SiteReading;
 
 /// Time after which a note explains the wait of a confirmation.
 const NOTE_TIME: Duration = Duration::from_secs(3);
@@ -54,7 +54,7 @@ pub struct SavedLogin {
 impl Internal<'_> {
     /// The site of the context, unless the client has another node or gateway.
     pub fn site(&self) -> Option<SiteClient> {
-        SiteClient::of(&self.client.settings)
+        finder::selected_site(&self.client.settings)
     }
 
     pub fn require_site(&self) -> Result<SiteClient, Error> {
@@ -440,7 +440,8 @@ impl Internal<'_> {
 
     /// The first stamp from the time `since` on, or else the newest one.
     pub async fn export_stamp(&self, since: Option<u64>) -> Result<ExportedStamp, Error> {
-        self.require_site()?.export_stamp(since).await
+        let query = since.map(|since| ("since", since.to_string()));
+        self.require_site()?.get_with(&["stamps", "token"], query.as_slice()).await
     }
 
     pub(super) fn noted<T>(&self, changed: Changed<T>) -> T {

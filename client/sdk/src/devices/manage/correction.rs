@@ -13,9 +13,9 @@ use weft_text::{
     labels,
 };
 
-use super::{DeviceToken, Manager, retire::agreement_with_source};
+use super::{Manager, entry::describe_token, retire::agreement_with_source};
 use crate::{
-    Error, ErrorKind,
+    DeviceToken, Error, ErrorKind,
     advertise::Advertiser,
     devices::{Ledger, private::no_randomness, registry::Request},
 };
@@ -70,7 +70,7 @@ impl Manager {
         let change =
             DeviceChange { enabled: Some(true), token: Some(token.clone()), ..Default::default() };
         self.registry.change(&parsed, change).await?;
-        Ok(Some(DeviceToken::describe(&self.registry, &parsed, &token, None).await))
+        Ok(Some(describe_token(&self.registry, &parsed, &token, None).await))
     }
 
     /// Keeps the later readings at the gateway, and claims the device if it has no owner. Returns
@@ -100,7 +100,7 @@ impl Manager {
         let token = Token::generate().ok_or_else(no_randomness)?;
         let change = PrivacyChange::to_private(token.clone(), listen);
         self.registry.send(name, Request::Privacy(change)).await?;
-        Ok(Some(DeviceToken::describe(&self.registry, name, &token, Some(advertiser)).await))
+        Ok(Some(describe_token(&self.registry, name, &token, Some(advertiser)).await))
     }
 
     /// Posts the later readings to the ledger. Returns the new token; `None` if the device is
@@ -119,7 +119,7 @@ impl Manager {
         let token = Token::generate().ok_or_else(no_randomness)?;
         let change = PrivacyChange::to_public(token.clone());
         self.registry.send(name, Request::Privacy(change)).await?;
-        Ok(Some(DeviceToken::describe(&self.registry, name, &token, None).await))
+        Ok(Some(describe_token(&self.registry, name, &token, None).await))
     }
 
     /// The name of the device with `address`, if the gateway can have private readings of it.

@@ -2,14 +2,14 @@
 //!
 //! Invariant: a token is returned once, when it is created. The gateway holds only its hash.
 
-use std::{fmt, net::SocketAddr};
+use std::net::SocketAddr;
 
 use serde::{Deserialize, Serialize};
 use weft_registry::{DeviceChange, DeviceName, InputSettings, NewEntry, Quota, Token};
 
 use super::{Manager, NameState, parse_name, replace::has_ended};
 use crate::{
-    Error,
+    DeviceToken, Error,
     advertise::Advertiser,
     devices::{
         private::no_randomness,
@@ -40,20 +40,6 @@ pub struct NewDevice {
     pub quota: Quota,
     /// Time field, topic rules and reply.
     pub input: InputSettings,
-}
-
-/// A new device token. Nobody can show it again.
-#[derive(Clone, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct DeviceToken {
-    /// The name of the device, which is its user name in MQTT.
-    pub name: String,
-    /// The password for MQTT, HTTP and CoAP.
-    pub token: String,
-    /// The address of a claimed device.
-    pub address: Option<String>,
-    /// For a private device: the endpoint for its readers, as `ID@HOST:PORT`.
-    pub endpoint: Option<String>,
 }
 
 impl NewDevice {
@@ -115,7 +101,7 @@ impl Manager {
             entry.listen = self.registry.advertised_listen(&advertiser).await?;
         }
         self.registry.add(name, entry).await?;
-        Ok(DeviceToken::describe(&self.registry, name, &token, Some(advertiser)).await)
+        Ok(describe_token(&self.registry, name, &token, Some(advertiser)).await)
     }
 
     /// Frees the name of a removed device that is retired or sold, whose private readings are gone.
@@ -143,41 +129,30 @@ pub async fn replace_token(
     let token = Token::generate().ok_or_else(no_randomness)?;
     let change = DeviceChange { token: Some(token.clone()), ..DeviceChange::default() };
     registry.change(name, change).await?;
-    Ok(DeviceToken::describe(registry, name, &token, None).await)
+    Ok(describe_token(registry, name, &token, None).await)
 }
 
-impl DeviceToken {
-    /// The token is in force already, so no failure may hide it.
-    pub(super) async fn describe(
-        registry: &RegistryAccess,
-        name: &DeviceName,
-        token: &Token,
-        advertiser: Option<Advertiser>,
-    ) -> Self {
-        let warn = |error: Error| {
-            let cause = error.cause();
-            registry.notes.note(&format!("warning: the details of {name} are unknown: {cause}"));
-        };
-        let endpoint = async {
-            if !registry.is_private(name).await? {
-                return Ok(None);
-            }
-            let advertiser = advertiser.map_or_else(|| registry.silent_advertiser(), Ok)?;
-            Ok(Some(registry.reader_endpoint(registry.socket().await?, &advertiser).to_string()))
-        };
-        let names = registry.names().await.map_err(warn).unwrap_or_default();
-        Self {
-            name: name.to_string(),
-            token: token.as_str().to_owned(),
-            address: names.address(name.as_str()).map(str::to_owned),
-            endpoint: endpoint.await.map_err(warn).unwrap_or_default(),
+/// The token is in force already, so no failure may hide it.
+pub(super) async fn describe_token(
+    registry: &RegistryAccess,
+    name: &DeviceName,
+    token: &Token,
+    advertiser: Option<Advertiser>,
+) -> DeviceToken {
+    let warn = |error: Error| {
+        let cause = error.cause();
+        registry.notes.note(&format!("warning: the details of {name} are unknown: {cause}"));
+    };
+    let endpoint = async {
+        if !registry.is_private(name).await? {
+            return Ok(None);
         }
-    }
-}
-
-/// Omits the token.
-impl fmt::Debug for DeviceToken {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("DeviceToken").field("name", &self.name).finish_non_exhaustive()
-    }
+        let advertiser = advertiser.map_or_else(|| registry.silent_advertiser(), Ok)?;
+        Ok(Some(registry.reader_endpoint(registry.socket().await?, &advertiser).to_string()))
+    };
+    let names = registry.names().await.map_err(warn).unwrap_or_default();
+    let mut described = DeviceToken::new(name.as_str(), token.as_str());
+    described.address = names.address(name.as_str()).map(str::to_owned);
+    described.endpoint = endpoint.await.map_err(warn).unwrap_or_default();
+    described
 }

@@ -11,6 +11,7 @@ use weft_core::{
     device::{Device, DeviceState},
 };
 use weft_registry::{Claim, DeviceRecord, InputSettings, Quota};
+use weft_site_api::LOGIN_PREFIX;
 use weft_text::format::{UNKNOWN_STATE, device_state};
 
 use super::Manager;
@@ -18,7 +19,6 @@ use crate::{
     Error,
     account::address_of,
     devices::{Ledger, PAGE, for_each, names::DeviceNames},
-    site::LOGIN_PREFIX,
 };
 
 /// A device of [`Client::devices`](crate::Client::devices).

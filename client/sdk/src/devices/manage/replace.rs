@@ -13,12 +13,13 @@ use weft_registry::{Claim, DeviceChange, DeviceName, Token};
 use weft_text::argument::{DEVICES, NEW_KEY};
 
 use super::{
-    ChangedDevice, DeviceToken, Manager,
+    ChangedDevice, Manager,
+    entry::describe_token,
     naming::require_owner,
     update::{next_key, set_key, single_use_key, update},
 };
 use crate::{
-    Error,
+    DeviceToken, Error,
     account::Account,
     devices::{Ledger, Session, private::no_randomness},
 };
@@ -71,7 +72,7 @@ impl Manager {
         if is_plain {
             self.name_gateway_as_signer(name).await.map_err(repeat)?;
         }
-        let token = Some(DeviceToken::describe(registry, name, &token, None).await);
+        let token = Some(describe_token(registry, name, &token, None).await);
         Ok(Replacement { key_change, token })
     }
 
