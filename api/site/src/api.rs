@@ -13,10 +13,14 @@ use crate::credentials::{LoginRole, ROLE_CODE};
 
 /// A refusal: a problem document (RFC 9457) with the parts of an [`Error`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct SiteProblem {
     pub status: u16,
+    /// Such as `login`, `parameter` or `stalled`.
     pub code: String,
+    /// The cause.
     pub detail: String,
+    /// The next step.
     pub next: Option<String>,
     /// The exit code of a command with this error.
     pub exit: u8,
@@ -29,6 +33,7 @@ pub struct SiteProblem {
 
 /// Answer of `GET /ports`: the fields of [`SiteStatus`] that others need to reach the site.
 #[derive(Clone, Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct NamedPorts {
     pub name: String,
     pub ports: SitePorts,
@@ -38,6 +43,7 @@ pub struct NamedPorts {
 
 /// Answer of `GET /status`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct SiteStatus {
     pub name: String,
     /// Address of the owner's account.
@@ -85,6 +91,7 @@ pub struct SiteStatus {
 
 /// The way of a site from an abandoned history to that of its network.
 #[derive(Clone, Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Rejoined {
     /// Time at which the site saw the second history.
     pub seen_at: u64,
@@ -101,6 +108,7 @@ pub struct Rejoined {
 
 /// A transaction that took effect in an abandoned history.
 #[derive(Clone, Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct AbandonedTransaction {
     pub kind: AbandonedKind,
     pub body: String,
@@ -116,6 +124,7 @@ pub struct AbandonedTransaction {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum AbandonedKind {
     Sent,
@@ -124,6 +133,7 @@ pub enum AbandonedKind {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum AbandonedState {
     /// The other history lacks it.
@@ -136,6 +146,7 @@ pub enum AbandonedState {
 
 /// The ports of a site. `coap`, `peers` and `readers` are UDP ports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct SitePorts {
     pub http: u16,
@@ -154,6 +165,7 @@ pub struct SitePorts {
 
 /// Answer of `GET /keys/{name}`.
 #[derive(Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct SiteKey {
     /// The encoded public key.
     pub key: String,
@@ -168,13 +180,33 @@ pub struct SiteKey {
 
 /// Request and answer of `POST /keys/{name}/signatures`: the message, and then its signature.
 #[derive(Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct HexBytes {
     pub bytes: String,
 }
 
+/// Request of `POST /clock`: the statement that the clock of the site is right.
+#[derive(Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct Confirmation {
+    /// The present time, as the owner knows it.
+    pub time: u64,
+}
+
+/// The part of the answer of `GET /devices/{name}` that commands read.
+#[derive(Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct DeviceSigner {
+    /// The address of the key that has last signed private readings.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sensor: Option<String>,
+}
+
 /// Request of `POST /counts`.
 #[derive(Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct CountRequest {
     pub streams: Vec<String>,
@@ -182,6 +214,7 @@ pub struct CountRequest {
 
 /// Request of `POST /readings/search`.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields, default)]
 pub struct ReadingsRequest {
     /// A name or a pattern.
@@ -193,12 +226,14 @@ pub struct ReadingsRequest {
     pub last: Option<u32>,
     /// Whether `last` applies to each set of tags.
     pub per_series: bool,
+    /// Name and value of each tag that a reading must have.
     pub tags: Vec<(String, String)>,
     pub fields: Vec<String>,
 }
 
 /// The private readings of the site's own devices.
 #[derive(Debug, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct ReadingsPage {
     /// The private streams that match, also those without a selected reading.
     pub streams: Vec<LiveStream>,
@@ -210,6 +245,7 @@ pub struct ReadingsPage {
 
 /// A stream with private readings.
 #[derive(Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct LiveStream {
     pub name: String,
     /// Whether the ledger can have public readings of this stream too.
@@ -220,6 +256,7 @@ pub struct LiveStream {
 
 /// A reading that is on the disk of the site.
 #[derive(Clone, Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct SiteReading {
     #[serde(flatten)]
     pub decoded: Decoded,
@@ -230,6 +267,7 @@ pub struct SiteReading {
 
 /// A line of `GET /readings/feed`. A line without readings shows that the site still runs.
 #[derive(Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct FeedLine {
     /// The value of `after` that continues behind this line.
     pub position: String,
@@ -241,6 +279,7 @@ pub struct FeedLine {
 
 /// The body that a private device has signed.
 #[derive(Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct SignedMessage {
     pub issuer: String,
     pub sequence: u64,
@@ -251,11 +290,12 @@ pub struct SignedMessage {
 
 /// Request of `POST /login-codes` and of `POST /tickets`.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields, default)]
 pub struct CodeRequest {
     /// The name of the login or of the partner.
     pub name: String,
-    /// The end of the code's validity.
+    /// The end of the code's validity. Within 366 days.
     pub until: Option<u64>,
     /// For a ticket: the starting balance of the partner.
     pub balance: Option<u64>,
@@ -268,6 +308,7 @@ pub struct CodeRequest {
 
 /// A new ticket or login code. Nobody can show it again.
 #[derive(Clone, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct IssuedCode {
     pub name: String,
     pub code: String,
@@ -308,24 +349,29 @@ impl IssuedCode {
 
 /// Request of `POST /logins`.
 #[derive(Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct LoginRequest {
+    /// The secret inside the login code.
     pub secret: String,
 }
 
 /// Answer of `POST /logins`.
 #[derive(Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct NewLogin {
     /// Name of the site.
     pub site: String,
     /// Name of the login.
     pub name: String,
+    /// The bearer token.
     pub token: String,
     pub role: LoginRole,
 }
 
 /// An entry of `GET /logins`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct ListedLogin {
     pub name: String,
     pub created: u64,
@@ -334,6 +380,7 @@ pub struct ListedLogin {
 
 /// The public facts of a site, which two partners exchange.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct SiteCard {
     /// Address of the owner's account.
     pub owner: String,
@@ -341,14 +388,17 @@ pub struct SiteCard {
     pub gateway: String,
     /// The encoded public key of the node.
     pub node_key: String,
-    /// The node, for peers.
+    /// The node, for peers. Written as `ID@HOST:PORT`.
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub node: FixedPeer,
     /// The endpoint for the readers of shared devices.
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub readers: FixedPeer,
 }
 
 /// An entry of `GET /members` and of `GET /partners`.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(default)]
 pub struct ListedPartner {
     pub name: String,
@@ -392,6 +442,7 @@ pub fn ambiguous_name<'a>(name: &str, claimants: impl Iterator<Item = &'a str>) 
 
 /// Answer of `GET /partners/{name}/departure`: the effects of the end of a link.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Departure {
     /// The sites that drop out, and then the money and each duty of each one, for people.
     pub effects: Vec<String>,
@@ -401,6 +452,7 @@ pub struct Departure {
 
 /// Request of `PATCH /members/{name}`.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields, default)]
 pub struct MemberChange {
     /// The name to reserve for the member.
@@ -410,6 +462,7 @@ pub struct MemberChange {
 
 /// Request of `POST /shares`. An earlier share with the partner keeps each term without a value.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields, default)]
 pub struct ShareRequest {
     pub device: String,
@@ -427,6 +480,7 @@ pub struct ShareRequest {
 
 /// All Grants on one device between the site and one partner.
 #[derive(Clone, Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct ListedShare {
     /// The name under which the owner has published the device.
     pub device: String,
@@ -457,6 +511,7 @@ pub struct ListedShare {
 
 /// Request of `POST /shares/acceptances`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct CopyChoice {
     /// `PARTNER/DEVICE`, or `PARTNER/*` for all present shares of that partner.
@@ -471,6 +526,7 @@ pub struct CopyChoice {
 
 /// The site's copy of a device that a partner shares.
 #[derive(Clone, Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct CopyStatus {
     pub state: CopyState,
     /// The cause, if the copy gets no new readings.
@@ -493,6 +549,7 @@ impl CopyStatus {
 
 /// The states of a copy, the best one first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum CopyState {
     Current,
@@ -509,6 +566,7 @@ pub enum CopyState {
 
 /// Request of `POST /links`. The other fields are those of [`ShareRequest`].
 #[derive(Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct LinkRequest {
     pub device: String,
@@ -525,6 +583,7 @@ pub struct LinkRequest {
 
 /// A new link. Nobody can show its URL again.
 #[derive(Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct NewLink {
     #[serde(flatten)]
     pub share: ListedShare,
@@ -534,9 +593,11 @@ pub struct NewLink {
 
 /// Request of `POST /tokens`, and an entry of `GET /tokens`: a reader token without its secret.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields, default)]
 pub struct ListedToken {
     pub name: String,
+    #[cfg_attr(feature = "openapi", schema(value_type = Vec<String>))]
     pub read: Vec<StreamPattern>,
     /// Whether the token opens all streams and all other content.
     pub all: bool,
@@ -545,12 +606,14 @@ pub struct ListedToken {
 
 /// Answer of `POST /tokens`.
 #[derive(Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct IssuedToken {
     pub token: String,
 }
 
 /// The result of a change that can take effect in part.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Changed<T> {
     #[serde(flatten)]
     pub value: T,
@@ -560,6 +623,7 @@ pub struct Changed<T> {
 
 /// Answer of the routes that end shares or a partnership.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct EndedShares {
     pub ended: Vec<ListedShare>,
 }

@@ -16,9 +16,12 @@ use weft_text::{Error, format::hex};
 
 /// Request of `POST /changes`.
 #[derive(Clone, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Order {
+    /// The encoded payload, in hexadecimal.
     #[serde(with = "encoded")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub payload: Payload,
     /// A reserved sequence. By default, the site takes the next one.
     pub sequence: Option<u64>,
@@ -36,8 +39,11 @@ pub struct Order {
 
 /// A signed body, and the answer of `POST /changes`.
 #[derive(Clone, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Signed {
+    /// The encoded body with its signature, in hexadecimal.
     #[serde(with = "encoded")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub sealed: SealedBody,
     /// Whether a site has signed the body for an earlier call.
     pub repeat: bool,
@@ -47,9 +53,11 @@ pub struct Signed {
 
 /// Request of `POST /deliveries`.
 #[derive(Clone, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Delivery {
     #[serde(with = "encoded")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub sealed: SealedBody,
     pub once: Option<String>,
     /// As in [`Signed`].
@@ -61,6 +69,7 @@ pub struct Delivery {
 
 /// Answer of `POST /deliveries`.
 #[derive(Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Delivered {
     pub id: Option<String>,
     pub settled: Option<Settled>,
@@ -68,6 +77,7 @@ pub struct Delivered {
 
 /// Request of `POST /sequences`.
 #[derive(Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Reservation {
     pub count: u32,
@@ -75,6 +85,7 @@ pub struct Reservation {
 
 /// Answer of `POST /sequences`. The sequence that registers an account is alone.
 #[derive(Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Reserved {
     pub first: u64,
     pub count: u32,
@@ -82,6 +93,7 @@ pub struct Reserved {
 
 /// A signed body.
 #[derive(Clone, Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = CallRecord))]
 pub struct Record {
     pub body: String,
     sequence: u64,
@@ -99,11 +111,13 @@ pub struct Record {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub undone: bool,
     #[serde(with = "encoded")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub sealed: SealedBody,
 }
 
 /// A status that can never change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Settled {
     /// The transaction id, if a node has attached the body.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -111,12 +111,6 @@ impl SiteClient {
         Ok(self.get::<Session>(&["session"]).await?.role)
     }
 
-    /// Enables or disables a device as the console does. An operator cannot sign that change.
-    pub async fn switch_device(&self, name: &str, enabled: bool) -> Result<(), Error> {
-        let body = serde_json::json!({ "enabled": enabled }).to_string();
-        self.call("PATCH", &["devices", name], &[], Some(body.into_bytes())).await
-    }
-
     /// All other sites of the network, and the open tickets.
     pub async fn members(&self) -> Result<Vec<ListedPartner>, Error> {
         self.get(&["members"]).await

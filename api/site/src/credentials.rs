@@ -10,6 +10,7 @@ pub const ROLE_CODE: &str = "role";
 
 /// The rights of a login. Each role has those of the earlier ones.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum LoginRole {
     Viewer,
@@ -21,6 +22,7 @@ pub enum LoginRole {
 
 /// Answer of `GET /session`: the login of the request.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Session {
     /// `None` for a user who can read the folder of the site.
     pub name: Option<String>,
@@ -28,6 +30,7 @@ pub struct Session {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum CredentialKind {
     Login,
@@ -55,6 +58,7 @@ pub enum CredentialKind {
 
 /// An entry of `GET /credentials`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct ListedCredential {
     pub kind: CredentialKind,
     /// Unique within its kind.
@@ -72,6 +76,7 @@ pub struct ListedCredential {
 
 /// Answer of `DELETE /logins/{name}` and of `DELETE /credentials/{kind}/{name}`.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(default)]
 pub struct EndedCredential {
     pub name: String,
@@ -95,6 +100,7 @@ pub struct EndedCredential {
 
 /// A new device token. Nobody can show it again.
 #[derive(Clone, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[non_exhaustive]
 pub struct DeviceToken {
     /// The name of the device, which is its user name in MQTT.

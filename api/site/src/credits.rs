@@ -8,6 +8,7 @@ pub const HOOK_NAME: &str = "top-up";
 
 /// An amount in a request. It can exceed the integers of JavaScript.
 #[derive(Clone, Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(untagged, expecting = "amount: expected a whole number, or its digits as a string")]
 pub enum GivenAmount {
     Number(u64),
@@ -16,11 +17,14 @@ pub enum GivenAmount {
 
 /// Request of `POST /credits`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct NewCredit {
-    /// The provider's id of the payment.
+    /// The provider's id of the payment. 1 to 255 printable ASCII characters.
     pub id: String,
+    /// The address of the customer.
     pub to: String,
+    /// In base units.
     pub amount: GivenAmount,
     /// Whether an owner only asks for the state of the payment.
     #[serde(default)]
@@ -28,6 +32,7 @@ pub struct NewCredit {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum CreditState {
     Credited,
@@ -39,6 +44,7 @@ pub enum CreditState {
 
 /// Answer of `POST /credits` and of `POST /credits/decisions`, and an entry of [`CreditStatus`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct ListedCredit {
     pub id: String,
     pub to: String,
@@ -55,6 +61,7 @@ pub struct ListedCredit {
 
 /// Answer of `GET /credits` and of `POST /hook`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct CreditStatus {
     pub has_hook: bool,
     /// The new token of the hook. The site keeps only its hash.
@@ -73,6 +80,7 @@ pub struct CreditStatus {
 
 /// Request of `POST /credits/decisions`.
 #[derive(Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct CreditDecision {
     pub id: String,
@@ -81,8 +89,10 @@ pub struct CreditDecision {
 
 /// Request of `POST /hook`. A site without a hook creates one.
 #[derive(Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields, default)]
 pub struct HookChange {
+    /// Base units per 24 hours. The first hook needs it.
     pub daily_limit: Option<GivenAmount>,
     /// Whether a new token replaces the present one.
     pub renew: bool,

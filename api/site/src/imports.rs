@@ -12,6 +12,7 @@ pub const PIECE_BYTES_MAX: usize = 256 << 10;
 
 /// Request of `POST /imports`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct NewImport {
     /// Length of the file.
@@ -20,6 +21,7 @@ pub struct NewImport {
 
 /// Request of `POST /imports/{id}/checks`. The members are the options of `weft import`.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(default, deny_unknown_fields)]
 pub struct ImportSettings {
     /// `DEVICE/STREAM` for rows, and `DEVICE` for a file that names its streams.
@@ -37,6 +39,7 @@ pub struct ImportSettings {
 
 /// Answer of all routes.
 #[derive(Clone, Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct ImportStatus {
     pub id: String,
     pub stage: ImportStage,
@@ -52,6 +55,7 @@ pub struct ImportStatus {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum ImportStage {
     Uploading,
@@ -67,6 +71,7 @@ pub enum ImportStage {
 
 /// The readings of a valid file.
 #[derive(Clone, Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct ImportPreview {
     pub format: FileFormat,
     /// The columns or members with the time; none if the format fixes its place.
@@ -79,6 +84,7 @@ pub struct ImportPreview {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum FileFormat {
     Csv,
@@ -91,6 +97,7 @@ pub enum FileFormat {
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct PreviewStream {
     pub name: String,
     pub readings: u64,
@@ -103,6 +110,7 @@ pub struct PreviewStream {
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct PreviewReading {
     pub line: u64,
     pub stream: String,
@@ -114,6 +122,7 @@ pub struct PreviewReading {
 
 /// The results of the readings so far. Each row or line of the file counts once.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct ImportCounts {
     pub stored: u64,
     /// Left out, because the stream has them already.

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 /// Request of `POST /readings/signatures`. Bytes and ids are in hexadecimal.
 #[derive(Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ReaderOrder {
     /// The keying material of the reader's connection.

@@ -5,6 +5,7 @@ use weft_api::series::Tags;
 
 /// The subject of a report.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(default, deny_unknown_fields)]
 pub struct ReportSubject {
     /// The name on the ledger, without an owner.
@@ -18,6 +19,7 @@ pub struct ReportSubject {
 
 /// The statements that a site adds to a report. It has no names for the device of a stranger.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(default)]
 pub struct ReportContext {
     pub company: Option<String>,
@@ -31,6 +33,7 @@ pub struct ReportContext {
 
 /// The stream with the incidents and notes of a device.
 #[derive(Clone, Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct JournalChunks {
     pub stream: String,
     pub issuer: String,
@@ -40,6 +43,7 @@ pub struct JournalChunks {
 
 /// The readings of a stream that an erasure would keep, but leave without a proof.
 #[derive(Clone, Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct LostProof {
     pub stream: String,
     pub readings: u64,

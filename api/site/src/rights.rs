@@ -5,6 +5,7 @@ use weft_api::content::foreign;
 
 /// Answer of both routes, and request of `POST`, which extends each listed right to the device.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct DeviceRights {
     /// The time at which the name got this device, in ms; 0 if that was before the site kept it.
     pub added: u64,
@@ -13,6 +14,7 @@ pub struct DeviceRights {
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct ListedRight {
     pub kind: RightKind,
     /// The pattern of a sale, the stream of an offer, or else an id or a name.
@@ -26,6 +28,7 @@ pub struct ListedRight {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum RightKind {
     Sale,

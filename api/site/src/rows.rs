@@ -22,6 +22,7 @@ const LINE_BYTES_MAX: usize = 256 << 20;
 
 /// Request of `POST /readings/rows`.
 #[derive(Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct RowsRequest {
     pub selection: ReadingsRequest,
@@ -35,6 +36,7 @@ pub struct RowsRequest {
 
 /// A line of the answer: the head, any number of pages, and then the end or an error.
 #[derive(Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum RowsLine {
     Head(RowsHead),
@@ -47,6 +49,7 @@ pub enum RowsLine {
 }
 
 #[derive(Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct RowsHead {
     /// The streams that match and have private readings, sorted by name.
     pub streams: Vec<StreamState>,
@@ -61,6 +64,7 @@ pub struct RowsHead {
 
 /// A stream at the start of a read.
 #[derive(Clone, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct StreamState {
     pub name: String,
     /// Whether the gateway has sealed any of its readings.
@@ -75,6 +79,7 @@ pub struct StreamState {
 
 /// A reading of a device of the site.
 #[derive(Clone, Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct SiteRow {
     pub decoded: Decoded,
     pub stream: String,

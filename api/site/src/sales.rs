@@ -8,6 +8,7 @@ use weft_core::market::terms::Unit;
 
 /// Request of `POST /sales`. Fields and defaults are those of `SellOptions`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields, default)]
 pub struct SaleTerms {
     /// A name or a pattern.
@@ -39,6 +40,7 @@ pub struct SaleTerms {
 
 /// A stored sale, with the streams for which its terms hold.
 #[derive(Clone, Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct ListedSale {
     pub terms: SaleTerms,
     /// Whether nothing is sold until the owner confirms the sale after a restore.
@@ -53,6 +55,7 @@ pub struct ListedSale {
 
 /// A stream of a sale. It starts or is suspended while it has neither an offer nor a problem.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct SoldStream {
     pub stream: String,
     /// The id of the offer, while the site serves that offer.
@@ -67,12 +70,14 @@ pub struct SoldStream {
 
 /// Answer of `POST /sales/confirmation`.
 #[derive(Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct ConfirmedSales {
     pub sales: Vec<ListedSale>,
 }
 
 /// Answer of `DELETE /sales`.
 #[derive(Debug, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct EndedSales {
     /// The names and patterns of the removed sales.
     pub sales: Vec<String>,

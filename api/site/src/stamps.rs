@@ -13,6 +13,7 @@ use crate::SiteClient;
 
 /// Answer of `GET /stamps`, and of each change.
 #[derive(Clone, Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct StampStatus {
     /// Scheme, host and port of the authority. The rest of its URL can be a secret.
     pub authority: Option<String>,
@@ -25,6 +26,7 @@ pub struct StampStatus {
 
 /// A stored stamp. Times are in ms since the Unix epoch.
 #[derive(Clone, Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct ListedStamp {
     /// The time of the authority.
     pub time: u64,
@@ -38,16 +40,20 @@ pub struct ListedStamp {
 
 /// Request of `POST /stamp-authority`.
 #[derive(Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct NewAuthority {
+    /// The HTTP or HTTPS address of a service for RFC 3161.
     pub url: String,
-    /// In PEM: the root of the authority, or its own certificate.
+    /// In PEM: the root of the authority, or its own certificate. Without any, the present ones
+    /// stay.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub certificates: Option<String>,
 }
 
 /// Answer of `GET /stamps/token`.
 #[derive(Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct ExportedStamp {
     #[serde(flatten)]
     pub stamp: ListedStamp,
@@ -58,6 +64,7 @@ pub struct ExportedStamp {
 
 /// Query of `GET /stamps/list`: the stamps of a count that a report can need.
 #[derive(Clone, Debug, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 #[serde(deny_unknown_fields)]
 pub struct StampSearch {
     /// The id of the count.

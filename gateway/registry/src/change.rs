@@ -269,6 +269,24 @@ impl CommandChange {
     }
 }
 
+/// Request of `PATCH /site/v1/devices/{name}`: an object with one member.
+#[derive(Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[serde(rename_all = "snake_case")]
+pub enum DeviceUpdate {
+    /// Enables or disables the device.
+    Enabled(bool),
+    /// Sets the name for people.
+    ShownName(String),
+    /// Replaces some daily limits.
+    Quota(QuotaChange),
+    /// Erases readings for good. Needs an owner.
+    Erase(ErasedSpan),
+    /// Defines each command, or removes it with `None`.
+    #[cfg_attr(feature = "openapi", schema(value_type = Object))]
+    Commands(BTreeMap<CommandName, Option<CommandDefinition>>),
+}
+
 /// Change of a [`Quota`]. A limit without a value stays as it is.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]

@@ -12,6 +12,7 @@ pub const DEVICES_MAX: usize = 500;
 
 /// Request of an addition and of a check: new devices, and the settings that all of them get.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields, default)]
 pub struct DeviceList {
     /// The devices, in the order of their addition.
@@ -30,6 +31,7 @@ pub struct DeviceList {
 
 /// A device of a list.
 #[derive(Clone, Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ListItem {
     /// The name of the device.
@@ -43,6 +45,7 @@ pub struct ListItem {
 
 /// Answer of `POST /device-lists/checks`.
 #[derive(Debug, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct ListCheck {
     /// The devices that the site lacks. It has the others with their tokens, or cannot add them.
     pub new: usize,
@@ -58,6 +61,7 @@ pub struct ListCheck {
 
 /// The reason why a device cannot be added, with the next step.
 #[derive(Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct ItemProblem {
     /// The name of the device.
     pub name: DeviceName,
@@ -67,6 +71,7 @@ pub struct ItemProblem {
 
 /// Answer of `POST /device-lists`.
 #[derive(Debug, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct ListProgress {
     /// The site has so many of the first devices now. The caller sends the others again.
     pub done: usize,

@@ -26,8 +26,8 @@ pub mod used;
 pub use self::change::{NamedEntry, add_claims, add_entries, check_shown_name};
 pub use self::{
     change::{
-        ChangeError, CommandChange, DeviceChange, NewEntry, PrivacyChange, ProfileChange,
-        QuotaChange, QuotaRequest, RetentionChange,
+        ChangeError, CommandChange, DeviceChange, DeviceUpdate, NewEntry, PrivacyChange,
+        ProfileChange, QuotaChange, QuotaRequest, RetentionChange,
     },
     claims::{Claim, Claims, parse_address},
     commands::{CommandDefinition, CommandName, Commands, Decimal, DeviceCommands, ValueRange},

@@ -3,24 +3,16 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State};
-use serde::Deserialize;
 use tokio::task::spawn_blocking;
 use weft_api::{machine_time, network::NodeClocks};
 use weft_core::time::Time;
 use weft_routes::routes;
 use weft_sdk::{Error, ErrorKind};
+use weft_site_api::api::Confirmation;
 use weft_text::format::date;
 
 use super::{Answer, JsonBody, Routes};
 use crate::{access::audiences::CLOCK, journal::Effect, site::Site};
-
-#[derive(Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-#[serde(deny_unknown_fields)]
-pub(super) struct Confirmation {
-    /// The present time, as the owner knows it, in ms.
-    time: u64,
-}
 
 pub(super) fn routes() -> Routes {
     routes! {

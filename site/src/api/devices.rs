@@ -1,17 +1,15 @@
 //! Devices with their counts and commands, and the defaults of a site.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::sync::Arc;
 
 use axum::{
     Extension, Json,
     extract::{Path, State},
 };
-use serde::Deserialize;
 use tokio::task::spawn_blocking;
 use weft_core::device::DeviceState;
 use weft_registry::{
-    CommandChange, CommandDefinition, CommandName, DeviceFiles, DeviceName, DeviceRecord,
-    ErasedSpan, QuotaChange, RetentionChange,
+    CommandChange, DeviceFiles, DeviceName, DeviceRecord, DeviceUpdate, RetentionChange,
 };
 use weft_routes::routes;
 use weft_sdk::{
@@ -35,21 +33,6 @@ use crate::{
     signers,
     site::Site,
 };
-
-/// Request of `PATCH /devices/{name}`: an object with one member.
-#[derive(Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-#[serde(rename_all = "snake_case")]
-pub(super) enum DeviceUpdate {
-    Enabled(bool),
-    ShownName(String),
-    Quota(QuotaChange),
-    /// Erases readings for good.
-    Erase(ErasedSpan),
-    /// Defines each command, or removes it with `None`.
-    #[cfg_attr(test, schema(value_type = Object))]
-    Commands(BTreeMap<CommandName, Option<CommandDefinition>>),
-}
 
 pub(super) fn routes() -> Routes {
     routes! {

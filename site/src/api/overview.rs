@@ -18,7 +18,7 @@ use weft_gateway::shared::SharedDevice;
 use weft_registry::{CommandDefinition, CommandName, DeviceRecord};
 use weft_routes::routes;
 use weft_sdk::{Error, ErrorKind, Tags};
-use weft_site_api::api::{CopyState, CopyStatus};
+use weft_site_api::api::{CopyState, CopyStatus, DeviceSigner};
 
 use super::{Answer, Routes, devices::find_record, readings::parse_filter};
 use crate::{
@@ -92,9 +92,8 @@ struct Overview {
 struct DeviceDetails {
     #[serde(flatten)]
     summary: DeviceSummary,
-    /// The address of the key that has last signed private readings.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    sensor: Option<String>,
+    #[serde(flatten)]
+    signer: DeviceSigner,
     alarms: OpenAlarms,
     /// At most 100.
     rules: Vec<ListedRule>,
@@ -221,7 +220,7 @@ async fn show(
         None => None,
     };
     let summary = Summarizer::new(&site, &selection, STREAMS_MAX).own(record, &selection).await?;
-    Ok(Json(DeviceDetails { sensor, ..add_alarms(&site, summary) }))
+    Ok(Json(DeviceDetails { signer: DeviceSigner { sensor }, ..add_alarms(&site, summary) }))
 }
 
 async fn show_shared(
@@ -248,7 +247,7 @@ fn add_alarms(site: &Site, mut summary: DeviceSummary) -> DeviceDetails {
     for NewestReading { stream, tags, values, limits, .. } in &mut summary.streams {
         limits.extend(values.iter().map(|it| views::limits_of(&rules, stream, tags, &it.name)));
     }
-    DeviceDetails { summary, sensor: None, alarms, rules }
+    DeviceDetails { summary, signer: DeviceSigner::default(), alarms, rules }
 }
 
 impl DeviceSummary {

@@ -15,6 +15,7 @@ use crate::{Error, ErrorKind, Settings, devices::Ledger, site::finder};
 
 /// An entry of `GET /site/v1/units`: the unit that a site has for one series.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct SensorUnit {
     /// The unit in the description.
     pub described: String,

@@ -24,8 +24,10 @@ const NAMED_MAX: usize = 6;
 
 /// Request of `POST /connections`.
 #[derive(Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ConnectionRequest {
+    /// At most 256 whole node ids.
     pub nodes: Vec<String>,
     /// Whether the sites also try the connections that they lack.
     #[serde(default)]
@@ -34,15 +36,19 @@ pub struct ConnectionRequest {
 
 /// An entry of the answer of `POST /connections`.
 #[derive(Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct ListedPair {
     #[serde(with = "weft_api::text")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub one: NodeId,
     #[serde(with = "weft_api::text")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub other: NodeId,
     pub state: Connection,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum Connection {
     /// The nodes are connected, or one has reached the other.

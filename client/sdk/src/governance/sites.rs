@@ -14,8 +14,11 @@ use crate::{Error, Settings, site::finder};
 
 /// An entry of `GET /nodes`: the node of a member, or of the site itself.
 #[derive(Clone, Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct SiteNode {
     pub name: String,
+    /// As `ID@HOST:PORT`.
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub node: FixedPeer,
     /// The encoded public key of the node, in hexadecimal.
     pub node_key: String,

@@ -51,6 +51,7 @@ pub struct NetworkView {
 
 /// The lines that a governor reads before a confirmation.
 #[derive(Default, Serialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Preview {
     pub effects: Vec<String>,
     pub warnings: Vec<String>,
@@ -61,6 +62,7 @@ pub struct Preview {
 
 /// The lines on an open proposal in a list.
 #[derive(Serialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct ProposalText {
     pub changes: Vec<String>,
     pub effects: Vec<String>,

@@ -8,8 +8,8 @@ use std::{
 use weft_api::FixedPeer;
 use weft_core::device::DisableReason;
 use weft_registry::{
-    CommandChange, DeviceChange, DeviceName, DeviceRecord, InputSettings, Quota, QuotaChange,
-    Retention, RetentionChange,
+    CommandChange, DeviceChange, DeviceName, DeviceRecord, DeviceUpdate, InputSettings, Quota,
+    QuotaChange, Retention, RetentionChange,
 };
 use weft_text::{ids::ShortId, labels};
 
@@ -117,7 +117,9 @@ impl Internal<'_> {
         grant: Option<&ShortId>,
     ) -> Result<Option<ChangedDevice>, Error> {
         if let Some(site) = self.site_of_staff().await? {
-            return site.switch_device(device, true).await.map(|()| None);
+            // An operator cannot sign this change, so the site makes it.
+            let update = DeviceUpdate::Enabled(true);
+            return site.patch(&["devices", device], &update).await.map(|()| None);
         }
         let _turn = self.client.posts.lock().await;
         self.manager()?.enable(device, grant).await
@@ -132,7 +134,8 @@ impl Internal<'_> {
         if reason == DisableReason::Unspecified
             && let Some(site) = self.site_of_staff().await?
         {
-            return site.switch_device(device, false).await.map(|()| None);
+            let update = DeviceUpdate::Enabled(false);
+            return site.patch(&["devices", device], &update).await.map(|()| None);
         }
         let _turn = self.client.posts.lock().await;
         self.manager()?.disable(device, reason, grant).await

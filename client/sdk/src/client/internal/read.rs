@@ -21,7 +21,7 @@ use crate::{
     query::{MergedQuery, Query, Selector},
 };
 use weft_site_api::{
-    api::SiteReading,
+    api::{DeviceSigner, SiteReading},
     reports::{LostProof, ReportContext},
     rows::SiteRow,
 };
@@ -202,12 +202,8 @@ impl Internal<'_> {
 
     /// The address of the sensor that signs the private readings of `device`. Only a site names it.
     pub async fn sensor_of(&self, device: &DeviceName) -> Result<Option<String>, Error> {
-        #[derive(serde::Deserialize)]
-        struct Details {
-            sensor: Option<String>,
-        }
         let Some(site) = self.site() else { return Ok(None) };
-        match site.get::<Details>(&["devices", device.as_str()]).await {
+        match site.get::<DeviceSigner>(&["devices", device.as_str()]).await {
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
             details => Ok(details?.sensor),
         }

@@ -5,16 +5,16 @@
 use std::{fs, path::Path, pin::pin, time::Duration};
 
 use serde::de::DeserializeOwned;
-use serde_json::json;
 use tokio::time::timeout;
 use weft_api::{StreamPattern, network::NodeClocks};
 use weft_core::{codec::Decode as _, keys::PublicKey, time::Time};
 use weft_site_api::{
     SiteClient,
     api::{
-        Changed, CodeRequest, CopyChoice, Departure, EndedShares, IssuedCode, IssuedToken,
-        LinkRequest, ListedLogin, ListedPartner, ListedShare, ListedToken, LoginRequest,
-        MemberChange, NamedPorts, NewLink, NewLogin, ShareRequest, SiteStatus, ambiguous_name,
+        Changed, CodeRequest, Confirmation, CopyChoice, Departure, EndedShares, IssuedCode,
+        IssuedToken, LinkRequest, ListedLogin, ListedPartner, ListedShare, ListedToken,
+        LoginRequest, MemberChange, NamedPorts, NewLink, NewLogin, ShareRequest, SiteStatus,
+        ambiguous_name,
     },
     code::SiteCode,
     credentials::{CredentialKind, EndedCredential, ListedCredential, LoginRole},
@@ -431,11 +431,11 @@ impl Internal<'_> {
 
     /// States that the present time is `time`. The site trusts its clock if that agrees.
     pub async fn confirm_clock(&self, time: Time) -> Result<NodeClocks, Error> {
-        self.require_site()?.post(&["clock"], &json!({ "time": time.as_millis() })).await
+        self.require_site()?.post(&["clock"], &Confirmation { time: time.as_millis() }).await
     }
 
     pub async fn stamp_now(&self) -> Result<StampStatus, Error> {
-        self.require_site()?.post(&["stamps"], &json!({})).await
+        self.require_site()?.post(&["stamps"], &()).await
     }
 
     /// The first stamp from the time `since` on, or else the newest one.

@@ -19,6 +19,7 @@ use crate::{
 
 /// A device of [`Client::add_device`](crate::Client::add_device).
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields, default)]
 #[non_exhaustive]
 pub struct NewDevice {
@@ -35,6 +36,7 @@ pub struct NewDevice {
     /// At a site, where devices are private by default: whether the readings go to the ledger.
     pub public: bool,
     /// With `private`: the UDP address on which the gateway serves all readers from now on.
+    #[cfg_attr(feature = "openapi", schema(value_type = Option<String>))]
     pub listen: Option<SocketAddr>,
     /// The daily limits.
     pub quota: Quota,

@@ -23,6 +23,7 @@ use crate::{
 
 /// A device of [`Client::devices`](crate::Client::devices).
 #[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[non_exhaustive]
 pub struct ListedDevice {
     /// The name; the address for a claimed device without a name of its own.
