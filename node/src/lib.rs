@@ -28,6 +28,7 @@ mod recent;
 mod stop;
 mod supervise;
 
+pub use api::route_audiences;
 pub use api::routes::explorer::{asset_routes, report_verifier};
 pub use api::services::market::FaucetRequest;
 pub use clock::{Clock, ClockDoubt, is_clock_synchronised};

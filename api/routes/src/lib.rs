@@ -74,7 +74,7 @@ pub fn router<S: Clone + Send + Sync + 'static, A>(routes: Vec<Route<S, A>>) -> 
 /// The doc comment is the operation's summary and description. The parentheses have the remaining
 /// arguments of `utoipa::path`, which cannot see the handler: a struct of parameters states
 /// `parameter_in = Query`, and a body is named with `request_body`. The operation id is the name
-/// of the handler, unless they state an `operation_id`.
+/// of the handler, unless they state an `operation_id`. They can also state another `tag`.
 ///
 /// ```text
 /// routes! {

@@ -1,20 +1,20 @@
 //! OpenAPI document: adds the parts that all operations share.
 //!
-//! The macros at the handlers provide paths, parameters and schemas. Invariant: the schema of a
+//! The declarations of routes provide paths, parameters and schemas. Invariant: the schema of a
 //! parameter accepts only values that the handler can parse. Descriptions state the rules that no
 //! schema can: checksums, the spellings of times, and combinations of parameters.
 
 mod access;
-mod flat;
 
-use axum::http::StatusCode;
+use axum::http::{Method, StatusCode};
 use serde_json::Value;
 use utoipa::openapi::{
-    Content, ContentBuilder, InfoBuilder, KnownFormat, Object, ObjectBuilder, OpenApi, Ref, RefOr,
-    Response, ResponseBuilder, SchemaFormat,
+    ContentBuilder, InfoBuilder, Object, ObjectBuilder, OpenApi, Paths, Ref, RefOr, Response,
+    ResponseBuilder, SchemaFormat,
     path::{Operation, Parameter},
     schema::{Schema, Type},
 };
+use weft_routes::document;
 
 use super::{
     http::params::LIMIT_MAX,
@@ -24,7 +24,6 @@ use super::{
     },
 };
 
-const OCTETS: &str = "application/octet-stream";
 const PROBLEM: &str = "application/problem+json";
 
 /// Schemas of problem documents (RFC 9457).
@@ -33,41 +32,27 @@ const PROBLEMS: [&str; 2] = ["Problem", "PaymentRequired"];
 /// Status codes that every operation can return.
 const ANYWHERE: [StatusCode; 2] = [StatusCode::SERVICE_UNAVAILABLE, StatusCode::GATEWAY_TIMEOUT];
 
-/// Completes the document of the macros.
+const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/src/api/openapi.json");
+
 fn generate() -> Value {
-    let mut openapi: OpenApi = super::routes::all().into_openapi();
-    openapi.info = InfoBuilder::new()
+    let info = InfoBuilder::new()
         .title("Weft node")
         .version(crate::VERSION)
-        .description(Some("Positions and cursors are valid at the answering node only."))
-        .build();
-    access::describe(&mut openapi);
-    for (path, item) in &mut openapi.paths.paths {
-        for operation in [&mut item.get, &mut item.post].into_iter().flatten() {
-            responses(operation);
-            if let Some(RefOr::T(body)) = &mut operation.request_body {
-                body.content.iter_mut().for_each(|(kind, content)| octets(kind, content));
-            }
-            for parameter in operation.parameters.iter_mut().flatten() {
-                if let RefOr::T(parameter) = parameter {
-                    restrict(path, parameter);
-                }
+        .description(Some("Positions and cursors are valid at the answering node only."));
+    let mut base = OpenApi::new(info.build(), Paths::new());
+    access::add_schemes(base.components.get_or_insert_default());
+    document::generate(base, &super::routes::all(), |route, operation| {
+        document::state_principals(operation, route.access.audience);
+        if route.method == Method::GET {
+            access::describe(route.access.class, operation);
+        }
+        responses(operation);
+        for parameter in operation.parameters.iter_mut().flatten() {
+            if let RefOr::T(parameter) = parameter {
+                restrict(route.path, parameter);
             }
         }
-    }
-    let mut document = serde_json::to_value(openapi).expect("what the macros make is JSON");
-    let schemas = document.pointer_mut("/components/schemas").and_then(Value::as_object_mut);
-    flat::flatten(schemas.expect("handlers answer with schemas"));
-    document
-}
-
-/// Describes binary content as binary; the macros describe a list of numbers.
-fn octets(kind: &str, content: &mut RefOr<Content>) {
-    if let (OCTETS, RefOr::T(content)) = (kind, content) {
-        let binary = Some(SchemaFormat::KnownFormat(KnownFormat::Binary));
-        let bytes = ObjectBuilder::new().schema_type(Type::String).format(binary);
-        content.schema = Some(bytes.build().into());
-    }
+    })
 }
 
 /// Adds missing descriptions, and the content type of problem documents.
@@ -81,7 +66,6 @@ fn responses(operation: &mut Operation) {
         if response.description.is_empty() {
             response.description = meaning(status).to_owned();
         }
-        response.content.iter_mut().for_each(|(kind, content)| octets(kind, content));
         let content = std::mem::take(&mut response.content);
         response.content = content
             .into_iter()
@@ -105,9 +89,9 @@ fn is_problem(schema: &RefOr<Schema>) -> bool {
     target.ref_location.rsplit('/').next().is_some_and(|name| PROBLEMS.contains(&name))
 }
 
+/// Empty for a status whose name says enough.
 fn meaning(status: &str) -> &'static str {
     match status {
-        "200" => "Success",
         "400" => "Invalid parameter",
         "401" => "Reader token missing, unknown or expired",
         "402" => "Payment required",
@@ -115,7 +99,7 @@ fn meaning(status: &str) -> &'static str {
         "404" => "Not found at this node",
         "503" => "Overloaded, syncing, stopping, or the store failed",
         "504" => "Timeout",
-        _ => "See the content",
+        _ => "",
     }
 }
 
@@ -211,16 +195,14 @@ mod tests {
     }
 
     #[test]
-    fn served_document_matches_the_attributes() {
-        let is_current = super::super::OPENAPI == format!("{:#}\n", generate());
-        assert!(is_current, "node/src/api/openapi.json is outdated; run `cargo xtask reference`");
+    fn served_document_matches_the_declarations() {
+        document::assert_current(&generate(), FILE);
     }
 
     #[test]
     #[ignore = "writes a file, for `cargo xtask reference`"]
     fn write_openapi() {
-        let file = concat!(env!("CARGO_MANIFEST_DIR"), "/src/api/openapi.json");
-        std::fs::write(file, format!("{:#}\n", generate())).unwrap();
+        document::write(&generate(), FILE);
     }
 
     #[test]

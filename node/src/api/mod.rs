@@ -7,7 +7,8 @@
 //! Imports lead one way: [`routes`], [`middleware`] and [`tasks`] use [`context`], which uses
 //! [`services`] and [`views`], which use [`http`].
 //!
-//! Each route needs a class in [`middleware::classes`], which decides on its reader token.
+//! The router, the classes of [`middleware::classes`], the table of a site and the OpenAPI document
+//! all follow from the declarations in [`routes`].
 
 pub(crate) mod context;
 #[cfg(test)]
@@ -19,36 +20,51 @@ pub(crate) mod services;
 pub(crate) mod tasks;
 mod views;
 
+use std::sync::Arc;
+
 use axum::{
     Router,
-    http::{StatusCode, Uri, header::CONTENT_TYPE},
+    http::{Method, StatusCode, Uri},
     middleware::{from_fn_with_state, map_request},
     response::{IntoResponse as _, Response},
-    routing::get,
 };
+use weft_routes::Audience;
 
 use self::{
     context::SharedApi,
     http::{influx, problem::Problem},
-    middleware::{access, cors, guard::guard, rest},
-    routes::{explorer, readings},
+    middleware::{access, classes::RouteClasses, cors, guard::guard, rest},
+    routes::readings,
 };
 
-/// The OpenAPI document, which `cargo xtask reference` writes.
-const OPENAPI: &str = include_str!("openapi.json");
+/// The routes of a node, each with the principals to which a site opens it.
+pub fn route_audiences() -> Vec<(Method, &'static str, &'static Audience)> {
+    let mut audiences = Vec::new();
+    for route in routes::all() {
+        let path = match route.path {
+            // A site sees the request before the slashes in the name are encoded.
+            "/v1/streams/{stream}/readings" => "/v1/streams/{*stream}",
+            path if path.starts_with("/explorer/") => "/explorer/{*file}",
+            path => path,
+        };
+        audiences.push((route.method, path, route.access.audience));
+    }
+    // The files of the explorer are declared together.
+    audiences.dedup();
+    audiences
+}
 
 /// Creates the router of the API and the explorer.
 pub(crate) fn router(api: SharedApi) -> Router {
-    let router = Router::new()
-        .merge(routes::all())
-        .route("/openapi.json", get(async || ([(CONTENT_TYPE, "application/json")], OPENAPI)))
-        .merge(explorer::routes())
+    let routes = routes::all();
+    let classes = Arc::new(RouteClasses::new(&routes));
+    let router = weft_routes::router(routes)
         .fallback(unknown_path)
         .method_not_allowed_fallback(wrong_method)
         .layer(from_fn_with_state(api.clone(), rest::wake))
-        .layer(from_fn_with_state(api.clone(), access::authorize))
+        .layer(from_fn_with_state((api.clone(), classes.clone()), access::authorize))
         .layer(from_fn_with_state(api.clone(), guard))
-        .layer(from_fn_with_state(api.clone(), cors::allow_origins))
+        .layer(from_fn_with_state((api.clone(), classes), cors::allow_origins))
         .with_state(api);
     // A layer of the inner router would run after the route is selected.
     Router::new().fallback_service(router).layer(map_request(readings::encode_stream_name))

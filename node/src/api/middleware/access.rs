@@ -1,7 +1,7 @@
 //! Access control: checks the reader token of each request against the class of its route.
 //!
-//! Invariants: a route without a class needs a token for all content. An event stream ends when
-//! its token expires, changes or is removed. No token is logged or repeated in a response.
+//! Invariants: an event stream ends when its token expires, changes or is removed. No token is
+//! logged or repeated in a response.
 
 use std::{sync::Arc, time::Duration};
 
@@ -16,7 +16,10 @@ use futures_util::StreamExt as _;
 use serde::Deserialize;
 use tokio::{sync::oneshot, time::timeout};
 
-use super::{classes::RouteClass, rest::ForeignRequest};
+use super::{
+    classes::{RouteClass, RouteClasses},
+    rest::ForeignRequest,
+};
 use crate::{
     api::{
         context::SharedApi,
@@ -32,7 +35,7 @@ const RECHECK_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Refuses a request, or passes it to its handler with a [`Reader`].
 pub(crate) async fn authorize(
-    State(api): State<SharedApi>,
+    State((api, classes)): State<(SharedApi, Arc<RouteClasses>)>,
     mut request: Request,
     next: Next,
 ) -> Response {
@@ -40,7 +43,7 @@ pub(crate) async fn authorize(
         request.extensions_mut().insert(Reader::Unrestricted);
         return next.run(request).await;
     }
-    let class = match RouteClass::of(&request) {
+    let class = match classes.of(&request) {
         RouteClass::Public | RouteClass::Redacted if bypasses_site(&api, &request) => {
             RouteClass::Streams
         }

@@ -3,6 +3,8 @@
 //! Invariant: no page of another origin can make the node pay. Paid routes need a header, for which
 //! browsers need a successful preflight, and never get one. Cookies are never allowed.
 
+use std::sync::Arc;
+
 use axum::{
     extract::{Request, State},
     middleware::Next,
@@ -10,7 +12,7 @@ use axum::{
 };
 use weft_tls::cors::Policy;
 
-use super::classes::RouteClass;
+use super::classes::{RouteClass, RouteClasses};
 use crate::api::context::SharedApi;
 
 const POLICY: Policy =
@@ -18,11 +20,11 @@ const POLICY: Policy =
 
 /// Answers preflight requests, and adds the headers of CORS to other responses.
 pub(crate) async fn allow_origins(
-    State(api): State<SharedApi>,
+    State((api, classes)): State<(SharedApi, Arc<RouteClasses>)>,
     request: Request,
     next: Next,
 ) -> Response {
-    if RouteClass::of(&request) == RouteClass::Paid {
+    if classes.of(&request) == RouteClass::Paid {
         return next.run(request).await;
     }
     POLICY.apply(&api.config.cors_origins, request, next).await

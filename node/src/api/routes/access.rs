@@ -12,8 +12,12 @@ use weft_core::{
     keys::{HostVerifier, Verify as _},
     time::Time,
 };
+use weft_routes::{
+    audiences::{LEDGER_OBJECTS, READINGS},
+    routes,
+};
 
-use super::table::{Routes, routes};
+use super::Routes;
 use crate::{
     api::{
         context::SharedApi,
@@ -21,6 +25,7 @@ use crate::{
             params::Octets,
             problem::{ApiResult, Problem},
         },
+        middleware::classes::Rule,
         services::{
             grant_token::{self, AGE_MAX, Claims},
             reader::Reader,
@@ -34,8 +39,27 @@ const REQUEST_BYTES_MAX: usize = 8 << 10;
 
 pub(super) fn routes() -> Routes {
     routes! {
-        get "/v1/access" => access,
-        post "/v1/access/tokens" => issue_token,
+        tag "node";
+
+        /// Returns the streams that the token of the request opens.
+        get "/v1/access" => access, Rule::streams(&READINGS), (
+            responses((status = 200, body = Access)),
+        );
+
+        /// Takes a request of `weft grant token`, signed by an account with a Grant `read`. The
+        /// token opens queries by time for the readings of one device since its last change of
+        /// owner, also those that its gateway signed after confirming its name.
+        post "/v1/access/tokens" => issue_token, Rule::public(&LEDGER_OBJECTS), (
+            tag = "devices",
+            request_body(content = Vec<u8>, content_type = "application/octet-stream"),
+            responses(
+                (status = 200, body = GrantToken),
+                (status = 400, description = "Malformed request", body = Problem),
+                (status = 403, body = Problem,
+                    description = "Invalid signature or time, or no access"),
+                (status = 413, description = "Request too long", body = Problem),
+            ),
+        );
     }
 }
 
@@ -58,10 +82,6 @@ struct Access {
     until: Option<u64>,
 }
 
-/// Returns the streams that the token of the request opens.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/access", tag = "node", responses((status = 200, body = Access))
-))]
 async fn access(
     State(api): State<SharedApi>,
     Extension(reader): Extension<Reader>,
@@ -83,19 +103,6 @@ async fn access(
     Json(Access { readers: api.config.readers, name, read, all, until })
 }
 
-/// Takes a request of `weft grant token`, signed by an account with a Grant `read`. The token opens
-/// queries by time for the readings of one device since its last change of owner, also those that
-/// its gateway signed after confirming its name.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/v1/access/tokens", tag = "devices",
-    request_body(content = Vec<u8>, content_type = "application/octet-stream"),
-    responses(
-        (status = 200, body = GrantToken),
-        (status = 400, description = "Malformed request", body = Problem),
-        (status = 403, description = "Invalid signature or time, or no access", body = Problem),
-        (status = 413, description = "Request too long", body = Problem),
-    )
-))]
 async fn issue_token(
     State(api): State<SharedApi>,
     Octets(bytes): Octets<REQUEST_BYTES_MAX>,

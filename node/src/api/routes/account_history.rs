@@ -14,9 +14,10 @@ use weft_core::{
     tx::{Body, Payload, SealedBody},
     units::{Amount, CommitIndex, Sequence},
 };
+use weft_routes::{audiences::WHOLE_LEDGER, routes};
 use weft_storage::Store;
 
-use super::table::{Routes, routes};
+use super::Routes;
 #[cfg(test)]
 use crate::api::http::problem::Problem;
 use crate::api::{
@@ -25,13 +26,28 @@ use crate::api::{
         params::{Cursor, Paging, Params, Segment, page},
         problem::ApiResult,
     },
+    middleware::classes::Rule,
     views::describe_payload,
 };
 
 pub(super) fn routes() -> Routes {
     routes! {
-        get "/v1/accounts/{address}/history" => history,
-        get "/v1/accounts/{address}/received" => received,
+        tag "ledger";
+
+        /// Lists the transactions that consumed a sequence of the account, ordered by sequence.
+        /// Unordered transactions are missing, and so are those that lost their sequence to another
+        /// body. `received` lists transfers from other accounts.
+        get "/v1/accounts/{address}/history" => history, Rule::content(&WHOLE_LEDGER), (
+            params(Paging, ("address" = String, Path)),
+            responses((status = 200, body = HistoryPage), (status = 400, body = Problem)),
+        );
+
+        /// Lists executed transfers to an account in ledger order, as far back as this node keeps
+        /// commits. The statement also lists payouts of channels and agreements.
+        get "/v1/accounts/{address}/received" => received, Rule::content(&WHOLE_LEDGER), (
+            params(Paging, ("address" = String, Path)),
+            responses((status = 200, body = ReceivedPage), (status = 400, body = Problem)),
+        );
     }
 }
 
@@ -63,14 +79,6 @@ struct HistoryPage {
     next: Cursor,
 }
 
-/// Lists the transactions that consumed a sequence of the account, ordered by sequence. Unordered
-/// transactions are missing, and so are those that lost their sequence to another body. `received`
-/// lists transfers from other accounts.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/accounts/{address}/history", tag = "ledger",
-    params(Paging, ("address" = String,)),
-    responses((status = 200, body = HistoryPage), (status = 400, body = Problem))
-))]
 async fn history(
     State(api): State<SharedApi>,
     Segment(text): Segment<String>,
@@ -103,13 +111,6 @@ struct ReceivedPage {
     next: Cursor,
 }
 
-/// Lists executed transfers to an account in ledger order, as far back as this node keeps commits.
-/// The statement also lists payouts of channels and agreements.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/accounts/{address}/received", tag = "ledger",
-    params(Paging, ("address" = String,)),
-    responses((status = 200, body = ReceivedPage), (status = 400, body = Problem))
-))]
 async fn received(
     State(api): State<SharedApi>,
     Segment(text): Segment<String>,

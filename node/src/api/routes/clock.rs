@@ -3,8 +3,12 @@
 use axum::{Json, extract::State, http::StatusCode};
 use tokio::task::spawn_blocking;
 use weft_api::network::{AcceptClock, NodeClocks};
+use weft_routes::{
+    audiences::{METRICS, NODE_OPERATION},
+    routes,
+};
 
-use super::table::{Routes, routes};
+use super::Routes;
 use crate::{
     api::{
         context::SharedApi,
@@ -12,6 +16,7 @@ use crate::{
             params::Octets,
             problem::{ApiResult, Problem},
         },
+        middleware::classes::Rule,
     },
     clock::ClockState,
 };
@@ -21,8 +26,27 @@ const BYTES_MAX: usize = 8 << 10;
 
 pub(super) fn routes() -> Routes {
     routes! {
-        get "/v1/clock" => clock,
-        post "/v1/clock/accept" => accept_clock,
+        tag "node";
+
+        /// Returns the time of the node and the system clock of its machine.
+        get "/v1/clock" => clock, Rule::public(&METRICS), (
+            responses((status = 200, body = NodeClocks)),
+        );
+
+        /// Takes the command of `weft clock accept`, signed by the key of this node. The node then
+        /// follows its system clock.
+        post "/v1/clock/accept" => accept_clock, Rule::public(&NODE_OPERATION), (
+            request_body(content = Vec<u8>, content_type = "application/octet-stream"),
+            responses(
+                (status = 200, body = NodeClocks),
+                (status = 400, description = "Malformed request", body = Problem),
+                (status = 403, description = "Not signed by the key of this node", body = Problem),
+                (status = 409, body = Problem,
+                    description = "Used challenge, or another system time"),
+                (status = 413, description = "Request too long", body = Problem),
+                (status = 503, description = "The node stops", body = Problem),
+            ),
+        );
     }
 }
 
@@ -32,28 +56,10 @@ impl From<ClockState> for NodeClocks {
     }
 }
 
-/// Returns the time of the node and the system clock of its machine.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/clock", tag = "node", responses((status = 200, body = NodeClocks))
-))]
 async fn clock(State(api): State<SharedApi>) -> Json<NodeClocks> {
     Json(api.wall.read().into())
 }
 
-/// Takes the command of `weft clock accept`, signed by the key of this node. The node then follows
-/// its system clock.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/v1/clock/accept", tag = "node",
-    request_body(content = Vec<u8>, content_type = "application/octet-stream"),
-    responses(
-        (status = 200, body = NodeClocks),
-        (status = 400, description = "Malformed request", body = Problem),
-        (status = 403, description = "Not signed by the key of this node", body = Problem),
-        (status = 409, description = "Used challenge, or another system time", body = Problem),
-        (status = 413, description = "Request too long", body = Problem),
-        (status = 503, description = "The node stops", body = Problem),
-    )
-))]
 async fn accept_clock(
     State(api): State<SharedApi>,
     Octets(request): Octets<BYTES_MAX>,

@@ -22,8 +22,9 @@ use weft_core::{
     time::{Span, Time},
     tx::StreamName,
 };
+use weft_routes::{audiences::READINGS, routes};
 
-use super::table::{Routes, routes};
+use super::Routes;
 use crate::api::{
     context::{
         SharedApi,
@@ -33,6 +34,7 @@ use crate::api::{
         params::{Paging, Params, stream_name},
         problem::{ApiResult, Problem},
     },
+    middleware::classes::Rule,
     services::reader::Reader,
 };
 
@@ -60,8 +62,29 @@ const AHEAD_MAX: Span = Span::from_secs(60);
 
 pub(super) fn routes() -> Routes {
     routes! {
-        get "/v1/counts" => counts,
-        get "/v1/ranges" => range,
+        tag "ledger";
+
+        /// Lists the running and the ended counts of an issuer. An ended count stays for 366 days.
+        get "/v1/counts" => counts, Rule::streams(&READINGS), (
+            params(CountParams, Paging),
+            responses((status = 200, body = CountPage), (status = 400, body = Problem)),
+        );
+
+        /// Returns a range proof of one part: all readings that the issuer committed to a counted
+        /// stream in a span of ledger time. A part ends after about 8 MiB; the next request then
+        /// begins at its end. The answer is 503 with the code `not_proven` until a certified state
+        /// covers the span.
+        get "/v1/ranges" => range, Rule::streams(&READINGS), (
+            params(RangeParams),
+            responses(
+                (status = 200, body = Vec<u8>, content_type = "application/octet-stream"),
+                (status = 400, body = Problem),
+                (status = 404, body = Problem,
+                    description = "The span is not counted, or is pruned"),
+                (status = 409, body = Problem,
+                    description = "No signatures lead from the trusted epoch"),
+            ),
+        );
     }
 }
 
@@ -74,11 +97,6 @@ struct CountParams {
     stream: Option<String>,
 }
 
-/// Lists the running and the ended counts of an issuer. An ended count stays for 366 days.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/counts", tag = "ledger", params(CountParams, Paging),
-    responses((status = 200, body = CountPage), (status = 400, body = Problem))
-))]
 async fn counts(
     State(api): State<SharedApi>,
     Extension(reader): Extension<Reader>,
@@ -147,18 +165,6 @@ struct RangeQuery {
     trusted: Epoch,
 }
 
-/// Returns a range proof of one part: all readings that the issuer committed to a counted stream in
-/// a span of ledger time. A part ends after about 8 MiB; the next request then begins at its end.
-/// The answer is 503 with the code `not_proven` until a certified state covers the span.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/ranges", tag = "ledger", params(RangeParams),
-    responses(
-        (status = 200, body = Vec<u8>, content_type = "application/octet-stream"),
-        (status = 400, body = Problem),
-        (status = 404, description = "The span is not counted, or is pruned", body = Problem),
-        (status = 409, description = "No signatures lead from the trusted epoch", body = Problem),
-    )
-))]
 async fn range(
     State(api): State<SharedApi>,
     Extension(reader): Extension<Reader>,

@@ -20,15 +20,17 @@ use axum::{
 };
 use futures_util::{Stream, stream};
 use serde::{Deserialize, Serialize};
+use weft_routes::{audiences::WHOLE_LEDGER, routes};
 
 use self::watcher::Watcher;
-use super::table::{Routes, routes};
+use super::Routes;
 use crate::api::{
     context::SharedApi,
     http::{
         params::Params,
         problem::{ApiResult, Problem},
     },
+    middleware::classes::Rule,
 };
 
 /// Maximum rate that a client can request, in vertices per second.
@@ -39,7 +41,21 @@ const RATE_DEFAULT: u32 = 60;
 const RECENT_MAX: usize = 200;
 
 pub(super) fn routes() -> Routes {
-    routes! { get "/v1/dag" => dag }
+    routes! {
+        tag "events";
+
+        /// Streams the growing DAG: four events per second of kind `beat`, each with a sample of
+        /// the new transactions and exact totals. Starts with the present, or with `recent` stored
+        /// transactions, and cannot be resumed.
+        get "/v1/dag" => dag, Rule::content(&WHOLE_LEDGER), (
+            params(DagParams),
+            responses(
+                (status = 200, body = Update, content_type = "text/event-stream"),
+                (status = 400, body = Problem),
+                (status = 503, body = Problem),
+            ),
+        );
+    }
 }
 
 #[derive(Deserialize)]
@@ -125,17 +141,6 @@ struct CheckpointView {
     ordered: u64,
 }
 
-/// Streams the growing DAG: four events per second of kind `beat`, each with a sample of the new
-/// transactions and exact totals. Starts with the present, or with `recent` stored transactions,
-/// and cannot be resumed.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/dag", tag = "events", params(DagParams),
-    responses(
-        (status = 200, body = Update, content_type = "text/event-stream"),
-        (status = 400, body = Problem),
-        (status = 503, body = Problem),
-    )
-))]
 async fn dag(
     State(api): State<SharedApi>,
     Params(query): Params<DagParams>,

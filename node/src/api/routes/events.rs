@@ -31,6 +31,7 @@ use axum::{
 use futures_util::{Stream, stream};
 use serde::Deserialize;
 use weft_core::units::CommitIndex;
+use weft_routes::{audiences::READINGS, routes};
 
 use self::{
     commits::LeafStart,
@@ -41,8 +42,8 @@ use self::{
 #[cfg(test)]
 use super::agreements::StepView;
 use super::{
+    Routes,
     events::resume::{CommitProgress, Resume},
-    table::{Routes, routes},
 };
 #[cfg(test)]
 use crate::api::views::Reading;
@@ -53,6 +54,7 @@ use crate::api::{
         params::{Cursor, Params},
         problem::{ApiResult, Problem},
     },
+    middleware::classes::Rule,
     services::reader::Reader,
 };
 
@@ -60,7 +62,48 @@ use crate::api::{
 const HEARTBEAT: Duration = Duration::from_secs(15);
 
 pub(super) fn routes() -> Routes {
-    routes! { get "/v1/events" => events }
+    routes! {
+        tag "events";
+
+        /// Streams server-sent events. `attached`: a reading, each body once. `committed`: a
+        /// transaction of any kind with its commit and outcome. `certified`, with `{"commit": N}`:
+        /// a quorum signed commit N and thereby all earlier ones; some N are skipped. `lagged`,
+        /// with `{"resume": ID}`: sent before a slow client is disconnected. A reader token
+        /// restricts `attached` and `committed` to the readings of its streams. `epochs`, with
+        /// `{"epoch": N}`: the epoch in force, at the start of the stream and after each change.
+        /// `devices`: an applied change of a device or of Grants. `agreements`: a step of an
+        /// agreement, once its commit is certified; the code `pruned` refuses a cursor that would
+        /// leave a gap. These two kinds need a token for all content, and exclude each other and
+        /// `committed`.
+        ///
+        /// `readings`: the decoded readings of a transaction that took effect, in ledger order.
+        /// This kind excludes the other kinds of commits, follows a reader token, and leaves no gap
+        /// either. Without `attached`, the event ids after `0` or `0.COMMIT` are valid at every
+        /// node.
+        ///
+        /// Each member of a bundle has its own `attached` and `readings` event. It also has its own
+        /// `committed` event if the request has `attached`, a stream, a device, or a token for some
+        /// streams. Without `protocol=8`, `leaf` counts members like transactions in `readings`,
+        /// and in `committed` beside `attached`, so that no two of these events share a position.
+        ///
+        /// A body under a key that the ledger does not authorise for its issuer appears only as
+        /// `committed` in a stream without a filter.
+        ///
+        /// An event id is a cursor, or `CURSOR.COMMIT` or `CURSOR.COMMIT.LEAVES` in streams with
+        /// other kinds than `attached`. Each of the three can resume a stream. A cursor alone does
+        /// not select a commit: then commits start with the next one, or with the first one after
+        /// cursor 0. Inside of a bundle, `-MEMBERS` follows the cursor.
+        get "/v1/events" => events, Rule::streams(&READINGS), (
+            params(EventParams, ("Last-Event-ID" = Option<String>, Header)),
+            responses(
+                (status = 200, body = EventData, content_type = "text/event-stream"),
+                (status = 400, body = Problem),
+                (status = 404, description = "`pruned`", body = Problem),
+                (status = 409, description = "`ambiguous`", body = Problem),
+                (status = 503, body = Problem),
+            ),
+        );
+    }
 }
 
 #[derive(Deserialize)]
@@ -121,43 +164,6 @@ enum EventData {
     Readings(Box<weft_api::FinalReadings>),
 }
 
-/// Streams server-sent events. `attached`: a reading, each body once. `committed`: a transaction of
-/// any kind with its commit and outcome. `certified`, with `{"commit": N}`: a quorum signed commit
-/// N and thereby all earlier ones; some N are skipped. `lagged`, with `{"resume": ID}`: sent before
-/// a slow client is disconnected. A reader token restricts `attached` and `committed` to the
-/// readings of its streams. `epochs`, with `{"epoch": N}`: the epoch in force, at the start of the
-/// stream and after each change. `devices`: an applied change of a device or of Grants.
-/// `agreements`: a step of an agreement, once its commit is certified; the code `pruned` refuses a
-/// cursor that would leave a gap. These two kinds need a token for all content, and exclude each
-/// other and `committed`.
-///
-/// `readings`: the decoded readings of a transaction that took effect, in ledger order. This kind
-/// excludes the other kinds of commits, follows a reader token, and leaves no gap either. Without
-/// `attached`, the event ids after `0` or `0.COMMIT` are valid at every node.
-///
-/// Each member of a bundle has its own `attached` and `readings` event. It also has its own
-/// `committed` event if the request has `attached`, a stream, a device, or a token for some
-/// streams. Without `protocol=8`, `leaf` counts members like transactions in `readings`, and in
-/// `committed` beside `attached`, so that no two of these events share a position.
-///
-/// A body under a key that the ledger does not authorise for its issuer appears only as `committed`
-/// in a stream without a filter.
-///
-/// An event id is a cursor, or `CURSOR.COMMIT` or `CURSOR.COMMIT.LEAVES` in streams with other
-/// kinds than `attached`. Each of the three can resume a stream. A cursor alone does not select a
-/// commit: then commits start with the next one, or with the first one after cursor 0. Inside of a
-/// bundle, `-MEMBERS` follows the cursor.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/events", tag = "events",
-    params(EventParams, ("Last-Event-ID" = Option<String>, Header)),
-    responses(
-        (status = 200, body = EventData, content_type = "text/event-stream"),
-        (status = 400, body = Problem),
-        (status = 404, description = "`pruned`", body = Problem),
-        (status = 409, description = "`ambiguous`", body = Problem),
-        (status = 503, body = Problem),
-    )
-))]
 async fn events(
     State(api): State<SharedApi>,
     Extension(reader): Extension<Reader>,

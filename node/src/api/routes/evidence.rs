@@ -11,20 +11,37 @@ use weft_core::{
     commit::{Evidence, Offence},
     machine::Archive,
 };
+use weft_routes::{
+    audiences::{READINGS, WHOLE_LEDGER},
+    routes,
+};
 
-use super::table::{Routes, routes};
+use super::Routes;
 use crate::{
     api::{
         context::SharedApi,
         http::problem::{ApiResult, Problem},
+        middleware::classes::Rule,
     },
     ops::history::HistoryEvidenceView,
 };
 
 pub(super) fn routes() -> Routes {
     routes! {
-        get "/v1/evidence" => evidence,
-        get "/v1/second-history" => second_history,
+        tag "ledger";
+
+        /// Lists validators that broke the protocol, with the first proof of each kind that this
+        /// node has. Other validators then reference them only if no quorum exists without them;
+        /// there is no further penalty.
+        get "/v1/evidence" => evidence, Rule::content(&WHOLE_LEDGER), (
+            responses((status = 200, body = Vec<EvidenceView>), (status = 503, body = Problem)),
+        );
+
+        /// Returns the votes with which the committee has signed a second history, and its votes
+        /// for the chain of this node.
+        get "/v1/second-history" => second_history, Rule::content(&READINGS), (
+            responses((status = 200, body = HistoryEvidenceView), (status = 404, body = Problem)),
+        );
     }
 }
 
@@ -57,24 +74,11 @@ impl EvidenceView {
     }
 }
 
-/// Lists validators that broke the protocol, with the first proof of each kind that this node has.
-/// Other validators then reference them only if no quorum exists without them; there is no further
-/// penalty.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/evidence", tag = "ledger",
-    responses((status = 200, body = Vec<EvidenceView>), (status = 503, body = Problem))
-))]
 async fn evidence(State(api): State<SharedApi>) -> ApiResult<Json<Vec<EvidenceView>>> {
     let found = api.read(|store| Archive::new(store).evidence()).await?;
     Ok(Json(found.iter().map(EvidenceView::of).collect()))
 }
 
-/// Returns the votes with which the committee has signed a second history, and its votes for the
-/// chain of this node.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/second-history", tag = "ledger",
-    responses((status = 200, body = HistoryEvidenceView), (status = 404, body = Problem))
-))]
 async fn second_history(State(api): State<SharedApi>) -> ApiResult<Json<HistoryEvidenceView>> {
     let found = api.read(|store| Archive::new(store).second_history()).await?;
     let found = found.ok_or_else(|| Problem::not_found("this node has seen no second history"))?;

@@ -10,17 +10,27 @@
 //! Left out on purpose: a framework and compression. Only `client.js`, which `cargo xtask wasm`
 //! bundles from the TypeScript client, is minified.
 
-use std::borrow::Cow;
+use std::{
+    borrow::Cow,
+    future::{Ready, ready},
+};
 
 use axum::{
     Router,
     extract::Request,
     http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header},
     response::{IntoResponse, Response},
-    routing::{MethodRouter, get},
+    routing::get,
 };
 use rust_embed::Embed;
 use weft_core::digest::{Domain, digest};
+use weft_routes::{
+    Route,
+    audiences::{PAGE_FILES, PAGES},
+};
+
+use super::Routes;
+use crate::api::middleware::classes::Rule;
 
 /// Content security policy. `wasm-unsafe-eval` allows WebAssembly but not `eval`.
 const POLICY: &str = "default-src 'none'; script-src 'self' 'wasm-unsafe-eval'; style-src 'self'; \
@@ -53,11 +63,20 @@ struct Asset {
 }
 
 /// Routes of the page at `/` and its files.
-pub(crate) fn routes<S: Clone + Send + Sync + 'static>() -> Router<S> {
+pub(super) fn routes() -> Routes {
     let page = Asset { kind: HTML, policy: POLICY, bytes: content::<Explorer>(PAGE) };
-    asset_routes::<Explorer, S>(Explorer::iter().filter(|path| path != PAGE))
-        .route("/", handler(page))
-        .route("/market", handler(Asset { policy: MARKET_POLICY, ..page }))
+    let market = Asset { policy: MARKET_POLICY, ..page };
+    let mut routes = vec![
+        Route::new("get", "/", handler(page), Rule::public(&PAGES)),
+        Route::new("get", "/market", handler(market), Rule::public(&PAGE_FILES)),
+    ];
+    for path in Explorer::iter().filter(|path| path != PAGE) {
+        let Cow::Borrowed(path) = path else { panic!("the explorer is not part of the program") };
+        if let Some(file) = asset::<Explorer>(path) {
+            routes.push(Route::new("get", path, handler(file), Rule::public(&PAGE_FILES)));
+        }
+    }
+    routes
 }
 
 /// Routes that serve the files of `Folder` at `paths`, under the content security policy of the
@@ -67,9 +86,8 @@ pub fn asset_routes<Folder: Embed, S: Clone + Send + Sync + 'static>(
 ) -> Router<S> {
     let mut router = Router::new();
     for path in paths {
-        if let Some(kind) = media_type(&path) {
-            let asset = Asset { kind, policy: POLICY, bytes: content::<Folder>(&path) };
-            router = router.route(&path, handler(asset));
+        if let Some(file) = asset::<Folder>(&path) {
+            router = router.route(&path, get(handler(file)));
         }
     }
     router
@@ -78,6 +96,10 @@ pub fn asset_routes<Folder: Embed, S: Clone + Send + Sync + 'static>(
 /// The WebAssembly module that verifies range proofs and reports. Each report has a copy.
 pub fn report_verifier() -> &'static [u8] {
     content::<Explorer>("/explorer/report.wasm")
+}
+
+fn asset<Folder: Embed>(path: &str) -> Option<Asset> {
+    Some(Asset { kind: media_type(path)?, policy: POLICY, bytes: content::<Folder>(path) })
 }
 
 fn content<Folder: Embed>(path: &str) -> &'static [u8] {
@@ -98,9 +120,9 @@ fn media_type(path: &str) -> Option<&'static str> {
     }
 }
 
-fn handler<S: Clone + Send + Sync + 'static>(asset: Asset) -> MethodRouter<S> {
+fn handler(asset: Asset) -> impl Fn(Request) -> Ready<Response> + Clone + Send + Sync {
     let tag = tag(asset.bytes);
-    get(async move |request: Request| serve(asset, tag, &request))
+    move |request: Request| ready(serve(asset, tag.clone(), &request))
 }
 
 /// An `ETag`: digest of the file.

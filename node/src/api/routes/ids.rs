@@ -14,15 +14,17 @@ use weft_core::{
     digest::{DIGEST_BYTES, TxId},
     machine::{Archive, Table},
 };
+use weft_routes::{audiences::PURCHASES, routes};
 use weft_storage::Store;
 
-use super::table::{Routes, routes};
+use super::Routes;
 use crate::api::{
     context::{SharedApi, ledger_state::IndexKey},
     http::{
         params::{LIMIT_DEFAULT, Paging, Params},
         problem::{ApiResult, Problem},
     },
+    middleware::classes::Rule,
     services::{members::count_members, reader::Reader, visitors::Visitor},
 };
 
@@ -32,7 +34,17 @@ const DIGITS_MIN: usize = 4;
 const DIGITS_MAX: usize = 2 * DIGEST_BYTES;
 
 pub(super) fn routes() -> Routes {
-    routes! { get "/v1/ids" => ids }
+    routes! {
+        tag "query";
+
+        /// Finds ledger objects and final transactions by the first digits of their ids. Only a
+        /// client that may read all content finds agreements and transactions. The members of a
+        /// bundle share its first 60 digits, so a shorter prefix finds the bundle alone.
+        get "/v1/ids" => ids, Rule::redacted(&PURCHASES), (
+            params(IdParams, Paging),
+            responses((status = 200, body = IdPage), (status = 400, body = Problem)),
+        );
+    }
 }
 
 /// Kind of the item that an id names.
@@ -88,13 +100,6 @@ struct IdPage {
     more: bool,
 }
 
-/// Finds ledger objects and final transactions by the first digits of their ids. Only a client that
-/// may read all content finds agreements and transactions. The members of a bundle share its first
-/// 60 digits, so a shorter prefix finds the bundle alone.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/ids", tag = "query", params(IdParams, Paging),
-    responses((status = 200, body = IdPage), (status = 400, body = Problem))
-))]
 async fn ids(
     State(api): State<SharedApi>,
     Extension(reader): Extension<Reader>,

@@ -5,14 +5,19 @@ use data_encoding::HEXLOWER;
 use serde::Serialize;
 use weft_api::codes;
 use weft_core::{codec::Decode as _, digest::KeyId, keys::PublicKey};
+use weft_routes::{
+    audiences::{POSTING, PURCHASES},
+    routes,
+};
 
-use super::table::{Routes, routes};
+use super::Routes;
 use crate::api::{
     context::SharedApi,
     http::{
         params::{Octets, Segment},
         problem::{ApiResult, Problem},
     },
+    middleware::classes::Rule,
 };
 
 /// Length limit of a supplied key, in bytes: more than the longest scheme needs.
@@ -20,8 +25,35 @@ const KEY_BYTES_MAX: usize = 4 << 10;
 
 pub(super) fn routes() -> Routes {
     routes! {
-        get "/v1/keys/{id}" => key,
-        post "/v1/accounts/{address}/key" => supply_key,
+        tag "ledger";
+
+        /// Returns a public key by its id: the first key of an account, or one after a rotation.
+        get "/v1/keys/{id}" => key, Rule::public(&PURCHASES), (
+            params(("id" = String, Path)),
+            responses(
+                (status = 200, body = KeyView),
+                (status = 400, body = Problem),
+                (status = 404, body = Problem),
+            ),
+        );
+
+        /// Supplies the public key of an account after the error `unknown_key`: the tag of its
+        /// scheme (1 byte), then the key. The node takes only a key that the ledger refers to for
+        /// this account, once the account has used a sequence. Other nodes fetch the key from this
+        /// one.
+        post "/v1/accounts/{address}/key" => supply_key, Rule::public(&POSTING), (
+            tag = "submit",
+            params(("address" = String, Path)),
+            request_body(content = Vec<u8>, content_type = "application/octet-stream"),
+            responses(
+                (status = 200, description = "The node has the key", body = KeyView),
+                (status = 400, description = "Malformed address or key", body = Problem),
+                (status = 413, description = "Request too long", body = Problem),
+                (status = 422, body = Problem,
+                    description = "The ledger does not refer to the key"),
+                (status = 503, description = "Syncing, overloaded or stopping", body = Problem),
+            ),
+        );
     }
 }
 
@@ -37,15 +69,6 @@ struct KeyView {
     key: String,
 }
 
-/// Returns a public key by its id: the first key of an account, or one after a rotation.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/keys/{id}", tag = "ledger", params(("id" = String,)),
-    responses(
-        (status = 200, body = KeyView),
-        (status = 400, body = Problem),
-        (status = 404, body = Problem),
-    )
-))]
 async fn key(
     State(api): State<SharedApi>,
     Segment(id): Segment<KeyId>,
@@ -61,20 +84,6 @@ async fn key(
     Ok(Json(KeyView::of(&found)))
 }
 
-/// Supplies the public key of an account after the error `unknown_key`: the tag of its scheme (1
-/// byte), then the key. The node takes only a key that the ledger refers to for this account, once
-/// the account has used a sequence. Other nodes fetch the key from this one.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/v1/accounts/{address}/key", tag = "submit", params(("address" = String,)),
-    request_body(content = Vec<u8>, content_type = "application/octet-stream"),
-    responses(
-        (status = 200, description = "The node has the key", body = KeyView),
-        (status = 400, description = "Malformed address or key", body = Problem),
-        (status = 413, description = "Request too long", body = Problem),
-        (status = 422, description = "The ledger does not refer to the key", body = Problem),
-        (status = 503, description = "Syncing, overloaded or stopping", body = Problem),
-    )
-))]
 async fn supply_key(
     State(api): State<SharedApi>,
     Segment(text): Segment<String>,

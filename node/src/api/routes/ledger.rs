@@ -4,14 +4,19 @@ use axum::{Extension, Json, extract::State};
 use data_encoding::HEXLOWER;
 use weft_api::{Account, Commit, CommitLeaf, LedgerAccount, RestartInfo, SequenceGap};
 use weft_core::{codec::Encode as _, machine::Archive, units::CommitIndex};
+use weft_routes::{
+    audiences::{PURCHASES, READINGS},
+    routes,
+};
 
-use super::table::{Routes, routes};
+use super::Routes;
 use crate::api::{
     context::{Api, SharedApi},
     http::{
         params::Segment,
         problem::{ApiResult, Problem},
     },
+    middleware::classes::Rule,
     services::{
         authenticity::{next_sequence, sequence_restart},
         reader::Reader,
@@ -21,17 +26,32 @@ use crate::api::{
 
 pub(super) fn routes() -> Routes {
     routes! {
-        get "/v1/accounts/{address}" => account,
-        get "/v1/commits/latest" => latest_commit,
-        get "/v1/commits/{index}" => commit,
+        tag "ledger";
+
+        /// Returns an account in the state of the last commit.
+        get "/v1/accounts/{address}" => account, Rule::public(&PURCHASES), (
+            params(("address" = String, Path)),
+            responses((status = 200, body = Account), (status = 400, body = Problem)),
+        );
+
+        /// Returns the last commit. At a node with reader tokens, `leaves` is empty unless the
+        /// token opens all content.
+        get "/v1/commits/latest" => latest_commit, Rule::redacted(&PURCHASES), (
+            responses((status = 200, body = Commit), (status = 404, body = Problem)),
+        );
+
+        /// Returns a commit by its index.
+        get "/v1/commits/{index}" => commit, Rule::content(&READINGS), (
+            params(("index" = u64, Path)),
+            responses(
+                (status = 200, body = Commit),
+                (status = 400, body = Problem),
+                (status = 404, body = Problem),
+            ),
+        );
     }
 }
 
-/// Returns an account in the state of the last commit.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/accounts/{address}", tag = "ledger", params(("address" = String,)),
-    responses((status = 200, body = Account), (status = 400, body = Problem))
-))]
 async fn account(
     State(api): State<SharedApi>,
     Segment(text): Segment<String>,
@@ -68,12 +88,6 @@ async fn account(
     Ok(Json(found.await?))
 }
 
-/// Returns the last commit. At a node with reader tokens, `leaves` is empty unless the token opens
-/// all content.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/commits/latest", tag = "ledger",
-    responses((status = 200, body = Commit), (status = 404, body = Problem))
-))]
 async fn latest_commit(
     State(api): State<SharedApi>,
     Extension(reader): Extension<Reader>,
@@ -85,15 +99,6 @@ async fn latest_commit(
     Ok(commit)
 }
 
-/// Returns a commit by its index.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/commits/{index}", tag = "ledger", params(("index" = u64,)),
-    responses(
-        (status = 200, body = Commit),
-        (status = 400, body = Problem),
-        (status = 404, body = Problem),
-    )
-))]
 async fn commit(
     State(api): State<SharedApi>,
     Segment(index): Segment<u64>,

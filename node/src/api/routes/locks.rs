@@ -18,13 +18,15 @@ use weft_core::{
     machine::{Reads, Table},
     object::{Object, ObjectKey},
 };
+use weft_routes::{audiences::LOCKS, routes};
 
 #[cfg(test)]
 use crate::api::http::problem::Problem;
 use crate::api::{
     context::{SharedApi, ledger_state::LedgerState},
     http::{params::Segment, problem::ApiResult},
-    routes::table::{Routes, routes},
+    middleware::classes::Rule,
+    routes::Routes,
     services::{reader::Reader, visitors::Visitor},
 };
 
@@ -36,15 +38,16 @@ const DUE_MAX: usize = 10_000;
 
 pub(super) fn routes() -> Routes {
     routes! {
-        get "/v1/accounts/{address}/locks" => locks,
+        tag "ledger";
+
+        /// Lists the bonds and deposits of an account. Agreements need a token for all content.
+        get "/v1/accounts/{address}/locks" => locks, Rule::redacted(&LOCKS), (
+            params(("address" = String, Path)),
+            responses((status = 200, body = AccountLocks), (status = 400, body = Problem)),
+        );
     }
 }
 
-/// Lists the bonds and deposits of an account. Agreements need a token for all content.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/accounts/{address}/locks", tag = "ledger", params(("address" = String,)),
-    responses((status = 200, body = AccountLocks), (status = 400, body = Problem))
-))]
 async fn locks(
     State(api): State<SharedApi>,
     Extension(reader): Extension<Reader>,

@@ -1,4 +1,4 @@
-//! Handlers, with one module for each group of paths.
+//! Routes and their handlers, with one module for each group of paths.
 
 mod access;
 mod account_history;
@@ -26,35 +26,50 @@ mod statement;
 mod status;
 mod status_history;
 pub(crate) mod submit;
-mod table;
 mod transactions;
 
-/// The routes of the OpenAPI document.
-pub(super) fn all() -> table::Routes {
-    submit::routes()
-        .merge(transactions::routes())
-        .merge(readings::routes())
-        .merge(ledger::routes())
-        .merge(locks::routes())
-        .merge(statement::routes())
-        .merge(proofs::routes())
-        .merge(counts::routes())
-        .merge(network::routes())
-        .merge(account_history::routes())
-        .merge(history_feed::routes())
-        .merge(keys::routes())
-        .merge(ids::routes())
-        .merge(market::routes())
-        .merge(devices::routes())
-        .merge(agreements::routes())
-        .merge(paid_streams::routes())
-        .merge(evidence::routes())
-        .merge(access::routes())
-        .merge(events::routes())
-        .merge(dag::routes())
-        .merge(genesis::routes())
-        .merge(status::routes())
-        .merge(probes::routes())
-        .merge(clock::routes())
-        .merge(status_history::routes())
+use axum::http::header::CONTENT_TYPE;
+use weft_routes::{Route, audiences::PAGE_FILES};
+
+use super::{context::SharedApi, middleware::classes::Rule};
+
+/// The OpenAPI document, which `cargo xtask reference` writes.
+const OPENAPI: &str = include_str!("../openapi.json");
+
+pub(super) type Routes = Vec<Route<SharedApi, Rule>>;
+
+/// All routes of a node.
+pub(super) fn all() -> Routes {
+    let document = async || ([(CONTENT_TYPE, "application/json")], OPENAPI);
+    let groups = [
+        submit::routes(),
+        transactions::routes(),
+        readings::routes(),
+        ledger::routes(),
+        locks::routes(),
+        statement::routes(),
+        proofs::routes(),
+        counts::routes(),
+        network::routes(),
+        account_history::routes(),
+        history_feed::routes(),
+        keys::routes(),
+        ids::routes(),
+        market::routes(),
+        devices::routes(),
+        agreements::routes(),
+        paid_streams::routes(),
+        evidence::routes(),
+        access::routes(),
+        events::routes(),
+        dag::routes(),
+        genesis::routes(),
+        status::routes(),
+        probes::routes(),
+        clock::routes(),
+        status_history::routes(),
+        explorer::routes(),
+        vec![Route::new("get", "/openapi.json", document, Rule::public(&PAGE_FILES))],
+    ];
+    groups.into_iter().flatten().collect()
 }

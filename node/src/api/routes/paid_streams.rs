@@ -28,9 +28,10 @@ use weft_core::{
     machine::Archive,
     market::{details::OfferDetails, objects::Listing, terms::GRACE_MIN},
 };
+use weft_routes::{audiences::NODE_OPERATION, routes};
 use weft_tls::Client;
 
-use super::table::{Routes, routes};
+use super::Routes;
 use crate::{
     api::{
         context::SharedApi,
@@ -38,6 +39,7 @@ use crate::{
             params::Segment,
             problem::{ApiResult, Problem},
         },
+        middleware::classes::Rule,
     },
     buyer::{LiveReading, PurchaseError, PurchaseEvent},
 };
@@ -52,7 +54,26 @@ const PAYMENT_TIME: Duration = Duration::from_secs(60);
 const PAYMENT_REQUIRED: HeaderName = HeaderName::from_static("payment-required");
 
 pub(super) fn routes() -> Routes {
-    routes! { get "/v1/market/streams/{id}/live" => live }
+    routes! {
+        tag "market";
+
+        /// Streams the readings of an offer as server-sent events of kind `reading`. The node pays
+        /// with the account in `market.key_file`, and all applications share one purchase. Requests
+        /// need the bearer token in the file `market.token` of the data directory. Further kinds:
+        /// `note` if the seller is offline or chunks are missing, `ended` with the cause before the
+        /// end, and `lagged` before a slow client is disconnected. Without a token or a paying
+        /// account, the response is 402 with the data that opens a channel.
+        get "/v1/market/streams/{id}/live" => live, Rule::paid(&NODE_OPERATION), (
+            params(("id" = String, Path)),
+            responses(
+                (status = 200, body = LiveReading, content_type = "text/event-stream"),
+                (status = 400, body = Problem),
+                (status = 402, body = PaymentRequired),
+                (status = 404, body = Problem),
+                (status = 503, body = Problem),
+            ),
+        );
+    }
 }
 
 /// Payment requirements: a problem document with the members of x402 version 2.
@@ -139,22 +160,6 @@ struct Extra {
     command: String,
 }
 
-/// Streams the readings of an offer as server-sent events of kind `reading`. The node pays with the
-/// account in `market.key_file`, and all applications share one purchase. Requests need the bearer
-/// token in the file `market.token` of the data directory. Further kinds: `note` if the seller is
-/// offline or chunks are missing, `ended` with the cause before the end, and `lagged` before a slow
-/// client is disconnected. Without a token or a paying account, the response is 402 with the data
-/// that opens a channel.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/market/streams/{id}/live", tag = "market", params(("id" = String,)),
-    responses(
-        (status = 200, body = LiveReading, content_type = "text/event-stream"),
-        (status = 400, body = Problem),
-        (status = 402, body = PaymentRequired),
-        (status = 404, body = Problem),
-        (status = 503, body = Problem),
-    )
-))]
 async fn live(
     State(api): State<SharedApi>,
     Extension(client): Extension<Client>,

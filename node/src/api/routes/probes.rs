@@ -10,12 +10,17 @@ use axum::{
 };
 use serde::Serialize;
 use weft_api::{Readiness, expiry::ExpiryKind};
+use weft_routes::{
+    audiences::{HEALTH, METRICS, PAGE_FILES},
+    routes,
+};
 
-use super::table::{Routes, routes};
+use super::Routes;
 use crate::{
     api::{
         context::{Api, SharedApi},
         http::problem::ApiResult,
+        middleware::classes::Rule,
         services::visitors::Visitor,
     },
     ops::{
@@ -26,9 +31,22 @@ use crate::{
 
 pub(super) fn routes() -> Routes {
     routes! {
-        get "/healthz" => healthz,
-        get "/readyz" => readyz,
-        get "/metrics" => metrics,
+        tag "node";
+
+        /// Returns `ok` while the process responds. The header `Date` has the time of the node.
+        get "/healthz" => healthz, Rule::public(&HEALTH), (
+            responses((status = 200, body = Health)),
+        );
+
+        /// Runs the health checks. Failed checks name the cause and the next step.
+        get "/readyz" => readyz, Rule::public(&PAGE_FILES), (
+            responses((status = 200, body = Readiness), (status = 503, body = Readiness)),
+        );
+
+        /// Returns the metrics in the OpenMetrics format, for Prometheus.
+        get "/metrics" => metrics, Rule::public(&METRICS), (
+            responses((status = 200, body = String, content_type = "application/openmetrics-text")),
+        );
     }
 }
 
@@ -42,32 +60,18 @@ struct Health {
     busy_ms: u64,
 }
 
-/// Returns `ok` while the process responds. The header `Date` has the time of the node.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/healthz", tag = "node", responses((status = 200, body = Health))
-))]
 async fn healthz(State(api): State<SharedApi>) -> impl IntoResponse {
     let busy = api.activity.busy_since().map(|since| api.clock.now().since(since));
     let health = Health { status: "ok", busy_ms: busy.unwrap_or_default().as_millis() };
     ([(header::DATE, api.date_header())], Json(health))
 }
 
-/// Runs the health checks. Failed checks name the cause and the next step.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/readyz", tag = "node",
-    responses((status = 200, body = Readiness), (status = 503, body = Readiness))
-))]
 async fn readyz(State(api): State<SharedApi>) -> (StatusCode, Json<Readiness>) {
     let readiness = api.readiness();
     let status = if readiness.ready { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
     (status, Json(readiness))
 }
 
-/// Returns the metrics in the OpenMetrics format, for Prometheus.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/metrics", tag = "node",
-    responses((status = 200, body = String, content_type = "application/openmetrics-text"))
-))]
 async fn metrics(
     State(api): State<SharedApi>,
     visitor: Option<Extension<Visitor>>,

@@ -22,15 +22,17 @@ use weft_core::{
     machine::{Archive, Epoch, NoProof},
     tx::Body,
 };
+use weft_routes::{audiences::PURCHASES, routes};
 use weft_storage::Store;
 
-use super::table::{Routes, routes};
+use super::Routes;
 use crate::api::{
     context::{Api, SharedApi},
     http::{
         params::{Params, Segment},
         problem::{ApiResult, Problem},
     },
+    middleware::classes::Rule,
     services::{
         members::{Located, locate_body, locate_transaction, read_body},
         pruned::has_lost_commit,
@@ -43,7 +45,27 @@ use crate::api::{
 const LATE_VOTES_WAIT: Duration = Duration::from_secs(3);
 
 pub(super) fn routes() -> Routes {
-    routes! { get "/v1/proofs/{id}" => proof }
+    routes! {
+        tag "ledger";
+
+        /// Returns the proof of a transaction and its outcome, or of the attachment that decided a
+        /// body. `weft verify` checks the proof with the keys of the trusted committee alone. If
+        /// too few of its validators remain, the proof has version 2 and begins with handovers.
+        ///
+        /// The proof of a member of a bundle has version 3, and shows no other member. A reader
+        /// token gets the proofs of the readings of its streams; all other proofs need a token for
+        /// all content.
+        get "/v1/proofs/{id}" => proof, Rule::streams(&PURCHASES), (
+            params(("id" = String, Path), ProofParams),
+            responses(
+                (status = 200, body = Vec<u8>, content_type = "application/octet-stream"),
+                (status = 400, body = Problem),
+                (status = 404, description = "Unknown, or not certified yet", body = Problem),
+                (status = 409, body = Problem,
+                    description = "No signatures lead from the trusted epoch"),
+            ),
+        );
+    }
 }
 
 #[derive(Deserialize)]
@@ -53,21 +75,6 @@ struct ProofParams {
     trust: Option<u32>,
 }
 
-/// Returns the proof of a transaction and its outcome, or of the attachment that decided a body.
-/// `weft verify` checks the proof with the keys of the trusted committee alone. If too few of its
-/// validators remain, the proof has version 2 and begins with handovers.
-///
-/// The proof of a member of a bundle has version 3, and shows no other member. A reader token gets
-/// the proofs of the readings of its streams; all other proofs need a token for all content.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/proofs/{id}", tag = "ledger", params(("id" = String,), ProofParams),
-    responses(
-        (status = 200, body = Vec<u8>, content_type = "application/octet-stream"),
-        (status = 400, body = Problem),
-        (status = 404, description = "Unknown, or not certified yet", body = Problem),
-        (status = 409, description = "No signatures lead from the trusted epoch", body = Problem),
-    )
-))]
 async fn proof(
     State(api): State<SharedApi>,
     Extension(reader): Extension<Reader>,

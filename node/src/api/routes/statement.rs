@@ -25,15 +25,20 @@ use weft_core::{
     tx::Payload,
     units::CommitIndex,
 };
+use weft_routes::{
+    audiences::{STATEMENTS, WHOLE_LEDGER},
+    routes,
+};
 use weft_storage::Store;
 
-use super::table::{Routes, routes};
+use super::Routes;
 use crate::api::{
     context::SharedApi,
     http::{
         params::{LIMIT_DEFAULT, Paging, Params, Segment},
         problem::{ApiResult, Problem},
     },
+    middleware::classes::Rule,
     services::members::read_body,
 };
 
@@ -50,8 +55,29 @@ const PRUNED_BEFORE: HeaderName = HeaderName::from_static("weft-pruned-before");
 
 pub(super) fn routes() -> Routes {
     routes! {
-        get "/v1/accounts/{address}/statement" => statement,
-        get "/v1/accounts/{address}/statement.csv" => statement_csv,
+        tag "ledger";
+
+        /// Lists each credit, debit, lock and refund of an account in ledger order, as far back as
+        /// this node keeps commits. A page has whole commits, so it can exceed `limit`. With a
+        /// filter, it can have fewer entries, or none. The list ends where `next` is null.
+        get "/v1/accounts/{address}/statement" => statement, Rule::content(&STATEMENTS), (
+            params(Paging, StatementParams, ("address" = String, Path)),
+            responses(
+                (status = 200, body = Statement),
+                (status = 400, body = Problem),
+                (status = 404, description = "The commit of the cursor is pruned", body = Problem),
+            ),
+        );
+
+        /// Returns the entries of a period as CSV, with times in UTC. If the node lacks the start
+        /// of the period, the header `weft-pruned-before` has the time at which the file begins.
+        get "/v1/accounts/{address}/statement.csv" => statement_csv, Rule::content(&WHOLE_LEDGER), (
+            params(StatementParams, ("address" = String, Path)),
+            responses(
+                (status = 200, body = String, content_type = "text/csv"),
+                (status = 400, description = "Also for more than 100,000 entries", body = Problem),
+            ),
+        );
     }
 }
 
@@ -84,18 +110,6 @@ struct Wanted {
     last: CommitIndex,
 }
 
-/// Lists each credit, debit, lock and refund of an account in ledger order, as far back as this
-/// node keeps commits. A page has whole commits, so it can exceed `limit`. With a filter, it can
-/// have fewer entries, or none. The list ends where `next` is null.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/accounts/{address}/statement", tag = "ledger",
-    params(Paging, StatementParams, ("address" = String,)),
-    responses(
-        (status = 200, body = Statement),
-        (status = 400, body = Problem),
-        (status = 404, description = "The commit of the cursor is pruned", body = Problem),
-    )
-))]
 async fn statement(
     State(api): State<SharedApi>,
     Segment(address): Segment<String>,
@@ -111,16 +125,6 @@ async fn statement(
     Ok(Json(read(&api, Wanted { after, limit, ..query.check(&api, &address)? }).await?))
 }
 
-/// Returns the entries of a period as CSV, with times in UTC. If the node lacks the start of the
-/// period, the header `weft-pruned-before` has the time at which the file begins.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/accounts/{address}/statement.csv", tag = "ledger",
-    params(StatementParams, ("address" = String,)),
-    responses(
-        (status = 200, body = String, content_type = "text/csv"),
-        (status = 400, description = "Also for more than 100,000 entries", body = Problem),
-    )
-))]
 async fn statement_csv(
     State(api): State<SharedApi>,
     Segment(address): Segment<String>,

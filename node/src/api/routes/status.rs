@@ -9,12 +9,17 @@ use weft_core::{
     units::Round,
 };
 use weft_net::{LinkUsage, PeerInfo};
+use weft_routes::{
+    audiences::{INVENTORY, PURCHASES},
+    routes,
+};
 
-use super::table::{Routes, routes};
+use super::Routes;
 use crate::{
     api::{
         context::{SharedApi, retention::RetentionStatus},
         http::params::Cursor,
+        middleware::classes::Rule,
     },
     ops::{
         history::SecondHistoryView,
@@ -25,8 +30,17 @@ use crate::{
 
 pub(super) fn routes() -> Routes {
     routes! {
-        get "/v1/status" => status,
-        get "/v1/peers" => peers,
+        tag "node";
+
+        /// Returns the node status.
+        get "/v1/status" => status, Rule::public(&PURCHASES), (
+            responses((status = 200, body = StatusAnswer)),
+        );
+
+        /// Lists the connected peers.
+        get "/v1/peers" => peers, Rule::public(&INVENTORY), (
+            responses((status = 200, body = Peers)),
+        );
     }
 }
 
@@ -169,10 +183,6 @@ impl SyncView {
     }
 }
 
-/// Returns the node status.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/status", tag = "node", responses((status = 200, body = StatusAnswer))
-))]
 async fn status(State(api): State<SharedApi>) -> Json<StatusAnswer> {
     let status = api.status.borrow().clone();
     let stats = api.checks.store.stats();
@@ -311,10 +321,6 @@ struct Peers {
     peers: Vec<Peer>,
 }
 
-/// Lists the connected peers.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/peers", tag = "node", responses((status = 200, body = Peers))
-))]
 async fn peers(State(api): State<SharedApi>) -> Json<Peers> {
     let status = api.status.borrow().clone();
     let mut infos = api.net.peers();

@@ -2,12 +2,24 @@
 
 use axum::{Json, extract::State};
 use serde::Serialize;
+use weft_routes::{audiences::INVENTORY, routes};
 
-use super::table::{Routes, routes};
-use crate::{api::context::SharedApi, ops::throughput::ThroughputSample};
+use super::Routes;
+use crate::{
+    api::{context::SharedApi, middleware::classes::Rule},
+    ops::throughput::ThroughputSample,
+};
 
 pub(super) fn routes() -> Routes {
-    routes! { get "/v1/status/history" => status_history }
+    routes! {
+        tag "node";
+
+        /// Returns throughput and commit latency of the last hour, in intervals of 10 s. The
+        /// history begins at the start of the node.
+        get "/v1/status/history" => status_history, Rule::public(&INVENTORY), (
+            responses((status = 200, body = StatusHistory)),
+        );
+    }
 }
 
 /// Throughput and commit latency over time.
@@ -18,12 +30,6 @@ struct StatusHistory {
     samples: Vec<ThroughputSample>,
 }
 
-/// Returns throughput and commit latency of the last hour, in intervals of 10 s. The history
-/// begins at the start of the node.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/status/history", tag = "node",
-    responses((status = 200, body = StatusHistory))
-))]
 async fn status_history(State(api): State<SharedApi>) -> Json<StatusHistory> {
     Json(StatusHistory { samples: api.metrics.throughput_history(api.wall.now()) })
 }

@@ -23,14 +23,16 @@ use weft_core::{
     machine::{Archive, LogEntry, SubmitRefusal},
     tx::{Attachment, SealedBody, Transaction, choose_parents},
 };
+use weft_routes::{audiences::POSTING, routes};
 use weft_storage::Store;
 use weft_tls::Client;
 
-use super::table::{Routes, routes};
+use super::Routes;
 use crate::{
     api::context::{Api, FinalityWait, SharedApi, WaitParams},
     api::http::params::{Octets, Params},
     api::http::problem::{ApiResult, Problem},
+    api::middleware::classes::Rule,
     api::services::proof_of_work::{PoolFull, random},
     api::services::pruned::{is_body_pruned, is_consumer_pruned},
     api::services::visitors::Visitor,
@@ -63,30 +65,47 @@ enum SubmitResponses {
 }
 
 pub(super) fn routes() -> Routes {
-    routes! {
-        post "/v1/transactions" => post_transaction,
-        post "/v1/bodies" => post_body,
-        post "/v1/bodies/batch" => batch::post_bodies,
-        post "/v1/transactions/batch" => batch::post_transactions,
-    }
+    let mut all = routes! {
+        tag "submit";
+
+        /// Submits a complete transaction, attached by the client. Responds once it is on disk.
+        post "/v1/transactions" => post_transaction, Rule::public(&POSTING), (
+            params(WaitParams),
+            request_body(content = Vec<u8>, content_type = "application/octet-stream"),
+            responses(
+                SubmitResponses,
+                (status = 201, description = "Attached and on disk", body = Submitted),
+                (status = 409, body = Problem,
+                    description = "Unknown parent, too many attachments, or a pruned outcome"),
+                (status = 413, description = "Transaction too long", body = Problem),
+                (status = 429, body = Problem,
+                    description = "The account exceeds its share of the queue"),
+            ),
+        );
+
+        /// Submits a signed body. The node chooses the parents and does the proof of work, within
+        /// the quota of the client.
+        post "/v1/bodies" => post_body, Rule::public(&POSTING), (
+            params(WaitParams),
+            request_body(content = Vec<u8>, content_type = "application/octet-stream"),
+            responses(
+                SubmitResponses,
+                (status = 201, description = "Attached and on disk", body = Submitted),
+                (status = 409, description = "The body cannot be attached now", body = Problem),
+                (status = 413, description = "Body too long", body = Problem),
+                (
+                    status = 429,
+                    body = Problem,
+                    description = "Proof-of-work quota exhausted, or the account exceeds its \
+                        share of the queue",
+                ),
+            ),
+        );
+    };
+    all.extend(batch::routes());
+    all
 }
 
-/// Submits a complete transaction, attached by the client. Responds once it is on disk.
-#[cfg_attr(test, utoipa::path(
-    post,
-    path = "/v1/transactions",
-    tag = "submit",
-    params(WaitParams),
-    request_body(content = Vec<u8>, content_type = "application/octet-stream"),
-    responses(
-        SubmitResponses,
-        (status = 201, description = "Attached and on disk", body = Submitted),
-        (status = 409, description = "Unknown parent, too many attachments, or a pruned outcome",
-            body = Problem),
-        (status = 413, description = "Transaction too long", body = Problem),
-        (status = 429, description = "The account exceeds its share of the queue", body = Problem),
-    )
-))]
 async fn post_transaction(
     State(api): State<SharedApi>,
     visitor: Option<Extension<Visitor>>,
@@ -121,23 +140,6 @@ async fn post_transaction(
     api.settled(acknowledged, body, finality).await
 }
 
-/// Submits a signed body. The node chooses the parents and does the proof of work, within the quota
-/// of the client.
-#[cfg_attr(test, utoipa::path(
-    post,
-    path = "/v1/bodies",
-    tag = "submit",
-    params(WaitParams),
-    request_body(content = Vec<u8>, content_type = "application/octet-stream"),
-    responses(
-        SubmitResponses,
-        (status = 201, description = "Attached and on disk", body = Submitted),
-        (status = 409, description = "The body cannot be attached now", body = Problem),
-        (status = 413, description = "Body too long", body = Problem),
-        (status = 429, body = Problem, description =
-            "Proof-of-work quota exhausted, or the account exceeds its share of the queue"),
-    )
-))]
 async fn post_body(
     State(api): State<SharedApi>,
     Extension(client): Extension<Client>,

@@ -17,12 +17,17 @@ use weft_core::{
     tx::Transaction,
     units::CommitIndex,
 };
+use weft_routes::{
+    audiences::{PURCHASES, WHOLE_LEDGER},
+    routes,
+};
 use weft_storage::Store;
 
-use super::table::{Routes, routes};
+use super::Routes;
 use crate::api::context::{Api, FinalityWait, SharedApi, WaitParams};
 use crate::api::http::params::{Cursor, Paging, Params, Segment, page};
 use crate::api::http::problem::{ApiResult, Problem};
+use crate::api::middleware::classes::Rule;
 use crate::api::services::authenticity::{authenticate, stored_body};
 use crate::api::services::members::{Located, locate_body, locate_transaction};
 use crate::api::services::pruned::{is_body_pruned, is_transaction_pruned};
@@ -34,18 +39,54 @@ const OCTETS: &str = "application/octet-stream";
 
 pub(super) fn routes() -> Routes {
     routes! {
-        get "/v1/tips" => tips,
-        get "/v1/transactions" => log,
-        get "/v1/transactions/{id}" => transaction,
-        get "/v1/bodies/{id}" => body,
+        tag "query";
+
+        /// Returns tips and network parameters for new transactions.
+        get "/v1/tips" => tips, Rule::public(&PURCHASES), (
+            responses((status = 200, body = TipsAnswer), (status = 503, body = Problem)),
+        );
+
+        /// Lists the transaction log of this node in ascending order.
+        get "/v1/transactions" => log, Rule::content(&WHOLE_LEDGER), (
+            params(Paging),
+            responses((status = 200, body = LogPage), (status = 400, body = Problem)),
+        );
+
+        /// Returns a transaction as JSON or as bytes (`raw=1`, or `Accept:
+        /// application/octet-stream`). The id of a member of a bundle gives that reading as JSON,
+        /// and the bytes of the whole bundle.
+        get "/v1/transactions/{id}" => transaction, Rule::redacted(&PURCHASES), (
+            params(TransactionParams, ("id" = String, Path)),
+            responses(
+                (
+                    status = 200,
+                    content(
+                        (TxDetails = "application/json"),
+                        (Vec<u8> = "application/octet-stream"),
+                    ),
+                ),
+                (status = 400, body = Problem),
+                (status = 401, body = Problem),
+                (status = 403, body = Problem),
+                (status = 404, body = Problem),
+            ),
+        );
+
+        /// Returns the first attachment of a body with the ids of all attachments and the status of
+        /// the body. At a node with reader tokens, only a token for all content gets more than ids,
+        /// expiry and status: otherwise `content.kind` is `withheld`, and the other fields are
+        /// empty. The id of a member of a bundle gives that reading.
+        get "/v1/bodies/{id}" => body, Rule::redacted(&PURCHASES), (
+            params(WaitParams, ("id" = String, Path)),
+            responses(
+                (status = 200, body = TxDetails),
+                (status = 400, body = Problem),
+                (status = 404, body = Problem),
+            ),
+        );
     }
 }
 
-/// Returns tips and network parameters for new transactions.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/tips", tag = "query",
-    responses((status = 200, body = TipsAnswer), (status = 503, body = Problem))
-))]
 async fn tips(
     State(api): State<SharedApi>,
     site: Option<Extension<AtSite>>,
@@ -61,11 +102,6 @@ async fn tips(
     Ok(Json(answer))
 }
 
-/// Lists the transaction log of this node in ascending order.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/transactions", tag = "query", params(Paging),
-    responses((status = 200, body = LogPage), (status = 400, body = Problem))
-))]
 async fn log(
     State(api): State<SharedApi>,
     Params(paging): Params<Paging>,
@@ -86,21 +122,6 @@ struct TransactionParams {
     raw: Option<String>,
 }
 
-/// Returns a transaction as JSON or as bytes (`raw=1`, or `Accept: application/octet-stream`). The
-/// id of a member of a bundle gives that reading as JSON, and the bytes of the whole bundle.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/transactions/{id}", tag = "query", params(TransactionParams, ("id" = String,)),
-    responses(
-        (status = 200, content(
-            (TxDetails = "application/json"),
-            (Vec<u8> = "application/octet-stream"),
-        )),
-        (status = 400, body = Problem),
-        (status = 401, body = Problem),
-        (status = 403, body = Problem),
-        (status = 404, body = Problem),
-    )
-))]
 async fn transaction(
     State(api): State<SharedApi>,
     Extension(reader): Extension<Reader>,
@@ -151,18 +172,6 @@ fn resubmit() -> Problem {
     Problem::not_found("the body needs another attachment and is withheld; submit it again")
 }
 
-/// Returns the first attachment of a body with the ids of all attachments and the status of the
-/// body. At a node with reader tokens, only a token for all content gets more than ids, expiry and
-/// status: otherwise `content.kind` is `withheld`, and the other fields are empty. The id of a
-/// member of a bundle gives that reading.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/bodies/{id}", tag = "query", params(WaitParams, ("id" = String,)),
-    responses(
-        (status = 200, body = TxDetails),
-        (status = 400, body = Problem),
-        (status = 404, body = Problem),
-    )
-))]
 async fn body(
     State(api): State<SharedApi>,
     Extension(reader): Extension<Reader>,

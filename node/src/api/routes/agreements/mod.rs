@@ -21,14 +21,15 @@ use weft_core::{
     machine::Archive,
 };
 
-use super::table::Routes;
+use super::Routes;
 use crate::api::http::problem::Problem;
 
 /// Most steps of a proposal that are replayed. Only repeated votes give more than ten.
 const PROPOSAL_STEPS_MAX: u64 = 256;
 
 pub(super) fn routes() -> Routes {
-    objects::routes().merge(publications::routes()).merge(steps::routes()).merge(proofs::routes())
+    let groups = [objects::routes(), publications::routes(), steps::routes(), proofs::routes()];
+    groups.into_iter().flatten().collect()
 }
 
 /// Returns the specification of an agreement, from the ledger or else from its first step.

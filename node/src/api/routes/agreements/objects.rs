@@ -11,6 +11,7 @@ use weft_core::{
     time::Time,
     units::Amount,
 };
+use weft_routes::{audiences::WHOLE_LEDGER, routes};
 
 use super::{
     base64, no_agreement, publications::stored_selector, template_view::TemplateView, unstarted,
@@ -26,14 +27,37 @@ use crate::api::{
         params::{Paging, Params, Segment, page},
         problem::ApiResult,
     },
-    routes::table::{Routes, routes},
+    middleware::classes::Rule,
+    routes::Routes,
 };
 
 pub(super) fn routes() -> Routes {
     routes! {
-        get "/v1/agreements" => all_agreements,
-        get "/v1/agreements/{id}" => agreement,
-        get "/v1/accounts/{address}/agreements" => agreements,
+        tag "agreements";
+
+        /// Returns an agreement. An ended one stays for 30 days, or until its last Grant expires. A
+        /// proposal that never started is returned while the node has its steps.
+        get "/v1/agreements/{id}" => agreement, Rule::content(&WHOLE_LEDGER), (
+            params(("id" = String, Path)),
+            responses(
+                (status = 200, body = AgreementView),
+                (status = 400, body = Problem),
+                (status = 404, body = Problem),
+            ),
+        );
+
+        /// Lists the agreements that name an account as a party, an arbiter, a device, or the
+        /// account of a source.
+        get "/v1/accounts/{address}/agreements" => agreements, Rule::content(&WHOLE_LEDGER), (
+            params(Paging, ("address" = String, Path)),
+            responses((status = 200, body = AgreementPage), (status = 400, body = Problem)),
+        );
+
+        /// Lists all agreements. A page can have fewer items than `limit`, or none.
+        get "/v1/agreements" => all_agreements, Rule::content(&WHOLE_LEDGER), (
+            params(Paging),
+            responses((status = 200, body = AgreementPage), (status = 400, body = Problem)),
+        );
     }
 }
 
@@ -185,16 +209,6 @@ impl PartyView {
     }
 }
 
-/// Returns an agreement. An ended one stays for 30 days, or until its last Grant expires. A
-/// proposal that never started is returned while the node has its steps.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/agreements/{id}", tag = "agreements", params(("id" = String,)),
-    responses(
-        (status = 200, body = AgreementView),
-        (status = 400, body = Problem),
-        (status = 404, body = Problem),
-    )
-))]
 async fn agreement(
     State(api): State<SharedApi>,
     Segment(id): Segment<BodyId>,
@@ -216,13 +230,6 @@ struct AgreementPage {
     next: String,
 }
 
-/// Lists the agreements that name an account as a party, an arbiter, a device, or the account of a
-/// source.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/accounts/{address}/agreements", tag = "agreements",
-    params(Paging, ("address" = String,)),
-    responses((status = 200, body = AgreementPage), (status = 400, body = Problem))
-))]
 async fn agreements(
     State(api): State<SharedApi>,
     Segment(text): Segment<String>,
@@ -240,11 +247,6 @@ async fn agreements(
     Ok(Json(found.await?))
 }
 
-/// Lists all agreements. A page can have fewer items than `limit`, or none.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/agreements", tag = "agreements", params(Paging),
-    responses((status = 200, body = AgreementPage), (status = 400, body = Problem))
-))]
 async fn all_agreements(
     State(api): State<SharedApi>,
     Params(paging): Params<Paging>,

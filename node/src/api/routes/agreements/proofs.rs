@@ -10,6 +10,10 @@ use weft_core::{
     machine::Archive,
     object::ObjectKey,
 };
+use weft_routes::{
+    audiences::{READINGS, WHOLE_LEDGER},
+    routes,
+};
 
 use super::no_agreement;
 use crate::api::{
@@ -21,10 +25,8 @@ use crate::api::{
         params::Segment,
         problem::{ApiResult, Problem},
     },
-    routes::{
-        proofs::locate_decisive,
-        table::{Routes, routes},
-    },
+    middleware::classes::Rule,
+    routes::{Routes, proofs::locate_decisive},
     services::{members::Located, pruned::has_lost_commit},
 };
 
@@ -34,22 +36,37 @@ const CERTIFICATE_WAIT: Duration = Duration::from_secs(4);
 
 pub(super) fn routes() -> Routes {
     routes! {
-        get "/v1/proofs/objects/agreement/{id}" => agreement_proof,
-        get "/v1/proofs/reading/{id}" => reading_evidence,
+        tag "agreements";
+
+        /// Returns a state proof of an agreement and its module, signed by the committee in force.
+        /// The answer is 503 with the code `not_proven` if the current state is not certified
+        /// within 4 s.
+        get "/v1/proofs/objects/agreement/{id}" => agreement_proof, Rule::content(&WHOLE_LEDGER), (
+            params(("id" = String, Path)),
+            responses(
+                (status = 200, body = Vec<u8>, content_type = "application/octet-stream"),
+                (status = 400, body = Problem),
+                (status = 404, body = Problem),
+            ),
+        );
+
+        /// Returns the evidence of an applied reading for payload 29, by the id of its transaction
+        /// or body. The evidence leads to the last commit, and the ledger accepts it for 30 s. The
+        /// answer is 503 with the code `not_proven` until a commit follows that of the reading. For
+        /// a member of a bundle, the evidence is that of payload 34, which begins with the opening
+        /// of the member.
+        get "/v1/proofs/reading/{id}" => reading_evidence, Rule::content(&READINGS), (
+            params(("id" = String, Path)),
+            responses(
+                (status = 200, body = Vec<u8>, content_type = "application/octet-stream"),
+                (status = 400, body = Problem),
+                (status = 404, body = Problem),
+                (status = 409, description = "No applied reading", body = Problem),
+            ),
+        );
     }
 }
 
-/// Returns a state proof of an agreement and its module, signed by the committee in force. The
-/// answer is 503 with the code `not_proven` if the current state is not certified within 4 s.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/proofs/objects/agreement/{id}", tag = "agreements",
-    params(("id" = String,)),
-    responses(
-        (status = 200, body = Vec<u8>, content_type = "application/octet-stream"),
-        (status = 400, body = Problem),
-        (status = 404, body = Problem),
-    )
-))]
 async fn agreement_proof(
     State(api): State<SharedApi>,
     Segment(id): Segment<BodyId>,
@@ -70,19 +87,6 @@ async fn agreement_proof(
     }
 }
 
-/// Returns the evidence of an applied reading for payload 29, by the id of its transaction or body.
-/// The evidence leads to the last commit, and the ledger accepts it for 30 s. The answer is 503
-/// with the code `not_proven` until a commit follows that of the reading. For a member of a bundle,
-/// the evidence is that of payload 34, which begins with the opening of the member.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/proofs/reading/{id}", tag = "agreements", params(("id" = String,)),
-    responses(
-        (status = 200, body = Vec<u8>, content_type = "application/octet-stream"),
-        (status = 400, body = Problem),
-        (status = 404, body = Problem),
-        (status = 409, description = "No applied reading", body = Problem),
-    )
-))]
 async fn reading_evidence(
     State(api): State<SharedApi>,
     Segment(id): Segment<TxId>,

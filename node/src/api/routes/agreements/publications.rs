@@ -10,6 +10,7 @@ use weft_core::{
     object::{Object, ObjectKey},
     tx::StreamName,
 };
+use weft_routes::{audiences::LEDGER_OBJECTS, routes};
 
 use super::base64;
 use crate::api::{
@@ -18,13 +19,33 @@ use crate::api::{
         params::Segment,
         problem::{ApiResult, Problem},
     },
-    routes::table::{Routes, routes},
+    middleware::classes::Rule,
+    routes::Routes,
 };
 
 pub(super) fn routes() -> Routes {
     routes! {
-        get "/v1/modules/{id}" => module,
-        get "/v1/selectors/{stream}" => selector,
+        tag "agreements";
+
+        /// Returns a module.
+        get "/v1/modules/{id}" => module, Rule::public(&LEDGER_OBJECTS), (
+            params(("id" = String, Path)),
+            responses(
+                (status = 200, body = ModuleView),
+                (status = 400, body = Problem),
+                (status = 404, body = Problem),
+            ),
+        );
+
+        /// Returns the selector of a source whose stream has a name `series-…`.
+        get "/v1/selectors/{stream}" => selector, Rule::public(&LEDGER_OBJECTS), (
+            params(("stream" = String, Path)),
+            responses(
+                (status = 200, body = SelectorView),
+                (status = 400, body = Problem),
+                (status = 404, body = Problem),
+            ),
+        );
     }
 }
 
@@ -48,15 +69,6 @@ struct ModuleView {
     commit: u64,
 }
 
-/// Returns a module.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/modules/{id}", tag = "agreements", params(("id" = String,)),
-    responses(
-        (status = 200, body = ModuleView),
-        (status = 400, body = Problem),
-        (status = 404, body = Problem),
-    )
-))]
 async fn module(
     State(api): State<SharedApi>,
     Segment(id): Segment<ModuleId>,
@@ -96,15 +108,6 @@ struct SelectorView {
     commit: u64,
 }
 
-/// Returns the selector of a source whose stream has a name `series-…`.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/selectors/{stream}", tag = "agreements", params(("stream" = String,)),
-    responses(
-        (status = 200, body = SelectorView),
-        (status = 400, body = Problem),
-        (status = 404, body = Problem),
-    )
-))]
 async fn selector(
     State(api): State<SharedApi>,
     Segment(text): Segment<String>,

@@ -8,6 +8,7 @@ use axum::{Json, extract::State, http::StatusCode};
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep, timeout_at};
 use weft_core::{digest::BodyId, units::CommitIndex};
+use weft_routes::{audiences::WHOLE_LEDGER, routes};
 
 use super::{StepView, no_agreement};
 #[cfg(test)]
@@ -18,7 +19,8 @@ use crate::api::{
         params::{LIMIT_DEFAULT, LIMIT_MAX, Params, Segment, positive},
         problem::ApiResult,
     },
-    routes::table::{Routes, routes},
+    middleware::classes::Rule,
+    routes::Routes,
 };
 
 /// Length of the encoded steps after which a page ends, in bytes.
@@ -32,7 +34,19 @@ const STEPS_PER_READ: usize = 16;
 const WRITE_TIME: Duration = Duration::from_millis(200);
 
 pub(super) fn routes() -> Routes {
-    routes! { get "/v1/agreements/{id}/steps" => steps }
+    routes! {
+        tag "agreements";
+
+        /// Lists the steps of an agreement whose commits are certified.
+        get "/v1/agreements/{id}/steps" => steps, Rule::content(&WHOLE_LEDGER), (
+            params(StepParams, ("id" = String, Path)),
+            responses(
+                (status = 200, body = StepPage),
+                (status = 400, body = Problem),
+                (status = 404, description = "Unknown, or the step is `pruned`", body = Problem),
+            ),
+        );
+    }
 }
 
 #[derive(Deserialize)]
@@ -65,16 +79,6 @@ enum NoPage {
     Pruned(u64),
 }
 
-/// Lists the steps of an agreement whose commits are certified.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/agreements/{id}/steps", tag = "agreements",
-    params(StepParams, ("id" = String,)),
-    responses(
-        (status = 200, body = StepPage),
-        (status = 400, body = Problem),
-        (status = 404, description = "Unknown, or the step is `pruned`", body = Problem),
-    )
-))]
 async fn steps(
     State(api): State<SharedApi>,
     Segment(id): Segment<BodyId>,

@@ -18,6 +18,7 @@ use weft_core::{
     machine::Archive,
     tx::Payload,
 };
+use weft_routes::{audiences::LEDGER_OBJECTS, routes};
 use weft_storage::Store;
 
 use crate::api::{
@@ -26,28 +27,34 @@ use crate::api::{
         params::{Cursor, Segment},
         problem::{ApiResult, Problem},
     },
+    middleware::classes::Rule,
     routes::{
+        Routes,
         account_history::{place_at, stored},
-        table::{Routes, routes},
     },
 };
 
 const CONTEXT: [&str; 2] = ["https://www.w3.org/ns/did/v1", "https://w3id.org/security/jwk/v1"];
 
 pub(super) fn routes() -> Routes {
-    routes! { get "/v1/devices/{address}/did" => did }
+    routes! {
+        tag "devices";
+
+        /// Returns the DID document of a device. Its id is `did:weft:NETWORK:ADDRESS`, where
+        /// NETWORK is the genesis id. The owner is the `controller`. A disabled device has no
+        /// verification method.
+        get "/v1/devices/{address}/did" => did, Rule::public(&LEDGER_OBJECTS), (
+            params(("address" = String, Path)),
+            responses(
+                (status = 200, body = Object, content_type = "application/did+ld+json"),
+                (status = 400, body = Problem),
+                (status = 404, body = Problem,
+                    description = "Not claimed, `retired`, or unknown key"),
+            ),
+        );
+    }
 }
 
-/// Returns the DID document of a device. Its id is `did:weft:NETWORK:ADDRESS`, where NETWORK is the
-/// genesis id. The owner is the `controller`. A disabled device has no verification method.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/devices/{address}/did", tag = "devices", params(("address" = String,)),
-    responses(
-        (status = 200, body = Object, content_type = "application/did+ld+json"),
-        (status = 400, body = Problem),
-        (status = 404, description = "Not claimed, `retired`, or unknown key", body = Problem),
-    )
-))]
 async fn did(State(api): State<SharedApi>, Segment(text): Segment<String>) -> ApiResult<Response> {
     let address = api.address(&text)?;
     let device = api.read_ledger(move |ledger| ledger.device(&address)).await??;

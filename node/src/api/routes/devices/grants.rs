@@ -10,6 +10,10 @@ use weft_core::{
     device::{AccountRef, Grant},
     digest::BodyId,
 };
+use weft_routes::{
+    audiences::{INVENTORY, LEDGER_OBJECTS},
+    routes,
+};
 use weft_views::GrantView;
 
 use super::LedgerState;
@@ -19,7 +23,8 @@ use crate::api::{
         params::{Paging, Params, Segment, page},
         problem::{ApiResult, Problem},
     },
-    routes::table::{Routes, routes},
+    middleware::classes::Rule,
+    routes::Routes,
 };
 
 /// Grants that one read of an index lists.
@@ -27,8 +32,25 @@ const GRANTS_PER_PAGE: usize = 256;
 
 pub(super) fn routes() -> Routes {
     routes! {
-        get "/v1/grants/{id}" => grant,
-        get "/v1/grants" => grants,
+        tag "devices";
+
+        /// Returns a Grant or request. Grants exist from protocol 4 on.
+        get "/v1/grants/{id}" => grant, Rule::public(&LEDGER_OBJECTS), (
+            params(("id" = String, Path)),
+            responses(
+                (status = 200, body = GrantView),
+                (status = 400, body = Problem),
+                (status = 404, body = Problem,
+                    description = "Unknown, revoked, expired or not final yet"),
+            ),
+        );
+
+        /// Lists the Grants of a giver or of a receiver. Exactly one of both parameters is
+        /// required.
+        get "/v1/grants" => grants, Rule::public(&INVENTORY), (
+            params(PartyParams, Paging),
+            responses((status = 200, body = GrantPage), (status = 400, body = Problem)),
+        );
     }
 }
 
@@ -105,15 +127,6 @@ impl Api {
     }
 }
 
-/// Returns a Grant or request. Grants exist from protocol 4 on.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/grants/{id}", tag = "devices", params(("id" = String,)),
-    responses(
-        (status = 200, body = GrantView),
-        (status = 400, body = Problem),
-        (status = 404, description = "Unknown, revoked, expired or not final yet", body = Problem),
-    )
-))]
 async fn grant(
     State(api): State<SharedApi>,
     Segment(id): Segment<BodyId>,
@@ -140,11 +153,6 @@ struct GrantPage {
     next: String,
 }
 
-/// Lists the Grants of a giver or of a receiver. Exactly one of both parameters is required.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/grants", tag = "devices", params(PartyParams, Paging),
-    responses((status = 200, body = GrantPage), (status = 400, body = Problem))
-))]
 async fn grants(
     State(api): State<SharedApi>,
     Params(party): Params<PartyParams>,

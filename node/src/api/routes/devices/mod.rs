@@ -12,10 +12,11 @@ mod registry;
 
 pub(super) use self::event::{effect_events, posted_event};
 
-use super::table::Routes;
+use super::Routes;
 use crate::api::context::ledger_state::LedgerState;
 
 pub(super) fn routes() -> Routes {
-    let parts = [registry::routes, did::routes, grants::routes, proofs::routes, recovery::routes];
-    parts.into_iter().fold(Routes::new(), |all, part| all.merge(part()))
+    let groups =
+        [registry::routes(), did::routes(), grants::routes(), proofs::routes(), recovery::routes()];
+    groups.into_iter().flatten().collect()
 }

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use axum::{extract::State, response::Response};
 use serde::Deserialize;
 use weft_core::{digest::BodyId, object::ObjectKey};
+use weft_routes::{audiences::READINGS, routes};
 
 use super::LedgerState;
 use crate::api::{
@@ -13,28 +14,50 @@ use crate::api::{
         params::{Params, Segment},
         problem::{ApiResult, Problem},
     },
-    routes::table::{Routes, routes},
+    middleware::classes::Rule,
+    routes::Routes,
 };
 
 pub(super) fn routes() -> Routes {
     routes! {
-        get "/v1/proofs/objects/account/{address}" => account_proof,
-        get "/v1/proofs/objects/device/{address}" => device_proof,
-        get "/v1/proofs/objects/grant/{id}" => grant_proof,
+        tag "devices";
+
+        /// Returns a state proof of a device, signed by the committee in force. After a change of
+        /// the ledger, the answer is 503 with the code `not_proven` until the next state root is
+        /// certified.
+        get "/v1/proofs/objects/device/{address}" => device_proof, Rule::content(&READINGS), (
+            params(("address" = String, Path)),
+            responses(
+                (status = 200, body = Vec<u8>, content_type = "application/octet-stream"),
+                (status = 400, body = Problem),
+                (status = 404, body = Problem),
+            ),
+        );
+
+        /// Returns a state proof of an account, like that of a device. It shows the key in force,
+        /// and the balance. An account exists once it has posted, or has received a payment.
+        get "/v1/proofs/objects/account/{address}" => account_proof, Rule::content(&READINGS), (
+            params(("address" = String, Path)),
+            responses(
+                (status = 200, body = Vec<u8>, content_type = "application/octet-stream"),
+                (status = 400, body = Problem),
+                (status = 404, body = Problem),
+            ),
+        );
+
+        /// Returns a state proof of a Grant, its parent, and the Devices that they name, like that
+        /// of a device.
+        get "/v1/proofs/objects/grant/{id}" => grant_proof, Rule::content(&READINGS), (
+            params(DeviceParam, ("id" = String, Path)),
+            responses(
+                (status = 200, body = Vec<u8>, content_type = "application/octet-stream"),
+                (status = 400, body = Problem),
+                (status = 404, body = Problem),
+            ),
+        );
     }
 }
 
-/// Returns a state proof of a device, signed by the committee in force. After a change of the
-/// ledger, the answer is 503 with the code `not_proven` until the next state root is certified.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/proofs/objects/device/{address}", tag = "devices",
-    params(("address" = String,)),
-    responses(
-        (status = 200, body = Vec<u8>, content_type = "application/octet-stream"),
-        (status = 400, body = Problem),
-        (status = 404, body = Problem),
-    )
-))]
 async fn device_proof(
     State(api): State<SharedApi>,
     Segment(text): Segment<String>,
@@ -44,17 +67,6 @@ async fn device_proof(
         .await
 }
 
-/// Returns a state proof of an account, like that of a device. It shows the key in force, and the
-/// balance. An account exists once it has posted, or has received a payment.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/proofs/objects/account/{address}", tag = "devices",
-    params(("address" = String,)),
-    responses(
-        (status = 200, body = Vec<u8>, content_type = "application/octet-stream"),
-        (status = 400, body = Problem),
-        (status = 404, body = Problem),
-    )
-))]
 async fn account_proof(
     State(api): State<SharedApi>,
     Segment(text): Segment<String>,
@@ -75,17 +87,6 @@ struct DeviceParam {
     device: Option<String>,
 }
 
-/// Returns a state proof of a Grant, its parent, and the Devices that they name, like that of a
-/// device.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/proofs/objects/grant/{id}", tag = "devices",
-    params(DeviceParam, ("id" = String,)),
-    responses(
-        (status = 200, body = Vec<u8>, content_type = "application/octet-stream"),
-        (status = 400, body = Problem),
-        (status = 404, body = Problem),
-    )
-))]
 async fn grant_proof(
     State(api): State<SharedApi>,
     Segment(id): Segment<BodyId>,

@@ -3,6 +3,7 @@
 use axum::{Json, extract::State};
 use serde::Serialize;
 use weft_core::{recovery::RecoveryPolicy, time::Time};
+use weft_routes::{audiences::LEDGER_OBJECTS, routes};
 
 use super::LedgerState;
 use crate::api::{
@@ -11,12 +12,25 @@ use crate::api::{
         params::Segment,
         problem::{ApiResult, Problem},
     },
-    routes::table::{Routes, routes},
+    middleware::classes::Rule,
+    routes::Routes,
     views::hex,
 };
 
 pub(super) fn routes() -> Routes {
-    routes! { get "/v1/accounts/{address}/recovery" => recovery_policy }
+    routes! {
+        tag "devices";
+
+        /// Returns the recovery policy of an account. Policies exist from protocol 5 on.
+        get "/v1/accounts/{address}/recovery" => recovery_policy, Rule::public(&LEDGER_OBJECTS), (
+            params(("address" = String, Path)),
+            responses(
+                (status = 200, body = RecoveryView),
+                (status = 400, body = Problem),
+                (status = 404, description = "The account has no policy", body = Problem),
+            ),
+        );
+    }
 }
 
 /// Recovery policy of an account.
@@ -77,16 +91,6 @@ impl RecoveryView {
     }
 }
 
-/// Returns the recovery policy of an account. Policies exist from protocol 5 on.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/accounts/{address}/recovery", tag = "devices",
-    params(("address" = String,)),
-    responses(
-        (status = 200, body = RecoveryView),
-        (status = 400, body = Problem),
-        (status = 404, description = "The account has no policy", body = Problem),
-    )
-))]
 async fn recovery_policy(
     State(api): State<SharedApi>,
     Segment(text): Segment<String>,

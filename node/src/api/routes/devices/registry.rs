@@ -9,6 +9,10 @@ use weft_core::{
     digest::KeyId,
     machine::{Archive, Table},
 };
+use weft_routes::{
+    audiences::{INVENTORY, LEDGER_OBJECTS, READINGS},
+    routes,
+};
 use weft_views::DeviceView;
 
 use super::{LedgerState, posted_event};
@@ -18,9 +22,10 @@ use crate::api::{
         params::{Cursor, Paging, Params, Segment, page},
         problem::{ApiResult, Problem},
     },
+    middleware::classes::Rule,
     routes::{
+        Routes,
         account_history::{behind, place_at},
-        table::{Routes, routes},
     },
     views::hex,
 };
@@ -30,9 +35,30 @@ const NAME_GRANTS_MAX: usize = 256;
 
 pub(super) fn routes() -> Routes {
     routes! {
-        get "/v1/devices/{address}" => device,
-        get "/v1/devices" => devices,
-        get "/v1/devices/{address}/history" => changes,
+        tag "devices";
+
+        /// Returns a device. Devices exist from protocol 4 on.
+        get "/v1/devices/{address}" => device, Rule::public(&LEDGER_OBJECTS), (
+            params(("address" = String, Path)),
+            responses(
+                (status = 200, body = DeviceView),
+                (status = 400, body = Problem),
+                (status = 404, description = "Not claimed, or `retired`", body = Problem),
+            ),
+        );
+
+        /// Lists all devices, or those of an owner.
+        get "/v1/devices" => devices, Rule::public(&INVENTORY), (
+            params(OwnerParam, Paging),
+            responses((status = 200, body = DevicePage), (status = 400, body = Problem)),
+        );
+
+        /// Lists the claim, updates and purchases of a device, as far back as this node keeps
+        /// commits. Key rotations by the device are in the history of its account.
+        get "/v1/devices/{address}/history" => changes, Rule::content(&READINGS), (
+            params(Paging, ("address" = String, Path)),
+            responses((status = 200, body = DeviceHistoryPage), (status = 400, body = Problem)),
+        );
     }
 }
 
@@ -67,15 +93,6 @@ impl LedgerState<'_> {
     }
 }
 
-/// Returns a device. Devices exist from protocol 4 on.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/devices/{address}", tag = "devices", params(("address" = String,)),
-    responses(
-        (status = 200, body = DeviceView),
-        (status = 400, body = Problem),
-        (status = 404, description = "Not claimed, or `retired`", body = Problem),
-    )
-))]
 async fn device(
     State(api): State<SharedApi>,
     Segment(text): Segment<String>,
@@ -101,11 +118,6 @@ struct DevicePage {
     next: String,
 }
 
-/// Lists all devices, or those of an owner.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/devices", tag = "devices", params(OwnerParam, Paging),
-    responses((status = 200, body = DevicePage), (status = 400, body = Problem))
-))]
 async fn devices(
     State(api): State<SharedApi>,
     Params(OwnerParam { owner }): Params<OwnerParam>,
@@ -153,13 +165,6 @@ struct DeviceHistoryPage {
     next: Cursor,
 }
 
-/// Lists the claim, updates and purchases of a device, as far back as this node keeps commits. Key
-/// rotations by the device are in the history of its account.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/devices/{address}/history", tag = "devices",
-    params(Paging, ("address" = String,)),
-    responses((status = 200, body = DeviceHistoryPage), (status = 400, body = Problem))
-))]
 async fn changes(
     State(api): State<SharedApi>,
     Segment(text): Segment<String>,

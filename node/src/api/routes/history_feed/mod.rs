@@ -18,12 +18,13 @@ use serde::Deserialize;
 use tokio::time::{Instant, timeout_at};
 use weft_core::{codec::Encode as _, machine::SubmitRefusal};
 use weft_formats::history::{HistoryPage, HistoryPosition};
+use weft_routes::{audiences::WHOLE_LEDGER, routes};
 
 use self::{
     page::{PageError, PageRequest},
     view::LedgerPage,
 };
-use super::table::{Routes, routes};
+use super::Routes;
 use crate::api::{
     context::{Api, SharedApi},
     http::{
@@ -31,6 +32,7 @@ use crate::api::{
         params::Params,
         problem::{ApiResult, Problem},
     },
+    middleware::classes::Rule,
 };
 
 /// Maximum number of requests that read the store. Further requests wait.
@@ -42,7 +44,29 @@ const WAIT_MAX: Duration = Duration::from_secs(20);
 const OCTETS: &str = "application/octet-stream";
 
 pub(super) fn routes() -> Routes {
-    routes! { get "/v1/history" => ledger_history }
+    routes! {
+        tag "ledger";
+
+        /// Returns up to 4 MiB of commits and transactions in ledger order, up to the newest
+        /// certified commit. Waits up to 20 s for a commit. With `Accept:
+        /// application/octet-stream`, the response has the bytes of docs/spec/tables.md. JSON lists
+        /// each member of an applied bundle as a transaction of its own, unless the request has
+        /// `protocol=8` or the header `weft-protocol: 8`.
+        get "/v1/history" => ledger_history, Rule::content(&WHOLE_LEDGER), (
+            params(FeedParams),
+            responses(
+                (
+                    status = 200,
+                    content(
+                        (LedgerPage = "application/json"),
+                        (Vec<u8> = "application/octet-stream"),
+                    ),
+                ),
+                (status = 400, body = Problem),
+                (status = 404, description = "The next commit is pruned", body = Problem),
+            ),
+        );
+    }
 }
 
 #[derive(Deserialize)]
@@ -55,21 +79,6 @@ struct FeedParams {
     proofs: Option<bool>,
 }
 
-/// Returns up to 4 MiB of commits and transactions in ledger order, up to the newest certified
-/// commit. Waits up to 20 s for a commit. With `Accept: application/octet-stream`, the response has
-/// the bytes of docs/spec/tables.md. JSON lists each member of an applied bundle as a transaction
-/// of its own, unless the request has `protocol=8` or the header `weft-protocol: 8`.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/history", tag = "ledger", params(FeedParams),
-    responses(
-        (status = 200, content(
-            (LedgerPage = "application/json"),
-            (Vec<u8> = "application/octet-stream"),
-        )),
-        (status = 400, body = Problem),
-        (status = 404, description = "The next commit is pruned", body = Problem),
-    )
-))]
 async fn ledger_history(
     State(api): State<SharedApi>,
     headers: HeaderMap,

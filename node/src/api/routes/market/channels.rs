@@ -8,6 +8,7 @@ use weft_core::{
     machine::Archive,
     market::objects::{Channel, Ending, Settlement},
 };
+use weft_routes::{audiences::PURCHASES, routes};
 
 use super::Now;
 use crate::api::{
@@ -16,15 +17,33 @@ use crate::api::{
         params::{Paging, Params, Segment, page},
         problem::{ApiResult, Problem},
     },
-    routes::table::{Routes, routes},
+    middleware::classes::Rule,
+    routes::Routes,
     services::visitors::Visitor,
     views::market::channel_terms,
 };
 
 pub(super) fn routes() -> Routes {
     routes! {
-        get "/v1/market/channels/{id}" => channel,
-        get "/v1/accounts/{address}/channels" => of_account,
+        tag "market";
+
+        /// Returns a channel. An ended channel is available while this node keeps the commit that
+        /// ended it.
+        get "/v1/market/channels/{id}" => channel, Rule::public(&PURCHASES), (
+            params(("id" = String, Path)),
+            responses(
+                (status = 200, body = LedgerChannel),
+                (status = 400, body = Problem),
+                (status = 404, body = Problem,
+                    description = "Unknown, not final yet, or ended long ago"),
+            ),
+        );
+
+        /// Lists the open channels of an account as payer or payee.
+        get "/v1/accounts/{address}/channels" => of_account, Rule::public(&PURCHASES), (
+            params(Paging, ("address" = String, Path)),
+            responses((status = 200, body = ChannelPage), (status = 400, body = Problem)),
+        );
     }
 }
 
@@ -54,15 +73,6 @@ fn describe_ended(settled: &Settlement, kind: NetworkKind, now: Now) -> LedgerCh
     LedgerChannel { state, ended: Some(ended), ..describe_open(&settled.channel, kind, now) }
 }
 
-/// Returns a channel. An ended channel is available while this node keeps the commit that ended it.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/market/channels/{id}", tag = "market", params(("id" = String,)),
-    responses(
-        (status = 200, body = LedgerChannel),
-        (status = 400, body = Problem),
-        (status = 404, description = "Unknown, not final yet, or ended long ago", body = Problem),
-    )
-))]
 async fn channel(
     State(api): State<SharedApi>,
     Segment(id): Segment<BodyId>,
@@ -82,12 +92,6 @@ async fn channel(
     found.await?.map(Json).ok_or_else(absent)
 }
 
-/// Lists the open channels of an account as payer or payee.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/accounts/{address}/channels", tag = "market",
-    params(Paging, ("address" = String,)),
-    responses((status = 200, body = ChannelPage), (status = 400, body = Problem))
-))]
 async fn of_account(
     State(api): State<SharedApi>,
     visitor: Option<Extension<Visitor>>,

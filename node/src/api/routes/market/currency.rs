@@ -2,23 +2,26 @@
 
 use axum::{Json, extract::State};
 use weft_api::Currency;
+use weft_routes::{audiences::PURCHASES, routes};
 
 use crate::api::{
     context::{Api, SharedApi},
-    routes::table::{Routes, routes},
+    middleware::classes::Rule,
+    routes::Routes,
 };
 
 pub(super) fn routes() -> Routes {
     routes! {
-        get "/v1/market/currency" => currency,
+        tag "market";
+
+        /// Tells the name and the value of the base unit, who sells it, and how to get some, as far
+        /// as the operator has stated them.
+        get "/v1/market/currency" => currency, Rule::public(&PURCHASES), (
+            responses((status = 200, body = Currency)),
+        );
     }
 }
 
-/// Tells the name and the value of the base unit, who sells it, and how to get some, as far as the
-/// operator has stated them.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/market/currency", tag = "market", responses((status = 200, body = Currency))
-))]
 async fn currency(State(api): State<SharedApi>) -> Json<Currency> {
     Json(api.stated_currency())
 }

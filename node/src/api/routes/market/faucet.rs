@@ -3,6 +3,10 @@
 use axum::{Json, extract::State, http::StatusCode};
 use serde::Serialize;
 use tokio::sync::oneshot;
+use weft_routes::{
+    audiences::{POSTING, PURCHASES},
+    routes,
+};
 
 use crate::api::{
     context::SharedApi,
@@ -10,14 +14,31 @@ use crate::api::{
         params::Segment,
         problem::{ApiResult, Problem},
     },
-    routes::table::{Routes, routes},
+    middleware::classes::Rule,
+    routes::Routes,
     services::market::FaucetRequest,
 };
 
 pub(super) fn routes() -> Routes {
     routes! {
-        get "/v1/market/faucet" => faucet,
-        post "/v1/market/faucet/{address}" => fund,
+        tag "market";
+
+        /// Tells whether this node gives test money.
+        get "/v1/market/faucet" => faucet, Rule::public(&PURCHASES), (
+            responses((status = 200, body = FaucetState)),
+        );
+
+        /// Pays test money to an account, and returns once the payment is final.
+        post "/v1/market/faucet/{address}" => fund, Rule::public(&POSTING), (
+            params(("address" = String, Path)),
+            responses(
+                (status = 200, body = FaucetPayment),
+                (status = 400, body = Problem),
+                (status = 404, description = "This node has no faucet", body = Problem),
+                (status = 409, body = Problem),
+                (status = 503, body = Problem),
+            ),
+        );
     }
 }
 
@@ -37,25 +58,10 @@ struct FaucetPayment {
     amount: String,
 }
 
-/// Tells whether this node gives test money.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/market/faucet", tag = "market", responses((status = 200, body = FaucetState))
-))]
 async fn faucet(State(api): State<SharedApi>) -> Json<FaucetState> {
     Json(FaucetState { open: api.market.faucet.get().is_some() })
 }
 
-/// Pays test money to an account, and returns once the payment is final.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/v1/market/faucet/{address}", tag = "market", params(("address" = String,)),
-    responses(
-        (status = 200, body = FaucetPayment),
-        (status = 400, body = Problem),
-        (status = 404, description = "This node has no faucet", body = Problem),
-        (status = 409, body = Problem),
-        (status = 503, body = Problem),
-    )
-))]
 async fn fund(
     State(api): State<SharedApi>,
     Segment(address): Segment<String>,

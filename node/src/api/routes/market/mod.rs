@@ -12,10 +12,11 @@ mod offers;
 
 use weft_core::{machine::Archive, time::Time, units::CommitIndex};
 
-use super::table::Routes;
+use super::Routes;
 
 pub(super) fn routes() -> Routes {
-    offers::routes().merge(channels::routes()).merge(currency::routes()).merge(faucet::routes())
+    let groups = [offers::routes(), channels::routes(), currency::routes(), faucet::routes()];
+    groups.into_iter().flatten().collect()
 }
 
 /// Commit of an answer.

@@ -15,6 +15,10 @@ use weft_core::{
     machine::Archive,
     market::{details::OfferDetails, objects::Listing},
 };
+use weft_routes::{
+    audiences::{PURCHASES, WHOLE_LEDGER},
+    routes,
+};
 
 use super::Now;
 use crate::api::{
@@ -23,7 +27,8 @@ use crate::api::{
         params::{Paging, Params, Segment, stream_name},
         problem::{ApiResult, Problem},
     },
-    routes::table::{Routes, routes},
+    middleware::classes::Rule,
+    routes::Routes,
     services::{
         market::MarketServices,
         offer_index::{OfferKey, SEARCH_WORDS_MAX, traits},
@@ -34,9 +39,36 @@ use crate::api::{
 
 pub(super) fn routes() -> Routes {
     routes! {
-        get "/v1/market/offers" => offers,
-        get "/v1/market/offers/{id}" => offer,
-        get "/v1/market/offers/{id}/seller" => seller,
+        tag "market";
+
+        /// Lists the offers, or those that a search selects. A page can have fewer items than
+        /// `limit`, or none. The list ends where `next` no longer changes.
+        get "/v1/market/offers" => offers, Rule::redacted(&PURCHASES), (
+            params(Paging, OfferParams),
+            responses((status = 200, body = OfferPage), (status = 400, body = Problem)),
+        );
+
+        /// Returns a listed offer.
+        get "/v1/market/offers/{id}" => offer, Rule::redacted(&PURCHASES), (
+            params(ActivityParam, ("id" = String, Path)),
+            responses(
+                (status = 200, body = DetailedOffer),
+                (status = 400, body = Problem),
+                (status = 404, body = Problem,
+                    description = "Unknown, ended, expired or not final yet"),
+            ),
+        );
+
+        /// Tests whether the seller of an offer answers a request for its terms. A failed test
+        /// takes 3 s.
+        get "/v1/market/offers/{id}/seller" => seller, Rule::content(&WHOLE_LEDGER), (
+            params(("id" = String, Path)),
+            responses(
+                (status = 200, body = SellerState),
+                (status = 400, body = Problem),
+                (status = 404, body = Problem),
+            ),
+        );
     }
 }
 
@@ -86,12 +118,6 @@ struct Wanted {
     seller: Option<Address>,
 }
 
-/// Lists the offers, or those that a search selects. A page can have fewer items than `limit`, or
-/// none. The list ends where `next` no longer changes.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/market/offers", tag = "market", params(Paging, OfferParams),
-    responses((status = 200, body = OfferPage), (status = 400, body = Problem))
-))]
 async fn offers(
     State(api): State<SharedApi>,
     Extension(reader): Extension<Reader>,
@@ -233,15 +259,6 @@ async fn add_manufacturers(api: &SharedApi, offers: &mut [DetailedOffer]) -> Api
     Ok(())
 }
 
-/// Returns a listed offer.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/market/offers/{id}", tag = "market", params(ActivityParam, ("id" = String,)),
-    responses(
-        (status = 200, body = DetailedOffer),
-        (status = 400, body = Problem),
-        (status = 404, description = "Unknown, ended, expired or not final yet", body = Problem),
-    )
-))]
 async fn offer(
     State(api): State<SharedApi>,
     Extension(reader): Extension<Reader>,
@@ -263,15 +280,6 @@ struct SellerState {
     reachable: Option<bool>,
 }
 
-/// Tests whether the seller of an offer answers a request for its terms. A failed test takes 3 s.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/market/offers/{id}/seller", tag = "market", params(("id" = String,)),
-    responses(
-        (status = 200, body = SellerState),
-        (status = 400, body = Problem),
-        (status = 404, body = Problem),
-    )
-))]
 async fn seller(
     State(api): State<SharedApi>,
     Segment(id): Segment<BodyId>,

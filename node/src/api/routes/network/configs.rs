@@ -6,6 +6,7 @@ use weft_core::{
     epoch::Handover,
     machine::{Archive, Epoch},
 };
+use weft_routes::{audiences::PURCHASES, routes};
 
 use crate::api::{
     context::{Api, SharedApi},
@@ -13,19 +14,29 @@ use crate::api::{
         params::Segment,
         problem::{ApiResult, Problem},
     },
+    middleware::classes::Rule,
+    routes::Routes,
 };
 
-/// Returns the config of an epoch, and the handover that proves the config to a client that trusts
-/// the epoch before. Epoch 0 is the genesis. Numbers can have gaps: follow `next` or `previous`.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/network/configs/{epoch}", tag = "network", params(("epoch" = u32,)),
-    responses(
-        (status = 200, body = EpochInfo),
-        (status = 400, body = Problem),
-        (status = 404, body = Problem),
-    )
-))]
-pub(super) async fn network_config(
+pub(super) fn routes() -> Routes {
+    routes! {
+        tag "network";
+
+        /// Returns the config of an epoch, and the handover that proves the config to a client that
+        /// trusts the epoch before. Epoch 0 is the genesis. Numbers can have gaps: follow `next` or
+        /// `previous`.
+        get "/v1/network/configs/{epoch}" => network_config, Rule::public(&PURCHASES), (
+            params(("epoch" = u32, Path)),
+            responses(
+                (status = 200, body = EpochInfo),
+                (status = 400, body = Problem),
+                (status = 404, body = Problem),
+            ),
+        );
+    }
+}
+
+async fn network_config(
     State(api): State<SharedApi>,
     Segment(number): Segment<u32>,
 ) -> ApiResult<Json<EpochInfo>> {

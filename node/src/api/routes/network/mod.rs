@@ -8,28 +8,32 @@ use axum::{Extension, Json, extract::State};
 use data_encoding::HEXLOWER;
 use weft_api::network::{ConfigInfo, LastCommit, NetworkInfo, PendingInfo, ProposalInfo};
 use weft_core::machine::{Archive, Phase};
+use weft_routes::{audiences::PURCHASES, routes};
 
 use self::{recovery::describe_report, validators::describe_validators};
-use super::table::{Routes, routes};
+use super::Routes;
 #[cfg(test)]
 use crate::api::http::problem::Problem;
-use crate::api::{context::SharedApi, http::problem::ApiResult, services::reader::Reader};
+use crate::api::{
+    context::SharedApi, http::problem::ApiResult, middleware::classes::Rule,
+    services::reader::Reader,
+};
 
 pub(super) fn routes() -> Routes {
-    routes! {
-        get "/v1/network" => network,
-        get "/v1/network/configs/{epoch}" => configs::network_config,
-        post "/v1/network/recovery" => recovery::post_recovery,
-        post "/v1/network/recovery/dismissal" => recovery::post_dismissal,
-    }
+    let mut all = routes! {
+        tag "network";
+
+        /// Returns the current epoch: its config, the state of the validators, the pending config
+        /// and the open proposals.
+        get "/v1/network" => network, Rule::redacted(&PURCHASES), (
+            responses((status = 200, body = NetworkInfo), (status = 503, body = Problem)),
+        );
+    };
+    all.extend(configs::routes());
+    all.extend(recovery::routes());
+    all
 }
 
-/// Returns the current epoch: its config, the state of the validators, the pending config and the
-/// open proposals.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/network", tag = "network",
-    responses((status = 200, body = NetworkInfo), (status = 503, body = Problem))
-))]
 async fn network(
     State(api): State<SharedApi>,
     Extension(reader): Extension<Reader>,

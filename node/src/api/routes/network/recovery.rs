@@ -8,6 +8,7 @@ use weft_core::{
     digest::CommitId,
     machine::{Input, Recovery, RecoveryReport},
 };
+use weft_routes::{audiences::NODE_OPERATION, routes};
 
 use crate::api::{
     context::SharedApi,
@@ -15,6 +16,8 @@ use crate::api::{
         params::Octets,
         problem::{ApiResult, Problem},
     },
+    middleware::classes::Rule,
+    routes::Routes,
 };
 
 /// Maximum size of a request, in bytes: above a config of 100 validators with the longest keys.
@@ -33,21 +36,43 @@ pub(super) const fn describe_report(report: &RecoveryReport) -> RecoveryReportIn
     RecoveryReportInfo::new(reporter, epoch, last, CommitId(file), awaits_operator)
 }
 
-/// Takes a command of `weft committee recover`, signed by the key of this node. Responds once the
-/// effect is on disk.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/v1/network/recovery", tag = "network",
-    request_body(content = Vec<u8>, content_type = "application/octet-stream"),
-    responses(
-        (status = 200, body = RecoveryAccepted),
-        (status = 400, description = "Malformed request", body = Problem),
-        (status = 403, description = "Not signed by the key of this node", body = Problem),
-        (status = 409, description = "Used challenge, or recovery not possible", body = Problem),
-        (status = 413, description = "Request too long", body = Problem),
-        (status = 503, description = "Another command runs, or the node stops", body = Problem),
-    )
-))]
-pub(super) async fn post_recovery(
+pub(super) fn routes() -> Routes {
+    routes! {
+        tag "network";
+
+        /// Takes a command of `weft committee recover`, signed by the key of this node. Responds
+        /// once the effect is on disk.
+        post "/v1/network/recovery" => post_recovery, Rule::public(&NODE_OPERATION), (
+            request_body(content = Vec<u8>, content_type = "application/octet-stream"),
+            responses(
+                (status = 200, body = RecoveryAccepted),
+                (status = 400, description = "Malformed request", body = Problem),
+                (status = 403, description = "Not signed by the key of this node", body = Problem),
+                (status = 409, body = Problem,
+                    description = "Used challenge, or recovery not possible"),
+                (status = 413, description = "Request too long", body = Problem),
+                (status = 503, body = Problem,
+                    description = "Another command runs, or the node stops"),
+            ),
+        );
+
+        /// Takes the command of `weft committee recover --dismiss`, signed by the key of this node:
+        /// the reports of the named peers are false. Responds once the answer is on disk.
+        post "/v1/network/recovery/dismissal" => post_dismissal, Rule::public(&NODE_OPERATION), (
+            request_body(content = Vec<u8>, content_type = "application/octet-stream"),
+            responses(
+                (status = 200, body = RecoveryAccepted),
+                (status = 400, description = "Malformed request", body = Problem),
+                (status = 403, description = "Not signed by the key of this node", body = Problem),
+                (status = 409, description = "Used challenge", body = Problem),
+                (status = 413, description = "Request too long", body = Problem),
+                (status = 503, description = "The node stops", body = Problem),
+            ),
+        );
+    }
+}
+
+async fn post_recovery(
     State(api): State<SharedApi>,
     Octets(request): Octets<BYTES_MAX>,
 ) -> ApiResult<Json<RecoveryAccepted>> {
@@ -70,21 +95,7 @@ pub(super) async fn post_recovery(
     Ok(Json(RecoveryAccepted { epoch: api.status.borrow().epoch.current.number() }))
 }
 
-/// Takes the command of `weft committee recover --dismiss`, signed by the key of this node: the
-/// reports of the named peers are false. Responds once the answer is on disk.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/v1/network/recovery/dismissal", tag = "network",
-    request_body(content = Vec<u8>, content_type = "application/octet-stream"),
-    responses(
-        (status = 200, body = RecoveryAccepted),
-        (status = 400, description = "Malformed request", body = Problem),
-        (status = 403, description = "Not signed by the key of this node", body = Problem),
-        (status = 409, description = "Used challenge", body = Problem),
-        (status = 413, description = "Request too long", body = Problem),
-        (status = 503, description = "The node stops", body = Problem),
-    )
-))]
-pub(super) async fn post_dismissal(
+async fn post_dismissal(
     State(api): State<SharedApi>,
     Octets(request): Octets<BYTES_MAX>,
 ) -> ApiResult<Json<RecoveryAccepted>> {

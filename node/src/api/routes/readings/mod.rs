@@ -18,6 +18,7 @@ use axum::{
 };
 use serde::{Deserialize, Serialize};
 use weft_api::FinalReading;
+use weft_routes::{audiences::READINGS, routes};
 
 #[cfg(test)]
 pub(in crate::api) use self::selection::{EVERY_MAX_MS, LAST_MAX};
@@ -26,7 +27,7 @@ use self::{
     selection::{ReadingParams, Selection},
 };
 pub(crate) use self::{download::WIDE_DOWNLOADS_MAX, series::QUERIES_MAX as SERIES_QUERIES_MAX};
-use super::table::{Routes, routes};
+use super::Routes;
 #[cfg(test)]
 use crate::api::http::problem::Problem;
 use crate::api::{
@@ -35,6 +36,7 @@ use crate::api::{
         params::{Paging, Params, Segment, stream_name},
         problem::ApiResult,
     },
+    middleware::classes::Rule,
     services::reader::Reader,
     views::Reading,
 };
@@ -43,10 +45,49 @@ use crate::api::{
 const PAGE_BYTES: usize = 4 << 20;
 
 pub(super) fn routes() -> Routes {
-    streams::routes().merge(download::routes()).merge(series::routes()).merge(routes! {
-        get "/v1/readings" => readings,
-        get "/v1/streams/{stream}/readings" => readings_of,
-    })
+    let mut all = routes! {
+        tag "query";
+
+        /// Lists the readings of a stream. A page can have fewer items than `limit`, or none.
+        ///
+        /// With `at`, `since`, `until`, `last`, `order`, `every`, `tags`, `fields`, `per` or
+        /// `final`, the request is a query by time: final readings, decoded, sorted by time and
+        /// then by ledger position. The list ends where `more` is false. A node that builds its
+        /// index answers 503 with the code `indexing`.
+        ///
+        /// The stream name means one sensor, in this order: the owner or issuer of the request; a
+        /// device or the readings of `caller`, and then of the owner of a site; the oldest
+        /// published name; the only issuer. Otherwise the name is ambiguous: the page has no
+        /// readings, and `issuers` lists the candidates.
+        ///
+        /// Each other request is a query by cursor: each body once, in the order of arrival at this
+        /// node, final or not. The list ends where `next` no longer changes. The name means the
+        /// same sensor, and an ambiguous one gets the code `ambiguous`. A page has all members that
+        /// a bundle has in the stream, so it can exceed `limit`.
+        get "/v1/readings" => readings, Rule::streams(&READINGS), (
+            params(StreamParam, Paging, ReadingParams),
+            responses(
+                (status = 200, body = ReadingPage),
+                (status = 400, body = Problem),
+                (status = 409, description = "`ambiguous`", body = Problem),
+            ),
+        );
+
+        /// Lists readings like `/v1/readings`, with the stream in the path. A slash in the name can
+        /// be written as `/` or as `%2F`; many reverse proxies reject `%2F`.
+        get "/v1/streams/{stream}/readings" => readings_of, Rule::streams(&READINGS), (
+            params(Paging, ReadingParams, ("stream" = String, Path)),
+            responses(
+                (status = 200, body = ReadingPage),
+                (status = 400, body = Problem),
+                (status = 409, description = "`ambiguous`", body = Problem),
+            ),
+        );
+    };
+    all.extend(streams::routes());
+    all.extend(download::routes());
+    all.extend(series::routes());
+    all
 }
 
 /// Page of readings.
@@ -84,30 +125,6 @@ struct StreamParam {
     stream: String,
 }
 
-/// Lists the readings of a stream. A page can have fewer items than `limit`, or none.
-///
-/// With `at`, `since`, `until`, `last`, `order`, `every`, `tags`, `fields`, `per` or `final`, the
-/// request is a query by time: final readings, decoded, sorted by time and then by ledger position.
-/// The list ends where `more` is false. A node that builds its index answers 503 with the code
-/// `indexing`.
-///
-/// The stream name means one sensor, in this order: the owner or issuer of the request; a device
-/// or the readings of `caller`, and then of the owner of a site; the oldest published name; the
-/// only issuer. Otherwise the name is ambiguous: the page has no readings, and `issuers` lists the
-/// candidates.
-///
-/// Each other request is a query by cursor: each body once, in the order of arrival at this
-/// node, final or not. The list ends where `next` no longer changes. The name means the same
-/// sensor, and an ambiguous one gets the code `ambiguous`. A page has all members that a bundle
-/// has in the stream, so it can exceed `limit`.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/readings", tag = "query", params(StreamParam, Paging, ReadingParams),
-    responses(
-        (status = 200, body = ReadingPage),
-        (status = 400, body = Problem),
-        (status = 409, description = "`ambiguous`", body = Problem),
-    )
-))]
 async fn readings(
     State(api): State<SharedApi>,
     Extension(reader): Extension<Reader>,
@@ -118,17 +135,6 @@ async fn readings(
     api.readings(&reader, &stream, &paging, &query).await
 }
 
-/// Lists readings like `/v1/readings`, with the stream in the path. A slash in the name can be
-/// written as `/` or as `%2F`; many reverse proxies reject `%2F`.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/streams/{stream}/readings", tag = "query",
-    params(Paging, ReadingParams, ("stream" = String,)),
-    responses(
-        (status = 200, body = ReadingPage),
-        (status = 400, body = Problem),
-        (status = 409, description = "`ambiguous`", body = Problem),
-    )
-))]
 async fn readings_of(
     State(api): State<SharedApi>,
     Extension(reader): Extension<Reader>,

@@ -4,6 +4,7 @@ use axum::{Extension, Json, extract::State};
 use serde::Deserialize;
 use weft_api::{StreamPage, StreamPattern, StreamSummary, omits_journal};
 use weft_core::time::Time;
+use weft_routes::{audiences::READINGS, routes};
 use weft_storage::time_index::{Row, RowOrder};
 
 use super::{
@@ -16,7 +17,8 @@ use crate::api::{
         params::{LIMIT_MAX, Paging, Params, stream_name},
         problem::{ApiResult, Problem},
     },
-    routes::table::{Routes, routes},
+    middleware::classes::Rule,
+    routes::Routes,
     services::{
         reader::Reader,
         resolution::{Issuers, NameRequest},
@@ -30,7 +32,16 @@ const RATE_SAMPLE: usize = 64;
 const COUNTED_MAX: usize = 10_000;
 
 pub(super) fn routes() -> Routes {
-    routes! { get "/v1/streams" => streams }
+    routes! {
+        tag "query";
+
+        /// Lists the streams that have final readings at this node. The default of `limit` is 1,000
+        /// here.
+        get "/v1/streams" => streams, Rule::streams(&READINGS), (
+            params(StreamsParams, Paging),
+            responses((status = 200, body = StreamPage), (status = 400, body = Problem)),
+        );
+    }
 }
 
 #[derive(Deserialize)]
@@ -48,11 +59,6 @@ struct StreamsParams {
     caller: Option<String>,
 }
 
-/// Lists the streams that have final readings at this node. The default of `limit` is 1,000 here.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/streams", tag = "query", params(StreamsParams, Paging),
-    responses((status = 200, body = StreamPage), (status = 400, body = Problem))
-))]
 async fn streams(
     State(api): State<SharedApi>,
     Extension(reader): Extension<Reader>,

@@ -13,11 +13,13 @@ use weft_core::{
     digest::{BodyId, TxId},
     tx::{SealedBody, Transaction},
 };
+use weft_routes::{audiences::POSTING, routes};
 
 use super::{
     Api, ApiResult, Attachable, Client, Octets, Problem, SharedApi, Submitted, Visitor,
     issuers::Charged,
 };
+use crate::api::{middleware::classes::Rule, routes::Routes};
 use crate::pipeline::submit::Pending;
 
 /// Maximum number of bodies per request.
@@ -43,22 +45,43 @@ enum Queued {
     Pending(BodyId, Pending, Charged),
 }
 
-/// Submits up to 64 signed bodies in one request: their bytes without separators, at most 1 MiB.
-/// The node attaches them in order up to the first error, and responds once they are on disk.
-#[cfg_attr(test, utoipa::path(
-    post,
-    path = "/v1/bodies/batch",
-    tag = "submit",
-    request_body(content = Vec<u8>, content_type = "application/octet-stream"),
-    responses(
-        (status = 200, description = "Attached bodies, and the error that ended the batch",
-            body = SubmittedBodies),
-        (status = 400, description = "Malformed bodies; none was attached", body = Problem),
-        (status = 413, description = "Request too long; none was attached", body = Problem),
-        (status = 503, description = "Overloaded or stopping", body = Problem),
-    )
-))]
-pub(super) async fn post_bodies(
+pub(super) fn routes() -> Routes {
+    routes! {
+        tag "submit";
+
+        /// Submits up to 64 signed bodies in one request: their bytes without separators, at most 1
+        /// MiB. The node attaches them in order up to the first error, and responds once they are
+        /// on disk.
+        post "/v1/bodies/batch" => post_bodies, Rule::public(&POSTING), (
+            request_body(content = Vec<u8>, content_type = "application/octet-stream"),
+            responses(
+                (status = 200, body = SubmittedBodies,
+                    description = "Attached bodies, and the error that ended the batch"),
+                (status = 400, description = "Malformed bodies; none was attached", body = Problem),
+                (status = 413, description = "Request too long; none was attached", body = Problem),
+                (status = 503, description = "Overloaded or stopping", body = Problem),
+            ),
+        );
+
+        /// Submits up to 64 complete transactions in one request: their bytes without separators,
+        /// at most 1 MiB. A transaction may have earlier ones of the request as parents. The
+        /// response lists the transactions before the first error, once they are on disk. A later
+        /// transaction may be attached too, unless it descends from the rejected one.
+        post "/v1/transactions/batch" => post_transactions, Rule::public(&POSTING), (
+            request_body(content = Vec<u8>, content_type = "application/octet-stream"),
+            responses(
+                (status = 200, body = SubmittedBodies,
+                    description = "Attached transactions, and the first error"),
+                (status = 400, body = Problem,
+                    description = "Malformed transactions; none was attached"),
+                (status = 413, description = "Request too long; none was attached", body = Problem),
+                (status = 503, description = "Overloaded or stopping", body = Problem),
+            ),
+        );
+    }
+}
+
+async fn post_bodies(
     State(api): State<SharedApi>,
     Extension(client): Extension<Client>,
     visitor: Option<Extension<Visitor>>,
@@ -98,24 +121,7 @@ pub(super) async fn post_bodies(
     Ok(Json(acknowledge(&api, queued, refused).await))
 }
 
-/// Submits up to 64 complete transactions in one request: their bytes without separators, at most
-/// 1 MiB. A transaction may have earlier ones of the request as parents. The response lists the
-/// transactions before the first error, once they are on disk. A later transaction may be attached
-/// too, unless it descends from the rejected one.
-#[cfg_attr(test, utoipa::path(
-    post,
-    path = "/v1/transactions/batch",
-    tag = "submit",
-    request_body(content = Vec<u8>, content_type = "application/octet-stream"),
-    responses(
-        (status = 200, description = "Attached transactions, and the first error",
-            body = SubmittedBodies),
-        (status = 400, description = "Malformed transactions; none was attached", body = Problem),
-        (status = 413, description = "Request too long; none was attached", body = Problem),
-        (status = 503, description = "Overloaded or stopping", body = Problem),
-    )
-))]
-pub(super) async fn post_transactions(
+async fn post_transactions(
     State(api): State<SharedApi>,
     visitor: Option<Extension<Visitor>>,
     Octets(bytes): Octets<BYTES_MAX>,

@@ -21,6 +21,7 @@ use tokio::sync::OwnedSemaphorePermit;
 use weft_api::time_text::{self, TimeZone};
 use weft_core::time::Time;
 use weft_formats::table::{self, CellStyle};
+use weft_routes::{audiences::READINGS, routes};
 use weft_storage::time_index::RowOrder;
 
 use self::{
@@ -34,7 +35,8 @@ use crate::api::{
         params::{Paging, Params, stream_name},
         problem::{ApiResult, Problem},
     },
-    routes::table::{Routes, routes},
+    middleware::classes::Rule,
+    routes::Routes,
     services::reader::Reader,
 };
 
@@ -45,7 +47,27 @@ const OWN_PARAMETERS: [&str; 4] = ["columns", "long", "text", "partial"];
 pub(crate) const WIDE_DOWNLOADS_MAX: usize = 4;
 
 pub(super) fn routes() -> Routes {
-    routes! { get "/v1/readings.csv" => readings_csv }
+    routes! {
+        tag "query";
+
+        /// Returns final readings as CSV in one response, with the rows and columns of `weft
+        /// export`. The resolution of the name, `at`, `last` and `every` apply to each stream of a
+        /// pattern. A reader token restricts a pattern to its streams. Unknown parameters are
+        /// refused.
+        ///
+        /// The header `Weft-Other-Issuers` counts the streams in which readings of other issuers
+        /// are omitted. `Weft-Ambiguous` counts the streams that a pattern omits for an ambiguous
+        /// name.
+        get "/v1/readings.csv" => readings_csv, Rule::streams(&READINGS), (
+            params(DownloadParams, ReadingParams),
+            responses(
+                (status = 200, body = String, content_type = "text/csv"),
+                (status = 400, body = Problem),
+                (status = 404, description = "Unknown stream, or `pruned`", body = Problem),
+                (status = 409, description = "`ambiguous`, with the candidates", body = Problem),
+            ),
+        );
+    }
 }
 
 #[derive(Deserialize)]
@@ -77,21 +99,6 @@ enum TextStyle {
     Spreadsheet,
 }
 
-/// Returns final readings as CSV in one response, with the rows and columns of `weft export`. The
-/// resolution of the name, `at`, `last` and `every` apply to each stream of a pattern. A reader
-/// token restricts a pattern to its streams. Unknown parameters are refused.
-///
-/// The header `Weft-Other-Issuers` counts the streams in which readings of other issuers are
-/// omitted. `Weft-Ambiguous` counts the streams that a pattern omits for an ambiguous name.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/readings.csv", tag = "query", params(DownloadParams, ReadingParams),
-    responses(
-        (status = 200, body = String, content_type = "text/csv"),
-        (status = 400, body = Problem),
-        (status = 404, description = "Unknown stream, or `pruned`", body = Problem),
-        (status = 409, description = "`ambiguous`, with the candidates", body = Problem),
-    )
-))]
 async fn readings_csv(
     State(api): State<SharedApi>,
     Extension(reader): Extension<Reader>,

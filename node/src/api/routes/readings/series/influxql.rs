@@ -8,6 +8,10 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use weft_influxql::{Answer, REQUEST_BYTES_MAX, Request};
+use weft_routes::{
+    audiences::{HEALTH, QUERIES},
+    routes,
+};
 
 use crate::api::{
     context::{Api, SharedApi},
@@ -15,7 +19,8 @@ use crate::api::{
         influx,
         problem::{ApiResult, Problem},
     },
-    routes::table::{Routes, routes},
+    middleware::classes::Rule,
+    routes::Routes,
     services::{reader::Reader, resolution::NameRequest},
 };
 
@@ -24,40 +29,59 @@ const BODY_BYTES_MAX: usize = 4 * REQUEST_BYTES_MAX;
 
 pub(super) fn routes() -> Routes {
     routes! {
-        get "/ping" => ping,
-        get "/query" => query,
-        post "/query" => query_by_form,
+        tag "query";
+
+        /// Answers the connection test of InfluxDB clients.
+        get "/ping" => ping, Rule::public(&HEALTH), (
+            responses((status = 204, description = "The node runs")),
+        );
+
+        /// Runs statements of InfluxQL, in which a measurement is a stream. Results and errors have
+        /// the form of InfluxDB 1. A reader token can also be the password of Basic authentication,
+        /// or `p`.
+        get "/query" => query, Rule::streams(&QUERIES), (
+            params(
+                ("q" = String, Query, description = "Statements, separated by semicolons"),
+                (
+                    "db" = Option<String>,
+                    Query,
+                    description = "An address acts as `caller` of `/v1/readings`. The name of \
+                        a device adds its streams under their measurements.",
+                ),
+                (
+                    "epoch" = Option<String>,
+                    Query,
+                    description = "Unit of times. Default: RFC 3339.",
+                ),
+                ("params" = Option<String>, Query, description = "JSON object with each `$name`"),
+            ),
+            responses(
+                (status = 200, body = Object),
+                (status = 400, body = Object),
+                (status = 401, body = Object),
+                (status = 403, body = Object),
+                (status = 503, body = Object),
+            ),
+        );
+
+        /// As `GET /query`, with the parameters in a form.
+        post "/query" => query_by_form, Rule::streams(&QUERIES), (
+            request_body(content = String, content_type = "application/x-www-form-urlencoded"),
+            responses(
+                (status = 200, body = Object),
+                (status = 400, body = Object),
+                (status = 401, body = Object),
+                (status = 403, body = Object),
+                (status = 503, body = Object),
+            ),
+        );
     }
 }
 
-/// Answers the connection test of InfluxDB clients.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/ping", tag = "query",
-    responses((status = 204, description = "The node runs"))
-))]
 async fn ping() -> impl IntoResponse {
     (StatusCode::NO_CONTENT, [influx::VERSION])
 }
 
-/// Runs statements of InfluxQL, in which a measurement is a stream. Results and errors have the
-/// form of InfluxDB 1. A reader token can also be the password of Basic authentication, or `p`.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/query", tag = "query",
-    params(
-        ("q" = String, Query, description = "Statements, separated by semicolons"),
-        ("db" = Option<String>, Query, description = "An address acts as `caller` of \
-            `/v1/readings`. The name of a device adds its streams under their measurements."),
-        ("epoch" = Option<String>, Query, description = "Unit of times. Default: RFC 3339."),
-        ("params" = Option<String>, Query, description = "JSON object with each `$name`"),
-    ),
-    responses(
-        (status = 200, body = Object),
-        (status = 400, body = Object),
-        (status = 401, body = Object),
-        (status = 403, body = Object),
-        (status = 503, body = Object),
-    )
-))]
 async fn query(
     State(api): State<SharedApi>,
     Extension(reader): Extension<Reader>,
@@ -69,18 +93,6 @@ async fn query(
     answer.map_or_else(|problem| influx::refusal(&problem), influx::response)
 }
 
-/// As `GET /query`, with the parameters in a form.
-#[cfg_attr(test, utoipa::path(
-    post, path = "/query", tag = "query",
-    request_body(content = String, content_type = "application/x-www-form-urlencoded"),
-    responses(
-        (status = 200, body = Object),
-        (status = 400, body = Object),
-        (status = 401, body = Object),
-        (status = 403, body = Object),
-        (status = 503, body = Object),
-    )
-))]
 async fn query_by_form(
     api: State<SharedApi>,
     reader: Extension<Reader>,

@@ -12,6 +12,7 @@ use axum::{Extension, Json, extract::State};
 use serde::Deserialize;
 use tokio::time::timeout;
 use weft_api::{SeriesParams, SeriesParamsError, StreamFilter};
+use weft_routes::{audiences::QUERIES, routes};
 use weft_series::{SeriesError, SeriesPage, Source as _};
 
 pub(super) use self::picker::{Limit, Picked, Picker};
@@ -23,7 +24,8 @@ use crate::api::{
         params::{Params, stream_name},
         problem::{ApiResult, Problem},
     },
-    routes::table::{Routes, routes},
+    middleware::classes::Rule,
+    routes::Routes,
     services::{reader::Reader, resolution::NameRequest},
 };
 
@@ -37,7 +39,27 @@ pub(in crate::api) const QUERY_TIME_MAX: Duration = Duration::from_secs(20);
 const READ_ELSEWHERE: [&str; 5] = ["issuer", "owner", "caller", "protocol", "access_token"];
 
 pub(super) fn routes() -> Routes {
-    influxql::routes().merge(routes! { get "/v1/series" => series })
+    let mut all = routes! {
+        tag "query";
+
+        /// Summarises the numbers of each selected series per interval: count, minimum, mean,
+        /// maximum, sum, first and last. Intervals without numbers are omitted. A page has whole
+        /// streams.
+        ///
+        /// A stream name means the same sensor as in `/v1/readings`. A reader token restricts a
+        /// pattern to its streams. A node that builds its series index answers 503 with the code
+        /// `indexing`.
+        get "/v1/series" => series, Rule::streams(&QUERIES), (
+            params(SeriesParams, SensorParams),
+            responses(
+                (status = 200, body = SeriesPage),
+                (status = 400, body = Problem),
+                (status = 409, description = "`ambiguous`, with the candidates", body = Problem),
+            ),
+        );
+    };
+    all.extend(influxql::routes());
+    all
 }
 
 #[derive(Deserialize)]
@@ -52,19 +74,6 @@ struct SensorParams {
     caller: Option<String>,
 }
 
-/// Summarises the numbers of each selected series per interval: count, minimum, mean, maximum, sum,
-/// first and last. Intervals without numbers are omitted. A page has whole streams.
-///
-/// A stream name means the same sensor as in `/v1/readings`. A reader token restricts a pattern to
-/// its streams. A node that builds its series index answers 503 with the code `indexing`.
-#[cfg_attr(test, utoipa::path(
-    get, path = "/v1/series", tag = "query", params(SeriesParams, SensorParams),
-    responses(
-        (status = 200, body = SeriesPage),
-        (status = 400, body = Problem),
-        (status = 409, description = "`ambiguous`, with the candidates", body = Problem),
-    )
-))]
 async fn series(
     State(api): State<SharedApi>,
     Extension(reader): Extension<Reader>,
