@@ -7,6 +7,7 @@ use std::{fmt::Display, process::ExitCode};
 
 use weft_api::{ClientError, PostError, network::TrustError};
 use weft_core::keys::KeyError;
+use weft_input::InputError;
 use weft_keys::{BackendError, OpenError, genesis_file::GenesisFileError, key_file::KeyFileError};
 use weft_node::config::ConfigError;
 use weft_readings::private::access_error;
@@ -132,7 +133,7 @@ macro_rules! from_library {
 }
 
 from_library!(ClientError, PostError, TrustError, KeyFileError, BackendError, OpenError);
-from_library!(GenesisFileError, RegistryError, MarketError, KeyError);
+from_library!(InputError, GenesisFileError, RegistryError, MarketError, KeyError);
 
 impl From<AccessClientError> for Failure {
     fn from(error: AccessClientError) -> Self {

@@ -14,6 +14,7 @@ use weft_core::{
     keys::KeyError,
 };
 use weft_device::DraftError;
+use weft_input::InputError;
 use weft_keys::{
     BackendError, Fault, OpenError, genesis_file::GenesisFileError, key_file::KeyFileError,
 };
@@ -245,6 +246,13 @@ fn reason_of(problem: &Problem) -> Option<ProblemReason> {
         Some(ProblemReason::OtherNetworkKind)
     } else {
         None
+    }
+}
+
+impl From<InputError> for Error {
+    fn from(error: InputError) -> Self {
+        let kind = if error.is_usage() { ErrorKind::Usage } else { ErrorKind::Failed };
+        Self { next: error.next_step().map(str::to_owned), ..Self::new(kind, error.cause()) }
     }
 }
 

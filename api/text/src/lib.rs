@@ -14,7 +14,6 @@ pub mod labels;
 pub mod measurement;
 mod notes;
 pub mod parse;
-pub mod timestamp;
 
 pub use self::{
     error::{ChangeResult, Error, ErrorKind},

@@ -14,17 +14,6 @@ use weft_core::{
 
 use crate::Error;
 
-/// A reading with its place in the input, for error messages.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Item {
-    /// The place in the input, such as its line.
-    pub place: String,
-    /// The content of the reading.
-    pub bytes: Vec<u8>,
-    /// Time of the reading. `None`: the time of posting.
-    pub time: Option<Time>,
-}
-
 /// Parses an amount. Refuses separators: a comma or a point has another meaning in other countries.
 pub fn parse_amount(text: &str) -> Result<u64, String> {
     let digits = text.bytes().all(|byte| byte.is_ascii_digit());

@@ -17,12 +17,12 @@ use weft_core::{
     tx::{ContentType, Reading},
 };
 use weft_device::DraftError;
+use weft_input::Item;
 use weft_text::{
     argument::{CONTENT_TYPE, TIME},
     clock::CorrectedClock,
     format::date,
     measurement::guess,
-    parse::Item,
 };
 
 use crate::Error;

@@ -1,6 +1,6 @@
 //! Device lists: reads the names of new devices from a spreadsheet.
 
-use weft_sdk::Error;
+use weft_input::InputError;
 
 use crate::{options::FormatOptions, table::Sheet, text::TextFile};
 
@@ -30,32 +30,37 @@ pub struct DeviceRow {
 pub fn read(
     file: &TextFile,
     options: &FormatOptions,
-) -> Result<(Vec<DeviceRow>, Vec<String>), Error> {
+) -> Result<(Vec<DeviceRow>, Vec<String>), InputError> {
     let is_known = |name: &str| NAME.iter().chain(&SHOWN_NAME).any(|it| *it == letters(name));
     let sheet = Sheet::read_below_first(file, options, is_known)?;
     let written = Vec::from_iter(sheet.names());
     let columns = Vec::from_iter(written.iter().map(|name| letters(name)));
     if let Some((name, next)) = REFUSED.iter().find(|(name, _)| columns.iter().any(|it| it == name))
     {
-        return Err(Error::usage(format!("a list cannot have the column {name:?}")).next(next));
+        return Err(InputError::usage(format!("a list cannot have the column {name:?}")).next(next));
     }
     let find = |spellings: &[&str]| {
         let Some(found) = spellings.iter().find(|it| columns.iter().any(|name| name == *it)) else {
             return Ok(None);
         };
         if columns.iter().filter(|name| name == found).count() > 1 {
-            return Err(Error::usage(format!("two columns are named {found:?}")).next("rename one"));
+            return Err(
+                InputError::usage(format!("two columns are named {found:?}")).next("rename one")
+            );
         }
         Ok(columns.iter().position(|name| name == found))
     };
     let name = find(&NAME)?.ok_or_else(|| {
-        Error::usage(format!("the table has no column \"name\", only {:?}", written.join(", ")))
-            .next("write `name` above the names of the devices")
+        InputError::usage(format!(
+            "the table has no column \"name\", only {:?}",
+            written.join(", ")
+        ))
+        .next("write `name` above the names of the devices")
     })?;
     let shown_name = find(&SHOWN_NAME)?;
     if let Some((line, text)) = shown_name.and_then(|column| sheet.first_error(column)) {
         let cause = format!("line {line}: {text:?} is the error of a formula");
-        return Err(Error::usage(cause).next("correct the cell"));
+        return Err(InputError::usage(cause).next("correct the cell"));
     }
     let rows = sheet.rows().map(|(line, cells)| {
         let cell = |column: usize| cells.get(column).copied().unwrap_or_default().to_owned();
@@ -78,7 +83,7 @@ mod tests {
 
     use super::*;
 
-    fn rows(bytes: &[u8]) -> Result<String, Error> {
+    fn rows(bytes: &[u8]) -> Result<String, InputError> {
         let mut file = tempfile::tempfile().unwrap();
         file.write_all(bytes).and_then(|()| file.rewind()).unwrap();
         let (rows, _) = read(&TextFile::open(file, None)?.0, &FormatOptions::default())?;

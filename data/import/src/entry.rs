@@ -1,7 +1,7 @@
 //! Readings of a file on their way to the ledger.
 
 use weft_core::time::Time;
-use weft_text::parse::Item;
+use weft_input::Item;
 
 /// A reading with its raw timestamp.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -5,9 +5,8 @@
 use std::{fs::File, io::BufReader};
 
 use weft_core::{time::Time, tx::ContentType};
-use weft_sdk::Error;
-use weft_text::{
-    parse::Item,
+use weft_input::{
+    InputError, Item,
     timestamp::{TimestampReader, zone_of_name},
 };
 
@@ -41,12 +40,12 @@ pub struct ReadingFile {
 impl ReadingFile {
     /// Reads and validates a whole regular file. Also returns notes for the user. `check` refuses a
     /// reading that cannot be posted.
-    pub fn open(
+    pub fn open<E: From<InputError>>(
         file: File,
         form: Form,
         options: &FormatOptions,
-        check: impl Fn(&Item) -> Result<(), Error>,
-    ) -> Result<(Self, Vec<String>), Error> {
+        check: impl Fn(&Item) -> Result<(), E>,
+    ) -> Result<(Self, Vec<String>), E> {
         let (file, note) = TextFile::open(file, options.encoding)?;
         let mut notes = Vec::from_iter(note);
         let table = match form {
@@ -86,7 +85,9 @@ impl ReadingFile {
     }
 
     /// All readings of the file.
-    pub fn items(&self) -> Result<impl Iterator<Item = Result<Item, Error>> + Send + use<>, Error> {
+    pub fn items(
+        &self,
+    ) -> Result<impl Iterator<Item = Result<Item, InputError>> + Send + use<>, InputError> {
         let clock = self.clock.clone();
         Ok(timed(self.entries()?, clock))
     }
@@ -94,7 +95,7 @@ impl ReadingFile {
     /// All readings of a file that [has times](Self::has_times), each with its line and its time.
     pub(crate) fn timed_entries(
         &self,
-    ) -> Result<impl Iterator<Item = Result<(Entry, Time), Error>> + use<>, Error> {
+    ) -> Result<impl Iterator<Item = Result<(Entry, Time), InputError>> + use<>, InputError> {
         let mut clock = self.clock.clone();
         Ok(self.entries()?.map(move |entry| {
             let entry = entry?;
@@ -103,14 +104,19 @@ impl ReadingFile {
         }))
     }
 
-    fn entries(&self) -> Result<Box<dyn Iterator<Item = Result<Entry, Error>> + Send>, Error> {
+    fn entries(
+        &self,
+    ) -> Result<Box<dyn Iterator<Item = Result<Entry, InputError>> + Send>, InputError> {
         Ok(match &self.table {
             Some(table) => Box::new(table.entries(&self.file)?),
             None => Box::new(lines::entries(BufReader::new(self.file.text()?), self.times.clone())),
         })
     }
 
-    fn check_times(&mut self, check: impl Fn(&Item) -> Result<(), Error>) -> Result<(), Error> {
+    fn check_times<E: From<InputError>>(
+        &mut self,
+        check: impl Fn(&Item) -> Result<(), E>,
+    ) -> Result<(), E> {
         if self.times.is_empty() {
             return Ok(());
         }
@@ -124,7 +130,7 @@ impl ReadingFile {
 }
 
 /// Readings that are returned as soon as they arrive.
-pub type LiveItems = Box<dyn Iterator<Item = Result<Item, Error>> + Send>;
+pub type LiveItems = Box<dyn Iterator<Item = Result<Item, InputError>> + Send>;
 
 /// Readings of an input without a known end, and a note if its encoding is a guess. The first
 /// bytes that arrive decide the encoding.
@@ -132,13 +138,14 @@ pub fn live(
     input: impl std::io::Read + Send + 'static,
     form: Form,
     options: &FormatOptions,
-) -> Result<(LiveItems, Option<String>), Error> {
+) -> Result<(LiveItems, Option<String>), InputError> {
     let mut input = BufReader::new(input);
     let (encoding, note) = match options.encoding {
         Some(encoding) => (encoding, None),
         None => {
             let head = std::io::BufRead::fill_buf(&mut input);
-            let head = head.map_err(|error| Error::failed(format!("standard input: {error}")))?;
+            let head =
+                head.map_err(|error| InputError::failed(format!("standard input: {error}")))?;
             detect(|| Ok(head), false)?
         }
     };
@@ -165,9 +172,9 @@ fn timestamp_reader(options: &FormatOptions) -> TimestampReader {
 }
 
 fn timed(
-    entries: impl Iterator<Item = Result<Entry, Error>>,
+    entries: impl Iterator<Item = Result<Entry, InputError>>,
     mut clock: TimestampReader,
-) -> impl Iterator<Item = Result<Item, Error>> {
+) -> impl Iterator<Item = Result<Item, InputError>> {
     entries.map(move |entry| {
         let entry = entry?;
         let time = match &entry.stamp {

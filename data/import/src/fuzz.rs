@@ -3,7 +3,7 @@
 use std::io::{BufReader, Seek as _, Write as _};
 
 use encoding_rs::UTF_8;
-use weft_sdk::Error;
+use weft_input::InputError;
 
 use super::{
     entry::Entry,
@@ -31,7 +31,7 @@ pub fn rows_are_json(data: &[u8]) {
     }
 }
 
-fn check(rows: impl Iterator<Item = Result<Entry, Error>>) {
+fn check(rows: impl Iterator<Item = Result<Entry, InputError>>) {
     for row in rows.map_while(Result::ok) {
         serde_json::from_slice::<serde::de::IgnoredAny>(&row.bytes).expect("a row is JSON");
     }

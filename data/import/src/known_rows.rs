@@ -11,7 +11,7 @@ use std::{
 };
 
 use siphasher::sip128::{Hasher128 as _, SipHasher24};
-use weft_api::content::{Decoded, NamedValue};
+use weft_formats::{Decoded, NamedValue};
 
 use super::table::UNIT_SUFFIX;
 

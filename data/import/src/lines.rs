@@ -6,9 +6,9 @@
 use std::io::{BufRead, ErrorKind};
 
 use serde_json::Value;
-use weft_api::content::{NamedValue, decode};
 use weft_core::{params::PAYLOAD_BYTES_MAX, tx::ContentType};
-use weft_sdk::Error;
+use weft_formats::{NamedValue, decode};
+use weft_input::InputError;
 
 use super::entry::Entry;
 
@@ -16,13 +16,15 @@ use super::entry::Entry;
 pub(crate) fn entries(
     mut text: impl BufRead,
     times: Vec<String>,
-) -> impl Iterator<Item = Result<Entry, Error>> {
+) -> impl Iterator<Item = Result<Entry, InputError>> {
     let mut line = 0;
     std::iter::from_fn(move || {
         loop {
             let bytes = match next_line(&mut text, b'\n') {
                 Ok(bytes) => bytes?,
-                Err(error) => return Some(Err(Error::usage(format!("cannot read it: {error}")))),
+                Err(error) => {
+                    return Some(Err(InputError::usage(format!("cannot read it: {error}"))));
+                }
             };
             line += 1;
             if !bytes.trim_ascii().is_empty() {
@@ -51,7 +53,7 @@ pub fn next_line(input: &mut impl BufRead, end: u8) -> std::io::Result<Option<Ve
     Ok(Some(bytes))
 }
 
-fn entry(line: u64, bytes: Vec<u8>, times: &[String]) -> Result<Entry, Error> {
+fn entry(line: u64, bytes: Vec<u8>, times: &[String]) -> Result<Entry, InputError> {
     if times.is_empty() {
         return Ok(Entry { line, bytes, stamp: None });
     }
@@ -62,13 +64,13 @@ fn entry(line: u64, bytes: Vec<u8>, times: &[String]) -> Result<Entry, Error> {
         .first()
         .is_some_and(|row| row.text.as_ref().is_some_and(|text| text.as_bytes() != bytes));
     if is_senml {
-        return Err(Error::usage(format!("line {line} is SenML, which has its own times"))
+        return Err(InputError::usage(format!("line {line} is SenML, which has its own times"))
             .next("leave out --time"));
     }
     let part = |name: &String| {
         let found = rows.first().and_then(|row| row.find(name)).map(time_text);
         found.filter(|text| !text.is_empty()).ok_or_else(|| {
-            Error::usage(format!("line {line} has no time in the JSON member {name:?}")).next(
+            InputError::usage(format!("line {line} has no time in the JSON member {name:?}")).next(
                 "set the member with the time: --time NAME, or a path such as --time rx.0.time",
             )
         })
@@ -106,7 +108,7 @@ impl Shapes {
         line: u64,
         bytes: &[u8],
         declared: Option<ContentType>,
-    ) -> Result<(), Error> {
+    ) -> Result<(), InputError> {
         if declared.is_some_and(|declared| !is_json(declared)) {
             return Ok(());
         }
@@ -136,14 +138,14 @@ impl Shapes {
     }
 
     /// Refuses a file that is a single array: it is unclear whether it is one reading or many.
-    pub(crate) fn check(&self) -> Result<(), Error> {
+    pub(crate) fn check(&self) -> Result<(), InputError> {
         if self.lines != 1 || self.objects < 2 {
             return Ok(());
         }
         let cause = format!("the file is one array of {} objects, not one per line", self.objects);
         let next = "post each with `jq -c '.[]' FILE | weft post STREAM -`, or all as one reading \
             with --file FILE";
-        Err(Error::usage(cause).next(next))
+        Err(InputError::usage(cause).next(next))
     }
 }
 
@@ -157,10 +159,10 @@ fn cause(error: &serde_json::Error) -> String {
     format!("{text}, character {}", error.column())
 }
 
-fn not_json(line: u64, cause: &str) -> Error {
+fn not_json(line: u64, cause: &str) -> InputError {
     let next = "write one JSON object per line (`jq -c '.[]' FILE` converts an array), or post all \
         lines as text with --content-type text";
-    Error::usage(format!("line {line} is not a JSON object: {cause}")).next(next)
+    InputError::usage(format!("line {line} is not a JSON object: {cause}")).next(next)
 }
 
 #[cfg(test)]
@@ -178,7 +180,7 @@ mod tests {
             }
             shapes.check()
         };
-        all().map_err(|failure: Error| format!("{failure:?}"))?;
+        all().map_err(|failure: InputError| format!("{failure:?}"))?;
         Ok(count)
     }
 

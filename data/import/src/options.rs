@@ -3,12 +3,11 @@
 use clap::ValueEnum;
 use encoding_rs::Encoding;
 use jiff::{Timestamp, tz::TimeZone};
-use weft_sdk::Error;
-use weft_site_api::imports::ImportSettings;
-use weft_text::{
-    argument::parse_optional,
+use weft_input::{
+    InputError,
     timestamp::{TimeFormat, parse_zone},
 };
+use weft_site_api::imports::ImportSettings;
 
 use super::table::Decimal;
 
@@ -69,7 +68,7 @@ impl LayoutOptions {
 
 impl FormatOptions {
     /// Parses the options of an import into a site.
-    pub fn from_settings(settings: &ImportSettings) -> Result<Self, Error> {
+    pub fn from_settings(settings: &ImportSettings) -> Result<Self, InputError> {
         Ok(Self {
             time: settings.time.clone(),
             zone: parse_optional("zone", settings.zone.as_deref(), parse_zone)?,
@@ -104,6 +103,15 @@ impl FormatOptions {
             header: self.header,
         }
     }
+}
+
+/// Parses the setting `name`, which may be missing.
+fn parse_optional<T>(
+    name: &str,
+    text: Option<&str>,
+    parse: impl FnOnce(&str) -> Result<T, String>,
+) -> Result<Option<T>, InputError> {
+    text.map(parse).transpose().map_err(|cause| InputError::usage(cause).during(name))
 }
 
 fn parse_choice<T: ValueEnum>(text: &str) -> Result<T, String> {

@@ -4,10 +4,10 @@ use std::io::{Seek as _, Write as _};
 
 use jiff::{Timestamp, tz::TimeZone};
 use proptest::{collection::vec, prelude::*, sample::select};
-use weft_api::content::{Decoded, NamedValue, decode};
 use weft_core::tx::ContentType;
+use weft_formats::{Decoded, NamedValue, decode};
+use weft_input::timestamp::{TimeFormat, parse_zone};
 use weft_sdk::{Error, content::Destination};
-use weft_text::timestamp::{TimeFormat, parse_zone};
 
 use super::{
     file::{self, Form, ReadingFile},

@@ -13,7 +13,7 @@ use std::{
 
 use chardetng::{EncodingDetector, Iso2022JpDetection, Utf8Detection};
 use encoding_rs::{Decoder, DecoderResult, Encoding, UTF_8, WINDOWS_1252};
-use weft_sdk::Error;
+use weft_input::InputError;
 
 use super::line_limit::{LimitedLines, LineLength};
 
@@ -52,7 +52,7 @@ impl TextFile {
     pub fn open(
         mut file: File,
         declared: Option<&'static Encoding>,
-    ) -> Result<(Self, Option<String>), Error> {
+    ) -> Result<(Self, Option<String>), InputError> {
         let start = file.stream_position().map_err(unreadable)?;
         let length = file.metadata().map_err(unreadable)?.len().saturating_sub(start);
         let mut opened = Self { file, start, length, encoding: declared.unwrap_or(UTF_8) };
@@ -65,15 +65,16 @@ impl TextFile {
     }
 
     /// The text, from its beginning.
-    pub fn text(&self) -> Result<Text<LimitedLines<Take<File>>>, Error> {
-        let bytes = self.bytes().map_err(|error| Error::failed(format!("{error}")))?;
+    pub fn text(&self) -> Result<Text<LimitedLines<Take<File>>>, InputError> {
+        let bytes = self.bytes().map_err(|error| InputError::failed(format!("{error}")))?;
         Ok(Text::new(bytes, self.encoding))
     }
 
     /// As [`Self::text`], but UTF-8 keeps each `\r`, which can be a part of a value.
-    pub(crate) fn exact_text(&self) -> Result<Box<dyn Read>, Error> {
-        let mut bytes = BufReader::with_capacity(CHUNK_BYTES, self.bytes().map_err(Error::failed)?);
-        let head = bytes.fill_buf().map_err(Error::failed)?;
+    pub(crate) fn exact_text(&self) -> Result<Box<dyn Read>, InputError> {
+        let mut bytes =
+            BufReader::with_capacity(CHUNK_BYTES, self.bytes().map_err(InputError::failed)?);
+        let head = bytes.fill_buf().map_err(InputError::failed)?;
         if self.encoding != UTF_8 || !head.contains(&b'\n') {
             return Ok(Box::new(self.text()?));
         }
@@ -97,18 +98,18 @@ impl TextFile {
 pub fn detect<R: Read>(
     open: impl Fn() -> io::Result<R>,
     is_whole: bool,
-) -> Result<(&'static Encoding, Option<String>), Error> {
+) -> Result<(&'static Encoding, Option<String>), InputError> {
     let mut head = Vec::new();
     open().and_then(|bytes| bytes.take(HEAD_BYTES).read_to_end(&mut head)).map_err(unreadable)?;
     if let Some((_, what, next)) = BINARY.iter().find(|(magic, ..)| head.starts_with(magic)) {
-        return Err(Error::usage(format!("the file is {what}, not text")).next(next));
+        return Err(InputError::usage(format!("the file is {what}, not text")).next(next));
     }
     if let Some((encoding, _)) = Encoding::for_bom(&head) {
         return Ok((encoding, None));
     }
     // UTF-16 without its mark would pass as UTF-8.
     if head.windows(4).any(|bytes| matches!(bytes, [1..=255, 0, 1..=255, 0])) {
-        return Err(Error::usage(
+        return Err(InputError::usage(
             "the text has zero bytes, as UTF-16 without a byte-order mark has",
         )
         .next("set the encoding with --encoding utf-16le or, if that fails, utf-16be"));
@@ -123,11 +124,11 @@ pub fn detect<R: Read>(
     let name = guessed.name();
     let cause = format!("the text is not UTF-8, and its encoding is uncertain (perhaps {name})");
     let next = format!("set the encoding, such as --encoding {name} or windows-1252");
-    Err(Error::usage(cause).next(next))
+    Err(InputError::usage(cause).next(next))
 }
 
-fn unreadable(error: io::Error) -> Error {
-    Error::usage(format!("cannot read it: {error}"))
+fn unreadable(error: io::Error) -> InputError {
+    InputError::usage(format!("cannot read it: {error}"))
 }
 
 fn is_utf8(mut bytes: impl Read, is_whole: bool) -> io::Result<bool> {
@@ -261,9 +262,9 @@ impl<R: Read> Read for Text<R> {
 }
 
 /// The lines of a text file in any encoding.
-pub fn lines(file: &Path) -> Result<impl Iterator<Item = Result<String, Error>>, Error> {
+pub fn lines(file: &Path) -> Result<impl Iterator<Item = Result<String, InputError>>, InputError> {
     let name = file.display();
-    let unreadable = |error| Error::usage(format!("cannot read {}: {error}", file.display()));
+    let unreadable = |error| InputError::usage(format!("cannot read {}: {error}", file.display()));
     let open = |encoding| TextFile::open(File::open(file).map_err(unreadable)?, encoding);
     // Only ASCII fields are read, so an uncertain encoding of the other fields does not matter.
     let (text, _) = open(None).or_else(|_| open(Some(WINDOWS_1252)))?;
@@ -279,7 +280,7 @@ mod tests {
 
     use super::*;
 
-    fn opened(bytes: &[u8]) -> Result<(String, Option<String>), Error> {
+    fn opened(bytes: &[u8]) -> Result<(String, Option<String>), InputError> {
         let mut file = tempfile::tempfile().unwrap();
         file.write_all(bytes).unwrap();
         file.seek(SeekFrom::Start(0)).unwrap();

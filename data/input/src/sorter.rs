@@ -10,12 +10,11 @@ use std::{
     fs::File,
     io::{self, BufRead as _, BufReader, BufWriter, Seek as _, Write as _},
     iter, mem,
-    path::PathBuf,
+    path::{Path, PathBuf},
 };
 
 use serde::{Serialize, de::DeserializeOwned};
-use weft_api::content::Decoded;
-use weft_durable::DiskSpace;
+use weft_formats::Decoded;
 
 /// Size of the rows in memory from which they move to a file, in bytes.
 const HELD_BYTES_MAX: usize = 16 << 20;
@@ -29,10 +28,13 @@ const RUNS_MAX: usize = 32;
 /// A key, and the number of its row in the order of addition.
 type Rank<K> = (K, u64);
 
+/// Whether the disk with a folder can take a further run.
+type RoomCheck = Box<dyn Fn(&Path) -> bool + Send + Sync>;
+
 /// A priority queue of rows. Each method can block.
 pub struct Sorter<K, T> {
     folder: PathBuf,
-    free_bytes_min: u64,
+    has_room: Option<RoomCheck>,
     bytes_max: usize,
     /// The rows in memory, each with its size.
     held: BTreeMap<Rank<K>, (T, usize)>,
@@ -62,7 +64,7 @@ impl<K: Ord + Serialize + DeserializeOwned, T: Serialize + DeserializeOwned> Sor
     pub const fn new(folder: PathBuf) -> Self {
         Self {
             folder,
-            free_bytes_min: 0,
+            has_room: None,
             bytes_max: HELD_BYTES_MAX,
             held: BTreeMap::new(),
             held_bytes: 0,
@@ -71,10 +73,13 @@ impl<K: Ord + Serialize + DeserializeOwned, T: Serialize + DeserializeOwned> Sor
         }
     }
 
-    /// Makes each method fail that needs a new file while the disk has less than `bytes` free.
+    /// Makes each method fail that needs a new file while `has_room` is false for the folder.
     #[must_use]
-    pub const fn leaving_free(mut self, bytes: u64) -> Self {
-        self.free_bytes_min = bytes;
+    pub fn checking_room(
+        mut self,
+        has_room: impl Fn(&Path) -> bool + Send + Sync + 'static,
+    ) -> Self {
+        self.has_room = Some(Box::new(has_room));
         self
     }
 
@@ -139,7 +144,7 @@ impl<K: Ord + Serialize + DeserializeOwned, T: Serialize + DeserializeOwned> Sor
     }
 
     fn add_run(&mut self, rows: impl Iterator<Item = io::Result<(Rank<K>, T)>>) -> io::Result<()> {
-        if DiskSpace::of(&self.folder).is_some_and(|space| space.free < self.free_bytes_min) {
+        if self.has_room.as_ref().is_some_and(|has_room| !has_room(&self.folder)) {
             return Err(io::Error::new(io::ErrorKind::StorageFull, "the disk is nearly full"));
         }
         let mut writer = BufWriter::new(tempfile::tempfile_in(&self.folder)?);
@@ -219,7 +224,7 @@ mod tests {
 
     #[test]
     fn a_nearly_full_disk_takes_no_run() {
-        let mut sorter = Sorter::new(std::env::temp_dir()).leaving_free(u64::MAX);
+        let mut sorter = Sorter::new(std::env::temp_dir()).checking_room(|_| false);
         sorter.push(1, 1, HELD_BYTES_MAX).unwrap();
         assert_eq!(sorter.push(2, 2, 1).unwrap_err().kind(), io::ErrorKind::StorageFull);
     }

@@ -5,8 +5,8 @@
 use jiff::tz::TimeZone;
 use weft_core::{time::Time, tx::ContentType};
 use weft_formats::{Decoded, NamedValue};
+use weft_input::timestamp::{MessageTime, message_time};
 use weft_registry::InputSettings;
-use weft_text::timestamp::{MessageTime, message_time};
 
 use crate::decode::FormatError;
 

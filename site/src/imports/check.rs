@@ -105,7 +105,7 @@ pub(super) fn run(
         ignored: 0,
         passed: 0,
     };
-    file.read(&mut |reading| checker.add(reading))?;
+    file.read(|reading| checker.add(reading))?;
     checker.finish(&file)
 }
 

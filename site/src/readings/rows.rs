@@ -19,17 +19,13 @@ use std::{
 
 use parking_lot::Mutex;
 use tokio::{sync::OwnedSemaphorePermit, task::spawn_blocking, time::timeout};
+use weft_durable::DiskSpace;
 use weft_gateway::{
     live::{LiveError, LivePart, LiveRow},
     local::LocalStream,
 };
-use weft_sdk::{
-    Error, ErrorKind, Tags,
-    query::{
-        public_part::PublicPages,
-        sorter::{Sorter, decoded_bytes},
-    },
-};
+use weft_input::sorter::{Sorter, decoded_bytes};
+use weft_sdk::{Error, ErrorKind, Tags, query::public_part::PublicPages};
 use weft_site_api::rows::{SiteRow, StreamState};
 
 use super::{Order, RowQuery, SiteStream, failure, local, local_row, newest};
@@ -93,8 +89,10 @@ impl Rows {
         streams: Vec<SiteStream>,
         query: RowQuery,
     ) -> Result<Self, Error> {
-        let sorter =
-            Sorter::new(site.plan.folder.path().to_owned()).leaving_free(disk::kept_bytes(site));
+        let kept = disk::kept_bytes(site);
+        let sorter = Sorter::new(site.plan.folder.path().to_owned()).checking_room(move |folder| {
+            DiskSpace::of(folder).is_none_or(|disk| disk.free >= kept)
+        });
         let sorter = SharedSorter {
             rows: Arc::new(Mutex::new(sorter)),
             count: Arc::default(),

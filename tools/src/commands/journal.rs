@@ -7,10 +7,11 @@ use weft_api::{
     time_text::{self, TimeZone},
 };
 use weft_core::time::Time;
+use weft_input::timestamp::parse_zone;
 use weft_sdk::Settings;
 use weft_site::journal::{Entry, FileDigest, JournalPage, NewNote, text::details};
 use weft_site_api::{SiteClient, api::SiteStatus};
-use weft_text::{format::hex, timestamp::parse_zone};
+use weft_text::format::hex;
 
 use crate::{failure::Failure, files::digest::hash_file, output::Output, target::open_client};
 

@@ -24,7 +24,7 @@ use weft_import::{
     options::FormatOptions,
     text::{self, Text},
 };
-use weft_text::parse::Item;
+use weft_input::Item;
 
 use crate::{failure::Failure, files::platform, output::Output};
 

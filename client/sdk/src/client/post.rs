@@ -13,11 +13,9 @@ use weft_api::{
 };
 use weft_core::{address::Address, keys::Sign as _, tx::StreamName, units::Sequence};
 use weft_durable::FileStamp;
+use weft_input::Item;
 use weft_keys::Key;
-use weft_text::{
-    clock::{CorrectedClock, clock_correction, now_ms},
-    parse::Item,
-};
+use weft_text::clock::{CorrectedClock, clock_correction, now_ms};
 
 use super::Client;
 use crate::{

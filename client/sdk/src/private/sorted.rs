@@ -4,11 +4,9 @@ use std::{env, io};
 
 use weft_api::{FinalReading, TimePage};
 use weft_core::address::Address;
+use weft_input::sorter::{Sorter, decoded_bytes};
 
-use crate::{
-    Error,
-    query::sorter::{Sorter, decoded_bytes},
-};
+use crate::Error;
 
 /// Readings of equal times keep the order of their addition.
 pub(crate) struct SortedReadings {

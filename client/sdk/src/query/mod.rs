@@ -17,7 +17,6 @@ mod partners;
 pub(crate) mod proof;
 pub mod public_part;
 mod selector;
-pub mod sorter;
 mod summaries;
 
 use std::{

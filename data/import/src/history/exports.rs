@@ -2,14 +2,13 @@
 
 use std::io::{BufRead as _, BufReader};
 
-use weft_api::content::{
+use weft_core::time::Time;
+use weft_formats::{
     decode,
     table::WIDE_COLUMNS,
     transfer::{CSV_COLUMNS, LineReader, Portable, TransferError},
 };
-use weft_core::time::Time;
-use weft_sdk::Error;
-use weft_text::timestamp::TimestampReader;
+use weft_input::{InputError, timestamp::TimestampReader};
 
 use super::{Origin, SourceReading, Visitor, points::Lines, read_head, unreadable};
 use crate::{options::FormatOptions, table::SEPARATORS, text::TextFile};
@@ -39,14 +38,14 @@ pub(super) fn is_json_line(line: &str) -> bool {
 }
 
 /// Whether `head` begins a table with the contents as sent. Refuses the other tables of an export.
-pub(super) fn is_table(head: &str) -> Result<bool, Error> {
+pub(super) fn is_table(head: &str) -> Result<bool, InputError> {
     if Header::find(head, CSV_COLUMNS).is_some() {
         return Ok(true);
     }
     if Header::find(head, WIDE_COLUMNS).is_some() {
         let cause = "this table of `weft export` has lost the types and tags of its readings";
         return Err(
-            Error::usage(cause).next("export them with --as-sent, --jsonl or --line-protocol")
+            InputError::usage(cause).next("export them with --as-sent, --jsonl or --line-protocol")
         );
     }
     Ok(false)
@@ -73,9 +72,9 @@ pub(super) fn read_table(
     file: &TextFile,
     options: &FormatOptions,
     visit: &mut Visitor<'_>,
-) -> Result<(), Error> {
+) -> Result<(), InputError> {
     let header = Header::find(&read_head(file)?, CSV_COLUMNS);
-    let header = header.ok_or_else(|| Error::usage("the table has no column names"))?;
+    let header = header.ok_or_else(|| InputError::usage("the table has no column names"))?;
     let mut text = BufReader::new(file.exact_text()?);
     for _ in 0..header.lines_before {
         text.skip_until(b'\n').map_err(unreadable)?;
@@ -86,13 +85,13 @@ pub(super) fn read_table(
     let mut converter = Converter::new(options, visit);
     for row in table.records() {
         let row =
-            row.map_err(|error| Error::usage(format!("the table cannot be read: {error}")))?;
+            row.map_err(|error| InputError::usage(format!("the table cannot be read: {error}")))?;
         let line = header.lines_before as u64 + row.position().map_or(0, csv::Position::line);
         if row.iter().all(|cell| cell.trim().is_empty()) {
             continue;
         }
         if row.iter().skip(header.width).any(|cell| !cell.is_empty()) {
-            return Err(Error::usage(format!(
+            return Err(InputError::usage(format!(
                 "line {line} has more cells than the table has names"
             ))
             .next("put the content in quotes, or export again"));
@@ -102,14 +101,14 @@ pub(super) fn read_table(
         let cells = [time.trim(), stream.trim_start(), kind.trim(), content, data.trim()];
         converter.add(line, Portable::from_cells(cells))?;
     }
-    Ok(converter.clock.check()?)
+    converter.clock.check()
 }
 
 pub(super) fn read_json(
     file: &TextFile,
     options: &FormatOptions,
     visit: &mut Visitor<'_>,
-) -> Result<(), Error> {
+) -> Result<(), InputError> {
     let mut converter = Converter::new(options, visit);
     let mut lines = Lines::open(file)?;
     let mut text = String::new();
@@ -125,7 +124,7 @@ pub(super) fn read_lines(
     file: &TextFile,
     options: &FormatOptions,
     visit: &mut Visitor<'_>,
-) -> Result<(), Error> {
+) -> Result<(), InputError> {
     let mut converter = Converter::new(options, visit);
     let mut reader = LineReader::default();
     let mut lines = Lines::open(file)?;
@@ -135,7 +134,7 @@ pub(super) fn read_lines(
             converter.add(lines.number, reading)?;
         }
     }
-    reader.finish().map_err(Error::usage)
+    reader.finish().map_err(InputError::usage)
 }
 
 impl<'a, 'b> Converter<'a, 'b> {
@@ -143,9 +142,14 @@ impl<'a, 'b> Converter<'a, 'b> {
         Self { clock: TimestampReader::new(options.zone.clone(), options.time_format), visit }
     }
 
-    fn add(&mut self, line: u64, reading: Result<Portable, TransferError>) -> Result<(), Error> {
+    fn add(
+        &mut self,
+        line: u64,
+        reading: Result<Portable, TransferError>,
+    ) -> Result<(), InputError> {
         let invalid = |cause: &str| {
-            Error::usage(format!("line {line}: {cause}")).next("correct the line, or export again")
+            InputError::usage(format!("line {line}: {cause}"))
+                .next("correct the line, or export again")
         };
         let Portable { time, stream, content_type, bytes } =
             reading.map_err(|error| invalid(&error.to_string()))?;

@@ -20,9 +20,9 @@ use std::{
     io::{Read as _, Seek as _},
 };
 
-use weft_api::content::{line_protocol::Point, transfer};
 use weft_core::{time::Time, tx::ContentType};
-use weft_sdk::Error;
+use weft_formats::{line_protocol::Point, transfer};
+use weft_input::InputError;
 use weft_site_api::imports::FileFormat;
 
 pub use self::sorted::{Batch, JoinedReading, SortedReadings};
@@ -78,14 +78,14 @@ pub enum Origin<'a> {
     },
 }
 
-type Visitor<'a> = dyn FnMut(SourceReading<'_>) -> Result<(), Error> + 'a;
+type Visitor<'a> = dyn FnMut(SourceReading<'_>) -> Result<(), InputError> + 'a;
 
 impl HistoryFile {
     /// Detects the format of `file`, and the time of its rows unless `options` name it.
-    pub fn open(mut file: File, mut options: FormatOptions) -> Result<Self, Error> {
-        file.rewind().map_err(Error::failed)?;
+    pub fn open(mut file: File, mut options: FormatOptions) -> Result<Self, InputError> {
+        file.rewind().map_err(InputError::failed)?;
         let (text, note) =
-            TextFile::open(file.try_clone().map_err(Error::failed)?, options.encoding)?;
+            TextFile::open(file.try_clone().map_err(InputError::failed)?, options.encoding)?;
         let head = read_head(&text)?;
         let format = detect(&head)?;
         if options.time.is_empty() {
@@ -108,7 +108,25 @@ impl HistoryFile {
     }
 
     /// Passes each reading to `visit`, up to the first error.
-    pub fn read(&mut self, visit: &mut Visitor<'_>) -> Result<(), Error> {
+    pub fn read<E: From<InputError>>(
+        &mut self,
+        mut visit: impl FnMut(SourceReading<'_>) -> Result<(), E>,
+    ) -> Result<(), E> {
+        // The error of the caller waits here, so that the readers of the formats are not generic.
+        let mut refusal = None;
+        let result = self.read_format(&mut |reading| {
+            visit(reading).map_err(|error| {
+                refusal = Some(error);
+                InputError::failed("the caller has refused a reading")
+            })
+        });
+        match refusal {
+            Some(error) => Err(error),
+            None => result.map_err(E::from),
+        }
+    }
+
+    fn read_format(&mut self, visit: &mut Visitor<'_>) -> Result<(), InputError> {
         match self.format {
             FileFormat::Csv => self.read_rows(Form::Table, visit),
             FileFormat::JsonLines => self.read_rows(Form::Lines(Some(ContentType::JSON)), visit),
@@ -120,10 +138,11 @@ impl HistoryFile {
         }
     }
 
-    fn read_rows(&mut self, form: Form, visit: &mut Visitor<'_>) -> Result<(), Error> {
-        self.file.rewind().map_err(Error::failed)?;
-        let file = self.file.try_clone().map_err(Error::failed)?;
-        let (rows, notes) = ReadingFile::open(file, form, &self.options, |_| Ok(()))?;
+    fn read_rows(&mut self, form: Form, visit: &mut Visitor<'_>) -> Result<(), InputError> {
+        self.file.rewind().map_err(InputError::failed)?;
+        let file = self.file.try_clone().map_err(InputError::failed)?;
+        let (rows, notes) =
+            ReadingFile::open(file, form, &self.options, |_| Ok::<_, InputError>(()))?;
         self.notes = notes;
         for row in rows.timed_entries()? {
             let (entry, time) = row?;
@@ -140,16 +159,16 @@ impl HistoryFile {
     }
 }
 
-fn read_head(file: &TextFile) -> Result<String, Error> {
+fn read_head(file: &TextFile) -> Result<String, InputError> {
     let mut head = Vec::new();
     file.text()?.take(HEAD_BYTES).read_to_end(&mut head).map_err(unreadable)?;
     Ok(String::from_utf8_lossy(&head).into_owned())
 }
 
 /// Detects the format by the beginning of a text.
-fn detect(head: &str) -> Result<FileFormat, Error> {
+fn detect(head: &str) -> Result<FileFormat, InputError> {
     let Some(first) = first_line(head) else {
-        return Err(Error::usage("the file is empty").next("choose a file with readings"));
+        return Err(InputError::usage("the file is empty").next("choose a file with readings"));
     };
     if first == transfer::LINES_START {
         return Ok(FileFormat::WeftLineProtocol);
@@ -159,7 +178,7 @@ fn detect(head: &str) -> Result<FileFormat, Error> {
         return Ok(if is_export { FileFormat::WeftJsonLines } else { FileFormat::JsonLines });
     }
     if head.trim_start().strip_prefix('[').is_some_and(|rest| rest.trim_start().starts_with('{')) {
-        return Err(Error::usage("the file is one JSON array")
+        return Err(InputError::usage("the file is one JSON array")
             .next("write one object per line: jq -c '.[]' FILE > FILE.jsonl"));
     }
     if let Some(format) = points::detect(head) {
@@ -173,21 +192,21 @@ fn first_line(head: &str) -> Option<&str> {
 }
 
 /// The only member of the first object that is named like a time.
-fn find_time_member(head: &str) -> Result<String, Error> {
+fn find_time_member(head: &str) -> Result<String, InputError> {
     let object =
         serde_json::from_str::<serde_json::Map<_, _>>(first_line(head).unwrap_or_default());
     let object = object.map_err(|error| {
-        Error::usage(format!("the first line is not a JSON object: {error}"))
+        InputError::usage(format!("the first line is not a JSON object: {error}"))
             .next("write one object per line: jq -c . FILE > FILE.jsonl")
     })?;
     let is_time = |name: &&String| TIME_NAMES.contains(&name.to_lowercase().as_str());
     match *Vec::from_iter(object.keys().filter(is_time)) {
         [name] => Ok(name.clone()),
-        _ => Err(Error::usage("it is unclear which member has the time")
+        _ => Err(InputError::usage("it is unclear which member has the time")
             .next("name the member: --time NAME, or a path such as --time rx.0.time")),
     }
 }
 
-fn unreadable(error: std::io::Error) -> Error {
-    Error::usage(format!("cannot read the file: {error}"))
+fn unreadable(error: std::io::Error) -> InputError {
+    InputError::usage(format!("cannot read the file: {error}"))
 }

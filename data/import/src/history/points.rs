@@ -2,10 +2,10 @@
 
 use std::io::{BufRead, BufReader};
 
-use weft_api::content::line_protocol::{self, Point, Precision};
 use weft_core::{params::PAYLOAD_BYTES_MAX, tx::ContentType};
+use weft_formats::line_protocol::{self, Point, Precision};
 use weft_influxql::stream_name::policy_topic;
-use weft_sdk::Error;
+use weft_input::InputError;
 use weft_site_api::imports::FileFormat;
 
 use super::{Origin, SourceReading, Visitor};
@@ -56,7 +56,7 @@ pub(super) fn detect(head: &str) -> Option<FileFormat> {
 }
 
 /// A dump has nanoseconds, so a small time is an early one, and not one in another unit.
-pub(super) fn read_dump(file: &TextFile, visit: &mut Visitor<'_>) -> Result<(), Error> {
+pub(super) fn read_dump(file: &TextFile, visit: &mut Visitor<'_>) -> Result<(), InputError> {
     read(file, Some(Precision::NANOSECONDS), visit)
 }
 
@@ -65,7 +65,7 @@ pub(super) fn read(
     file: &TextFile,
     precision: Option<Precision>,
     visit: &mut Visitor<'_>,
-) -> Result<(), Error> {
+) -> Result<(), InputError> {
     let mut lines = Lines::open(file)?;
     let mut context = Context::default();
     let mut text = String::new();
@@ -87,7 +87,7 @@ pub(super) fn read(
         match line_protocol::parse(&whole, precision).next() {
             Some(Ok(point)) => visit_point(line, &point, &context, visit)?,
             _ => {
-                return Err(Error::usage(format!("line {line} is no line protocol: {cause}"))
+                return Err(InputError::usage(format!("line {line} is no line protocol: {cause}"))
                     .next("correct or remove the line"));
             }
         }
@@ -96,7 +96,11 @@ pub(super) fn read(
 }
 
 /// Adds lines to the `start` of a point, whose string can have line ends, until the point is valid.
-fn complete(lines: &mut Lines, start: &str, precision: Option<Precision>) -> Result<String, Error> {
+fn complete(
+    lines: &mut Lines,
+    start: &str,
+    precision: Option<Precision>,
+) -> Result<String, InputError> {
     let mut whole = start.to_owned();
     let mut next = String::new();
     while whole.len() <= PAYLOAD_BYTES_MAX && lines.read_next(&mut next)? {
@@ -114,9 +118,9 @@ fn visit_point(
     point: &Point<'_>,
     context: &Context,
     visit: &mut Visitor<'_>,
-) -> Result<(), Error> {
+) -> Result<(), InputError> {
     let time = point.time().ok_or_else(|| {
-        Error::usage(format!("line {line} has no time"))
+        InputError::usage(format!("line {line} has no time"))
             .next("add the time after the fields, or remove the line")
     })?;
     let topic = policy_topic(&context.policy, &point.measurement);
@@ -152,16 +156,17 @@ impl Context {
 }
 
 impl Lines {
-    pub(super) fn open(file: &TextFile) -> Result<Self, Error> {
+    pub(super) fn open(file: &TextFile) -> Result<Self, InputError> {
         Ok(Self { text: Box::new(BufReader::new(file.exact_text()?)), number: 0 })
     }
 
     /// Replaces `line` with the next one. Returns false at the end of the text.
-    pub(super) fn read_next(&mut self, line: &mut String) -> Result<bool, Error> {
+    pub(super) fn read_next(&mut self, line: &mut String) -> Result<bool, InputError> {
         line.clear();
         self.number += 1;
         let length = self.text.read_line(line);
-        let unreadable = |error| Error::usage(format!("cannot read line {}: {error}", self.number));
+        let unreadable =
+            |error| InputError::usage(format!("cannot read line {}: {error}", self.number));
         Ok(length.map_err(unreadable)? > 0)
     }
 }

@@ -16,9 +16,9 @@ use std::{
 
 use data_encoding::HEXLOWER;
 use serde::{Deserialize, Serialize};
-use weft_api::content::line_protocol::{self, Point};
 use weft_core::{market::batch::Reading, time::Time, tx::ContentType};
-use weft_sdk::query::sorter::Sorter;
+use weft_formats::line_protocol::{self, Point};
+use weft_input::sorter::Sorter;
 
 use super::SourceReading;
 

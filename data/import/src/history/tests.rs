@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, io::Write as _};
 
 use proptest::{collection::vec, prelude::*};
-use weft_api::content::line_protocol;
+use weft_formats::line_protocol;
 
 use super::*;
 
@@ -28,12 +28,12 @@ air t=-11 1704067200000000000
 ";
 
 /// Each batch of a file with the names of its stream.
-fn batches(bytes: &[u8]) -> Result<Vec<(String, Batch)>, Error> {
+fn batches(bytes: &[u8]) -> Result<Vec<(String, Batch)>, InputError> {
     let mut file = tempfile::tempfile().unwrap();
     file.write_all(bytes).unwrap();
     let mut names = Vec::new();
     let mut sorted = SortedReadings::new(std::env::temp_dir());
-    HistoryFile::open(file, FormatOptions::default())?.read(&mut |reading| {
+    HistoryFile::open(file, FormatOptions::default())?.read(|reading| {
         let name = match reading.origin {
             Origin::Unnamed => String::new(),
             Origin::Topic { database, topic } => format!("{database}:{topic}"),
@@ -43,7 +43,7 @@ fn batches(bytes: &[u8]) -> Result<Vec<(String, Batch)>, Error> {
             names.push(name.clone());
         }
         let stream = names.iter().position(|known| *known == name).unwrap();
-        sorted.push(stream, reading).map_err(Error::failed)
+        sorted.push(stream, reading).map_err(InputError::failed)
     })?;
     let batches = std::iter::from_fn(|| sorted.next_batch().unwrap());
     Ok(batches.map(|batch| (names[batch.stream].clone(), batch)).collect())

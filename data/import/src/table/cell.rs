@@ -1,6 +1,6 @@
 //! Cells of a table: the kind of a field, before its column decides the type.
 
-use weft_text::timestamp::is_time;
+use weft_input::timestamp::is_time;
 
 use super::number::{self, Decimal};
 

@@ -2,7 +2,7 @@
 //!
 //! Invariant: an ambiguous value is refused with its line and the option that decides it.
 
-use weft_sdk::Error;
+use weft_input::InputError;
 
 use super::{
     cell::{Cell, is_missing},
@@ -106,7 +106,7 @@ impl Survey {
         &self,
         separator: u8,
         declared: Option<Decimal>,
-    ) -> Result<Decimal, Error> {
+    ) -> Result<Decimal, InputError> {
         declared.map_or_else(|| self.marks.decimal(separator), Ok)
     }
 
@@ -173,7 +173,7 @@ impl Survey {
     }
 
     /// Refuses rows that are no readings: totals, and remarks in a first column of times.
-    pub(super) fn check(&self) -> Result<(), Error> {
+    pub(super) fn check(&self) -> Result<(), InputError> {
         self.check_last()?;
         let times = self.columns.first().filter(|column| column.has_times());
         let Some((line, text)) = times.and_then(|column| column.first_text.as_ref()) else {
@@ -181,11 +181,11 @@ impl Survey {
         };
         let cause = format!("line {line} has {text:?} in a column of times");
         let next = "correct the line, or set the line with the column names: --header LINE";
-        Err(Error::usage(cause).next(next))
+        Err(InputError::usage(cause).next(next))
     }
 
     /// Refuses a last row with totals below a column of numbers or times.
-    fn check_last(&self) -> Result<(), Error> {
+    fn check_last(&self) -> Result<(), InputError> {
         let Some(last) = &self.last else { return Ok(()) };
         let Some((at, field)) = last.fields.iter().enumerate().find(|(_, f)| !f.is_empty()) else {
             return Ok(());
@@ -196,7 +196,7 @@ impl Survey {
             return Ok(());
         }
         let cause = format!("line {} contains {field:?}, not a reading", last.line);
-        Err(Error::usage(cause).next("remove the line"))
+        Err(InputError::usage(cause).next("remove the line"))
     }
 
     /// Notes on texts that may be numbers: in columns of numbers, and with the other decimal mark.
@@ -291,7 +291,7 @@ impl Marks {
         }
     }
 
-    pub(super) fn decimal(&self, separator: u8) -> Result<Decimal, Error> {
+    pub(super) fn decimal(&self, separator: u8) -> Result<Decimal, InputError> {
         let next = "set the decimal mark: --decimal . or --decimal ,";
         // Programs that separate columns by commas write points in numbers.
         let is_plain = separator == b',' && (self.point.is_some() || self.is_pointed);
@@ -302,7 +302,7 @@ impl Marks {
                     "line {first} has {point:?} and line {second} has {comma:?}: one of them is \
                     not a number"
                 );
-                Err(Error::usage(cause).next(next))
+                Err(InputError::usage(cause).next(next))
             }
             (Some(_), None, _) => Ok(Decimal::Point),
             (None, Some(_), _) => Ok(Decimal::Comma),
@@ -312,7 +312,7 @@ impl Marks {
             }
             (None, None, Some((line, text))) => {
                 let cause = format!("line {line}: {text:?} may be a fraction or a whole number");
-                Err(Error::usage(cause).next(next))
+                Err(InputError::usage(cause).next(next))
             }
             (None, None, None) => Ok(Decimal::Point),
         }
@@ -352,7 +352,7 @@ mod tests {
             let table = Table::new(layout, Vec::new(), &survey, decimal)?;
             rows.iter().map(|row| table.object(row)).collect()
         });
-        made.map_err(|failure: Error| format!("{failure:?}"))
+        made.map_err(|failure: InputError| format!("{failure:?}"))
     }
 
     #[test]

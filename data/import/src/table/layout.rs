@@ -4,7 +4,7 @@
 //! a row of names, followed by rows of the same length. Lines above the names are skipped if they
 //! have a format that programs write there.
 
-use weft_sdk::Error;
+use weft_input::InputError;
 
 use super::{
     header::{self, Header},
@@ -34,9 +34,13 @@ pub(super) struct Layout {
 
 impl Layout {
     /// Finds the layout of a table by its beginning `head`. `is_cut`: more text follows.
-    pub(super) fn find(head: &str, is_cut: bool, options: &FormatOptions) -> Result<Self, Error> {
+    pub(super) fn find(
+        head: &str,
+        is_cut: bool,
+        options: &FormatOptions,
+    ) -> Result<Self, InputError> {
         if head.trim_start_matches(['[', ' ', '\n']).starts_with("{\"") {
-            return Err(Error::usage("the text is JSON, not a table")
+            return Err(InputError::usage("the text is JSON, not a table")
                 .next("post it with --lines or --file"));
         }
         let (declared, skipped) = match declared_separator(head) {
@@ -75,7 +79,7 @@ impl Layout {
     }
 
     /// Refuses a row that does not have one field per name.
-    pub(super) fn check(&self, row: &Record) -> Result<(), Error> {
+    pub(super) fn check(&self, row: &Record) -> Result<(), InputError> {
         if fits(self.width, self.names.len(), row) {
             return Ok(());
         }
@@ -85,7 +89,7 @@ impl Layout {
         let header = self.header;
         let cause = format!("line {line} has {fields} fields, line {header} has {names} names");
         let next = "correct the line, or set the line with the column names: --header LINE";
-        Err(Error::usage(cause).next(next))
+        Err(InputError::usage(cause).next(next))
     }
 }
 
@@ -155,7 +159,7 @@ impl Candidate {
     }
 }
 
-fn choose(found: &[Candidate]) -> Result<Layout, Error> {
+fn choose(found: &[Candidate]) -> Result<Layout, InputError> {
     let is_agreed = found.iter().all(|found| found.layout.is_some());
     let narrow = found.iter().filter(|found| is_agreed || found.is_plain);
     let narrow = narrow.filter_map(|found| found.layout.as_ref()).find(|table| table.width < 2);
@@ -169,7 +173,7 @@ fn choose(found: &[Candidate]) -> Result<Layout, Error> {
             let first = shown(first.separator);
             let second = shown(second.separator);
             let cause = format!("the columns may be separated by {first} or by {second}");
-            return Err(Error::usage(cause).next(format!("select one: --separator {first}")));
+            return Err(InputError::usage(cause).next(format!("select one: --separator {first}")));
         }
         _ if found.iter().any(|found| found.is_nameless) => return Err(nameless()),
         _ => {}
@@ -185,9 +189,9 @@ fn choose(found: &[Candidate]) -> Result<Layout, Error> {
     }
 }
 
-fn nameless() -> Error {
+fn nameless() -> InputError {
     let next = "add a first row with the column names, or set their line: --header LINE";
-    Error::usage("the table has no row with column names").next(next)
+    InputError::usage("the table has no row with column names").next(next)
 }
 
 /// A separator in the form of the command line.
@@ -218,7 +222,7 @@ fn unique(header: &Record) -> Vec<String> {
 mod tests {
     use super::*;
 
-    fn find(text: &str) -> Result<Layout, Error> {
+    fn find(text: &str) -> Result<Layout, InputError> {
         Layout::find(text, false, &FormatOptions::default())
     }
 

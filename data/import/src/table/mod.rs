@@ -24,7 +24,7 @@ mod units;
 use std::io::{BufRead, BufReader, Read};
 
 use serde_json::Value;
-use weft_sdk::Error;
+use weft_input::InputError;
 
 use self::columns::{ColumnType, Survey};
 use self::layout::{Layout, declared_separator};
@@ -64,7 +64,7 @@ impl Table {
     pub(crate) fn open(
         file: &TextFile,
         options: &FormatOptions,
-    ) -> Result<(Self, Vec<String>), Error> {
+    ) -> Result<(Self, Vec<String>), InputError> {
         let (head, is_cut) = head(file)?;
         let layout = Layout::find(&head, is_cut, options)?;
         let times = time_columns(&layout, &options.time)?;
@@ -106,7 +106,7 @@ impl Table {
         times: Vec<usize>,
         survey: &Survey,
         decimal: Decimal,
-    ) -> Result<Self, Error> {
+    ) -> Result<Self, InputError> {
         let captions = survey.captions().to_vec();
         let units = Units::new(&layout, survey.units())?;
         Ok(Self {
@@ -124,14 +124,14 @@ impl Table {
     pub(crate) fn entries(
         &self,
         file: &TextFile,
-    ) -> Result<impl Iterator<Item = Result<Entry, Error>> + use<>, Error> {
+    ) -> Result<impl Iterator<Item = Result<Entry, InputError>> + use<>, InputError> {
         let table = self.clone();
         let rows = rows(BufReader::new(file.text()?), &self.layout)?;
         Ok(rows.filter_map(move |row| row.and_then(|row| table.entry(&row)).transpose()))
     }
 
     /// `None` for a row that is no reading.
-    fn entry(&self, row: &Record) -> Result<Option<Entry>, Error> {
+    fn entry(&self, row: &Record) -> Result<Option<Entry>, InputError> {
         if !is_reading(&self.layout, &self.captions, row) {
             return Ok(None);
         }
@@ -144,7 +144,7 @@ impl Table {
     }
 
     /// Converts a row. An empty field becomes null, or is omitted if its column has no name.
-    fn object(&self, row: &Record) -> Result<String, Error> {
+    fn object(&self, row: &Record) -> Result<String, InputError> {
         let mut members = Vec::new();
         let mut units = Vec::new();
         let mut nameless = 0;
@@ -171,7 +171,7 @@ impl Table {
         if nameless > 1 {
             let cause =
                 format!("line {} has values in {nameless} columns without a name", row.line);
-            return Err(Error::usage(cause).next("name the columns in the first row"));
+            return Err(InputError::usage(cause).next("name the columns in the first row"));
         }
         members.append(&mut units);
         Ok(format!("{{{}}}", members.join(",")))
@@ -198,7 +198,7 @@ fn is_reading(layout: &Layout, captions: &[Record], row: &Record) -> bool {
 pub(crate) fn live<R: BufRead>(
     mut text: R,
     options: &FormatOptions,
-) -> Result<impl Iterator<Item = Result<Entry, Error>> + use<R>, Error> {
+) -> Result<impl Iterator<Item = Result<Entry, InputError>> + use<R>, InputError> {
     let mut head = String::new();
     let mut lines = 0;
     while !has_names(&head, lines, options) {
@@ -207,7 +207,7 @@ pub(crate) fn live<R: BufRead>(
             break;
         }
         if head.len() as u64 > HEAD_BYTES {
-            return Err(Error::usage("the first 64 KiB have no complete column names")
+            return Err(InputError::usage("the first 64 KiB have no complete column names")
                 .next("check the quotes in the first line"));
         }
         lines += 1;
@@ -244,7 +244,7 @@ fn has_names(head: &str, lines: u64, options: &FormatOptions) -> bool {
 }
 
 /// The beginning of a file, and whether more text follows.
-fn head(file: &TextFile) -> Result<(String, bool), Error> {
+fn head(file: &TextFile) -> Result<(String, bool), InputError> {
     let mut bytes = Vec::new();
     file.text()?.take(HEAD_BYTES).read_to_end(&mut bytes).map_err(unreadable)?;
     let is_cut = bytes.len() as u64 == HEAD_BYTES;
@@ -255,25 +255,25 @@ fn head(file: &TextFile) -> Result<(String, bool), Error> {
 }
 
 /// The rows below the column names.
-fn rows<R: BufRead>(mut text: R, layout: &Layout) -> Result<Records<R>, Error> {
+fn rows<R: BufRead>(mut text: R, layout: &Layout) -> Result<Records<R>, InputError> {
     for _ in 0..layout.before {
         text.skip_until(b'\n').map_err(unreadable)?;
     }
     Ok(Records::new(text, layout.separator, layout.before))
 }
 
-fn unreadable(error: std::io::Error) -> Error {
-    Error::usage(format!("the table cannot be read: {error}"))
+fn unreadable(error: std::io::Error) -> InputError {
+    InputError::usage(format!("the table cannot be read: {error}"))
 }
 
 /// Finds columns by name: first by exact match, then without regard to letter case.
-fn time_columns(layout: &Layout, names: &[String]) -> Result<Vec<usize>, Error> {
+fn time_columns(layout: &Layout, names: &[String]) -> Result<Vec<usize>, InputError> {
     let column = |name: &String| {
         let is_same = |other: &String| other.eq_ignore_ascii_case(name.trim());
         let exact = layout.names.iter().position(|other| other == name);
         exact.or_else(|| layout.names.iter().position(is_same)).ok_or_else(|| {
             let known = layout.names.join(", ");
-            Error::usage(format!("the table has no column {name:?}"))
+            InputError::usage(format!("the table has no column {name:?}"))
                 .next(format!("columns: {known}; select the time with --time COLUMN"))
         })
     };
@@ -288,7 +288,7 @@ mod tests {
     fn reads_rows_of_a_pipe_one_by_one() {
         let read = |text: &str, header| {
             let options = FormatOptions { header, ..FormatOptions::default() };
-            let entry = |entry: Result<Entry, Error>| match entry {
+            let entry = |entry: Result<Entry, InputError>| match entry {
                 Ok(entry) => format!("{} {}", entry.line, String::from_utf8(entry.bytes).unwrap()),
                 Err(failure) => failure.cause().to_owned(),
             };

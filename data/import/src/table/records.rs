@@ -2,7 +2,7 @@
 
 use std::io::{self, Read};
 
-use weft_sdk::Error;
+use weft_input::InputError;
 
 use super::cell::Cell;
 use crate::line_limit::{LINE_BYTES_MAX, too_long};
@@ -58,7 +58,7 @@ impl<R: Read> Records<R> {
 }
 
 impl<R: Read> Iterator for Records<R> {
-    type Item = Result<Record, Error>;
+    type Item = Result<Record, InputError>;
 
     fn next(&mut self) -> Option<Self::Item> {
         loop {
@@ -67,7 +67,9 @@ impl<R: Read> Iterator for Records<R> {
                 Ok(true) => {}
                 Ok(false) => return None,
                 Err(error) => {
-                    return Some(Err(Error::usage(format!("the table cannot be read: {error}"))));
+                    return Some(Err(InputError::usage(format!(
+                        "the table cannot be read: {error}"
+                    ))));
                 }
             }
             // The position of the record itself is before the empty lines above it.

@@ -7,8 +7,10 @@ use std::{collections::BTreeMap, io::BufReader};
 use jiff::tz::Offset;
 use unicode_normalization::UnicodeNormalization as _;
 use weft_core::time::Time;
-use weft_sdk::Error;
-use weft_text::timestamp::{TimestampReader, zone_of_name};
+use weft_input::{
+    InputError,
+    timestamp::{TimestampReader, zone_of_name},
+};
 
 use super::{
     cell::is_error,
@@ -43,7 +45,7 @@ impl<'a> Sheet<'a> {
         file: &TextFile,
         options: &'a FormatOptions,
         is_known: impl Fn(&str) -> bool,
-    ) -> Result<Self, Error> {
+    ) -> Result<Self, InputError> {
         Self::read_with(file, options, is_known, 2)
     }
 
@@ -52,7 +54,7 @@ impl<'a> Sheet<'a> {
         file: &TextFile,
         options: &'a FormatOptions,
         is_known: impl Fn(&str) -> bool,
-    ) -> Result<Self, Error> {
+    ) -> Result<Self, InputError> {
         Self::read_with(file, options, is_known, 1)
     }
 
@@ -61,7 +63,7 @@ impl<'a> Sheet<'a> {
         options: &'a FormatOptions,
         is_known: impl Fn(&str) -> bool,
         known_min: usize,
-    ) -> Result<Self, Error> {
+    ) -> Result<Self, InputError> {
         let (head, is_cut) = head(file)?;
         let located = locate_names(&head, options, is_known, known_min);
         let layout = Layout::find(&head, is_cut, &located)?;
@@ -98,7 +100,7 @@ impl<'a> Sheet<'a> {
     }
 
     /// The number in `column` of each row; `None` for an empty cell.
-    pub fn numbers(&self, column: Option<usize>) -> Result<Vec<Option<f64>>, Error> {
+    pub fn numbers(&self, column: Option<usize>) -> Result<Vec<Option<f64>>, InputError> {
         let mut marks = Marks::default();
         self.joined(column.as_slice()).for_each(|(line, text)| marks.add(line, &text));
         let decimal =
@@ -106,14 +108,14 @@ impl<'a> Sheet<'a> {
         self.convert(column.as_slice(), |line, text| {
             let number = number::json(text, decimal).and_then(|json| json.parse().ok());
             number.or_else(|| text.parse::<u32>().ok().map(f64::from)).ok_or_else(|| {
-                Error::usage(format!("line {line}: {text:?} is not a number"))
+                InputError::usage(format!("line {line}: {text:?} is not a number"))
                     .next("write the number alone, and its unit in another column")
             })
         })
     }
 
     /// The time in `columns` of each row, with its offset from UTC; `None` for empty cells.
-    pub fn times(&self, columns: &[usize]) -> Result<Vec<Option<(Time, Offset)>>, Error> {
+    pub fn times(&self, columns: &[usize]) -> Result<Vec<Option<(Time, Offset)>>, InputError> {
         let named = || columns.iter().find_map(|at| zone_of_name(self.layout.names.get(*at)?));
         let zone = self.options.zone.clone().or_else(named);
         let mut clock = TimestampReader::new(zone, self.options.time_format);
@@ -124,11 +126,11 @@ impl<'a> Sheet<'a> {
         self.convert(columns, |line, text| clock.time_with_offset(line, text))
     }
 
-    fn convert<T, E: Into<Error>>(
+    fn convert<T, E: Into<InputError>>(
         &self,
         columns: &[usize],
         mut convert: impl FnMut(u64, &str) -> Result<T, E>,
-    ) -> Result<Vec<Option<T>>, Error> {
+    ) -> Result<Vec<Option<T>>, InputError> {
         self.joined(columns)
             .map(|(line, text)| (!text.is_empty()).then(|| convert(line, &text)).transpose())
             .map(|converted| converted.map_err(E::into))

@@ -1,13 +1,15 @@
 //! Time column: finds the columns with the time of a row, if the table leaves no doubt.
 
-use weft_sdk::Error;
-use weft_text::timestamp::is_time;
+use weft_input::{InputError, timestamp::is_time};
 
 use super::{columns::Survey, head, layout::Layout, rows};
 use crate::{history::TIME_NAMES, options::FormatOptions, text::TextFile};
 
 /// Returns the only column with times, or the column with dates and that with times of day.
-pub(crate) fn find_time(file: &TextFile, options: &FormatOptions) -> Result<Vec<String>, Error> {
+pub(crate) fn find_time(
+    file: &TextFile,
+    options: &FormatOptions,
+) -> Result<Vec<String>, InputError> {
     let (head, is_cut) = head(file)?;
     let layout = Layout::find(&head, is_cut, options)?;
     let mut survey = Survey::default();
@@ -45,7 +47,7 @@ pub(crate) fn find_time(file: &TextFile, options: &FormatOptions) -> Result<Vec<
     };
     let columns = columns.ok_or_else(|| {
         let names = layout.names.join(", ");
-        Error::usage("it is unclear which column has the time")
+        InputError::usage("it is unclear which column has the time")
             .next(format!("columns: {names}; select the time with --time COLUMN"))
     })?;
     Ok(columns.into_iter().filter_map(|column| layout.names.get(column).cloned()).collect())

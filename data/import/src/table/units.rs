@@ -2,8 +2,8 @@
 //!
 //! A unit is posted beside its number as `NAME_unit`, which nodes decode. Names stay as they are.
 
-use weft_api::content::unit;
-use weft_sdk::Error;
+use weft_formats::unit;
+use weft_input::InputError;
 
 use super::{cell::Cell, layout::Layout, records::Record};
 
@@ -29,7 +29,7 @@ enum Source {
 
 impl Units {
     /// Refuses a `row` of units that contradicts a column name.
-    pub(super) fn new(layout: &Layout, row: Option<&Record>) -> Result<Self, Error> {
+    pub(super) fn new(layout: &Layout, row: Option<&Record>) -> Result<Self, InputError> {
         let has_units = |name: &&String| {
             let stem = name.trim_end_matches(|one: char| one == '_' || one.is_ascii_digit());
             UNIT_COLUMNS.iter().any(|word| stem.eq_ignore_ascii_case(word))
@@ -44,7 +44,7 @@ impl Units {
                 (Some(named), Some((line, stated))) if differ(named, stated) => {
                     let cause =
                         format!("line {line} gives the column {name:?} the unit {stated:?}");
-                    return Err(Error::usage(cause).next("correct the name or the unit"));
+                    return Err(InputError::usage(cause).next("correct the name or the unit"));
                 }
                 _ if layout.names.contains(&format!("{name}{UNIT_SUFFIX}")) => None,
                 (Some(_), _) => None,

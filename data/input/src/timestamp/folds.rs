@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use jiff::{SignedDuration, civil::DateTime};
 
-use crate::Error as TextError;
+use crate::InputError;
 
 /// Minimum step that shows a change of the clocks. Rows that are slightly out of order step less.
 const STEP_MIN: SignedDuration = SignedDuration::from_mins(30);
@@ -70,7 +70,7 @@ impl Folds {
     }
 
     /// Refuses a fold whose lines do not show which of the two hours is meant.
-    pub(super) fn check(&self) -> Result<(), TextError> {
+    pub(super) fn check(&self) -> Result<(), InputError> {
         let unclear = self.runs.iter().find(|(_, run)| run.border(self.has_ties).is_none());
         let Some((line, _)) = unclear else { return Ok(()) };
         let cause = format!(
@@ -78,7 +78,7 @@ impl Folds {
             show which one is meant"
         );
         let next = "add the UTC offset to the times of this hour, such as 02:30+01:00";
-        Err(TextError::usage(cause).next(next))
+        Err(InputError::usage(cause).next(next))
     }
 }
 

@@ -21,7 +21,7 @@ use self::{
     folds::Folds,
     formats::{ParseError, ParsedTimestamp},
 };
-use crate::Error as TextError;
+use crate::InputError;
 
 pub use formats::TimeFormat;
 pub use message::{MessageTime, message_time};
@@ -51,26 +51,30 @@ impl TimestampReader {
     }
 
     /// Narrows the order of day and month by one line.
-    pub fn learn(&mut self, line: u64, text: &str) -> Result<(), TextError> {
+    pub fn learn(&mut self, line: u64, text: &str) -> Result<(), InputError> {
         let parsed = self.parse(line, text)?;
         let fits = |order: &TimeFormat| parsed.dates.iter().any(|(other, _)| other == order);
         let orders: Vec<_> = self.orders.iter().copied().filter(fits).collect();
         if orders.is_empty() {
             let cause =
                 format!("line {line}: the date in {text:?} has another order than earlier ones");
-            return Err(TextError::usage(cause).next("write all dates in one order"));
+            return Err(InputError::usage(cause).next("write all dates in one order"));
         }
         self.orders = orders;
         Ok(())
     }
 
     /// Converts the timestamp of a line.
-    pub fn time(&mut self, line: u64, text: &str) -> Result<Time, TextError> {
+    pub fn time(&mut self, line: u64, text: &str) -> Result<Time, InputError> {
         self.time_with_offset(line, text).map(|(time, _)| time)
     }
 
     /// Converts the timestamp of a line, and returns the offset from UTC in which it is written.
-    pub fn time_with_offset(&mut self, line: u64, text: &str) -> Result<(Time, Offset), TextError> {
+    pub fn time_with_offset(
+        &mut self,
+        line: u64,
+        text: &str,
+    ) -> Result<(Time, Offset), InputError> {
         let parsed = self.parse(line, text)?;
         let mut dates = parsed.dates.iter().filter(|(order, _)| self.orders.contains(order));
         let Some((_, date)) = dates.next() else {
@@ -79,14 +83,14 @@ impl TimestampReader {
         if let Some((_, other)) = dates.find(|(_, other)| other != date) {
             let cause = format!("line {line}: {text:?} may be {date} or {other}");
             let next = "set the order: --time-format day-first, month-first or year-first";
-            return Err(TextError::usage(cause).next(next));
+            return Err(InputError::usage(cause).next(next));
         }
         let moment = parsed.on(*date);
         let instant = match (parsed.offset, parsed.abbreviation) {
             (Some(offset), _) => offset.to_timestamp(moment).ok(),
             (None, Some(name)) => {
                 let offset = zone::resolve(&name, moment, self.zone.as_ref()).ok_or_else(|| {
-                    TextError::usage(format!(
+                    InputError::usage(format!(
                         "line {line}: the zone {name} in {text:?} is ambiguous"
                     ))
                     .next("set the zone that uses it, such as --zone America/Chicago")
@@ -101,22 +105,24 @@ impl TimestampReader {
         let ms = ms.filter(|ms| *ms > 0);
         ms.map(Time::from_millis)
             .zip(ahead.and_then(|ahead| Offset::try_from(ahead).ok()))
-            .ok_or_else(|| TextError::usage(format!("line {line}: {text:?} is before 1970")))
+            .ok_or_else(|| InputError::usage(format!("line {line}: {text:?} is before 1970")))
     }
 
     /// Refuses a file with a repeated local hour if it does not show which of the two is meant.
-    pub fn check(&self) -> Result<(), TextError> {
+    pub fn check(&self) -> Result<(), InputError> {
         self.folds.check()
     }
 
-    fn parse(&self, line: u64, text: &str) -> Result<ParsedTimestamp, TextError> {
+    fn parse(&self, line: u64, text: &str) -> Result<ParsedTimestamp, InputError> {
         ParsedTimestamp::parse(text, self.format).map_err(|error| unreadable(line, text, error))
     }
 
-    fn local(&mut self, line: u64, text: &str, moment: DateTime) -> Result<Timestamp, TextError> {
+    fn local(&mut self, line: u64, text: &str, moment: DateTime) -> Result<Timestamp, InputError> {
         let Some(zone) = &self.zone else {
             let cause = format!("line {line}: {text:?} has no time zone");
-            return Err(TextError::usage(cause).next("set it: --zone Europe/Berlin, or --zone UTC"));
+            return Err(
+                InputError::usage(cause).next("set it: --zone Europe/Berlin, or --zone UTC")
+            );
         };
         let ambiguous = zone.to_ambiguous_timestamp(moment);
         self.folds.add(line, moment, matches!(ambiguous.offset(), AmbiguousOffset::Fold { .. }));
@@ -125,18 +131,18 @@ impl TimestampReader {
                 let cause =
                     format!("line {line}: {text:?} does not exist: clocks were set forward");
                 let next = "set the zone of the clock that wrote it, such as --zone +01:00";
-                return Err(TextError::usage(cause).next(next));
+                return Err(InputError::usage(cause).next(next));
             }
             AmbiguousOffset::Unambiguous { .. } => ambiguous.unambiguous(),
             AmbiguousOffset::Fold { .. } if self.folds.is_later(line) => ambiguous.later(),
             AmbiguousOffset::Fold { .. } => ambiguous.earlier(),
         };
-        found.map_err(|error| TextError::usage(format!("line {line}: {text:?}: {error}")))
+        found.map_err(|error| InputError::usage(format!("line {line}: {text:?}: {error}")))
     }
 }
 
-fn unreadable(line: u64, text: &str, error: ParseError) -> TextError {
-    let failure = |what| TextError::usage(format!("line {line}: {text:?} {what}"));
+fn unreadable(line: u64, text: &str, error: ParseError) -> InputError {
+    let failure = |what| InputError::usage(format!("line {line}: {text:?} {what}"));
     match error {
         ParseError::NoDate => failure("has no date")
             .next("also set the column with the date: --time DATE --time TIME"),
@@ -167,7 +173,7 @@ mod tests {
             clock.check()?;
             numbered().map(|(line, text)| clock.time(line, text)).collect::<Result<Vec<_>, _>>()
         };
-        let times = all().map_err(|failure: TextError| format!("{failure:?}"))?;
+        let times = all().map_err(|failure: InputError| format!("{failure:?}"))?;
         let first = times.first().map_or(0, |time| time.as_millis());
         Ok(times.iter().map(|time| time.as_millis().abs_diff(first) / 60_000).collect())
     }

@@ -7,6 +7,7 @@ use jiff::tz::TimeZone;
 use serde_json::json;
 use weft_api::NodeClient;
 use weft_core::{address::NetworkKind, tx::NetworkId};
+use weft_input::timestamp::parse_zone;
 use weft_registry::{
     DeviceName, DeviceRecord, InputSettings, Quota, QuotaChange, RetainMode, TopicPattern,
     TopicRule,
@@ -22,7 +23,7 @@ use weft_sdk::{
     files::contexts::{self, Context, Contexts, VARIABLE},
 };
 use weft_site_api::{api::SiteStatus, rights::DeviceRights};
-use weft_text::{format::url_host, timestamp::parse_zone};
+use weft_text::format::url_host;
 
 use super::{
     change::SignedBy,

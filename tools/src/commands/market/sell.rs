@@ -43,6 +43,7 @@ use weft_import::{
     file::{Form, ReadingFile},
     options::FormatOptions,
 };
+use weft_input::Item;
 use weft_sdk::{
     Client, Error, Measurement, Place, Sale, SaleEvent, SaleSummary, SellOptions, Seller, Share,
     internal::sales::{ListedSale, SaleTerms},
@@ -55,7 +56,7 @@ use weft_sdk::{
 };
 use weft_text::{
     format::{price_unit, quote, url_host},
-    parse::{Item, parse_content_type, parse_start, wildcard_filter},
+    parse::{parse_content_type, parse_start, wildcard_filter},
 };
 use weft_trade::sell::SaleDetails;
 

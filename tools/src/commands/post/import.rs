@@ -12,13 +12,14 @@ use tokio::time::{sleep, timeout};
 use weft_api::{NodeClient, Poster, TimePage, TimeQuery};
 use weft_core::{time::Time, units::Sequence};
 use weft_import::{file::ReadingFile, known_rows::KnownRows};
+use weft_input::{InputError, Item};
 use weft_sdk::{
     account::Account,
     content::Destination,
     query::retry,
     session::sender::{Member, Sender},
 };
-use weft_text::{format::date, parse::Item};
+use weft_text::format::date;
 
 use super::{
     journal::{Digest, Import, Journal, Progress},
@@ -218,7 +219,7 @@ struct Rows<'a, I> {
     destination: Destination<'a>,
 }
 
-impl<'a, I: Iterator<Item = Result<Item, weft_sdk::Error>>> Rows<'a, I> {
+impl<'a, I: Iterator<Item = Result<Item, InputError>>> Rows<'a, I> {
     fn new(items: I, destination: Destination<'a>) -> Self {
         Self { items, next: 0, digest: Digest::default(), destination }
     }

@@ -27,6 +27,7 @@ use weft_core::{
     tx::{ContentType, StreamName},
 };
 use weft_import::{file::Form, options::FormatOptions};
+use weft_input::Item;
 use weft_sdk::{
     CountOptions,
     account::Account,
@@ -36,11 +37,7 @@ use weft_sdk::{
         sender::{Member, Sender},
     },
 };
-use weft_text::{
-    clock::clock_correction,
-    format::hex,
-    parse::{Item, parse_content_type},
-};
+use weft_text::{clock::clock_correction, format::hex, parse::parse_content_type};
 
 use self::{
     import::{Importer, Overlap},

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, fmt};
 
 use clap::ValueEnum;
-use weft_text::timestamp::zone_of_name;
+use weft_input::timestamp::zone_of_name;
 
 use super::{SheetArgs, fsma, words::normalized};
 use crate::failure::Failure;
