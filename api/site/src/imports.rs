@@ -1,8 +1,7 @@
 //! JSON types of the routes `/site/v1/imports`.
 
-use std::fmt;
-
 use serde::{Deserialize, Serialize};
+use weft_input::FileFormat;
 use weft_text::Error;
 
 use crate::{SiteClient, api::SiteProblem};
@@ -17,24 +16,6 @@ pub const PIECE_BYTES_MAX: usize = 256 << 10;
 pub struct NewImport {
     /// Length of the file.
     pub bytes: u64,
-}
-
-/// Request of `POST /imports/{id}/checks`. The members are the options of `weft import`.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
-#[serde(default, deny_unknown_fields)]
-pub struct ImportSettings {
-    /// `DEVICE/STREAM` for rows, and `DEVICE` for a file that names its streams.
-    pub to: Option<String>,
-    /// The only database or device of the file that is imported.
-    pub from: Option<String>,
-    pub time: Vec<String>,
-    pub zone: Option<String>,
-    pub time_format: Option<String>,
-    pub encoding: Option<String>,
-    pub separator: Option<String>,
-    pub decimal: Option<String>,
-    pub header: Option<u64>,
 }
 
 /// Answer of all routes.
@@ -81,19 +62,6 @@ pub struct ImportPreview {
     /// The first readings of the file.
     pub samples: Vec<PreviewReading>,
     pub notes: Vec<String>,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
-#[serde(rename_all = "snake_case")]
-pub enum FileFormat {
-    Csv,
-    JsonLines,
-    LineProtocol,
-    InfluxExport,
-    WeftCsv,
-    WeftJsonLines,
-    WeftLineProtocol,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -152,17 +120,5 @@ impl ImportCounts {
     /// Number of the readings that are stored or left out.
     pub const fn total(&self) -> u64 {
         self.stored + self.repeated + self.erased + self.expired
-    }
-}
-
-impl fmt::Display for FileFormat {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Csv => "CSV",
-            Self::JsonLines => "JSON Lines",
-            Self::LineProtocol => "line protocol",
-            Self::InfluxExport => "export of InfluxDB",
-            Self::WeftCsv | Self::WeftJsonLines | Self::WeftLineProtocol => "export of a site",
-        })
     }
 }

@@ -4,10 +4,9 @@ use clap::ValueEnum;
 use encoding_rs::Encoding;
 use jiff::{Timestamp, tz::TimeZone};
 use weft_input::{
-    InputError,
+    ImportSettings, InputError,
     timestamp::{TimeFormat, parse_zone},
 };
-use weft_site_api::imports::ImportSettings;
 
 use super::table::Decimal;
 

@@ -11,7 +11,12 @@
 
 mod error;
 mod item;
+mod settings;
 pub mod sorter;
 pub mod timestamp;
 
-pub use self::{error::InputError, item::Item};
+pub use self::{
+    error::InputError,
+    item::Item,
+    settings::{FileFormat, ImportSettings},
+};

@@ -9,9 +9,10 @@ use axum::{
 };
 use serde::Deserialize;
 use tokio::task::spawn_blocking;
+use weft_input::ImportSettings;
 use weft_routes::routes;
 use weft_sdk::Error;
-use weft_site_api::imports::{ImportSettings, ImportStatus, NewImport, PIECE_BYTES_MAX};
+use weft_site_api::imports::{ImportStatus, NewImport, PIECE_BYTES_MAX};
 
 use super::{Answer, BODY_BYTES_MAX, JsonBody, Routes, read_body};
 use crate::{access::audiences::IMPORTS, imports, journal::Effect, site::Site};

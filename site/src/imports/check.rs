@@ -18,8 +18,9 @@ use weft_import::{
     history::{HistoryFile, SortedReadings, SourceReading},
     options::FormatOptions,
 };
+use weft_input::ImportSettings;
 use weft_sdk::{Error, ErrorKind};
-use weft_site_api::imports::{ImportPreview, ImportSettings, PreviewReading, PreviewStream};
+use weft_site_api::imports::{ImportPreview, PreviewReading, PreviewStream};
 use weft_text::format;
 
 use super::{

@@ -3,8 +3,8 @@
 //! Invariant: two databases or devices of a file never share a device, where equal names would mix.
 
 use weft_import::history::Origin;
+use weft_input::ImportSettings;
 use weft_sdk::Error;
-use weft_site_api::imports::ImportSettings;
 
 /// The database in which InfluxDB keeps its own statistics. Each dump of all databases has it.
 const STATISTICS: &str = "_internal";

@@ -13,13 +13,11 @@ use serde_json::json;
 use tokio::time::{Instant, sleep, timeout};
 use weft_api::content::foreign;
 use weft_core::units::Amount;
+use weft_input::ImportSettings;
 use weft_sdk::Error;
 use weft_site_api::{
     SiteClient,
-    imports::{
-        ImportCounts, ImportPreview, ImportSettings, ImportStage, ImportStatus, NewImport,
-        PIECE_BYTES_MAX,
-    },
+    imports::{ImportCounts, ImportPreview, ImportStage, ImportStatus, NewImport, PIECE_BYTES_MAX},
 };
 use weft_text::format::{date, grouped};
 

@@ -22,8 +22,7 @@ use std::{
 
 use weft_core::{time::Time, tx::ContentType};
 use weft_formats::{line_protocol::Point, transfer};
-use weft_input::InputError;
-use weft_site_api::imports::FileFormat;
+use weft_input::{FileFormat, InputError};
 
 pub use self::sorted::{Batch, JoinedReading, SortedReadings};
 use crate::{

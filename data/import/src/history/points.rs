@@ -5,8 +5,7 @@ use std::io::{BufRead, BufReader};
 use weft_core::{params::PAYLOAD_BYTES_MAX, tx::ContentType};
 use weft_formats::line_protocol::{self, Point, Precision};
 use weft_influxql::stream_name::policy_topic;
-use weft_input::InputError;
-use weft_site_api::imports::FileFormat;
+use weft_input::{FileFormat, InputError};
 
 use super::{Origin, SourceReading, Visitor};
 use crate::text::TextFile;
