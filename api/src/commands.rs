@@ -40,6 +40,7 @@ const REQUEST_BYTES_MAX: usize = 2_048;
 
 /// A value that makes one request valid.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[non_exhaustive]
 pub struct Challenge {
     /// The value. The expiry of a command counts from its creation.
@@ -341,8 +342,8 @@ impl CommandReport {
     }
 
     /// Creates the report of a command that has not arrived, or may not have.
-    pub fn failure(result: CommandResult, code: &str, detail: impl ToString) -> Self {
-        Self { code: Some(code.to_owned()), detail: Some(detail.to_string()), ..Self::of(result) }
+    pub fn failure(result: CommandResult, code: impl ToString, detail: impl ToString) -> Self {
+        Self { code: Some(code.to_string()), detail: Some(detail.to_string()), ..Self::of(result) }
     }
 
     /// Adds the next step to the cause of a failure.

@@ -38,9 +38,11 @@ use super::{
 
 pub use accounts::Obstacle;
 pub use constants::NetworkConstants;
-pub use epcis::{CaptureJob, EpcisClient, EpcisCompany, EventPreview, EventState};
+pub use epcis::EpcisClient;
 pub use failover::DEFAULT_NODES;
-pub use gateway::{GatewayClient, GatewayLogin, LoginError, SiteAnswer, SiteRequest};
+pub use gateway::{
+    GatewayClient, GatewayDescription, GatewayLogin, LoginError, SiteAnswer, SiteRequest,
+};
 pub use readings::{CsvDownload, SeriesFilter, SeriesRequest};
 pub use status::{Access, Readers};
 pub(crate) use version::OLDEST_RELEASE;

@@ -50,6 +50,7 @@ mod currency;
 mod delivery;
 pub mod derived;
 pub mod devices;
+mod epcis_answers;
 mod error;
 mod events;
 pub mod expiry;
@@ -95,6 +96,9 @@ pub use currency::{Currency, ShopFacts};
 pub use delivery::Finding;
 #[doc(hidden)]
 pub use error::{AbsentSite, SiteFinder};
+pub use epcis_answers::{
+    CaptureJob, CapturePreview, EpcisCompany, EpcisSource, EventPreview, EventState, SourceState,
+};
 pub use error::{ClientError, Problem, ProblemReason};
 #[doc(hidden)]
 pub use events::LedgerCursor;
@@ -105,9 +109,8 @@ pub use final_answers::{
 };
 pub use fixed_peer::{FixedPeer, ParsePeerError};
 pub use http::{
-    Access, CaptureJob, CsvDownload, DEFAULT_NODES, EpcisClient, EpcisCompany, EventPreview,
-    EventState, GatewayClient, GatewayLogin, LoginError, NodeClient, Obstacle, Readers,
-    SeriesFilter, SeriesRequest,
+    Access, CsvDownload, DEFAULT_NODES, EpcisClient, GatewayClient, GatewayDescription,
+    GatewayLogin, LoginError, NodeClient, Obstacle, Readers, SeriesFilter, SeriesRequest,
 };
 #[doc(hidden)]
 pub use http::{NetworkConstants, SiteAnswer, SiteRequest};

@@ -14,6 +14,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use parking_lot::{Mutex, MutexGuard};
+use serde::Serialize;
 use weft_api::{CLOCK_DIFFERENCE_MAX, clock_problem, machine_time, machine_uptime};
 use weft_core::time::{Span, Time};
 
@@ -53,6 +54,13 @@ pub(crate) struct Start {
     pub(crate) shown: Time,
     /// With the steps that the clock has followed since.
     pub(crate) corrected: Time,
+}
+
+/// The time for a device without a clock.
+#[derive(Serialize)]
+pub(crate) struct TimeAnswer {
+    /// The network's time, in ms since the Unix epoch.
+    time: u64,
 }
 
 /// The network's time at the arrival of a waiting message.
@@ -252,7 +260,7 @@ impl Clock {
     pub(crate) fn time_answer(&self) -> Result<Vec<u8>, &'static str> {
         match self.date(self.now()).as_millis() {
             0 => Err("the gateway does not know the time; set its clock, or start its node"),
-            time => Ok(serde_json::json!({ "time": time }).to_string().into_bytes()),
+            time => Ok(serde_json::to_vec(&TimeAnswer { time }).unwrap_or_default()),
         }
     }
 

@@ -10,8 +10,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use reqwest::header::CONTENT_TYPE;
 use reqwest::{Method, Response, StatusCode};
-use serde::Serialize;
 use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 use weft_core::address::Address;
 use weft_core::codec::{Encode as _, Reader};
 use weft_core::digest::KeyId;
@@ -249,6 +249,23 @@ impl GatewayClient {
         let request = self.0.request(method, self.0.route(path, &[])).body(body.to_vec());
         self.0.exchange(request.header(CONTENT_TYPE, OCTETS).timeout(SUBMIT_TIMEOUT)).await
     }
+}
+
+/// The identity of a gateway, for its operator.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct GatewayDescription {
+    /// Id of the first key of the account that signs.
+    #[serde(with = "crate::text")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
+    pub account: KeyId,
+    /// Address of that account, once a node has answered.
+    pub address: Option<String>,
+    /// `ID@ADDRESS:PORT` of the endpoint for readers, from the first private device on.
+    pub endpoint: Option<String>,
+    /// The management routes, each as method and path.
+    #[serde(default)]
+    pub routes: Vec<String>,
 }
 
 /// User name and password of a device for MQTT, HTTP and CoAP. Has no debug output, because the

@@ -18,7 +18,7 @@ use weft_core::address::Address;
 use weft_sealed::access::StoredCommand;
 
 use super::{
-    CommandRefusal, Commands, Sender,
+    CommandCode, CommandRefusal, Commands, Sender,
     challenges::Stamp,
     dispatch::{Admitted, decode, interrupted},
     order::{Order, Target},
@@ -150,7 +150,7 @@ impl Commands {
         if expiry.is_zero() || (command.id.is_some() && id.starts_with(GENERATED_ID)) {
             let cause = "the gateway does not know this id: the command never reached it, or the \
                          gateway was restored from a copy";
-            let report = CommandReport::failure(CommandResult::Open, "unknown_id", cause);
+            let report = CommandReport::failure(CommandResult::Open, CommandCode::UnknownId, cause);
             return Err(Box::new(report.with_next("check the device, and use a new id")));
         }
         let _place = self.limits.admit(order.permit.limit).ok_or(CommandRefusal::Limit)?;

@@ -16,7 +16,7 @@ use weft_sealed::access::{PrivateStore, Receipt, StoredCommand};
 use weft_tls::wait_until_set;
 
 use super::{
-    CommandRefusal, Commands, Sender,
+    CommandCode, CommandRefusal, Commands, Sender,
     order::Order,
     outbox::{Outgoing, Progress},
 };
@@ -174,5 +174,6 @@ pub(super) fn decode(stored: &StoredCommand) -> Option<(CommandEntry, CommandRep
 
 pub(super) fn interrupted() -> CommandReport {
     let cause = "the gateway stopped while the command was open, and does not send it again";
-    CommandReport::failure(CommandResult::Open, "interrupted", cause).with_next("check the device")
+    CommandReport::failure(CommandResult::Open, CommandCode::Interrupted, cause)
+        .with_next("check the device")
 }

@@ -12,6 +12,7 @@
 
 mod admission;
 mod challenges;
+mod code;
 mod dispatch;
 mod follower;
 pub(crate) mod hosted;
@@ -28,11 +29,14 @@ use std::time::Duration;
 
 use data_encoding::HEXLOWER;
 use parking_lot::Mutex;
-use serde_json::{Value, json};
+use serde::Serialize;
 use tokio::sync::{Mutex as AsyncMutex, OnceCell, watch};
 use tokio::time::timeout;
 use weft_api::NodeClient;
-use weft_api::commands::{Challenge, CommandLogPage, CommandQuery, SignedCommandRequest};
+use weft_api::commands::{
+    Challenge, CommandLogPage, CommandQuery, CommandReport, CommandSummary, CommandToken,
+    SignedCommandRequest,
+};
 use weft_core::address::Address;
 use weft_core::codec::{Decode as _, Encode as _};
 use weft_core::keys::HostVerifier;
@@ -56,6 +60,7 @@ use weft_registry::parse_address;
 
 pub(crate) use self::{
     admission::Ticket,
+    code::CommandCode,
     outbox::{Delivery, Listener},
     refusal::CommandRefusal,
     rights::Sender,
@@ -67,6 +72,16 @@ const UPKEEP_PERIOD: Duration = Duration::from_secs(5);
 
 /// Longest wait of a command for the restore check, and of a shutdown for the last results.
 const WAIT_TIME: Duration = Duration::from_secs(2);
+
+/// The answer to a signed request, by its query.
+#[derive(Serialize)]
+#[serde(untagged)]
+pub(crate) enum CommandAnswer {
+    Report(CommandReport),
+    List(Vec<CommandSummary>),
+    Log(CommandLogPage),
+    Token(CommandToken),
+}
 
 /// The commands of all devices of a gateway.
 pub(crate) struct Commands {
@@ -149,7 +164,7 @@ impl Commands {
         self: &Arc<Self>,
         bytes: &[u8],
         is_confidential: bool,
-    ) -> Result<Value, CommandRefusal> {
+    ) -> Result<CommandAnswer, CommandRefusal> {
         let invalid = |cause: String| CommandRefusal::Invalid(format!("invalid request: {cause}"));
         let signed =
             SignedCommandRequest::from_bytes(bytes).map_err(|it| invalid(it.to_string()))?;
@@ -159,21 +174,21 @@ impl Commands {
             Sender { account: Address::of(request.account), key, grant: None, is_hosted: false };
         Ok(match request.query {
             CommandQuery::Send(command) => {
-                json!(self.accept_at(sender, command, stamp).await.report.await)
+                CommandAnswer::Report(self.accept_at(sender, command, stamp).await.report.await)
             }
             CommandQuery::List { device } => {
                 match self.decide_fresh(&sender, || self.list(&sender, &device)).await {
-                    Ok(commands) => json!(commands),
+                    Ok(commands) => CommandAnswer::List(commands),
                     Err(refusal) => return Err(self.conceal(&sender, refusal).await),
                 }
             }
             CommandQuery::Log { device, from } => {
-                json!(self.log_page(&sender, &device, from).await?)
+                CommandAnswer::Log(self.log_page(&sender, &device, from).await?)
             }
             CommandQuery::Token { .. } if !is_confidential => return Err(CommandRefusal::Insecure),
-            CommandQuery::Token { grant } => {
-                json!(self.issue_token(Sender { grant: Some(grant), ..sender }).await?)
-            }
+            CommandQuery::Token { grant } => CommandAnswer::Token(
+                self.issue_token(Sender { grant: Some(grant), ..sender }).await?,
+            ),
             _ => return Err(invalid("the query is unknown".to_owned())),
         })
     }

@@ -21,7 +21,7 @@ use weft_api::commands::{Command, CommandReport, CommandResult};
 use weft_registry::DeviceName;
 use weft_sealed::access::ReceiptLog;
 
-use super::{CommandRefusal, Commands, Sender, order::Message};
+use super::{CommandCode, CommandRefusal, Commands, Sender, order::Message};
 use crate::ingest::secrets::mask_answer;
 
 /// Maximum length of a reported answer, in bytes. The rest is cut off.
@@ -155,30 +155,31 @@ impl Outbox {
             queue.open.retain(|other| !Arc::ptr_eq(other, outgoing));
             queue.listener_of(topic).is_some()
         });
-        let open = |code, cause: &str| {
+        let open = |code: CommandCode, cause: &str| {
             CommandReport::failure(CommandResult::Open, code, cause)
                 .with_next("the command may have arrived, so check the device")
         };
         match outgoing.progress.borrow().clone() {
             Progress::Waiting | Progress::Expired if has_listener => {
                 let cause = "the command expired before it could leave";
-                CommandReport::failure(CommandResult::Expired, "expired", cause)
+                CommandReport::failure(CommandResult::Expired, CommandCode::Expired, cause)
                     .with_next("select a longer expiry")
             }
             Progress::Waiting | Progress::Expired => {
                 let cause = "the device did not take the command in time";
                 let next = "check that it is connected, and subscribes to the topic of the command";
-                CommandReport::failure(CommandResult::Expired, "expired", cause).with_next(next)
+                CommandReport::failure(CommandResult::Expired, CommandCode::Expired, cause)
+                    .with_next(next)
             }
             Progress::Refused(refusal) => refusal.into(),
             Progress::Taken | Progress::Lost => {
-                open("no_acknowledgement", "the device did not acknowledge")
+                open(CommandCode::NoAcknowledgement, "the device did not acknowledge")
             }
             Progress::Sent if answer.is_some() => {
-                open("no_answer", "the device did not answer in time")
+                open(CommandCode::NoAnswer, "the device did not answer in time")
             }
             Progress::Acknowledged if answer.is_some() => {
-                open("no_answer", "the device acknowledged, but did not answer in time")
+                open(CommandCode::NoAnswer, "the device acknowledged, but did not answer in time")
             }
             Progress::Sent => CommandReport::of(CommandResult::Sent),
             Progress::Acknowledged => CommandReport::of(CommandResult::Acknowledged),

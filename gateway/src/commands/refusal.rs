@@ -2,6 +2,8 @@
 
 use weft_api::commands::{CommandReport, CommandResult};
 
+use super::CommandCode;
+
 /// Reason why a command does not leave the gateway, or why a request is not served.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum CommandRefusal {
@@ -75,25 +77,25 @@ impl CommandRefusal {
         })
     }
 
-    pub(crate) const fn code(&self) -> &'static str {
+    pub(crate) const fn code(&self) -> CommandCode {
         match self {
-            Self::Invalid(_) => "invalid",
-            Self::Challenge => "challenge",
-            Self::Token => "login",
-            Self::Insecure => "insecure",
-            Self::NoDevice(_) => "no_device",
-            Self::Sold => "sold",
-            Self::Disabled => "disabled",
-            Self::WrongKey => "bad_key",
-            Self::NoGrant => "no_grant",
-            Self::NotOwner => "not_owner",
-            Self::NotForTenants => "not_for_tenants",
-            Self::NoCommand(_) => "no_command",
-            Self::Redefined => "redefined",
-            Self::IdReused => "id_reused",
-            Self::Limit => "limit",
-            Self::Stale | Self::Restored => "stale",
-            Self::Storage => "storage",
+            Self::Invalid(_) => CommandCode::Invalid,
+            Self::Challenge => CommandCode::Challenge,
+            Self::Token => CommandCode::Login,
+            Self::Insecure => CommandCode::Insecure,
+            Self::NoDevice(_) => CommandCode::NoDevice,
+            Self::Sold => CommandCode::Sold,
+            Self::Disabled => CommandCode::Disabled,
+            Self::WrongKey => CommandCode::BadKey,
+            Self::NoGrant => CommandCode::NoGrant,
+            Self::NotOwner => CommandCode::NotOwner,
+            Self::NotForTenants => CommandCode::NotForTenants,
+            Self::NoCommand(_) => CommandCode::NoCommand,
+            Self::Redefined => CommandCode::Redefined,
+            Self::IdReused => CommandCode::IdReused,
+            Self::Limit => CommandCode::Limit,
+            Self::Stale | Self::Restored => CommandCode::Stale,
+            Self::Storage => CommandCode::Storage,
         }
     }
 

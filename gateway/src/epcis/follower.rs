@@ -12,6 +12,7 @@ use tokio::{
     task::JoinSet,
     time::{sleep, timeout},
 };
+use weft_api::SourceState;
 use weft_core::{
     address::Address,
     codec::Encode as _,
@@ -33,7 +34,7 @@ use weft_sealed::{
 use super::{
     Context, EpcisError, blocking,
     prover::StreamProver,
-    source_status::{SourceState, SourceStatus},
+    source_status::SourceStatus,
     store::{FinalChunk, Origin, PostedBatch, TraceStore},
 };
 use crate::upload::delivery_key;

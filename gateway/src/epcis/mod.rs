@@ -28,7 +28,7 @@ mod trust;
 
 pub(crate) use self::{
     budget::Permit,
-    capture::{CaptureCounts, CaptureJob, EventPreview, PackedRecords},
+    capture::PackedRecords,
     company::Company,
     context::Context,
     error::{EpcisError, blocking},

@@ -1,27 +1,8 @@
 //! Status of a source, and the warning that a trace shows for it.
 
-use serde::Serialize;
+use weft_api::SourceState;
 use weft_core::time::Time;
 use weft_registry::DeviceName;
-
-/// Result of the last session with a source.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "snake_case")]
-pub(crate) enum SourceState {
-    /// The stored chunks of the source have not all arrived yet.
-    #[default]
-    Connecting,
-    /// The store is up to date.
-    Following,
-    /// The Grant holds, and the stream has no chunk.
-    Empty,
-    /// A temporary failure.
-    Unreachable,
-    /// The Grant or the key does not allow the access.
-    Refused,
-    /// A chunk or a proof was invalid. No further session follows.
-    Stopped,
-}
 
 /// Status of a source.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -51,7 +51,8 @@ use hyper::service::{Service as _, service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
 use parking_lot::Mutex;
-use serde_json::{Value, json};
+use serde::Serialize;
+use serde_json::Value;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::{Mutex as AsyncMutex, watch};
 use tokio::time::{sleep, timeout};
@@ -126,6 +127,21 @@ pub(crate) struct Http {
     pub(crate) clock: Clock,
     pub(crate) certificate: Option<weft_tls::ServedCertificate>,
     pub(crate) stop: watch::Receiver<bool>,
+}
+
+/// Problem details (RFC 9457). Some refusals have further members.
+#[derive(Serialize)]
+struct Problem<'a> {
+    #[serde(rename = "type")]
+    kind: String,
+    title: String,
+    status: u16,
+    code: &'a str,
+    detail: &'a str,
+    /// The detail, where clients of InfluxDB 2 look for it.
+    message: &'a str,
+    /// The detail, where clients of InfluxDB 1 look for it.
+    error: &'a str,
 }
 
 /// Connection handler for HTTP.
@@ -387,12 +403,16 @@ fn problem_text(
 }
 
 fn problem_json(status: StatusCode, code: &str, detail: &str) -> Value {
-    json!({
-        "type": format!("/problems/{code}"), "title": code.replace('_', " "),
-        "status": status.as_u16(), "detail": detail, "code": code,
-        // Clients of InfluxDB 2 and 1 show these members.
-        "message": detail, "error": detail,
-    })
+    let problem = Problem {
+        kind: format!("/problems/{code}"),
+        title: code.replace('_', " "),
+        status: status.as_u16(),
+        code,
+        detail,
+        message: detail,
+        error: detail,
+    };
+    serde_json::to_value(problem).expect("texts and a number are valid JSON")
 }
 
 fn problem_response(

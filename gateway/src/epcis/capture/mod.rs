@@ -22,6 +22,7 @@ use data_encoding::HEXLOWER;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
+use weft_api::{CaptureJob, EventPreview};
 use weft_core::codec::Encode as _;
 use weft_core::device::AccountRef;
 use weft_core::market::batch::Reading;
@@ -31,14 +32,12 @@ use weft_registry::DeviceName;
 use weft_trace::{Fault, Invalid, Record};
 
 use self::pending::PendingRecords;
-use self::plan::CapturePlanner;
+use self::plan::{CaptureCounts, CapturePlanner};
 use self::recovery::{BUSY, recover};
 use super::indexer::Indexer;
 use super::{EpcisError, Permit, blocking};
 use crate::queue::Content;
 use crate::upload::{Refusal, delivery_key};
-
-pub(crate) use self::{plan::CaptureCounts, preview::EventPreview};
 
 /// Interval at which an idle task frees indexed records, or repeats a failed recovery.
 const IDLE_PERIOD: Duration = Duration::from_secs(5);
@@ -51,16 +50,6 @@ pub(crate) struct Captures {
     device: AccountRef,
     commands: mpsc::Sender<Command>,
     _task: JoinSet<()>,
-}
-
-/// State of a capture.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct CaptureJob {
-    /// The number of the job and a checksum, so that a job needs no stored record.
-    pub(crate) id: String,
-    pub(crate) created: Time,
-    /// Whether a record of this or an earlier capture is not indexed yet.
-    pub(crate) is_running: bool,
 }
 
 type Answer<T> = oneshot::Sender<Result<T, EpcisError>>;
@@ -101,11 +90,16 @@ impl Captures {
         partner: Option<StreamName>,
         records: PackedRecords,
         worker: Permit,
-    ) -> Result<(CaptureJob, CaptureCounts), EpcisError> {
+    ) -> Result<CaptureJob, EpcisError> {
         let document = Document { device, partner, records };
         let (number, counts) =
             self.ask(|answer| Command::Capture(document, worker, answer)).await?;
-        Ok((self.running_job(number), counts))
+        Ok(CaptureJob {
+            stored: Some(counts.stored),
+            repeated: Some(counts.repeated),
+            shared: Some(counts.shared),
+            ..self.running_job(number)
+        })
     }
 
     /// Returns the state of each event in `records`, and stores nothing.
@@ -125,8 +119,8 @@ impl Captures {
         let Some(number) = number.filter(|number| self.running_job(*number).id == id) else {
             return Ok(None);
         };
-        let is_running = self.ask(|answer| Command::IsRunning(number, answer)).await?;
-        Ok(Some(CaptureJob { is_running, ..self.running_job(number) }))
+        let running = self.ask(|answer| Command::IsRunning(number, answer)).await?;
+        Ok(Some(CaptureJob { running, ..self.running_job(number) }))
     }
 
     /// Whether the store is known to have all captured records.
@@ -134,10 +128,21 @@ impl Captures {
         matches!(self.ask(|answer| Command::IsRunning(u64::MAX, answer)).await, Ok(false))
     }
 
+    /// The id has the number of the job and a checksum, so that a job needs no stored record.
     fn running_job(&self, number: u64) -> CaptureJob {
         let [a, b, c, d, ..] = delivery_key(&[&self.device.to_bytes(), &number.to_le_bytes()]);
         let id = format!("{number}-{}", HEXLOWER.encode(&[a, b, c, d]));
-        CaptureJob { id, created: Time::from_millis(number), is_running: true }
+        CaptureJob {
+            id,
+            created_at: weft_trace::format_time(number.cast_signed()),
+            running: true,
+            success: true,
+            capture_error_behaviour: "rollback".to_owned(),
+            errors: Vec::new(),
+            stored: None,
+            repeated: None,
+            shared: None,
+        }
     }
 
     async fn ask<T>(&self, command: impl FnOnce(Answer<T>) -> Command) -> Result<T, EpcisError> {

@@ -3,7 +3,6 @@
 //! Invariant: afterwards, each stream with a withdrawn event has its declaration, in any order of
 //! arrival. A repeat plans whatever an interrupted capture left out.
 
-use serde::Serialize;
 use weft_core::tx::StreamName;
 use weft_trace::{Event, Lookup as _, Order, Record, declaration_orders, withdrawn_orders};
 
@@ -11,14 +10,14 @@ use super::{PackedRecords, pending::PendingRecords, preview::original_of};
 use crate::epcis::{EpcisError, store::TraceStore};
 
 /// Numbers of records in a capture.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
-pub(crate) struct CaptureCounts {
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct CaptureCounts {
     /// New records.
-    pub(crate) stored: usize,
+    pub(super) stored: usize,
     /// Records that the company had already.
-    pub(crate) repeated: usize,
+    pub(super) repeated: usize,
     /// New copies for partners.
-    pub(crate) shared: usize,
+    pub(super) shared: usize,
 }
 
 /// Planner of one capture, which adds the new readings to `pending`.

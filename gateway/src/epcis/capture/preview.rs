@@ -1,33 +1,11 @@
 //! Preview of a capture: the state of each event of a document at its company.
 
-use serde::Serialize;
+use weft_api::{EventPreview, EventState};
 use weft_core::tx::StreamName;
 use weft_trace::{Event, Lookup as _, Record, declaration_orders, find_original};
 
 use super::{PackedRecords, pending::PendingRecords};
 use crate::epcis::{EpcisError, store::TraceStore};
-
-/// One event of a previewed document.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub(crate) struct EventPreview {
-    /// The id under which the event is stored, or would be stored.
-    #[serde(rename = "eventID")]
-    pub(super) id: String,
-    pub(super) state: EventState,
-    /// The reason in the first declaration of a withdrawn event.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    reason: Option<String>,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "snake_case")]
-pub(super) enum EventState {
-    New,
-    Known,
-    Withdrawn,
-    /// The id belongs to an event with other content.
-    Conflict,
-}
 
 /// Previews the events of `records`. The caller removes the new ones from `pending` again.
 pub(super) fn preview(

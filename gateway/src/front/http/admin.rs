@@ -19,7 +19,7 @@ use serde::{
     Deserialize, Serialize,
     de::{DeserializeOwned, IgnoredAny},
 };
-use serde_json::json;
+use weft_api::GatewayDescription;
 use weft_formats::form;
 use weft_registry::{
     ChangeError, CommandChange, DeviceChange, DeviceFiles, DeviceName, NewEntry, PrivacyChange,
@@ -111,12 +111,12 @@ async fn describe(State(http): State<Arc<Http>>) -> Result<Response, Response> {
     let private = management.read(|registry| Ok(PrivateDevices::load(registry)?));
     let endpoint = private.await.map_err(refused)?.and_then(|private| private.endpoint().ok());
     let address = management.address().await;
-    Ok(answer(&json!({
-        "account": management.account.first_key().to_string(),
-        "address": address,
-        "endpoint": endpoint.map(|endpoint| format!("{}@{}", endpoint.id, endpoint.address)),
-        "routes": table().map(|route| format!("{} {}", route.method, route.path)),
-    })))
+    Ok(answer(&GatewayDescription {
+        account: management.account.first_key(),
+        address,
+        endpoint: endpoint.map(|endpoint| format!("{}@{}", endpoint.id, endpoint.address)),
+        routes: table().iter().map(|route| format!("{} {}", route.method, route.path)).collect(),
+    }))
 }
 
 async fn list(

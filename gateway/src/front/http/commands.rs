@@ -19,7 +19,7 @@ use axum::{
     response::{IntoResponse as _, Response},
     routing::{delete, get, post},
 };
-use serde_json::{Value, json};
+use serde_json::Value;
 use tokio::time::{Instant, sleep};
 use weft_api::{commands::CommandReport, time_text::parse_span};
 use weft_formats::form;
@@ -30,7 +30,11 @@ use super::{
     login::{Authorization, authorization, header_token, split_query},
     problem, problem_json, problem_response, problem_text, read_body,
 };
-use crate::{commands::CommandRefusal, front::command_text, hosted::plain::Transport};
+use crate::{
+    commands::{CommandAnswer, CommandCode, CommandRefusal},
+    front::command_text,
+    hosted::plain::Transport,
+};
 
 /// Maximum length of a request, in bytes: the longest key and signature fit.
 const REQUEST_BYTES_MAX: usize = 16 * 1024;
@@ -59,7 +63,7 @@ async fn signed(
     Extension(accepted): Extension<Accepted>,
     headers: HeaderMap,
     body: Body,
-) -> Result<Json<Value>, Response> {
+) -> Result<Json<CommandAnswer>, Response> {
     let bytes = read_body(&headers, body, REQUEST_BYTES_MAX, too_long).await?;
     let answer = http.control.commands.handle_request(&bytes, accepted.is_confidential).await;
     answer.map(Json).map_err(refused)
@@ -157,35 +161,49 @@ fn parse_wait(query: &str) -> Result<Duration, CommandRefusal> {
 /// A command that has not arrived gets a status of failure, because many senders read no body.
 fn report_response(report: &CommandReport) -> Response {
     let Some(code) = &report.code else { return Json(report).into_response() };
-    let detail = report.detail.as_deref().unwrap_or_default();
-    let mut problem = problem_json(status(code), code, detail);
-    if let (Some(all), Value::Object(own)) = (problem.as_object_mut(), json!(report)) {
+    let known = CommandCode::parse(code);
+    let status = known.map_or(StatusCode::FORBIDDEN, status);
+    let mut problem = problem_json(status, code, report.detail.as_deref().unwrap_or_default());
+    if let (Some(all), Ok(Value::Object(own))) =
+        (problem.as_object_mut(), serde_json::to_value(report))
+    {
         all.extend(own);
     }
-    problem_response(status(code), &problem, (code == "limit").then_some(Duration::ZERO))
+    let retry_after = (known == Some(CommandCode::Limit)).then_some(Duration::ZERO);
+    problem_response(status, &problem, retry_after)
 }
 
-fn status(code: &str) -> StatusCode {
+const fn status(code: CommandCode) -> StatusCode {
     match code {
-        "invalid" => StatusCode::BAD_REQUEST,
-        "login" => StatusCode::UNAUTHORIZED,
-        "no_device" | "no_command" => StatusCode::NOT_FOUND,
-        "challenge" | "redefined" | "unknown_id" => StatusCode::CONFLICT,
-        "id_reused" => StatusCode::UNPROCESSABLE_ENTITY,
-        "limit" => StatusCode::TOO_MANY_REQUESTS,
-        "storage" => StatusCode::INTERNAL_SERVER_ERROR,
-        "stale" => StatusCode::SERVICE_UNAVAILABLE,
-        // Proxies and clients repeat a request after 5xx, which could switch a relay twice.
-        "expired" | "interrupted" | "no_acknowledgement" | "no_answer" => {
-            StatusCode::FAILED_DEPENDENCY
+        CommandCode::Invalid => StatusCode::BAD_REQUEST,
+        CommandCode::Login => StatusCode::UNAUTHORIZED,
+        CommandCode::NoDevice | CommandCode::NoCommand => StatusCode::NOT_FOUND,
+        CommandCode::Challenge | CommandCode::Redefined | CommandCode::UnknownId => {
+            StatusCode::CONFLICT
         }
-        _ => StatusCode::FORBIDDEN,
+        CommandCode::IdReused => StatusCode::UNPROCESSABLE_ENTITY,
+        CommandCode::Limit => StatusCode::TOO_MANY_REQUESTS,
+        CommandCode::Storage => StatusCode::INTERNAL_SERVER_ERROR,
+        CommandCode::Stale => StatusCode::SERVICE_UNAVAILABLE,
+        // Proxies and clients repeat a request after 5xx, which could switch a relay twice.
+        CommandCode::Expired
+        | CommandCode::Interrupted
+        | CommandCode::NoAcknowledgement
+        | CommandCode::NoAnswer => StatusCode::FAILED_DEPENDENCY,
+        CommandCode::Insecure
+        | CommandCode::Sold
+        | CommandCode::Disabled
+        | CommandCode::BadKey
+        | CommandCode::NoGrant
+        | CommandCode::NotOwner
+        | CommandCode::NotForTenants
+        | CommandCode::Resent => StatusCode::FORBIDDEN,
     }
 }
 
 fn refused(refusal: CommandRefusal) -> Response {
     let code = refusal.code();
-    let mut problem = problem_json(status(code), code, &refusal.detail());
+    let mut problem = problem_json(status(code), &code.to_string(), &refusal.detail());
     if let (Some(members), Some(next)) = (problem.as_object_mut(), refusal.next_step()) {
         members.insert("next".to_owned(), next.into());
     }

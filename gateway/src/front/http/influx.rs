@@ -19,7 +19,7 @@ use axum::{
     response::{IntoResponse as _, Response},
     routing::{get, post},
 };
-use serde_json::json;
+use serde::Serialize;
 use tokio::{
     task::{spawn_blocking, yield_now},
     time::timeout,
@@ -79,6 +79,19 @@ enum Api {
     V3,
 }
 
+/// Health in the format of InfluxDB.
+#[derive(Serialize)]
+struct InfluxHealth {
+    name: &'static str,
+    /// `pass` or `fail`.
+    status: &'static str,
+    /// The cause of a failure.
+    message: String,
+    /// Always empty.
+    checks: Vec<String>,
+    version: &'static str,
+}
+
 pub(super) fn routes() -> Router<Arc<Http>> {
     Router::new()
         .route("/write", post(write).layer(Extension(Api::V1)))
@@ -95,9 +108,8 @@ async fn health(State(http): State<Arc<Http>>) -> Response {
         None => (StatusCode::OK, "pass", "ready for writes".to_owned()),
         Some(cause) => (StatusCode::SERVICE_UNAVAILABLE, "fail", cause),
     };
-    let health = json!({
-        "name": "weft", "status": status, "message": message, "checks": [], "version": VERSION,
-    });
+    let health =
+        InfluxHealth { name: "weft", status, message, checks: Vec::new(), version: VERSION };
     (code, Json(health)).into_response()
 }
 

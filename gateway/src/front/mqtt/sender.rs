@@ -26,7 +26,7 @@ use super::{
     topics,
 };
 use crate::{
-    commands::{CommandRefusal, Commands, Sender, Ticket},
+    commands::{CommandCode, CommandRefusal, Commands, Sender, Ticket},
     front::command_text,
     upload::Refusal,
 };
@@ -204,7 +204,7 @@ fn parse(path: &str, message: &Publish) -> Result<Command, Box<CommandReport>> {
     if message.is_resent && command.id.is_none() {
         let cause = "the client has resent this message, so the command may have arrived, and \
                      may be late";
-        let report = CommandReport::failure(CommandResult::Open, "resent", cause);
+        let report = CommandReport::failure(CommandResult::Open, CommandCode::Resent, cause);
         return Err(report.with_next("check the device").into());
     }
     // The client can have kept the message for hours, so a resent one only asks for its result.

@@ -47,6 +47,7 @@ pub(super) struct Args {
 pub(super) async fn run(own: &CompanyArgs, args: &Args, output: Output) -> Result<(), Failure> {
     let client = own.client()?;
     let company = client.company().await.map_err(company::failure)?;
+    let name = company.name.as_deref().unwrap_or_default();
     let (mut records, readers) = args.read_all(own, &company, output).await?;
     let preview = Preview::ask(&client, &mut records).await?;
     check(&preview, &records, args.withdraw, output)?;
@@ -54,10 +55,10 @@ pub(super) async fn run(own: &CompanyArgs, args: &Args, output: Output) -> Resul
         note_unshared(&preview, &readers, output);
     }
     if args.preview {
-        return preview.show(&company.name, &records, args.withdraw, output);
+        return preview.show(name, &records, args.withdraw, output);
     }
     if args.withdraw {
-        withdraw(&client, &company.name, &records, &preview, output).await?;
+        withdraw(&client, name, &records, &preview, output).await?;
         if !company.partners.is_empty() {
             output.note("partners lose these events too; share the next capture again");
         }
@@ -65,13 +66,13 @@ pub(super) async fn run(own: &CompanyArgs, args: &Args, output: Output) -> Resul
     }
     let mut copies = BTreeMap::<_, Vec<_>>::new();
     for (record, partners) in records.iter().zip(&readers) {
-        for name in partners {
-            copies.entry(name.as_str()).or_default().push(record.clone());
+        for partner in partners {
+            copies.entry(partner.as_str()).or_default().push(record.clone());
         }
     }
     let stored = store(&client, &records, &copies).await?;
     let shared = copies.iter().map(|(partner, records)| (*partner, records.len()));
-    report(&company.name, &records, &preview, stored, &shared.collect(), output)
+    report(name, &records, &preview, stored, &shared.collect(), output)
 }
 
 impl Args {
@@ -97,7 +98,7 @@ impl Args {
         let unknown = readers.iter().flatten().find(|name| !company.partners.contains(name));
         // A declaration reaches each partner that has the event, also a former one.
         if let Some(name) = unknown.filter(|_| !self.withdraw) {
-            let own = &company.name;
+            let own = company.name.as_deref().unwrap_or_default();
             let known = &company.partners;
             return Err(Failure::usage(format!(
                 "{name:?} is not among the partners of {own}: {known:?}"
@@ -231,7 +232,7 @@ async fn store(
     for (partner, records) in copies {
         send(client, records, Some(partner), &mut jobs).await?;
     }
-    let stored = jobs.iter().map(|job| job.stored).sum();
+    let stored = jobs.iter().filter_map(|job| job.stored).sum();
     for job in jobs {
         company::finish(client, job).await?;
     }

@@ -5,9 +5,9 @@
 
 use std::{env, path::Path, time::Duration};
 
-use serde::{Deserialize, de::DeserializeOwned};
+use serde::de::DeserializeOwned;
 use tokio::time::sleep;
-use weft_api::{Authorities, ClientError, GatewayClient, codes};
+use weft_api::{Authorities, ClientError, GatewayClient, GatewayDescription, codes};
 use weft_core::{address::Address, message::PeerAddress};
 use weft_registry::{
     ChangeError, DeviceName, DevicePage, DeviceRecord, OperatorToken, QuotaRequest,
@@ -31,13 +31,6 @@ const RECORDS_MAX: usize = 1_000_000;
 pub(super) struct Remote {
     client: GatewayClient,
     token: String,
-}
-
-/// Answer of `GET /admin`.
-#[derive(Deserialize)]
-struct Description {
-    account: String,
-    endpoint: Option<String>,
 }
 
 /// A client without a token, for a URL that protects the token or is marked as insecure.
@@ -102,15 +95,13 @@ impl Remote {
     }
 
     pub(super) async fn account(&self) -> Result<Address, Error> {
-        let description: Description = self.get(&["admin"], &[]).await?;
-        description.account.parse().map(Address::of).map_err(|error| {
-            Error::failed(error).during(format!("the account of the gateway at {}", self.url()))
-        })
+        let description: GatewayDescription = self.get(&["admin"], &[]).await?;
+        Ok(Address::of(description.account))
     }
 
     /// Id and socket of the reader endpoint; `None` before the first private device.
     pub(super) async fn socket(&self) -> Result<Option<PeerAddress>, Error> {
-        let description: Description = self.get(&["admin"], &[]).await?;
+        let description: GatewayDescription = self.get(&["admin"], &[]).await?;
         let Some(text) = description.endpoint else { return Ok(None) };
         let socket = text.split_once('@').and_then(|(id, address)| {
             Some(PeerAddress { id: id.parse().ok()?, address: address.parse().ok()? })

@@ -11,37 +11,17 @@ use axum::{
     },
     response::{IntoResponse, Response},
 };
-use serde::Serialize;
+use weft_api::CapturePreview;
 use weft_registry::DeviceName;
 
-use super::{Caller, Problem, ProblemKind, ROOT, hold_until_read, time_text};
+use super::{Caller, Problem, ProblemKind, ROOT, hold_until_read};
 use crate::{
-    epcis::{CaptureCounts, CaptureJob, EventPreview, PackedRecords, Permit, blocking},
+    epcis::{PackedRecords, Permit, blocking},
     front::http::encoding::read_unpacked,
 };
 
 /// Maximum size of a document, as sent and unpacked, in bytes. A larger one gets 413.
 const DOCUMENT_BYTES_MAX: usize = 8 << 20;
-
-/// A job as EPCIS describes it. A document is checked before its job exists, so no job fails.
-#[derive(Serialize)]
-#[serde(rename_all = "camelCase")]
-struct JobView {
-    #[serde(rename = "captureID")]
-    id: String,
-    created_at: String,
-    running: bool,
-    success: bool,
-    capture_error_behaviour: &'static str,
-    errors: [(); 0],
-    #[serde(flatten)]
-    counts: Option<CaptureCounts>,
-}
-
-#[derive(Serialize)]
-struct PreviewView {
-    events: Vec<EventPreview>,
-}
 
 /// A valid document of a device, with the permits under which the document is in memory.
 struct Upload {
@@ -60,9 +40,9 @@ pub(super) async fn capture(
     let Upload { device, records, worker, transfer: _transfer } =
         receive(&caller, &headers, body).await?;
     let Caller { company, partner, .. } = caller;
-    let (job, counts) = company.captures.capture(device, partner, records, worker).await?;
+    let job = company.captures.capture(device, partner, records, worker).await?;
     let location = [(LOCATION, format!("{ROOT}{}/{}", uri.path(), job.id))];
-    Ok((StatusCode::ACCEPTED, location, view(job, Some(counts))).into_response())
+    Ok((StatusCode::ACCEPTED, location, Json(job)).into_response())
 }
 
 pub(super) async fn preview(
@@ -72,26 +52,15 @@ pub(super) async fn preview(
 ) -> Result<Response, Problem> {
     let Upload { device, records, worker, transfer } = receive(&caller, &headers, body).await?;
     let events = caller.company.captures.preview(device, records, worker).await?;
-    Ok(hold_until_read(Json(PreviewView { events }).into_response(), transfer.for_response()).await)
+    let response = Json(CapturePreview { events }).into_response();
+    Ok(hold_until_read(response, transfer.for_response()).await)
 }
 
 pub(super) async fn job(Caller { company, id, .. }: Caller) -> Result<Response, Problem> {
     let unknown = || format!("unknown capture {id:?}; use the Location of the capture's response");
     let job = company.captures.job(&id).await?;
     let job = job.ok_or_else(|| Problem::new(ProblemKind::NotFound, unknown()))?;
-    Ok(view(job, None).into_response())
-}
-
-fn view(job: CaptureJob, counts: Option<CaptureCounts>) -> Json<JobView> {
-    Json(JobView {
-        id: job.id,
-        created_at: time_text(job.created),
-        running: job.is_running,
-        success: true,
-        capture_error_behaviour: "rollback",
-        errors: [],
-        counts,
-    })
+    Ok(Json(job).into_response())
 }
 
 async fn receive(caller: &Caller, headers: &HeaderMap, body: Body) -> Result<Upload, Problem> {

@@ -19,7 +19,6 @@ use axum::http::header::CACHE_CONTROL;
 use axum::middleware::map_response;
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
-use weft_core::time::Time;
 
 use self::caller::Caller;
 use self::problem::{Problem, ProblemKind};
@@ -74,10 +73,6 @@ fn unknown_path() -> Problem {
 async fn add_headers(response: Response) -> impl IntoResponse {
     let versions = [("gs1-epcis-version", "2.0.0"), ("gs1-cbv-version", "2.0.0")];
     (versions, [(CACHE_CONTROL, "no-store")], response)
-}
-
-fn time_text(time: Time) -> String {
-    weft_trace::format_time(time.as_millis().cast_signed())
 }
 
 /// Ties `permit` to the memory of a complete response.

@@ -6,10 +6,10 @@ use axum::{
     response::{IntoResponse as _, Response},
 };
 use serde::Serialize;
-use serde_json::{Value, json};
+use weft_api::{EpcisCompany, EpcisSource};
 use weft_trace::{Assessment, Request, Trace, TraceError, TraceFile};
 
-use super::{Caller, Problem, ProblemKind, hold_until_read, parameters, time_text};
+use super::{Caller, Problem, ProblemKind, hold_until_read, parameters};
 
 struct TraceOptions {
     request: Request,
@@ -61,22 +61,31 @@ pub(super) async fn trace(caller: Caller, uri: Uri) -> Result<Response, Problem>
     Ok(hold_until_read(response.await??, permit).await)
 }
 
-pub(super) async fn company(caller: Caller) -> Json<Value> {
+pub(super) async fn company(caller: Caller) -> Json<EpcisCompany> {
     describe(caller, false).await
 }
 
-pub(super) async fn sources(caller: Caller) -> Json<Value> {
+pub(super) async fn sources(caller: Caller) -> Json<EpcisCompany> {
     describe(caller, true).await
 }
 
-async fn describe(Caller { company, device, partners, .. }: Caller, refresh: bool) -> Json<Value> {
-    let sources = company.sources(refresh).await.into_iter().map(|(name, status)| {
-        let contact = status.contact.map(time_text);
-        json!({"name": name, "state": status.state, "cause": status.cause, "lastContact": contact})
-    });
-    let address = company.address();
-    let sources = Vec::from_iter(sources);
-    Json(json!({"company": device, "address": address, "partners": partners, "sources": sources}))
+async fn describe(caller: Caller, refresh: bool) -> Json<EpcisCompany> {
+    let mut sources = Vec::new();
+    for (name, status) in caller.company.sources(refresh).await {
+        let contact_ms = status.contact.map(|time| time.as_millis().cast_signed());
+        sources.push(EpcisSource {
+            name: name.into(),
+            state: status.state,
+            cause: status.cause,
+            last_contact: contact_ms.map(weft_trace::format_time),
+        });
+    }
+    Json(EpcisCompany {
+        name: caller.device.map(String::from),
+        address: caller.company.address(),
+        partners: caller.partners.into_iter().map(String::from).collect(),
+        sources,
+    })
 }
 
 impl TraceOptions {
