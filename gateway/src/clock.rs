@@ -58,6 +58,7 @@ pub(crate) struct Start {
 
 /// The time for a device without a clock.
 #[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct TimeAnswer {
     /// The network's time, in ms since the Unix epoch.
     time: u64,

@@ -62,6 +62,7 @@ pub use clock::Clock;
 pub use config::Config;
 pub use decode::detect_content_type;
 pub use files::{FilesError, GatewayFiles};
+pub use front::http::route_audiences;
 pub use run::{Addresses, Gateway};
 pub use start_error::StartError;
 pub use upload::MessageId;

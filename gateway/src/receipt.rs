@@ -17,11 +17,7 @@ use weft_core::{
 use weft_delivery::parse_outcome;
 use weft_registry::DeviceName;
 
-use crate::{
-    queue::Entry,
-    signed::{Doubt, Remarks},
-    upload::MessageId,
-};
+use crate::{queue::Entry, signed::Remarks, upload::MessageId};
 
 /// Progress report for messages of one device.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -91,9 +87,23 @@ pub(crate) fn shows_effect(json: &[u8]) -> bool {
     receipt.get("outcome").and_then(|outcome| outcome.as_str()).is_some_and(took_effect)
 }
 
+/// How far a message has come.
 #[derive(Default, Serialize)]
-struct Shown<'a> {
-    state: &'static str,
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[serde(rename_all = "snake_case")]
+enum ReceiptState {
+    #[default]
+    Accepted,
+    Attached,
+    Final,
+    Refused,
+}
+
+/// The progress of messages.
+#[derive(Default, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub(crate) struct ReceiptAnswer {
+    state: ReceiptState,
     messages: Vec<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     checked: Option<bool>,
@@ -104,9 +114,9 @@ struct Shown<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     tx: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    outcome: Option<&'a str>,
+    outcome: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    reason: Option<&'a str>,
+    reason: Option<String>,
 }
 
 impl Receipt {
@@ -137,38 +147,40 @@ impl Receipt {
     /// Encodes the receipt as JSON.
     pub(crate) fn to_json(&self) -> Vec<u8> {
         let messages = self.messages.iter().map(MessageId::to_string).collect();
-        let shown = |state| Shown { state, messages, ..Shown::default() };
+        let shown = |state| ReceiptAnswer { state, messages, ..ReceiptAnswer::default() };
         let shown = match &self.stage {
             Stage::Accepted(Remarks { kept: Some(body), .. }) => {
                 return Self { stage: Stage::applied(*body, None), ..self.clone() }.to_json();
             }
-            Stage::Accepted(Remarks { doubt, next, .. }) => Shown {
+            Stage::Accepted(Remarks { doubt, next, .. }) => ReceiptAnswer {
                 checked: doubt.map(|_| false),
-                reason: doubt.map(Doubt::text),
+                reason: doubt.map(|doubt| doubt.text().to_owned()),
                 next_sequence: next.map(|next| next.0),
-                ..shown("accepted")
+                ..shown(ReceiptState::Accepted)
             },
-            Stage::Attached { body, tx } => Shown {
+            Stage::Attached { body, tx } => ReceiptAnswer {
                 body: Some(body.to_string()),
                 tx: Some(tx.to_string()),
-                ..shown("attached")
+                ..shown(ReceiptState::Attached)
             },
-            Stage::Final { body, tx, outcome } => Shown {
+            Stage::Final { body, tx, outcome } => ReceiptAnswer {
                 body: Some(body.to_string()),
                 tx: tx.map(|tx| tx.to_string()),
-                outcome: Some(outcome),
-                ..shown("final")
+                outcome: Some(outcome.clone()),
+                ..shown(ReceiptState::Final)
             },
-            Stage::BadKey { body, tx, reason } => Shown {
+            Stage::BadKey { body, tx, reason } => ReceiptAnswer {
                 body: Some(body.to_string()),
                 tx: Some(tx.to_string()),
-                outcome: Some("bad_key"),
-                reason: Some(reason),
-                ..shown("final")
+                outcome: Some("bad_key".to_owned()),
+                reason: Some((*reason).to_owned()),
+                ..shown(ReceiptState::Final)
             },
-            Stage::Refused { body, reason } => {
-                Shown { body: Some(body.to_string()), reason: Some(reason), ..shown("refused") }
-            }
+            Stage::Refused { body, reason } => ReceiptAnswer {
+                body: Some(body.to_string()),
+                reason: Some(reason.clone()),
+                ..shown(ReceiptState::Refused)
+            },
         };
         serde_json::to_vec(&shown).unwrap_or_default()
     }

@@ -9,6 +9,9 @@
 //! [`commands`] takes commands from senders, and hands them to devices.
 //! [`payments`] relays proofs to devices, and [`queries`] serves private streams to their readers.
 //!
+//! Each module declares its routes. The router, a site's table of access and the OpenAPI document
+//! follow from those declarations.
+//!
 //! Invariant: 201 is sent after the message is stored durably.
 //!
 //! Cross-origin resource sharing (CORS) admits the origins of `http.cors_origins`.
@@ -18,6 +21,8 @@
 mod admin;
 mod commands;
 mod control;
+#[cfg(test)]
+mod document;
 mod encoding;
 mod epcis;
 mod handshake;
@@ -37,14 +42,14 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use axum::Router;
-use axum::extract::{Path, RawQuery, Request, State};
+use axum::extract::{Path, Request, State};
 use axum::http::header::{
     CACHE_CONTROL, CONTENT_LENGTH, CONTENT_TYPE, RETRY_AFTER, WWW_AUTHENTICATE,
 };
-use axum::http::{HeaderMap, HeaderValue, StatusCode};
+use axum::http::{HeaderMap, HeaderValue, Method, StatusCode};
 use axum::middleware::{Next, from_fn, from_fn_with_state, map_request_with_state};
 use axum::response::{IntoResponse, Response};
-use axum::routing::{get, post};
+use axum::routing::get;
 use futures_util::StreamExt as _;
 use hyper::server::conn::http1;
 use hyper::service::{Service as _, service_fn};
@@ -57,6 +62,8 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::{Mutex as AsyncMutex, watch};
 use tokio::time::{sleep, timeout};
 use weft_registry::{DeviceName, OperatorToken};
+use weft_routes::audiences::{DEVICE_TRAFFIC, HEALTH};
+use weft_routes::{Audience, Route, routes};
 use weft_tls::cors::{Origin, Policy};
 use weft_tls::{
     Accepted, Client, ConnectionHandler, ConnectionSlots, file_shortage, only_probes,
@@ -70,14 +77,14 @@ use crate::clock::Clock;
 use crate::control::Control;
 use crate::decode::FormatError;
 use crate::epcis::Epcis;
-use crate::final_wait::{FinalWait, InvalidWait, UNKNOWN_MESSAGE, requested_wait};
+use crate::final_wait::FinalWait;
 use crate::hosted::{Front, plain::Transport};
 use crate::ingest::Ingest;
 use crate::management::Management;
 use crate::metrics::Metrics;
 use crate::queue::{Backlog, CurrentStore};
 use crate::repeats::StoredPoints;
-use crate::upload::{MessageId, Refusal};
+use crate::upload::Refusal;
 
 pub(crate) use self::payments::PaymentProofs;
 
@@ -101,6 +108,12 @@ const POLICY: Policy = Policy {
     methods: "GET, POST, PUT, PATCH, DELETE",
     headers: "authorization, content-type, idempotency-key, *",
 };
+
+/// Written by `cargo xtask reference` from the declarations of the routes.
+const OPENAPI: &str = include_str!("http/openapi.json");
+
+/// Routes with the principals to which a site opens them.
+type Routes = Vec<Route<Arc<Http>, &'static Audience>>;
 
 /// State shared by all routes.
 pub(crate) struct Http {
@@ -131,6 +144,7 @@ pub(crate) struct Http {
 
 /// Problem details (RFC 9457). Some refusals have further members.
 #[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct Problem<'a> {
     #[serde(rename = "type")]
     kind: String,
@@ -139,8 +153,10 @@ struct Problem<'a> {
     code: &'a str,
     detail: &'a str,
     /// The detail, where clients of InfluxDB 2 look for it.
+    #[cfg_attr(test, schema(required = false))]
     message: &'a str,
     /// The detail, where clients of InfluxDB 1 look for it.
+    #[cfg_attr(test, schema(required = false))]
     error: &'a str,
 }
 
@@ -150,30 +166,14 @@ pub(crate) struct HttpHandler(Router);
 impl HttpHandler {
     pub(crate) fn new(http: Http) -> Self {
         let http = Arc::new(http);
-        let router = Router::new()
-            .route(
-                "/up/{device}/{*stream}",
-                post(readings::post)
-                    .put(readings::post)
-                    .patch(readings::post)
-                    .get(readings::get)
-                    .head(method_not_allowed),
-            )
-            .merge(commands::routes())
-            .merge(influx::routes())
-            .merge(queries::routes(&http))
-            .merge(admin::routes(&http))
-            .nest(epcis::ROOT, epcis::routes())
-            .route("/ctl/{device}/{*target}", post(control::send))
-            .route("/dn/{device}/{kind}", post(control::ask).delete(control::take))
-            .route("/login", post(handshake::hello))
-            .route("/login/finish", post(handshake::finish))
-            .route("/receipts/{device}/{id}", get(receipt))
-            .route("/time/{device}", get(time))
-            .route("/payments/{device}", get(payments::next))
-            .route("/mqtt", get(websocket::upgrade))
-            .route("/metrics", get(scrape::metrics))
-            .route("/healthz", get(health))
+        let router = weft_routes::router(plain_routes())
+            .merge(commands::router())
+            .merge(influx::router())
+            .merge(queries::router(&http))
+            .merge(admin::router(&http))
+            .nest(epcis::ROOT, epcis::router())
+            // Without an audience, because at a site this path is the node's.
+            .route("/openapi.json", get(async || ([(CONTENT_TYPE, "application/json")], OPENAPI)))
             .method_not_allowed_fallback(method_not_allowed)
             .fallback(not_found)
             .layer(from_fn(unread_body::discard_after_refusal))
@@ -244,6 +244,58 @@ impl ConnectionHandler for HttpHandler {
     }
 }
 
+/// Returns each HTTP route of a gateway, with the principals to which a site opens it.
+pub fn route_audiences() -> Vec<(Method, &'static str, &'static Audience)> {
+    let mut audiences = Vec::new();
+    for route in all_routes() {
+        // A client of EPCIS expects an exception of that standard, also for an unknown path.
+        let path = if route.path.starts_with(epcis::ROOT) { "/epcis/{*path}" } else { route.path };
+        let audience = (route.method, path, route.access);
+        if !audiences.contains(&audience) {
+            audiences.push(audience);
+        }
+    }
+    audiences
+}
+
+fn all_routes() -> Routes {
+    let mut routes = plain_routes();
+    routes.extend(commands::routes());
+    routes.extend(influx::routes());
+    routes.extend(queries::routes());
+    routes.extend(admin::routes());
+    routes.extend(epcis::routes());
+    routes
+}
+
+/// The routes that have no layer of their own.
+fn plain_routes() -> Routes {
+    let mut routes: Routes = routes! {
+        tag "status";
+
+        /// Tells whether readings can be stored and all device files apply.
+        get "/healthz" => health, &HEALTH, (
+            responses(
+                (status = 200, description = "`ok`, and a line for each warning", body = String),
+                (status = 503, description = "The cause", body = String),
+            ),
+        );
+
+        /// Returns the network's time, for a device without a clock.
+        get "/time/{device}" => time, &DEVICE_TRAFFIC, (
+            security(("device_token" = [])),
+            responses((status = 200, body = crate::clock::TimeAnswer)),
+        );
+    };
+    routes.extend(scrape::routes());
+    routes.extend(readings::routes());
+    routes.extend(websocket::routes());
+    routes.extend(control::routes());
+    routes.extend(handshake::routes());
+    routes.extend(payments::routes());
+    routes
+}
+
 /// Refuses a request because a limit of connections is reached.
 fn no_connection(cause: &str) -> Response {
     problem_text(StatusCode::SERVICE_UNAVAILABLE, "full", cause, Some(FULL_PAUSE))
@@ -309,28 +361,6 @@ async fn not_found() -> Response {
     problem_text(StatusCode::NOT_FOUND, "not_found", detail, None)
 }
 
-async fn receipt(
-    State(http): State<Arc<Http>>,
-    Path((name, id)): Path<(String, String)>,
-    RawQuery(query): RawQuery,
-    transport: Transport,
-    headers: HeaderMap,
-) -> Result<Response, Response> {
-    let device = device(&http, &name, &headers, transport).map_err(|refusal| problem(&refusal))?;
-    let wait = requested_wait(query.unwrap_or_default().split('&')).map_err(invalid_wait)?;
-    let unknown = || problem_text(StatusCode::NOT_FOUND, "not_found", UNKNOWN_MESSAGE, None);
-    let id = MessageId::parse(&id).ok_or_else(unknown)?;
-    let found = match wait {
-        Some(wait) => http.receipts.fetch(&device, id, wait).await,
-        None => http.receipts.stored(&device, id),
-    };
-    found.map_err(|refusal| problem(&refusal))?.map(json_answer).ok_or_else(unknown)
-}
-
-fn invalid_wait(error: InvalidWait) -> Response {
-    problem_text(StatusCode::BAD_REQUEST, "format", &error.to_string(), None)
-}
-
 /// Needs the device token, so that a device learns of a wrong one before it signs a message.
 async fn time(
     State(http): State<Arc<Http>>,
@@ -347,7 +377,6 @@ async fn time(
     }
 }
 
-/// Returns 200 while readings can be stored and all device files apply, else 503 with the cause.
 async fn health(State(http): State<Arc<Http>>) -> Response {
     match health_problem(&http) {
         // These are reported with status 200, because a restart would not help.

@@ -5,6 +5,10 @@ use std::{collections::BTreeMap, sync::Arc};
 use axum::{extract::Request, http::header::AUTHORIZATION};
 use weft_core::{address::Address, time::Time};
 use weft_registry::DeviceName;
+use weft_routes::{
+    Audience,
+    audiences::{DEVICE_TRAFFIC, GRANTED_COMMANDS, READINGS},
+};
 pub use weft_sealed::access::TokenGroup;
 use weft_sealed::access::{Denial, PrivateStore, Query, QueryToken, SignedRequest};
 
@@ -60,9 +64,16 @@ pub struct AccessHandle {
 }
 
 /// The routes of MQTT and CoAP about which a gateway asks [`AccessRules::is_open`].
-pub fn device_routes() -> Vec<String> {
-    let mqtt = [MQTT_DEVICE, MQTT_READER, MQTT_SENDER].map(str::to_owned);
-    mqtt.into_iter().chain(crate::front::coap::ROOTS.map(coap_route)).collect()
+pub fn device_routes() -> Vec<(String, &'static Audience)> {
+    let mut routes = vec![
+        (MQTT_DEVICE.to_owned(), &DEVICE_TRAFFIC),
+        (MQTT_READER.to_owned(), &READINGS),
+        (MQTT_SENDER.to_owned(), &GRANTED_COMMANDS),
+    ];
+    for root in crate::front::coap::ROOTS {
+        routes.push((coap_route(root), &DEVICE_TRAFFIC));
+    }
+    routes
 }
 
 pub(crate) fn coap_route(root: &str) -> String {

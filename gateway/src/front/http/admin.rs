@@ -1,7 +1,6 @@
 //! Management routes: the operator reads and changes devices, with one record per device.
 //!
-//! Invariant: [`table`] is the only source of these routes, and one layer checks the operator token
-//! for all of them. No answer contains a secret.
+//! Invariant: one layer checks the operator token for all of them. No answer contains a secret.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -9,11 +8,9 @@ use axum::{
     Router,
     body::Body,
     extract::{Path, RawQuery, Request, State},
-    handler::Handler,
-    http::{HeaderMap, HeaderValue, Method, StatusCode, header::CACHE_CONTROL},
+    http::{HeaderMap, HeaderValue, StatusCode, header::CACHE_CONTROL},
     middleware::{Next, from_fn_with_state},
     response::Response,
-    routing::{MethodFilter, MethodRouter, on},
 };
 use serde::{
     Deserialize, Serialize,
@@ -25,8 +22,12 @@ use weft_registry::{
     ChangeError, CommandChange, DeviceChange, DeviceFiles, DeviceName, NewEntry, PrivacyChange,
     PrivateDevices, ProfileChange, QuotaRequest, RetentionChange,
 };
+use weft_routes::{
+    audiences::{DEVICE_ADDITION, DEVICE_CHANGES, DEVICE_SETTINGS},
+    routes,
+};
 
-use super::{Http, json_answer, login, problem_text, read_body};
+use super::{Http, Routes, json_answer, login, problem_text, read_body};
 use crate::upload::Refusal;
 
 /// Maximum length of a request body, in bytes. A longer one gets 413.
@@ -34,12 +35,6 @@ const BODY_BYTES_MAX: usize = 256 << 10;
 
 /// Maximum and default number of records in a page.
 const PAGE_MAX: usize = 10_000;
-
-struct Route {
-    method: Method,
-    path: &'static str,
-    handler: MethodRouter<Arc<Http>>,
-}
 
 /// The members that make the body of a change another type than a [`DeviceChange`].
 #[derive(Default, Deserialize)]
@@ -54,31 +49,50 @@ struct Members {
     quota: Option<IgnoredAny>,
 }
 
-fn table() -> [Route; 5] {
-    [
-        Route::new(Method::GET, "/admin", describe),
-        Route::new(Method::GET, "/admin/devices", list),
-        Route::new(Method::GET, "/admin/devices/{name}", show),
-        Route::new(Method::PUT, "/admin/devices/{name}", add),
-        Route::new(Method::PATCH, "/admin/devices/{name}", change),
-    ]
-}
+pub(super) fn routes() -> Routes {
+    routes! {
+        tag "management";
 
-impl Route {
-    fn new<T: 'static>(
-        method: Method,
-        path: &'static str,
-        handler: impl Handler<T, Arc<Http>>,
-    ) -> Self {
-        let filter = MethodFilter::try_from(method.clone()).expect("a standard method");
-        Self { method, path, handler: on(filter, handler) }
+        /// Returns the account of the gateway, and its endpoint for readers.
+        get "/admin" => describe, &DEVICE_SETTINGS, (
+            security(("operator_token" = [])),
+            responses((status = 200, body = GatewayDescription)),
+        );
+
+        /// Lists the records in `devices`, in the order of their names.
+        get "/admin/devices" => list, &DEVICE_SETTINGS, (
+            security(("operator_token" = [])),
+            params(
+                ("after" = Option<String>, Query, description = "`next` of the previous page"),
+                ("limit" = Option<usize>, Query, minimum = 1, maximum = 10000),
+            ),
+            responses((status = 200, body = Object)),
+        );
+
+        /// Returns the record of a device. docs/reference/management.md has its members.
+        get "/admin/devices/{name}" => show, &DEVICE_SETTINGS, (
+            security(("operator_token" = [])),
+            responses((status = 200, body = Object)),
+        );
+
+        /// Adds a device with the `token` of the request. A repeat has no further effect.
+        put "/admin/devices/{name}" => add, &DEVICE_ADDITION, (
+            security(("operator_token" = [])),
+            request_body = Object,
+            responses((status = 201)),
+        );
+
+        /// Changes a device. The change is on disk, and applies to the next message.
+        patch "/admin/devices/{name}" => change, &DEVICE_CHANGES, (
+            security(("operator_token" = [])),
+            request_body = Object,
+            responses((status = 204)),
+        );
     }
 }
 
-pub(super) fn routes(http: &Arc<Http>) -> Router<Arc<Http>> {
-    let add = |router: Router<_>, route: Route| router.route(route.path, route.handler);
-    let router = table().into_iter().fold(Router::new(), add);
-    router.route_layer(from_fn_with_state(http.clone(), authenticate))
+pub(super) fn router(http: &Arc<Http>) -> Router<Arc<Http>> {
+    weft_routes::router(routes()).route_layer(from_fn_with_state(http.clone(), authenticate))
 }
 
 /// Returns the refusal of a request without the operator token.
@@ -115,7 +129,7 @@ async fn describe(State(http): State<Arc<Http>>) -> Result<Response, Response> {
         account: management.account.first_key(),
         address,
         endpoint: endpoint.map(|endpoint| format!("{}@{}", endpoint.id, endpoint.address)),
-        routes: table().iter().map(|route| format!("{} {}", route.method, route.path)).collect(),
+        routes: routes().iter().map(|route| format!("{} {}", route.method, route.path)).collect(),
     }))
 }
 

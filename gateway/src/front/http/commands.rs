@@ -1,12 +1,4 @@
-//! Commands over HTTP.
-//!
-//! | Request | Credential | Effect |
-//! |---|---|---|
-//! | `GET /commands` | none | returns a challenge |
-//! | `POST /commands` | signature | serves a signed request |
-//! | `GET /commands/{address}` | none | lists the commands for tenants |
-//! | `POST /commands/{device}/{name}` | command token | sends a command; the body is its value |
-//! | `DELETE /dn/{device}/command` | device token | takes the oldest command; 204 if none waits |
+//! Commands over HTTP: senders sign a request or show a token, and devices poll.
 
 use std::{sync::Arc, time::Duration};
 
@@ -17,16 +9,19 @@ use axum::{
     http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header::CACHE_CONTROL},
     middleware::map_response,
     response::{IntoResponse as _, Response},
-    routing::{delete, get, post},
 };
 use serde_json::Value;
 use tokio::time::{Instant, sleep};
 use weft_api::{commands::CommandReport, time_text::parse_span};
 use weft_formats::form;
+use weft_routes::{
+    audiences::{DEVICE_TRAFFIC, GRANTED_COMMANDS, LEDGER_OBJECTS},
+    routes,
+};
 use weft_tls::{Accepted, wait_until_set};
 
 use super::{
-    Http,
+    Http, Routes,
     login::{Authorization, authorization, header_token, split_query},
     problem, problem_json, problem_response, problem_text, read_body,
 };
@@ -42,16 +37,58 @@ const REQUEST_BYTES_MAX: usize = 16 * 1024;
 /// Longest time for which a device waits for a command in one request.
 const WAIT_MAX: Duration = Duration::from_secs(60);
 
-pub(super) fn routes() -> Router<Arc<Http>> {
-    Router::new()
-        .route("/commands", get(challenge).post(signed))
-        .route("/commands/{device}", get(for_tenants))
-        .route("/commands/{device}/{*name}", post(send))
-        .route("/dn/{device}/command", delete(take))
-        .layer(map_response(async |mut response: Response| {
-            response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
-            response
-        }))
+pub(super) fn routes() -> Routes {
+    routes! {
+        tag "commands";
+
+        /// Returns a challenge, which makes one signed request valid.
+        get "/commands" => challenge, &GRANTED_COMMANDS, (
+            responses((status = 200, body = weft_api::commands::Challenge)),
+        );
+
+        /// Serves a signed request, as docs/spec/commands.md describes it.
+        post "/commands" => signed, &GRANTED_COMMANDS, (
+            request_body(content = Vec<u8>, content_type = "application/octet-stream"),
+            responses((
+                status = 200, content_type = "application/json",
+                description = "By the query: a report, the commands, a page of the log, or a token",
+            )),
+        );
+
+        /// Lists the commands that the tenants of a device may send.
+        get "/commands/{address}" => for_tenants, &LEDGER_OBJECTS, (
+            responses((status = 200, body = Vec<String>)),
+        );
+
+        /// Sends a command, and waits for its result.
+        ///
+        /// The body is empty, the value, or JSON with `value`, `id` and `expires`. A command that
+        /// has not arrived gets a problem with the members of its report; 424 if it was allowed.
+        post "/commands/{device}/{*name}" => send, &GRANTED_COMMANDS, (
+            security(("command_token" = [])),
+            params(("Idempotency-Key" = Option<String>, Header, nullable = false,
+                description = "The id of the command. A repeat returns the first result")),
+            request_body(content((Object = "application/json"), (String = "text/plain"))),
+            responses((status = 200, body = CommandReport)),
+        );
+
+        /// Takes the oldest command that waits for the device.
+        delete "/dn/{device}/command" => take, &DEVICE_TRAFFIC, (
+            security(("device_token" = [])),
+            params(("wait" = Option<String>, Query, description = "Up to a minute, such as `30s`")),
+            responses(
+                (status = 200, description = "The payload; `Weft-Command` has the name"),
+                (status = 204, description = "No command waits"),
+            ),
+        );
+    }
+}
+
+pub(super) fn router() -> Router<Arc<Http>> {
+    weft_routes::router(routes()).layer(map_response(async |mut response: Response| {
+        response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
+        response
+    }))
 }
 
 async fn challenge(State(http): State<Arc<Http>>) -> Response {

@@ -1,10 +1,4 @@
-//! Control messages over HTTP.
-//!
-//! | Request | Token | Effect |
-//! |---|---|---|
-//! | `POST /ctl/{device}/{target}` | device | sends an answer or a frame |
-//! | `DELETE /dn/{device}/{kind}` | device | takes the oldest message; 204 if none waits |
-//! | `POST /dn/{device}/{kind}` | operator | sends a request, and returns the answer |
+//! Control messages over HTTP: requests of the operator to a device, and frames between devices.
 
 use std::sync::Arc;
 
@@ -15,15 +9,48 @@ use axum::{
     response::{IntoResponse as _, Response},
 };
 use bytes::Bytes;
+use weft_routes::{
+    audiences::{DEVICE_TRAFFIC, PAIRING},
+    routes,
+};
 
-use super::{Http, admin, device, problem, read_body};
+use super::{Http, Routes, admin, device, problem, read_body};
 use crate::{
     control::ControlKind,
     hosted::plain::Transport,
     upload::{CONTROL_BYTES_MAX, ControlError, Refusal},
 };
 
-pub(super) async fn send(
+pub(super) fn routes() -> Routes {
+    routes! {
+        tag "control";
+
+        /// Sends the answer to a request of the operator, or a frame for a peer.
+        post "/ctl/{device}/{*target}" => send, &DEVICE_TRAFFIC, (
+            security(("device_token" = [])),
+            request_body(content = Vec<u8>, content_type = "application/octet-stream"),
+            responses((status = 204)),
+        );
+
+        /// Sends a request to a device, and waits up to 10 s for its answer.
+        post "/dn/{device}/{kind}" => ask, &PAIRING, (
+            security(("operator_token" = [])),
+            request_body(content = Vec<u8>, content_type = "application/octet-stream"),
+            responses((status = 200, body = Vec<u8>, content_type = "application/octet-stream")),
+        );
+
+        /// Takes the oldest message of this kind that waits for the device.
+        delete "/dn/{device}/{kind}" => take, &PAIRING, (
+            security(("device_token" = [])),
+            responses(
+                (status = 200, body = Vec<u8>, content_type = "application/octet-stream"),
+                (status = 204, description = "No message waits"),
+            ),
+        );
+    }
+}
+
+async fn send(
     State(http): State<Arc<Http>>,
     Path((name, target)): Path<(String, String)>,
     transport: Transport,
@@ -36,7 +63,7 @@ pub(super) async fn send(
     Ok(StatusCode::NO_CONTENT)
 }
 
-pub(super) async fn take(
+async fn take(
     State(http): State<Arc<Http>>,
     Path((name, kind)): Path<(String, String)>,
     transport: Transport,
@@ -50,7 +77,7 @@ pub(super) async fn take(
     })
 }
 
-pub(super) async fn ask(
+async fn ask(
     State(http): State<Arc<Http>>,
     Path((name, kind)): Path<(String, String)>,
     headers: HeaderMap,

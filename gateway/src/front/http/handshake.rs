@@ -13,14 +13,33 @@ use axum::{
     http::{HeaderMap, StatusCode},
     response::Response,
 };
+use weft_routes::{audiences::DEVICE_TRAFFIC, routes};
 
-use super::{Http, problem_text, read_body};
+use super::{Http, Routes, problem_text, read_body};
 use crate::{admission::login::LoginError, upload::CONTROL_BYTES_MAX};
 
 /// Retry delay for clients while the gateway accepts no login.
 const BUSY_PAUSE: Duration = Duration::from_secs(2);
 
-pub(super) async fn hello(
+pub(super) fn routes() -> Routes {
+    routes! {
+        tag "login";
+
+        /// Starts the handshake in which a claimed device proves its key.
+        post "/login" => hello, &DEVICE_TRAFFIC, (
+            request_body(content = Vec<u8>, content_type = "application/octet-stream"),
+            responses((status = 200, body = Vec<u8>, content_type = "application/octet-stream")),
+        );
+
+        /// Ends the handshake, and returns the name and a token of the device, encrypted.
+        post "/login/finish" => finish, &DEVICE_TRAFFIC, (
+            request_body(content = Vec<u8>, content_type = "application/octet-stream"),
+            responses((status = 200, body = Vec<u8>, content_type = "application/octet-stream")),
+        );
+    }
+}
+
+async fn hello(
     State(http): State<Arc<Http>>,
     headers: HeaderMap,
     body: Body,
@@ -29,7 +48,7 @@ pub(super) async fn hello(
     http.logins.handle_hello(hello).await.map_err(|error| problem(&error))
 }
 
-pub(super) async fn finish(
+async fn finish(
     State(http): State<Arc<Http>>,
     headers: HeaderMap,
     body: Body,

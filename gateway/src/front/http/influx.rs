@@ -15,9 +15,9 @@ use axum::{
     Extension, Json, Router,
     body::Body,
     extract::{RawQuery, State},
+    handler::Handler as _,
     http::{HeaderMap, StatusCode},
     response::{IntoResponse as _, Response},
-    routing::{get, post},
 };
 use serde::Serialize;
 use tokio::{
@@ -31,10 +31,14 @@ use weft_formats::{
     line_protocol::{self, LineError, Point, Precision, PrecisionError},
 };
 use weft_registry::DeviceName;
+use weft_routes::{
+    audiences::{DEVICE_TRAFFIC, HEALTH},
+    routes,
+};
 use weft_series::repeats::Version;
 
 use super::{
-    Http,
+    Http, Routes,
     encoding::{mishap_of, read_unpacked},
     health_problem,
     login::{self, Authorization},
@@ -81,6 +85,7 @@ enum Api {
 
 /// Health in the format of InfluxDB.
 #[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct InfluxHealth {
     name: &'static str,
     /// `pass` or `fail`.
@@ -92,17 +97,68 @@ struct InfluxHealth {
     version: &'static str,
 }
 
-pub(super) fn routes() -> Router<Arc<Http>> {
-    Router::new()
-        .route("/write", post(write).layer(Extension(Api::V1)))
-        .route("/api/v2/write", post(write).layer(Extension(Api::V2)))
-        .route("/api/v3/write_lp", post(write).layer(Extension(Api::V3)))
-        .route("/ping", get((StatusCode::NO_CONTENT, [("x-influxdb-version", VERSION)])))
-        .route("/health", get(health))
-        .layer(Extension(Arc::new(RequestSlots::new())))
+pub(super) fn routes() -> Routes {
+    let write_v1 = write.layer(Extension(Api::V1));
+    let write_v2 = write.layer(Extension(Api::V2));
+    let write_v3 = write.layer(Extension(Api::V3));
+    routes! {
+        tag "influxdb";
+
+        /// Stores points in line protocol, as InfluxDB 1 does.
+        ///
+        /// Each point is a reading of `DEVICE/MEASUREMENT`. An invalid point gets 400, and the
+        /// others are stored. The token can also be the password of Basic, or the parameter `p`.
+        post "/write" => write_v1, &DEVICE_TRAFFIC, (
+            security(("device_token" = [])),
+            params(
+                ("precision" = Option<String>, Query, description = "Unit of times; default `ns`"),
+                ("rp" = Option<String>, Query, description = "Retention policy"),
+            ),
+            request_body(content = String, content_type = "text/plain"),
+            responses((status = 204, description = "All points are stored durably")),
+        );
+
+        /// As `/write`, for clients of InfluxDB 2.
+        post "/api/v2/write" => write_v2, &DEVICE_TRAFFIC, (
+            security(("device_token" = [])),
+            params(
+                ("precision" = Option<String>, Query, description = "Unit of times; default `ns`"),
+                ("bucket" = Option<String>, Query, description = "`NAME/POLICY` selects a policy"),
+            ),
+            request_body(content = String, content_type = "text/plain"),
+            responses((status = 204, description = "All points are stored durably")),
+        );
+
+        /// As `/write`, for clients of InfluxDB 3.
+        post "/api/v3/write_lp" => write_v3, &DEVICE_TRAFFIC, (
+            security(("device_token" = [])),
+            params(
+                ("precision" = Option<String>, Query, description = "Default: by the digits"),
+                ("db" = Option<String>, Query, description = "`NAME/POLICY` selects a policy"),
+                ("accept_partial" = Option<bool>, Query, description = "`false`: all or no points"),
+            ),
+            request_body(content = String, content_type = "text/plain"),
+            responses((status = 204, description = "All points are stored durably")),
+        );
+
+        /// Tells a client of InfluxDB that the gateway runs.
+        get "/ping" => ping, &HEALTH, (responses((status = 204)));
+
+        /// Returns the verdict of `/healthz` in the format of InfluxDB.
+        get "/health" => health, &HEALTH, (
+            responses((status = 200, body = InfluxHealth), (status = 503, body = InfluxHealth)),
+        );
+    }
 }
 
-/// Returns the verdict of `/healthz` in the format of InfluxDB.
+pub(super) fn router() -> Router<Arc<Http>> {
+    weft_routes::router(routes()).layer(Extension(Arc::new(RequestSlots::new())))
+}
+
+async fn ping() -> Response {
+    (StatusCode::NO_CONTENT, [("x-influxdb-version", VERSION)]).into_response()
+}
+
 async fn health(State(http): State<Arc<Http>>) -> Response {
     let (code, status, message) = match health_problem(&http) {
         None => (StatusCode::OK, "pass", "ready for writes".to_owned()),

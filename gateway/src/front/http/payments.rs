@@ -25,8 +25,9 @@ use weft_core::{
     codec::{Decode as _, Encode as _},
 };
 use weft_registry::parse_address;
+use weft_routes::{audiences::DEVICE_TRAFFIC, routes};
 
-use super::{Http, device, problem, problem_text};
+use super::{Http, Routes, device, problem, problem_text};
 use crate::hosted::plain::Transport;
 
 const CURSOR: &str = "weft-cursor";
@@ -100,7 +101,32 @@ fn address(text: &str) -> Option<Address> {
     parse_address(text).ok().or_else(from_hex)
 }
 
-pub(super) async fn next(
+pub(super) fn routes() -> Routes {
+    routes! {
+        tag "payments";
+
+        /// Relays the proof of the next transfer to an account. `Range` selects a piece of it.
+        get "/payments/{device}" => next_payment, &DEVICE_TRAFFIC, (
+            security(("device_token" = [])),
+            params(
+                ("account" = String, Query, description = "Address, as text or in hexadecimal"),
+                ("after" = Option<String>, Query, description = "`Weft-Cursor` of the last proof"),
+                ("from_commit" = Option<u64>, Query, description = "The first commit to search"),
+                ("trust" = Option<u32>, Query, description = "The epoch that the device trusts"),
+                ("Weft-Reader-Token" = Option<String>, Header, nullable = false,
+                    description = "Forwarded to a node that requires reader tokens"),
+            ),
+            responses(
+                (status = 200, body = Vec<u8>, content_type = "application/octet-stream"),
+                (status = 204, description = "No further transfer is certified"),
+                (status = 206, body = Vec<u8>, content_type = "application/octet-stream"),
+                (status = 416, description = "The range is outside of the proof"),
+            ),
+        );
+    }
+}
+
+async fn next_payment(
     State(http): State<Arc<Http>>,
     Path(name): Path<String>,
     RawQuery(query): RawQuery,

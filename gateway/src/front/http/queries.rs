@@ -14,13 +14,18 @@ use axum::{
         header::{ACCEPT, AUTHORIZATION, CACHE_CONTROL, CONTENT_TYPE},
     },
     response::{IntoResponse as _, Response},
-    routing::{any, get},
+    routing::any,
 };
 use weft_api::{SeriesParams, StreamFilter};
 use weft_influxql::{Answer, OTHER_LANGUAGE, OTHER_LANGUAGE_PATHS, REQUEST_BYTES_MAX, Request};
+use weft_routes::{
+    Route,
+    audiences::{HEALTH, QUERIES},
+    routes,
+};
 
 use super::{
-    Http,
+    Http, Routes,
     influx::{authenticate, find_writer},
     problem_text, read_body,
 };
@@ -30,17 +35,62 @@ use crate::{
     private::{PrivateSeries, QueryError},
 };
 
-pub(super) fn routes(http: &Http) -> Router<Arc<Http>> {
+pub(super) fn routes() -> Routes {
+    let mut routes: Routes = routes! {
+        tag "queries";
+
+        /// Runs statements of InfluxQL over private streams. Results and errors have the form of
+        /// InfluxDB 1. A device token allows only `SHOW DATABASES` and `CREATE DATABASE`.
+        get "/query" => query, &QUERIES, (
+            security(("query_token" = []), ("device_token" = [])),
+            params(
+                ("q" = String, Query, description = "Statements, separated by semicolons"),
+                ("epoch" = Option<String>, Query, description = "Unit of times; default RFC 3339"),
+                ("params" = Option<String>, Query, description = "JSON object with each `$name`"),
+            ),
+            responses(
+                (status = 200, description = "The results, as JSON or as `Accept` asks"),
+                (status = "4XX", body = Object),
+                (status = "5XX", body = Object),
+            ),
+        );
+
+        /// As `GET /query`, with the parameters in a form.
+        post "/query" => query, &QUERIES, (
+            security(("query_token" = []), ("device_token" = [])),
+            request_body(content = String, content_type = "application/x-www-form-urlencoded"),
+            responses(
+                (status = 200, description = "The results, as JSON or as `Accept` asks"),
+                (status = "4XX", body = Object),
+                (status = "5XX", body = Object),
+            ),
+        );
+
+        /// Summarises the numbers of each selected private series per interval.
+        get "/v1/series" => series_page, &QUERIES, (
+            security(("query_token" = [])),
+            params(SeriesParams),
+            responses((status = 200, body = weft_series::SeriesPage)),
+        );
+    };
+    for path in OTHER_LANGUAGE_PATHS {
+        // A site admits the two methods that clients use, and a separate gateway answers all.
+        let get = Route::new("get", path, other_language, &HEALTH);
+        routes.push(Route { handler: any(other_language), ..get });
+        routes.push(Route::new("post", path, other_language, &HEALTH));
+    }
+    routes
+}
+
+pub(super) fn router(http: &Http) -> Router<Arc<Http>> {
     let chunks = http.management.chunks.clone();
     let devices = http.ingest.devices.clone();
-    let refuse =
-        any(async || problem_text(StatusCode::NOT_FOUND, "not_found", OTHER_LANGUAGE, None));
-    OTHER_LANGUAGE_PATHS
-        .into_iter()
-        .fold(Router::new(), |router, path| router.route(path, refuse.clone()))
-        .route("/query", get(query).post(query))
-        .route("/v1/series", get(series_page))
-        .layer(Extension(Arc::new(PrivateSeries::new(chunks, devices, http.stop.clone()))))
+    let series = PrivateSeries::new(chunks, devices, http.stop.clone());
+    weft_routes::router(routes()).layer(Extension(Arc::new(series)))
+}
+
+async fn other_language() -> Response {
+    problem_text(StatusCode::NOT_FOUND, "not_found", OTHER_LANGUAGE, None)
 }
 
 /// Marks a query that has the token of a device, for the front of a site.

@@ -1,4 +1,4 @@
-//! Readings over HTTP at `/up/{device}/{stream}`: the body of a request, or else its query.
+//! Readings over HTTP, and their receipts. A reading is the body of a request, or else its query.
 //!
 //! GET serves weather stations and Shelly actions. Web pages cannot use GET: see [`login`].
 
@@ -8,30 +8,89 @@ use axum::{
     body::Body,
     extract::{Path, RawQuery, State},
     http::{
-        HeaderMap, StatusCode,
+        HeaderMap, Method, StatusCode,
         header::{CACHE_CONTROL, CONTENT_TYPE, LOCATION},
     },
     response::{IntoResponse as _, Response},
 };
 use weft_core::tx::ContentType;
+use weft_routes::{audiences::DEVICE_TRAFFIC, routes};
 
 use super::{
-    Http,
+    Http, Routes, device,
     encoding::{mishap_of, read_unpacked},
-    invalid_wait, json_answer, login, problem, problem_text,
+    json_answer, login, method_not_allowed, problem, problem_text,
 };
+#[cfg(test)]
+use crate::receipt::ReceiptAnswer;
 use crate::{
     decode::{Declared, FormatError, detect_content_type},
     device::Mishap,
-    final_wait::requested_wait,
+    final_wait::{InvalidWait, UNKNOWN_MESSAGE, requested_wait},
     hosted::plain::Transport,
     ingest::secrets::mask_text,
     receipt::{Receipt, Stage},
-    upload::{Defect, Delivery, Upload, UploadKind, delivery_key},
+    upload::{Defect, Delivery, MessageId, Upload, UploadKind, delivery_key},
 };
 
-/// Stores the body of a POST, PUT or PATCH. Trackers send an empty body, and values in the query.
-pub(super) async fn post(
+pub(super) fn routes() -> Routes {
+    routes! {
+        tag "readings";
+
+        /// Stores a reading durably: the body in any format, or without a body the query.
+        ///
+        /// The stream can have slashes. The token can also be the parameter `token`.
+        post "/up/{device}/{*stream}" => post, &DEVICE_TRAFFIC, (
+            security(("device_token" = [])),
+            params(
+                ("wait_final" = Option<u64>, Query, maximum = 60,
+                    description = "Seconds to wait for the final receipt"),
+                ("Idempotency-Key" = Option<String>, Header, nullable = false,
+                    description = "Requests with one key are stored once"),
+            ),
+            request_body(content((Object = "application/json"), (String = "text/plain"))),
+            responses(
+                (status = 200, description = "The receipt of a repeat, or the device's `reply`"),
+                (status = 201, description = "`Location` has later receipts", body = ReceiptAnswer),
+                (status = 204, description = "The settings of the device ignore this topic"),
+            ),
+        );
+
+        /// Stores a reading, as POST does.
+        put "/up/{device}/{*stream}" => post, &DEVICE_TRAFFIC, (
+            security(("device_token" = [])),
+            request_body(content((Object = "application/json"), (String = "text/plain"))),
+            responses((status = 200), (status = 201, body = ReceiptAnswer), (status = 204)),
+        );
+
+        /// Stores a reading, as POST does.
+        patch "/up/{device}/{*stream}" => post, &DEVICE_TRAFFIC, (
+            security(("device_token" = [])),
+            request_body(content((Object = "application/json"), (String = "text/plain"))),
+            responses((status = 200), (status = 201, body = ReceiptAnswer), (status = 204)),
+        );
+
+        /// Stores the query as a reading, without its credentials. Web pages are refused.
+        get "/up/{device}/{*stream}" => get, &DEVICE_TRAFFIC, (
+            params(("token" = String, Query, description = "The device token")),
+            responses((status = 200, description = "The receipt, or the device's `reply`")),
+        );
+
+        /// Returns the latest receipt of a message.
+        get "/receipts/{device}/{id}" => receipt, &DEVICE_TRAFFIC, (
+            security(("device_token" = [])),
+            params(
+                ("id" = String, Path, pattern = "^[0-9a-f]{16}$"),
+                ("wait_final" = Option<u64>, Query, maximum = 60,
+                    description = "Seconds to wait for the final receipt"),
+            ),
+            responses((status = 200, body = ReceiptAnswer)),
+        );
+    }
+}
+
+/// Trackers send an empty body, and values in the query.
+async fn post(
     State(http): State<Arc<Http>>,
     Path((name, topic)): Path<(String, String)>,
     RawQuery(query): RawQuery,
@@ -82,14 +141,18 @@ pub(super) async fn post(
     store(&http, upload, wait).await
 }
 
-/// Stores the query of a GET request, without its credentials.
-pub(super) async fn get(
+async fn get(
     State(http): State<Arc<Http>>,
     Path((name, topic)): Path<(String, String)>,
     RawQuery(query): RawQuery,
     transport: Transport,
+    method: Method,
     headers: HeaderMap,
 ) -> Result<Response, Response> {
+    // A link checker must not store a reading.
+    if method == Method::HEAD {
+        return Err(method_not_allowed().await);
+    }
     if login::is_from_page(&headers) {
         let detail = "web pages cannot send readings with GET; use POST";
         return Err(problem_text(StatusCode::FORBIDDEN, "not_allowed", detail, None));
@@ -144,4 +207,26 @@ async fn store(
         }
     };
     Ok((location, response).into_response())
+}
+
+async fn receipt(
+    State(http): State<Arc<Http>>,
+    Path((name, id)): Path<(String, String)>,
+    RawQuery(query): RawQuery,
+    transport: Transport,
+    headers: HeaderMap,
+) -> Result<Response, Response> {
+    let device = device(&http, &name, &headers, transport).map_err(|refusal| problem(&refusal))?;
+    let wait = requested_wait(query.unwrap_or_default().split('&')).map_err(invalid_wait)?;
+    let unknown = || problem_text(StatusCode::NOT_FOUND, "not_found", UNKNOWN_MESSAGE, None);
+    let id = MessageId::parse(&id).ok_or_else(unknown)?;
+    let found = match wait {
+        Some(wait) => http.receipts.fetch(&device, id, wait).await,
+        None => http.receipts.stored(&device, id),
+    };
+    found.map_err(|refusal| problem(&refusal))?.map(json_answer).ok_or_else(unknown)
+}
+
+fn invalid_wait(error: InvalidWait) -> Response {
+    problem_text(StatusCode::BAD_REQUEST, "format", &error.to_string(), None)
 }

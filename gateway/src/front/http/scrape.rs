@@ -13,13 +13,25 @@ use axum::{
 use tokio::task::spawn_blocking;
 use weft_core::time::Time;
 use weft_registry::DeviceName;
+use weft_routes::{audiences::METRICS, routes};
 
-use super::{Http, problem};
+use super::{Http, Routes, problem};
 use crate::{hosted::AnonymousRequest, queue::StoreError, upload::Refusal};
 
 const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
-pub(super) async fn metrics(
+pub(super) fn routes() -> Routes {
+    routes! {
+        tag "status";
+
+        /// Returns the metrics in OpenMetrics format.
+        get "/metrics" => metrics, &METRICS, (
+            responses((status = 200, body = String, content_type = "application/openmetrics-text")),
+        );
+    }
+}
+
+async fn metrics(
     State(http): State<Arc<Http>>,
     anonymous: Option<Extension<AnonymousRequest>>,
 ) -> Response {

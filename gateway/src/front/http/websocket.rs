@@ -13,16 +13,31 @@ use axum::{
 use futures_util::{SinkExt as _, StreamExt as _, future::ready};
 use tokio_util::io::{CopyToBytes, SinkWriter, StreamReader};
 use weft_durable::OpenFiles;
+use weft_routes::{audiences::MQTT, routes};
 use weft_tls::{Accepted, Client, admit_device};
 
-use super::{Http, no_connection};
+use super::{Http, Routes, no_connection};
 use crate::hosted::plain::Transport;
 
 /// Maximum length of a WebSocket message, in bytes. A longer one ends the connection, and the owner
 /// learns of it. It is far above the limit of a reading, so that a long reading blocks no others.
 const MESSAGE_BYTES_MAX: usize = 4 << 20;
 
-pub(super) async fn upgrade(
+pub(super) fn routes() -> Routes {
+    routes! {
+        tag "readings";
+
+        /// Opens a WebSocket for MQTT 3.1.1 or 5. The credentials are those of its CONNECT.
+        get "/mqtt" => upgrade, &MQTT, (
+            responses(
+                (status = 101),
+                (status = "4XX", description = "No handshake of WebSocket", body = String),
+            ),
+        );
+    }
+}
+
+async fn upgrade(
     State(http): State<Arc<Http>>,
     Extension(mut accepted): Extension<Accepted>,
     upgrade: WebSocketUpgrade,
