@@ -1,10 +1,11 @@
 #!/bin/sh
-# Sends valid and invalid requests to a node of its own, and compares the answers with the OpenAPI
-# document of that node. First installs Schemathesis.
+# Sends valid and invalid requests to a node, a gateway and a site of its own, and compares the
+# answers with the OpenAPI document of each. First installs Schemathesis.
 #
-#     sh testing/openapi/run.sh              builds and uses target/release/weft
-#     WEFT=FILE sh testing/openapi/run.sh    with another build
-#     sh testing/openapi/run.sh --seed=2     with options of `schemathesis run`
+#     sh testing/openapi/run.sh                 builds and uses target/release/weft
+#     sh testing/openapi/run.sh gateway         one part: node, gateway or site
+#     WEFT=FILE sh testing/openapi/run.sh       with another build
+#     sh testing/openapi/run.sh site --seed=2   with options of `schemathesis run`
 #
 # Only in ./check --release, because it takes minutes.
 set -eu

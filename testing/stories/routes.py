@@ -24,7 +24,7 @@ DEVICE_ROUTES = (
     "POST /epcis/{name}/capture",
 )
 WRITE_ROUTES = ("POST /write", "POST /api/v2/write", "POST /api/v3/write_lp")
-# The reference describes these routes, but no OpenAPI document has them.
+# The reference describes these routes, but a site serves no OpenAPI document of them.
 GATEWAY_ROUTES = (
     *DEVICE_ROUTES,
     *WRITE_ROUTES,

@@ -208,7 +208,7 @@ pub(crate) const STEPS: &[Step] = &[
     release("seeds", "the campaigns, and all tests with new seeds", &[nextest::seeds_step])
         .after(&["test-build", "programs", "c-library"]),
     release("fuzz", "no parser fails on random input; V8 and wasmi agree", &[suites::fuzz]),
-    release("openapi", "a node answers as its OpenAPI document says", &[suites::openapi]),
+    release("openapi", "servers answer as their OpenAPI documents say", &[suites::openapi]),
     release("delivery", "clients lose no reading or event in a crash", &[suites::delivery]),
     release("libraries", "Python and TypeScript programs outlast kills", &[suites::libraries]),
     release("devices", "the tiny client runs in QEMU; devices find peers", &[suites::devices]),

@@ -54,7 +54,7 @@ pub(crate) fn libraries(shell: &Shell) -> Result<Passed> {
 }
 
 pub(crate) fn openapi(shell: &Shell) -> Result<Passed> {
-    run(shell, &["openapi/run.sh"])
+    run(shell, &["openapi/run.sh node", "openapi/run.sh gateway", "openapi/run.sh site"])
 }
 
 pub(crate) fn operators(shell: &Shell) -> Result<Passed> {
