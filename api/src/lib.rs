@@ -94,11 +94,11 @@ pub use counts::StreamCount;
 pub use currency::{Currency, ShopFacts};
 #[doc(hidden)]
 pub use delivery::Finding;
-#[doc(hidden)]
-pub use error::{AbsentSite, SiteFinder};
 pub use epcis_answers::{
     CaptureJob, CapturePreview, EpcisCompany, EpcisSource, EventPreview, EventState, SourceState,
 };
+#[doc(hidden)]
+pub use error::{AbsentSite, SiteFinder};
 pub use error::{ClientError, Problem, ProblemReason};
 #[doc(hidden)]
 pub use events::LedgerCursor;

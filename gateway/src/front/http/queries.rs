@@ -74,10 +74,9 @@ pub(super) fn routes() -> Routes {
         );
     };
     for path in OTHER_LANGUAGE_PATHS {
-        // A site admits the two methods that clients use, and a separate gateway answers all.
-        let get = Route::new("get", path, other_language, &HEALTH);
-        routes.push(Route { handler: any(other_language), ..get });
-        routes.push(Route::new("post", path, other_language, &HEALTH));
+        // Each method gets the hint.
+        let route = Route::new("post", path, other_language, &HEALTH);
+        routes.push(Route { handler: any(other_language), ..route });
     }
     routes
 }
