@@ -54,7 +54,7 @@ use weft_sealed::{
 use weft_trade::{
     buy::{BuyerChannel, BuyerSession, BuyerSessionEvent},
     ledger::Ledger,
-    sell::{SellerService, SellerServiceSettings, ServiceOptions},
+    sell::{SellerService, ServiceSettings},
 };
 
 const NETWORK: NetworkId = NetworkId(*b"bnch");
@@ -258,17 +258,11 @@ async fn trade(ticks: u32) -> TradeResult {
     let bodies = Mutex::default();
     let ledger: Arc<dyn Ledger> =
         Arc::new(AcceptingLedger { listing: listing.clone(), channel: channel.clone(), bodies });
-    let settings = SellerServiceSettings::new(listing.clone(), ChunkLimits::default());
+    let settings = ServiceSettings::new(listing.clone(), ChunkLimits::default());
     let book = SellerRecords::new(at_seller.clone());
     let secret = StreamSecret::new([3; 32]);
-    let seller = SellerService::open(
-        settings,
-        ServiceOptions::default(),
-        secret,
-        book,
-        ledger.clone(),
-        Arc::new(HostVerifier),
-    );
+    let seller =
+        SellerService::open(settings, secret, book, ledger.clone(), Arc::new(HostVerifier));
     let seller = seller.await.expect("a seller");
     let mut events = seller.events();
     for _ in 0..ticks {

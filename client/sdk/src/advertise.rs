@@ -129,6 +129,11 @@ impl Advertiser {
         Self { is_real: self.is_real || host.is_some(), host, notes: self.notes }
     }
 
+    /// The advertised host, as a URL has it.
+    pub(crate) fn host(&self) -> Option<&str> {
+        self.host.as_ref().map(|host| host.0.as_str())
+    }
+
     /// Whether partners can be on other machines.
     pub const fn is_real(&self) -> bool {
         self.is_real

@@ -104,8 +104,6 @@ pub mod ids;
 #[doc(hidden)]
 pub mod key_source;
 #[doc(hidden)]
-pub mod market;
-#[doc(hidden)]
 pub mod network;
 #[doc(hidden)]
 pub mod private;
@@ -143,7 +141,7 @@ pub use weft_site_api::credentials::DeviceToken;
 pub use weft_text::{ChangeResult, Error, ErrorKind, Note, Notes, measurement::Measurement};
 pub use weft_trade::{
     buy::{Budget, PeriodPrice, SubscribeOptions, Subscription},
-    sell::ClaimResult,
+    sell::{ClaimResult, Sale, SaleEvent, SaleSummary, SellOptions, Seller},
 };
 
 pub use self::{
@@ -166,11 +164,6 @@ pub use self::{
     counts::{CountOptions, Period, RangeCheck, RangeReading, VerifiedRange, verify_range},
     devices::manage::{ListedDevice, NamedDevice, NewDevice},
     grants::{GivenGrant, SharedStreams},
-    market::{
-        sale::{Sale, SaleEvent, SaleSummary},
-        sell_options::SellOptions,
-        seller::Seller,
-    },
     query::{ALL_ISSUERS, ReadOptions},
     session::{
         Applied,

@@ -27,7 +27,7 @@ use weft_text::{
 
 use crate::{
     ledger::{INVALID_CALL, LOCAL_FAILURE},
-    sell::{SaleDetails, SellerServiceError},
+    sell::UNKNOWN_SALES,
 };
 
 /// Code of the failure to open records that another sale or purchase uses.
@@ -48,9 +48,6 @@ pub enum MarketError {
     /// The store in the directory cannot be used.
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// The seller stopped.
-    #[error(transparent)]
-    Seller(#[from] SellerServiceError),
     /// The purchase ended early.
     #[error(transparent)]
     Ended(EndReason),
@@ -150,11 +147,7 @@ impl From<MarketError> for Error {
         let cause = error.to_string();
         match error {
             MarketError::Ledger(error) | MarketError::Open(error) => from_ledger(&error),
-            MarketError::Seller(SellerServiceError::Key(error)) => error.into(),
-            MarketError::Store(error) | MarketError::Seller(SellerServiceError::Store(error)) => {
-                from_store(&error)
-            }
-            MarketError::Seller(_) => Self::failed(cause),
+            MarketError::Store(error) => from_store(&error),
             MarketError::Ended(reason) | MarketError::Refused(reason) => from_end(&reason),
             MarketError::Unanswered(_) => Self::new(ErrorKind::Unreachable, cause)
                 .next("the seller may be offline: retry later, or choose another offer"),
@@ -187,7 +180,7 @@ fn from_ledger(error: &LedgerError) -> Error {
     };
     match code.as_str() {
         INVALID_CALL => return Error::usage(error).with_code(code),
-        SaleDetails::UNKNOWN_SALES => {
+        UNKNOWN_SALES => {
             return Error::usage(error).with_code(code).next(format!(
                 "use the newest directory or an archive node; or pass {SOLD_UNTIL:#} once, with \
                  the time at which the last seller stopped, and only later readings are sold"

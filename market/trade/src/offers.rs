@@ -35,7 +35,7 @@ pub async fn of_stream(
 }
 
 /// Names each offer of `before` that the start of a sale has ended.
-pub async fn report_ended(node: &NodeClient, before: Vec<DetailedOffer>, notes: Notes) {
+pub(crate) async fn report_ended(node: &NodeClient, before: Vec<DetailedOffer>, notes: Notes) {
     for earlier in before {
         let id = earlier.listed.id;
         if node.offer(id).await.is_err_and(|error| error.has_code(codes::NOT_FOUND)) {

@@ -10,7 +10,7 @@ use weft_api::{Attach, NodeClient, Poster};
 use weft_core::{
     digest::BodyId,
     keys::{HostKey, Scheme},
-    market::{batch::Reading, terms::Sample},
+    market::batch::Reading,
     time::Time,
     tx::ContentType,
 };
@@ -20,7 +20,7 @@ use weft_readings::SellerEndpoint;
 use weft_sealed::ledger_error::LedgerError;
 use weft_trade::{
     ledger::{HttpLedger, Ledger as _},
-    sell::{SaleDetails, SaleSettings, SaleStore, SellerServiceEvent, SellerSite, StreamSale},
+    sell::{Sale, SaleEvent, SellOptions, SellerSockets},
 };
 
 use crate::support::{World, account::Account, http::Api};
@@ -48,36 +48,35 @@ async fn ledger(node: &Node, number: u8) -> HttpLedger {
 }
 
 /// Starts a seller at `node` with `readings`, each in a batch of its own.
-async fn shop(world: &World, node: &Node, readings: u8) -> (StreamSale, Vec<BodyId>) {
+async fn shop(world: &World, node: &Node, readings: u8) -> (Sale, Vec<BodyId>) {
     // The ledger time follows the clocks from the second commit on.
     let first = Account::new(&world.genesis, FIRST);
     Api::of(node).settle(&first.reading("s", "1")).await.expect(201);
     let counter = SellerEndpoint::open(ANY, Vec::new(), [7; 32]).await.unwrap();
-    let sale = SaleSettings {
-        sample: Sample { readings: 5, delay_s: 0 },
-        ..SaleSettings::per_reading("hall/temp", 3)
-    };
+    let mut options = SellOptions::new(3);
+    options.sample = Some(5);
+    options.sample_delay_s = 0;
+    options.describe = false;
     let ledger = Arc::new(ledger(node, SELLER).await);
-    let site = Arc::new(SellerSite::for_one(counter, ledger));
+    let sockets = Arc::new(SellerSockets::for_one(counter, ledger));
     let dir = world.data_dir("shop");
-    let store = SaleStore::Directory(&dir);
-    let selling = StreamSale::open(site, sale, SaleDetails::default(), store).await.unwrap();
+    let selling = Sale::in_store(sockets, "hall/temp", &options, &dir).await.unwrap();
     let mut events = selling.events();
     publish(&selling, 0..readings).await;
     let mut batches = Vec::new();
     while batches.len() < usize::from(readings) {
-        if let SellerServiceEvent::Published { batch, .. } = events.recv().await.unwrap() {
+        if let Ok(SaleEvent::Published { batch, .. }) = events.recv().await.unwrap() {
             batches.push(batch);
         }
     }
     (selling, batches)
 }
 
-async fn publish(selling: &StreamSale, numbers: std::ops::Range<u8>) {
+async fn publish(selling: &Sale, numbers: std::ops::Range<u8>) {
     for number in numbers {
         let (time, bytes) = (Time::from_millis(number.into()), vec![b'0' + number]);
         let reading = Reading { time, content_type: ContentType::TEXT, bytes };
-        selling.publish(reading).await.unwrap();
+        selling.publish_reading(reading).await.unwrap();
     }
 }
 

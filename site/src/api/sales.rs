@@ -18,6 +18,7 @@ use weft_site_api::{
     sales::{ConfirmedSales, EndedSales, ListedSale, SaleTerms},
 };
 use weft_text::{ids::short, parse::wildcard_filter};
+use weft_trade::sell::noted_payments;
 
 use super::{Answer, JsonBody, Routes, readings::prove_waiting, shares::find_device};
 use crate::{
@@ -88,7 +89,7 @@ async fn store(
     site.settings().map_err(|_| {
         Error::usage("`weft dev` stores no sales").next("omit --site, or use `weft up`")
     })?;
-    terms.apply(SellOptions::new(1))?;
+    SellOptions::new(1).with_valid_terms(&terms)?;
     let streams = site.parts()?.live.streams("").await.map_err(Error::failed)?;
     check_streams(&site, &terms, &streams)?;
     require_ledger(&site).await?;
@@ -168,7 +169,7 @@ async fn end(
 }
 
 async fn payments(State(site): State<Arc<Site>>) -> Answer<BTreeMap<String, u32>> {
-    Ok(Json(site.client.internal().paid_units(&site.plan.folder.market())))
+    Ok(Json(noted_payments(&[site.plan.folder.market()])))
 }
 
 /// The terms of the offers that a new sale takes over from a seller in a terminal. If its streams

@@ -1,7 +1,7 @@
 //! Sales of a site: the owner's stored terms, and the progress of the seller that follows them.
 //!
 //! ```text
-//! api -> sales.toml -> seller -> one task per stream -> `weft_sdk::Seller`
+//! api -> sales.toml -> seller -> one task per stream -> `weft_trade::sell::Seller`
 //!  ^------------------ progress <------/
 //! ```
 //!
@@ -16,9 +16,10 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use tokio::sync::{Notify, watch};
 use weft_api::machine_time;
-use weft_sdk::{Error, market::pattern_sale::STREAMS_MAX};
+use weft_sdk::Error;
 use weft_site_api::sales::{ListedSale, SoldStream};
 use weft_text::format::date;
+use weft_trade::sell::STREAMS_MAX;
 
 pub(crate) use self::{
     seller::{buyers_url, run},

@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use weft_api::machine_time;
 use weft_core::tx::StreamName;
-use weft_sdk::{Notes, market};
+use weft_sdk::Notes;
+use weft_trade::sell;
 
 use super::{Sales, stored::Lapse};
 
@@ -33,7 +34,7 @@ pub(super) fn about<F: Future>(
 }
 
 /// Stores a lapse, because the seller reports it only once.
-pub(super) fn keep_lapse(sales: &Sales, stream: &StreamName, lapse: market::Lapse) {
+pub(super) fn keep_lapse(sales: &Sales, stream: &StreamName, lapse: sell::Lapse) {
     let text = format!("{stream}: {lapse}; keep outages below a day");
     tracing::warn!(warning = text, "warning of the seller");
     // The log has the warning, and the status shows a full disk.

@@ -9,7 +9,7 @@ use tokio::{
     time::sleep,
 };
 use weft_core::{market::terms::REACH_MAX, time::Time};
-use weft_sdk::{Error, ErrorKind, SellOptions, Seller, market::pattern_sale::PatternSource};
+use weft_sdk::{Error, ErrorKind, SellOptions, Seller, internal::selling::OwnStreams};
 use weft_text::format::url_host;
 use weft_tls::ServedCertificate;
 
@@ -138,12 +138,11 @@ async fn serve(site: &Site) -> Result<(), Error> {
     let keeper = sales.clone();
     seller.report_lapses(move |stream, lapse| notes::keep_lapse(&keeper, stream, lapse));
     sales.progress.send_modify(|progress| progress.failure = None);
-    let all = "#".parse().expect("a valid pattern");
     let tasks = StreamTasks {
         site,
         seller: &seller,
         options: &options,
-        source: PatternSource::new(all, &client, &site.plan.registry, &options, NOTES),
+        streams: OwnStreams::new(&client, &site.plan.registry, None),
         changes: Semaphore::new(CHANGES_MAX),
         is_closing: watch::Sender::default(),
     };

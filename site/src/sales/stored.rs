@@ -6,9 +6,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
-use weft_sdk::{Error, SellOptions, market::pattern_sale::STREAMS_MAX};
+use weft_sdk::{Error, SellOptions};
 use weft_site_api::sales::{EndedSales, SaleTerms, device_of, includes, matches};
 use weft_text::parse::wildcard_filter;
+use weft_trade::sell::STREAMS_MAX;
 
 use crate::{rights::reaches, state_file::State};
 
@@ -105,7 +106,7 @@ impl StoredSales {
             return Err(Error::usage(format!("the new sale of {:?} has no price", terms.stream))
                 .next("name one, as with --price AMOUNT"));
         };
-        terms.apply(SellOptions::new(price))?;
+        SellOptions::new(price).with_valid_terms(&terms)?;
         let replaced = self.sales.remove(&terms.stream);
         let mut withheld = replaced.map(|sale| sale.withheld).unwrap_or_default();
         // A sale that names its device means the present one.

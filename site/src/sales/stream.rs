@@ -10,11 +10,8 @@ use tokio::{
 };
 use weft_core::{outcome::Outcome, time::Backoff, tx::StreamName};
 use weft_gateway::hosted::next_tick;
-use weft_sdk::{
-    Error, ErrorKind, Sale, SellOptions, Seller,
-    market::{OFFER_EXPIRED, pattern_sale::PatternSource},
-};
-use weft_trade::sell::SaleDetails;
+use weft_sdk::{Error, ErrorKind, Sale, SellOptions, Seller, internal::selling::OwnStreams};
+use weft_trade::sell::{EndedOffer, OFFER_ENDED, OFFER_EXPIRED};
 
 use super::{StreamProgress, await_set, notes::NOTES, stored::StoredSale};
 use crate::{
@@ -44,7 +41,7 @@ pub(super) struct StreamTasks<'a> {
     pub(super) site: &'a Site,
     pub(super) seller: &'a Seller,
     pub(super) options: &'a SellOptions,
-    pub(super) source: PatternSource<'a>,
+    pub(super) streams: OwnStreams<'a>,
     /// Limits the starts and ends in flight.
     pub(super) changes: Semaphore,
     pub(super) is_closing: watch::Sender<bool>,
@@ -168,7 +165,7 @@ impl StreamTasks<'_> {
         let sale = match Box::pin(self.start(stream, stored, &stated, seen, permit)).await {
             Ok(Some(sale)) => sale,
             Ok(None) => return Ok(None),
-            Err(error) if error.code() == Some(SaleDetails::ENDED) => {
+            Err(error) if error.code() == Some(OFFER_ENDED) => {
                 NOTES.note(&format!("note: {stream} is not for sale: {}", error.cause()));
                 return self.keep_ended(stream).map(|()| None);
             }
@@ -194,7 +191,7 @@ impl StreamTasks<'_> {
                 Err(error) => Err(error),
             },
         };
-        let stopped = Box::pin(sale.stop()).await;
+        let stopped = sale.stop().await;
         sales.report(stream, |progress| *progress = StreamProgress::default());
         served.and(stopped.map(|_| next_permit))
     }
@@ -216,17 +213,17 @@ impl StreamTasks<'_> {
                 permit = self.changes.acquire() => permit.ok(),
             },
         };
-        let mut options = stored.terms.apply(self.options.clone())?;
+        let mut options = self.options.clone().with_valid_terms(&stored.terms)?;
         options.streams = self.site.sales.get().offered.len();
         if options.describe && !stated.is_empty() {
             offer::look(self.site, stream, seen).await?;
             offer::describe(&mut options, stated.to_vec(), seen);
         }
-        let sale = self.source.sell(stream, &self.seller.with_terms(options)).await?;
-        sale.map(Some).ok_or_else(|| {
+        let access = self.streams.find(stream).await?.ok_or_else(|| {
             Error::new(ErrorKind::NotFound, "its device is retired, or no longer yours")
                 .next("end the sale with `weft market end STREAM`")
-        })
+        })?;
+        self.seller.sell_private(access, &options, EndedOffer::Keep).await.map(Some)
     }
 
     /// Lets the stream wait for the proof interval exactly while it has no buyer.
@@ -234,10 +231,10 @@ impl StreamTasks<'_> {
         let stream = &sale.listing().offer.stream;
         let queue = &self.site.parts()?.queue;
         loop {
-            let buyers = sale.buyers().await?;
+            let buyers = count_buyers(sale).await?;
             self.site.sales.report(stream.as_str(), |progress| progress.buyers = buyers);
             let _idle = (buyers == 0).then(|| queue.idle_follower(stream));
-            while sale.buyers().await? == buyers {
+            while count_buyers(sale).await? == buyers {
                 sleep(BUYERS_POLL).await;
             }
         }
@@ -255,7 +252,7 @@ impl StreamTasks<'_> {
     async fn end(&self, stream: &str) -> Result<(), Error> {
         let _permit = self.changes.acquire().await;
         self.site.require_progress()?;
-        Box::pin(self.seller.end_offers(&StreamName::parse(stream).map_err(Error::usage)?)).await?;
+        self.seller.end_offers(&StreamName::parse(stream).map_err(Error::usage)?).await?;
         self.site.sales.update(|stored| {
             if stored.sale_of(stream).is_none() {
                 stored.offered.remove(stream);
@@ -263,4 +260,9 @@ impl StreamTasks<'_> {
             Ok(())
         })
     }
+}
+
+/// The number of buyers that are connected.
+async fn count_buyers(sale: &Sale) -> Result<usize, Error> {
+    Ok(sale.revenue().await?.iter().filter(|channel| channel.is_connected).count())
 }

@@ -1,6 +1,6 @@
 // Folders of an account: where its purchases are, whatever the current folder is.
 //
-// client/sdk/src/market/folders.rs has the layout and the rules.
+// market/trade/src/folders.rs has the layout and the rules.
 
 import { existsSync } from "node:fs";
 import { appendFile, mkdir, readFile, realpath } from "node:fs/promises";

@@ -84,7 +84,7 @@ export async function listStores(directory: string, address: string): Promise<St
   return all;
 }
 
-/** client/sdk/src/market/bought_file.rs has the format of the files that this looks for. */
+/** market/trade/src/buy/bought_file.rs has the format of the files that this looks for. */
 export async function hasOtherRecords(
   directory: string, stream: string, source: string,
 ): Promise<boolean> {

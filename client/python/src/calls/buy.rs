@@ -6,12 +6,13 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use weft_sdk::{
     Bill, BillOptions, BoughtReading, BuyOptions, Client, Decoded, DetailedOffer, Error,
-    OfferSearch, SubscribeOptions, market::sell_options::parse_unit,
+    OfferSearch, SubscribeOptions,
 };
 use weft_text::{
     argument::parse_required,
     parse::{parse_amount, parse_level},
 };
+use weft_trade::sell::parse_unit;
 
 use super::caller::{Caller, parse_some};
 

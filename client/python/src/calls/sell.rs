@@ -107,7 +107,7 @@ impl Args {
             keep_mib: self.keep,
             ..SaleTerms::default()
         };
-        let mut options = terms.fill(SellOptions::new(self.price))?;
+        let mut options = SellOptions::new(self.price).with_terms(&terms)?;
         if self.tls_cert.is_some() != self.tls_key.is_some() {
             return Err(Error::usage("tls_cert and tls_key belong together").next("pass both"));
         }

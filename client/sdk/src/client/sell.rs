@@ -1,8 +1,9 @@
 //! Sales of a client: sells a stream, ends offers, and claims payments.
 
-use std::path::Path;
+use std::{net::TcpListener, path::Path};
 
 use weft_api::ListedOffer;
+use weft_core::tx::StreamName;
 use weft_trade::{
     MarketAccount, MarketContext,
     folders::{MarketFolders, is_named},
@@ -11,8 +12,12 @@ use weft_trade::{
 
 use super::Client;
 use crate::{
-    Error, Notes, Sale, SellOptions, Seller, account::open_unlocked, session::shared_key::SharedKey,
+    Error, Notes, Sale, SellOptions, Seller, account::open_unlocked, advertise::Advertiser,
+    session::shared_key::SharedKey,
 };
+
+/// Ports that a seller tries for `--listen HOST:0`.
+const PORT_TRIES_MAX: usize = 8;
 
 impl Client {
     /// Offers a stream, which locks a bond until the offer ends, and serves its buyers.
@@ -29,9 +34,10 @@ impl Client {
         let host = self.settings.advertise.as_deref();
         // A site states its addresses itself.
         let notes = if options.is_site { Notes::NONE } else { self.notes };
-        let advertiser = Seller::advertiser(&market, host, notes).await?;
+        let advertiser = Advertiser::new(host, &self.node, self.node.kind().await?, notes)?;
         let _turn = self.posts.lock().await;
-        Seller::open(None, options, &market, advertiser, self.notes).await
+        options.check()?;
+        self.open_seller(None, options, market, &advertiser).await
     }
 
     /// Ends an own offer by its id, or all own offers of a stream by its name. Their bonds return.
@@ -49,15 +55,11 @@ impl Client {
         Ok(claimed)
     }
 
-    /// The context with exactly this directory.
-    pub(crate) fn market(&self, directory: &Path) -> MarketContext {
-        MarketContext::new(self.node.clone(), MarketFolders::only(directory))
-    }
-
     /// The context with the folders of the account, unless the user has `named` one.
-    pub(crate) async fn market_of_account(&self, named: &Path) -> Result<MarketContext, Error> {
+    #[doc(hidden)]
+    pub async fn market_of_account(&self, named: &Path) -> Result<MarketContext, Error> {
         if is_named(named) {
-            return Ok(self.market(named));
+            return Ok(MarketContext::new(self.node.clone(), MarketFolders::only(named)));
         }
         let network = self.node.constants().await?;
         let address = open_unlocked(self.key(), self.notes)?.0.text(network.kind);
@@ -69,5 +71,29 @@ impl Client {
     #[doc(hidden)]
     pub async fn market_account(&self) -> Result<MarketAccount, Error> {
         Ok(SharedKey::open(self.key(), &self.node, self.notes).await?.1)
+    }
+
+    /// Opens key and port, for the stream `only`, or else for many streams.
+    pub(super) async fn open_seller(
+        &self,
+        only: Option<&StreamName>,
+        options: &SellOptions,
+        market: MarketContext,
+        advertiser: &Advertiser,
+    ) -> Result<Seller, Error> {
+        let account = self.market_account().await?;
+        let seed = market.endpoint_seed()?;
+        let mut endpoint = advertiser.open_seller(options.listen, &options.advertise, seed).await?;
+        // The system can choose a UDP port whose number is taken for TCP.
+        let is_chosen = options.http && options.listen.is_some_and(|listen| listen.port() == 0);
+        for _ in 1..PORT_TRIES_MAX {
+            let taken = endpoint.door.take_if(|door| {
+                is_chosen && door.local_addr().is_ok_and(|at| TcpListener::bind(at).is_err())
+            });
+            let Some(door) = taken else { break };
+            door.close().await;
+            endpoint = advertiser.open_seller(options.listen, &options.advertise, seed).await?;
+        }
+        Seller::open(only, options, market, account, endpoint, advertiser.host(), self.notes).await
     }
 }

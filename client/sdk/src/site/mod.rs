@@ -7,6 +7,5 @@ pub mod account_token;
 pub mod finder;
 pub(crate) mod key;
 pub mod reader;
-mod sales;
 
 pub use self::key::{NODE_KEY, OWNER_KEY};

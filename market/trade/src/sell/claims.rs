@@ -10,7 +10,7 @@ use weft_core::{
 };
 use weft_market::store::{MarketStore, SellerRecords};
 
-use super::SellerServiceError;
+use super::service::stopped;
 use crate::{
     MarketError,
     ledger::{HttpLedger, Ledger},
@@ -65,5 +65,5 @@ async fn unclaimed(dir: &Path, only: Option<BodyId>) -> Result<Vec<ChannelClaim>
         let records = SellerRecords::new(Arc::new(MarketStore::open(&dir)?));
         records.claims(only.as_ref())
     };
-    Ok(spawn_blocking(read).await.map_err(|_| SellerServiceError::Closed)??)
+    Ok(spawn_blocking(read).await.map_err(|_| stopped())??)
 }

@@ -12,10 +12,16 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use weft_core::time::Time;
-use weft_text::files::replace_private_file;
+use weft_core::{time::Time, tx::StreamName};
+use weft_text::{
+    Error,
+    files::{beside, replace_private_file},
+};
 
-use crate::Error;
+use crate::{
+    MarketContext,
+    context::{ENDPOINT_FILE, file_prefix},
+};
 
 /// The marks of one stream.
 pub(super) struct DirectoryMark {
@@ -25,12 +31,21 @@ pub(super) struct DirectoryMark {
 }
 
 impl DirectoryMark {
-    /// `anchor` is a file of the directory that never changes.
-    pub(super) fn new(
-        anchor: &Path,
-        in_directory: PathBuf,
-        beside_key: PathBuf,
+    /// The marks of `stream` in the network `genesis`. The files of the key begin with `key_stem`.
+    pub(super) fn of(
+        market: &MarketContext,
+        stream: &StreamName,
+        genesis: &str,
+        key_stem: &Path,
     ) -> Result<Self, Error> {
+        let name = format!("{}-{}", file_prefix(genesis), file_prefix(&stream.id().to_string()));
+        let in_directory = beside(&market.seller_dir(stream), ".seen");
+        let beside_key = beside(key_stem, ".sold").join(name);
+        Self::new(&market.dir.join(ENDPOINT_FILE), in_directory, beside_key)
+    }
+
+    /// `anchor` is a file of the directory that never changes.
+    fn new(anchor: &Path, in_directory: PathBuf, beside_key: PathBuf) -> Result<Self, Error> {
         let identity = identify(anchor).map_err(|it| Error::failed(it).during(anchor.display()))?;
         Ok(Self { identity, in_directory, beside_key })
     }

@@ -7,15 +7,15 @@ use std::path::{Path, PathBuf};
 
 use weft_api::DetailedOffer;
 use weft_site_api::sales::SaleTerms;
-use weft_text::files::replace_private_file;
+use weft_text::{Error, files::replace_private_file};
 
-use super::context::file_id;
-use crate::Error;
+use crate::context::file_id;
 
 /// The file with the terms of one stream or pattern.
 pub struct TermsFile(PathBuf);
 
 impl TermsFile {
+    /// The file for `stream` in the market directory `directory`.
     pub fn of(directory: &Path, stream: &str) -> Self {
         Self(directory.join(format!("terms-{}.json", file_id(&[stream.as_bytes()]))))
     }
@@ -30,6 +30,7 @@ impl TermsFile {
         Ok(named.continuing(earlier.unwrap_or_default()))
     }
 
+    /// Keeps `terms` for the next sale.
     pub fn store(&self, terms: SaleTerms) -> Result<(), Error> {
         let terms = terms.lasting();
         if self.load()?.as_ref() == Some(&terms) {

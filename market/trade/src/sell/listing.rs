@@ -14,11 +14,12 @@ use weft_core::{
     epoch::PROTOCOL_BUNDLES,
     market::{
         objects::Listing,
-        terms::{DESCRIPTION_BYTES_MAX, Unit},
+        terms::{DESCRIPTION_BYTES_MAX, Sample, Unit},
     },
     outcome::Outcome,
     time::{Span, Time},
-    tx::{DescribedOffer, Offer, OfferEnd, OfferUpdate, Payload, SealedBody},
+    tx::{DescribedOffer, Offer, OfferEnd, OfferUpdate, Payload, SealedBody, StreamName, Title},
+    units::Amount,
 };
 use weft_market::{
     seal::ChunkLimits,
@@ -26,7 +27,7 @@ use weft_market::{
 };
 use weft_readings::ledger_error;
 
-use super::{NetPrice, SaleDetails, signers::join_statements};
+use super::{options::SellOptions, signers::join_statements, sockets::SellerSockets};
 use crate::{
     MarketError, blocking,
     ledger::{HttpLedger, Ledger as _, post},
@@ -36,9 +37,29 @@ use crate::{
 #[derive(Clone)]
 pub(crate) struct WantedOffer {
     pub(crate) offer: Offer,
-    /// After the listing, its profile is the one on the ledger.
-    pub(crate) details: SaleDetails,
     pub(crate) lifetime: Span,
+    /// The text for people. Text and profile together have at most 1,024 bytes.
+    text: String,
+    /// After the listing, the one on the ledger.
+    pub(crate) profile: Profile,
+    /// Whether the sale adds fields, units, rate and start of its readings to the profile.
+    pub(crate) describes_readings: bool,
+    net: NetPrice,
+    /// Whether an offer that its owner has ended gets no successor.
+    pub(crate) keeps_ended: bool,
+}
+
+/// Use of the net reading, under which the size of a chunk changes no price. Stored readings then
+/// get large chunks. Buyers of earlier releases cannot buy in this unit.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum NetPrice {
+    /// The offer has a unit that all releases know.
+    Never,
+    /// The offer is net if the last offer of the store was.
+    AsBefore,
+    /// A new offer is net if the network allows it. A listed offer continues.
+    ForNewOffers,
+    Always,
 }
 
 /// The ledger time, if the protocol in force has updates of offers.
@@ -49,14 +70,53 @@ pub(crate) async fn time_of_updates(ledger: &HttpLedger) -> Result<Option<Time>,
 }
 
 impl WantedOffer {
-    /// Refuses details that the ledger would refuse.
+    /// `has_history`: the source has stored readings, or shares its store with other streams.
+    pub(crate) fn new(
+        stream: &StreamName,
+        options: &SellOptions,
+        sockets: &SellerSockets,
+        has_history: bool,
+    ) -> Result<Self, MarketError> {
+        let title = Title::parse(options.title.as_deref().unwrap_or(stream.as_str()));
+        let lifetime = options.lifetime();
+        let offer = Offer {
+            stream: stream.clone(),
+            source: sockets.ledger.account(),
+            title: title.map_err(|error| MarketError::invalid("title", error))?,
+            unit: options.per,
+            price: Amount(options.price),
+            sample: Sample {
+                readings: options.sample.unwrap_or(0),
+                delay_s: options.sample_delay_s,
+            },
+            endpoint: sockets.offers.endpoint,
+            addresses: sockets.addresses.clone(),
+            terms: [0; 32],
+            expiry: machine_time() + lifetime,
+        };
+        let has_rows = options.sells_file && options.count == 1;
+        let net = match options.net {
+            Some(true) => NetPrice::Always,
+            None if has_history || options.has_history || has_rows => NetPrice::ForNewOffers,
+            None => NetPrice::AsBefore,
+            Some(false) => NetPrice::Never,
+        };
+        let mut profile = Profile::default();
+        profile.place = options.place;
+        profile.licence.clone_from(&options.licence);
+        let text = options.description.clone().unwrap_or_default();
+        let describes_readings = options.describe;
+        Ok(Self { offer, lifetime, text, profile, describes_readings, net, keeps_ended: false })
+    }
+
+    /// Refuses a unit or a description that the ledger would refuse.
     pub(crate) fn check(&self, has_updates: bool) -> Result<(), MarketError> {
         let upgrade = format!(
             "it needs protocol {PROTOCOL_BUNDLES}; leave it out, or ask the governors for \
              `weft network upgrade`"
         );
         let (what, rule) = match self.description().len() {
-            _ if !has_updates && self.details.net == NetPrice::Always => ("unit", upgrade),
+            _ if !has_updates && self.net == NetPrice::Always => ("unit", upgrade),
             1.. if !has_updates => ("description", upgrade),
             ..=DESCRIPTION_BYTES_MAX => return Ok(()),
             bytes => (
@@ -78,13 +138,14 @@ impl WantedOffer {
         has_updates: bool,
     ) -> Result<Option<(Listing, bool)>, MarketError> {
         let requested = self.offer.clone();
-        let net = self.details.net;
+        let net = self.net;
         let is_net = match (net, before.as_ref().map(|before| &before.body.payload)) {
             (NetPrice::AsBefore, Some(Payload::DescribedOffer(earlier))) => earlier.is_net,
             (NetPrice::AsBefore | NetPrice::Never, _) => false,
             _ => true,
         };
         let is_net = is_net && has_updates && requested.unit == Unit::Reading;
+        // The blinding counts as a reading, so single readings get the unit of one chunk.
         let is_single = requested.unit == Unit::Reading && cut.count == 1;
         let gross = Offer {
             unit: if is_single { Unit::Chunk } else { requested.unit },
@@ -112,7 +173,7 @@ impl WantedOffer {
                 }
                 return self.correct(ledger, listing).await.map(Some);
             }
-            if has_updates && self.details.describes_readings {
+            if has_updates && self.describes_readings {
                 self.adopt_profile(ledger.node().detailed_offer(listing.id).await?.described().1);
             }
             end_own_offer(ledger, records, listing.id).await?;
@@ -123,7 +184,7 @@ impl WantedOffer {
         listed.retain(|one| one.offer.endpoint == requested.endpoint);
         listed.retain(|one| has_updates || !one.is_over(machine_time()));
         if listed.is_empty()
-            && self.details.keeps_ended
+            && self.keeps_ended
             && stays_ended(ledger, records, has_updates).await?
         {
             return Ok(None);
@@ -152,25 +213,24 @@ impl WantedOffer {
 
     /// Adds the fields, the rate and the start in `observed` to the description.
     pub(crate) fn describe(&mut self, observed: &Profile) {
-        let SaleDetails { description, profile, .. } = &mut self.details;
-        *profile = profile.with_observed(observed, description);
+        self.profile = self.profile.with_observed(observed, &self.text);
     }
 
     /// Names the sensor that the store has, so that also a new offer has it from its start.
     pub(crate) fn name_sensor(&mut self, stored: Option<Sensor>) {
-        let mut profile = self.details.profile.clone();
+        let mut profile = self.profile.clone();
         profile.sensor = stored;
         self.describe(&profile);
     }
 
     /// Continues the profile of an earlier run, whose promise can be older than the store.
     fn adopt_profile(&mut self, mut listed: Profile) {
-        listed.sensor = join_statements(self.details.profile.sensor.clone(), listed.sensor);
+        listed.sensor = join_statements(self.profile.sensor.clone(), listed.sensor);
         self.describe(&listed);
     }
 
     pub(crate) fn description(&self) -> String {
-        offer::join(&self.details.description, &self.details.profile)
+        offer::join(&self.text, &self.profile)
     }
 
     /// Programs of all releases can decode the payload of a plain offer.
@@ -192,7 +252,7 @@ impl WantedOffer {
         let mut may_repeat = true;
         loop {
             let shown = ledger.node().detailed_offer(listing.id).await?;
-            if self.details.describes_readings {
+            if self.describes_readings {
                 self.adopt_profile(shown.described().1);
             }
             let update = self.update(listing.id, shown.revision);

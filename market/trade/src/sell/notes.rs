@@ -8,18 +8,13 @@ use weft_core::{
 };
 use weft_market::{seller::Revenue, store::RepeatFilter};
 use weft_text::{
+    Error, ErrorKind, Notes,
     argument::{DIRECTORY, FIRST_CHUNK},
     format::date,
 };
-use weft_trade::{
-    MarketError,
-    buy::report_gap,
-    ledger::HttpLedger,
-    sell::{SaleStart, StreamSale},
-};
 
-use super::OFFER_EXPIRED;
-use crate::{Error, ErrorKind, Notes};
+use super::{OFFER_EXPIRED, restart::SaleStart, sale::Sale};
+use crate::{MarketError, buy::report_gap, ledger::HttpLedger};
 
 pub(super) fn report_start(start: &SaleStart, notes: Notes) {
     let cause = format!(
@@ -80,8 +75,8 @@ pub(super) fn report_lost_at_site(stream: &StreamName, start: &SaleStart, notes:
 }
 
 /// Explains the blinding of the chunks, or warns of its absence.
-pub(super) fn report_blinding(sale: &StreamSale, notes: Notes) {
-    if !sale.is_blinded() {
+pub(super) fn report_blinding(sale: &Sale, notes: Notes) {
+    if !sale.is_blinded {
         notes.note(
             "warning: anybody can guess the readings of this older offer from the ledger; change \
              its price to start a blinded offer",

@@ -42,7 +42,7 @@ const CHECK_PAUSE: Duration = Duration::from_secs(5);
 /// Longest pause after a refused renewal: a sixth of the time that a halt leaves.
 const RETRY_PAUSE_MAX: Duration = Duration::from_secs(10 * 60);
 
-/// Number of offers of a site up to which the pauses above hold.
+/// Number of offers of a seller up to which the pauses above hold.
 const OFFERS_PER_PAUSE: usize = 16;
 
 /// First and longest pause between a new observation and its description.
@@ -91,7 +91,7 @@ impl Observations {
         records: &SellerRecords,
         secret: StreamSecret,
     ) -> Result<Self, MarketError> {
-        let listed = wanted.details.profile.clone();
+        let listed = wanted.profile.clone();
         let observations = Self {
             sensor: Mutex::new(listed.sensor.clone()),
             observer: Mutex::new(ProfileObserver::new(listed)),
@@ -133,7 +133,7 @@ impl OfferKeeper {
         }
     }
 
-    /// Pauses grow with the number of offers, so that the requests of a site do not.
+    /// Pauses grow with the number of offers, so that the requests of a seller do not.
     async fn pause(&self, pause: Duration) {
         let factor = u32::try_from(self.offers.count().div_ceil(OFFERS_PER_PAUSE));
         let longer = pause.saturating_mul(factor.unwrap_or(u32::MAX));

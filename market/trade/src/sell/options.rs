@@ -1,21 +1,25 @@
-//! Options of a sale, and the settings that follow from them.
+//! Options of a sale, and their form as the terms that a directory or a site keeps.
 
-use std::{net::SocketAddr, path::PathBuf, time::Duration};
+use std::{net::SocketAddr, path::PathBuf};
 
-use weft_api::content::offer::{Place, is_http_url};
+use weft_api::{
+    StreamFilter,
+    content::offer::{Place, is_http_url},
+};
 use weft_core::{
     market::{
         details::OfferDetails,
-        terms::{EXPIRY_AHEAD_MAX, Sample, Unit},
+        terms::{DESCRIPTION_BYTES_MAX, EXPIRY_AHEAD_MAX, Unit},
     },
     time::{Span, Time},
+    tx::Title,
 };
 use weft_market::{seal::ChunkLimits, seller::Limits};
+use weft_readings::private::Share;
 use weft_site_api::sales::SaleTerms;
-use weft_text::{argument::parse_required, parse::parse_start};
-use weft_trade::sell::{NetPrice, SaleDetails, SaleSettings};
+use weft_text::{Error, argument::parse_required, parse::parse_start};
 
-use crate::{Error, Share};
+use super::web::BuyerRoutes;
 
 const DAY_SECS: u64 = 24 * 60 * 60;
 
@@ -48,7 +52,7 @@ pub struct SellOptions {
     /// The description of the offer, of at most 1,024 bytes. It needs protocol 8, and adds a bond.
     pub description: Option<String>,
     /// A private stream of an own device, whose stored and new readings
-    /// [`Sale::serve`](crate::Sale::serve) sells.
+    /// [`Sale::serve`](super::Sale::serve) sells.
     pub from_stream: Option<String>,
     /// The gateway of the private stream, if it runs on another machine.
     pub gateway: Option<Share>,
@@ -61,7 +65,7 @@ pub struct SellOptions {
     /// The minimum age of sample readings, in seconds. The default is 60.
     pub sample_delay_s: u32,
     /// The UDP address for connections from buyers. The default is `127.0.0.1:4812`, and all
-    /// interfaces with [`Settings::advertise`](crate::Settings::advertise).
+    /// interfaces with `Settings::advertise`.
     pub listen: Option<SocketAddr>,
     /// Up to four public addresses. The default is that advertised host, or else the socket.
     pub advertise: Vec<SocketAddr>,
@@ -81,7 +85,7 @@ pub struct SellOptions {
     /// Whether the readings are the rows of a file, which another directory may have sold.
     #[doc(hidden)]
     pub sells_file: bool,
-    /// The expected number of streams of a [`Seller`](crate::Seller). Together they keep about two
+    /// The expected number of streams of a [`Seller`](super::Seller). Together they keep about two
     /// million chunks for sale, and each one 2,048 to 65,536. The default is 1,000.
     pub streams: usize,
     /// Whether the offer names the fields, units, rate and start of the readings. That adds a bond.
@@ -107,12 +111,12 @@ pub struct SellOptions {
     pub is_site: bool,
     /// The market page of that site and its routes, for the port of the seller.
     #[doc(hidden)]
-    pub shop: Option<weft_trade::sell::BuyerRoutes>,
+    pub shop: Option<BuyerRoutes>,
     /// The time of the backup from which that site was last restored.
     #[doc(hidden)]
     pub restored_from: Option<Time>,
     /// The terms that a command or a request has named, which count also at their defaults.
-    pub(crate) named: Box<SaleTerms>,
+    named: Box<SaleTerms>,
 }
 
 impl SellOptions {
@@ -175,7 +179,9 @@ impl SellOptions {
             .clamp(SHARED_CHUNKS_MIN, Limits::default().listed)
     }
 
-    pub(crate) fn check(&self) -> Result<(), Error> {
+    /// Refuses values that no sale can have.
+    #[doc(hidden)]
+    pub fn check(&self) -> Result<(), Error> {
         for (name, value, max) in [
             ("price", self.price, u64::MAX),
             ("count", self.count.into(), COUNT_MAX.into()),
@@ -198,39 +204,91 @@ impl SellOptions {
         Ok(())
     }
 
-    /// `has_history`: the source has stored readings, or shares its store with other streams.
-    pub(super) fn details(&self, has_history: bool, url: Option<&str>) -> SaleDetails {
-        let mut details = SaleDetails::default();
-        details.description = self.description.clone().unwrap_or_default();
-        details.profile.place = self.place;
-        details.profile.licence.clone_from(&self.licence);
-        details.profile.url = url.map(|url| url.trim_end_matches('/').to_owned());
-        details.describes_readings = self.describe;
-        details.repeats_readings = self.sells_file;
-        details.sold_until = self.sold_until;
-        let has_rows = self.sells_file && self.count == 1;
-        details.net = match self.net {
-            Some(true) => NetPrice::Always,
-            None if has_history || self.has_history || has_rows => NetPrice::ForNewOffers,
-            None => NetPrice::AsBefore,
-            Some(false) => NetPrice::Never,
-        };
-        details
+    /// Returns these options with `terms` in place of their own.
+    #[doc(hidden)]
+    pub fn with_terms(mut self, terms: &SaleTerms) -> Result<Self, Error> {
+        if let Some(unit) = &terms.per {
+            self.set_unit(unit)?;
+        }
+        let default = Self::new(self.price);
+        *self.named = terms.clone();
+        self.price = terms.price.unwrap_or(default.price);
+        self.reset = terms.reset;
+        self.title.clone_from(&terms.title);
+        self.description.clone_from(&terms.description);
+        self.place = terms.place;
+        self.licence.clone_from(&terms.licence);
+        self.describe = terms.describe.unwrap_or(default.describe);
+        self.count = terms.count.unwrap_or(default.count);
+        self.every_s = terms.every_s.unwrap_or(default.every_s);
+        self.sample = terms.sample;
+        self.sample_delay_s = terms.sample_delay_s.unwrap_or(default.sample_delay_s);
+        self.days = terms.days.unwrap_or(default.days);
+        self.keep_mib = terms.keep_mib.unwrap_or(default.keep_mib);
+        self.sold_until = terms.sold_until.map(Time::from_millis);
+        Ok(self)
     }
 
-    pub(super) fn settings(&self, stream: &str) -> SaleSettings {
-        let defaults = SaleSettings::per_reading(stream, self.price);
-        let readings = self.sample.unwrap_or(defaults.sample.readings);
-        let within = Span::from_secs(self.every_s.into());
-        SaleSettings {
-            title: self.title.as_deref().unwrap_or(stream).to_owned(),
-            unit: self.per,
-            sample: Sample { readings, delay_s: self.sample_delay_s },
-            cut: ChunkLimits { count: self.count.into(), within },
-            lasts: Duration::from_secs(u64::from(self.days) * DAY_SECS),
-            retention_bytes: u64::from(self.keep_mib) << 20,
-            ..defaults
+    /// As [`Self::with_terms`], but refuses terms that no offer can have.
+    #[doc(hidden)]
+    pub fn with_valid_terms(self, terms: &SaleTerms) -> Result<Self, Error> {
+        for pattern in terms.except.iter().chain(&terms.relist).chain([&terms.stream]) {
+            let invalid = |error| Error::usage(format!("invalid stream {pattern:?}: {error}"));
+            pattern.parse::<StreamFilter>().map_err(invalid)?;
         }
+        if let Some(title) = &terms.title {
+            Title::parse(title).map_err(|error| Error::usage(format!("invalid title: {error}")))?;
+        }
+        let bytes: usize = terms.description.iter().chain(&terms.licence).map(String::len).sum();
+        if bytes > DESCRIPTION_BYTES_MAX {
+            return Err(Error::usage(format!("description and licence have {bytes} bytes"))
+                .next(format!("shorten them to {DESCRIPTION_BYTES_MAX} bytes")));
+        }
+        let options = self.with_terms(terms)?;
+        options.check().map(|()| options)
+    }
+
+    /// The terms that these options set.
+    pub(super) fn terms(&self, stream: &str) -> SaleTerms {
+        let default = Self::new(self.price);
+        let named = &self.named;
+        let per = match (self.net, self.per) {
+            (Some(true), _) => Some(OfferDetails::NET_UNIT),
+            (None, Unit::Reading) => None,
+            (_, unit) => Some(unit.name()),
+        };
+        SaleTerms {
+            stream: stream.to_owned(),
+            price: Some(self.price),
+            reset: self.reset,
+            per: per.map(str::to_owned),
+            except: Vec::new(),
+            relist: Vec::new(),
+            title: self.title.clone(),
+            description: self.description.clone(),
+            place: self.place,
+            licence: self.licence.clone(),
+            describe: if_set(self.describe, default.describe, named.describe),
+            count: if_set(self.count, default.count, named.count),
+            every_s: if_set(self.every_s, default.every_s, named.every_s),
+            sample: self.sample,
+            sample_delay_s: if_set(
+                self.sample_delay_s,
+                default.sample_delay_s,
+                named.sample_delay_s,
+            ),
+            days: if_set(self.days, default.days, named.days),
+            keep_mib: if_set(self.keep_mib, default.keep_mib, named.keep_mib),
+            sold_until: self.sold_until.map(Time::as_millis),
+        }
+    }
+
+    pub(super) fn chunk_limits(&self) -> ChunkLimits {
+        ChunkLimits { count: self.count.into(), within: Span::from_secs(self.every_s.into()) }
+    }
+
+    pub(super) fn lifetime(&self) -> Span {
+        Span::from_secs(u64::from(self.days) * DAY_SECS)
     }
 }
 
@@ -240,4 +298,66 @@ pub fn parse_unit(text: &str) -> Result<(Unit, bool), String> {
     let unit = Unit::from_name(text).or(is_net.then_some(Unit::Reading));
     let unit = unit.ok_or("expected reading, net-reading, 24-bytes, chunk or minute")?;
     Ok((unit, is_net))
+}
+
+/// The `value` of an option, unless it is the default that nobody has named.
+fn if_set<T: Copy + PartialEq>(value: T, default: T, named: Option<T>) -> Option<T> {
+    (value != default || named.is_some()).then_some(value)
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+    use serde_json::{Map, Value, json};
+
+    use super::*;
+
+    /// The terms with the value of the sale `number`, as far as `named` has their bits.
+    fn named_terms(number: u16, named: u16) -> Map<String, Value> {
+        let text = format!("text {number}");
+        let unit = if number.is_multiple_of(2) { "minute" } else { "net-reading" };
+        let all = json!({ "per": unit, "title": text, "description": text, "licence": text,
+            "place": { "lat": number, "lon": 1 }, "describe": number.is_multiple_of(2),
+            "count": number, "every_s": number, "sample": number, "sample_delay_s": number,
+            "days": number, "keep_mib": number });
+        let fields = all.as_object().unwrap().clone().into_iter().enumerate();
+        fields.filter(|(bit, _)| (named >> bit) & 1 == 1).map(|(_, field)| field).collect()
+    }
+
+    fn parse(fields: Map<String, Value>) -> SaleTerms {
+        SaleTerms { price: Some(1), ..serde_json::from_value(fields.into()).unwrap() }
+    }
+
+    #[test]
+    fn a_program_sets_the_terms_that_it_changes() {
+        let mut options = SellOptions::new(1);
+        assert_eq!(options.terms(""), parse(Map::new()));
+        options.count = 256;
+        options.describe = false;
+        let expected = SaleTerms { count: Some(256), describe: Some(false), ..parse(Map::new()) };
+        assert_eq!(options.terms(""), expected);
+    }
+
+    proptest! {
+        #[test]
+        fn a_sale_has_the_newest_value_of_each_term_that_was_named_since_the_last_reset(
+            sales in prop::collection::vec((any::<u16>(), prop::bool::weighted(0.2)), 1..8),
+        ) {
+            let mut stored = SaleTerms::default();
+            let mut expected = Map::new();
+            for (number, (named, reset)) in (1..).zip(sales) {
+                let fields = named_terms(number, named);
+                if reset {
+                    expected.clear();
+                }
+                expected.extend(fields.clone());
+                // The options of a library state the same as a request does.
+                let request = SaleTerms { reset, ..parse(fields) };
+                let options = SellOptions::new(1).with_terms(&request).unwrap();
+                prop_assert_eq!(&options.terms(""), &request);
+                stored = request.continuing(stored).lasting();
+                prop_assert_eq!(&stored, &parse(expected.clone()));
+            }
+        }
+    }
 }

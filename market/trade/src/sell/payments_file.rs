@@ -13,7 +13,7 @@ use tokio::{sync::Notify, task::spawn_blocking, time::sleep};
 use weft_core::digest::BodyId;
 use weft_text::files::beside;
 
-use super::context::seller_dirs;
+use crate::context::seller_dirs;
 
 const SUFFIX: &str = ".payments.json";
 
@@ -21,7 +21,7 @@ const SUFFIX: &str = ".payments.json";
 const WRITE_PAUSE: Duration = Duration::from_secs(1);
 
 /// Paid ticks by the id of the channel.
-pub(crate) type PaidTicks = BTreeMap<String, u32>;
+pub type PaidTicks = BTreeMap<String, u32>;
 
 pub(super) struct PaymentsFile {
     path: PathBuf,
@@ -66,7 +66,7 @@ impl PaymentsFile {
 }
 
 /// The payments that the sellers in `folders` have noted. The ledger may show them as claimed.
-pub(crate) fn read(folders: &[PathBuf]) -> PaidTicks {
+pub fn noted_payments(folders: &[PathBuf]) -> PaidTicks {
     let text = |dir: &PathBuf| weft_durable::read_text(beside(dir, SUFFIX)).ok();
     let mut all = PaidTicks::new();
     for text in seller_dirs(folders).iter().filter_map(text) {

@@ -28,19 +28,22 @@ use weft_readings::private::{
     ChunkReader, OpenedReading, PostedBatch, ReaderEvent, StreamAccess, access_error,
 };
 use weft_text::{
+    Error, ErrorKind, Notes,
     argument::{FROM_STREAM, KEY},
     files::{beside, replace_private_file},
 };
-use weft_trade::{
-    MarketError,
-    sell::{LostChunks, StreamSale},
-};
 
-use super::sale_notes::is_repeat;
-use crate::{Error, ErrorKind, Notes};
+use super::{lost_chunks::LostChunks, notes::is_repeat, sale::Sale};
+use crate::MarketError;
 
 /// Sold chunks between two writes of the cursor.
 const CURSOR_PERIOD: u64 = 8;
+
+/// A private stream that its gateway has released for a sale.
+pub struct PrivateInput {
+    pub(super) source: PrivateSource,
+    pub(super) reader: ChunkReader,
+}
 
 /// A private stream of the seller's device.
 pub(super) struct PrivateSource {
@@ -148,8 +151,20 @@ struct Progress {
 }
 
 /// The file of the cursor for the records in `dir`.
-pub(super) fn cursor_file(dir: &Path) -> PathBuf {
+fn cursor_file(dir: &Path) -> PathBuf {
     beside(dir, ".source.json")
+}
+
+impl PrivateInput {
+    /// Connects at the first reading that the store `dir` lacks.
+    pub async fn open(access: StreamAccess, dir: &Path) -> Result<Self, Error> {
+        PrivateSource::open(access, dir)?.connect().await
+    }
+
+    /// Whether the store `dir` has sold a private stream.
+    pub fn was_sold_from(dir: &Path) -> bool {
+        cursor_file(dir).exists()
+    }
 }
 
 impl PrivateSource {
@@ -203,10 +218,10 @@ impl PrivateSource {
     /// readings. Returns a reader at the new position in place of `reader`.
     pub(super) async fn continue_at(
         &mut self,
-        sale: &StreamSale,
+        sale: &Sale,
         mut reader: ChunkReader,
     ) -> Result<ChunkReader, Error> {
-        let start = sale.start();
+        let start = &sale.start;
         let Cursor { sold, mut position, lost_until, .. } = self.progress().cursor;
         let lost = LostChunks::new(sold, start.lost.batches().to_vec());
         let lost = lost.ending_at(start.lost.stated_end());
@@ -271,23 +286,23 @@ impl PrivateSource {
         Ok(by_time)
     }
 
-    fn begin_pass(&self, sale: &StreamSale) -> Result<Pass<'_>, MarketError> {
+    fn begin_pass(&self, sale: &Sale) -> Result<Pass<'_>, MarketError> {
         let count = self.progress().cursor.position.skip;
         Ok(Pass {
             sold: SoldReadings { count, times: &self.sold_times },
-            repeats: RepeatFilter::open(sale.records(), &sale.listing().offer.stream)?,
+            repeats: RepeatFilter::open(&sale.records, &sale.listing().offer.stream)?,
             has_gap: false,
             is_unsaved: false,
         })
     }
 
     /// Fails unless the gateway releases the stream, so that no bond is locked for nothing.
-    pub(super) async fn connect(&self) -> Result<ChunkReader, Error> {
+    pub(super) async fn connect(self) -> Result<PrivateInput, Error> {
         let first = self.progress().cursor.position.chunk;
         let reader = self.access.read(first, true).await.map_err(access_error)?;
         self.file.parent().map(fs::create_dir_all).transpose().map_err(Error::failed)?;
         self.save(&self.progress().cursor)?;
-        Ok(reader)
+        Ok(PrivateInput { source: self, reader })
     }
 
     /// Publishes the readings of `reader` with their own times and content types, and passes on
@@ -295,7 +310,7 @@ impl PrivateSource {
     pub(super) async fn publish(
         &self,
         mut reader: ChunkReader,
-        sale: &StreamSale,
+        sale: &Sale,
         notes: Notes,
     ) -> Result<(), Error> {
         let mut pass = self.begin_pass(sale)?;
@@ -303,7 +318,7 @@ impl PrivateSource {
             let (posted, readings) = match event {
                 ReaderEvent::Chunk(posted, readings) => (posted, readings),
                 ReaderEvent::Erased(spans) => {
-                    sale.erase(self.withheld(spans)).await?;
+                    sale.service.erase(self.withheld(spans)).await?;
                     continue;
                 }
             };
@@ -327,7 +342,7 @@ impl PrivateSource {
     /// Publishes the `unsold` readings of a chunk. A message keeps its signature only as a whole.
     async fn publish_all(
         &self,
-        sale: &StreamSale,
+        sale: &Sale,
         mut messages: BTreeMap<usize, Message>,
         unsold: Vec<(Position, OpenedReading)>,
     ) -> Result<(), Error> {
@@ -347,7 +362,7 @@ impl PrivateSource {
             }
             match message {
                 Some(message) => sale.publish_signed(message).await?,
-                None => sale.publish(first.reading.clone()).await?,
+                None => sale.publish_reading(first.reading.clone()).await?,
             }
             rest = later;
         }

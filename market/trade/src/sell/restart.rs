@@ -16,12 +16,16 @@ use weft_core::{
     digest::BodyId,
     market::{batch::SealedBatch, objects::Listing},
     time::{Span, Time},
+    tx::Offer,
     units::Sequence,
 };
 use weft_market::store::{SellerRecords, StoreError, StoredChunk};
 use weft_sealed::ledger_error::LedgerError;
 
-use super::{STREAM_BATCHES_MAX, SaleDetails, listing::WantedOffer, lost_chunks::LostChunks};
+use super::{
+    STREAM_BATCHES_MAX, UNKNOWN_SALES, directory_mark::DirectoryMark, lost_chunks::LostChunks,
+    options::SellOptions,
+};
 use crate::{
     MarketError, blocking,
     ledger::{
@@ -43,47 +47,69 @@ const RECORD_INTERVAL: Duration = Duration::from_secs(10 * 60);
 const ROLLBACK_CHUNK_MS: u64 = 100;
 
 /// Findings at the start of a sale.
-#[derive(Clone, Debug, Default)]
-#[non_exhaustive]
-pub struct SaleStart {
+#[derive(Default)]
+pub(super) struct SaleStart {
     /// Sequence of the next chunk.
-    pub next: u64,
+    pub(super) next: u64,
     /// Chunks that the store lacks: a newer copy has sealed them or may have done so, or their
     /// batches cannot become final. Buyers report them as gaps.
-    pub gaps: Vec<Range<u64>>,
+    pub(super) gaps: Vec<Range<u64>>,
     /// Time of the last reading that a newer copy of the store has sealed, if the node shows it.
-    pub sealed_until: Option<Time>,
+    pub(super) sealed_until: Option<Time>,
     /// Other listed offers of this account and stream, which this sale does not serve.
-    pub other_offers: Vec<BodyId>,
+    pub(super) other_offers: Vec<BodyId>,
     /// Warnings for the operator: lapsed payments, open channels, and readings sold again.
-    pub warnings: Vec<String>,
+    pub(super) warnings: Vec<String>,
     /// The chunks of another copy above all stored ones, also if an earlier start has found them.
-    #[doc(hidden)]
-    pub lost: LostChunks,
+    pub(super) lost: LostChunks,
     /// Whether the node was up to date, so that no further batch of another copy can appear.
-    pub(crate) is_certain: bool,
+    pub(super) is_certain: bool,
 }
 
-/// Finds and stores the next chunk of `wanted`. `listed` are the account's offers of that stream.
+/// What a seller knows about the earlier sales of a stream, apart from its store.
+#[derive(Default)]
+pub(super) struct EarlierSales {
+    /// Whether the source has stored readings, which another directory may have sold.
+    repeats_readings: bool,
+    /// Whether the store is a copy, or another store has sold the stream since its last sale.
+    pub(super) is_moved: bool,
+    /// The time up to which stored readings count as sold, unless the node shows what was sold.
+    sold_until: Option<Time>,
+    /// The time of a backup from which both the store and the ledger may be restored.
+    restored_from: Option<Time>,
+}
+
+impl EarlierSales {
+    pub(super) fn new(options: &SellOptions, repeats_readings: bool, mark: &DirectoryMark) -> Self {
+        let is_moved = repeats_readings && mark.is_moved();
+        let is_restored = is_moved && !mark.has_followed(options.restored_from);
+        let restored_from = if is_restored { options.restored_from } else { None };
+        // The lost seller can have sold each reading of the backup.
+        let sold_until = options.sold_until.max(restored_from);
+        Self { repeats_readings, is_moved, sold_until, restored_from }
+    }
+}
+
+/// Finds and stores the next chunk of `offer`. `listed` are the account's offers of that stream.
 /// `is_shared`: the records are in a store with many streams.
-pub(crate) async fn find_start(
+pub(super) async fn find_start(
     ledger: &HttpLedger,
     records: &SellerRecords,
-    wanted: &WantedOffer,
+    offer: &Offer,
+    earlier: &EarlierSales,
     listed: &[Listing],
     is_shared: bool,
 ) -> Result<SaleStart, MarketError> {
-    let WantedOffer { offer, details, .. } = wanted;
     let stream = offer.stream.as_str();
     let StoredStart { mut waiting, end, next: stored_next, known, mut lost } =
         blocking(records, |records| StoredStart::read(&records)).await?;
     let address = ledger.poster().address();
-    let was_sold = known.is_some() || !listed.is_empty() || details.is_moved;
+    let was_sold = known.is_some() || !listed.is_empty() || earlier.is_moved;
     // No buyer depends on the numbers of a new stream, and the history of the account is long.
     if is_shared && !was_sold && is_new(ledger, stream).await? {
         let known = ledger.node().account(&address).await?.ledger.consumed;
         blocking(records, move |records| records.put_known_until(known)).await?;
-        let lost = LostChunks::default().ending_at(details.sold_until);
+        let lost = LostChunks::default().ending_at(earlier.sold_until);
         return Ok(SaleStart { lost, is_certain: true, ..SaleStart::default() });
     }
     let restart = ledger.node().sequence_restart(&address, Sequence(known.unwrap_or(0))).await?;
@@ -108,10 +134,10 @@ pub(crate) async fn find_start(
     let unknown = if was_sold { found.unknown } else { 0 };
     let mut newest = found.batches.newest;
     newest.retain(|batch| batch.chunk >= stored_next);
-    let stated_end = if newest.is_empty() { details.sold_until } else { None };
+    let stated_end = if newest.is_empty() { earlier.sold_until } else { None };
     let mut warnings = Vec::new();
-    if details.repeats_readings && newest.is_empty() && unknown > 0 && stated_end.is_none() {
-        if details.is_moved || known.is_none() {
+    if earlier.repeats_readings && newest.is_empty() && unknown > 0 && stated_end.is_none() {
+        if earlier.is_moved || known.is_none() {
             return Err(describe_unknown_sales(stream));
         }
         // Other commands use the account too, and a stop must not need an operator.
@@ -122,12 +148,12 @@ pub(crate) async fn find_start(
     // Only a shared store posts bundles, but a new store can replace one of either kind.
     let chunks_per_body = if is_shared || known.is_none() { STREAM_BATCHES_MAX } else { 1 };
     let skipped = unknown.saturating_mul(chunks_per_body);
-    let next = above.saturating_add(skipped).max(after_rollback(stored_next, details));
+    let next = above.saturating_add(skipped).max(after_rollback(stored_next, earlier));
     let known_until = found.end.max(known.unwrap_or(0));
     let void: Vec<u64> = waiting.iter().map(|chunk| chunk.batch.chunk).collect();
     let gaps = void.iter().map(|chunk| *chunk..chunk.saturating_add(1));
     let gaps = gaps.chain(Some(stored_next..next).filter(|gap| !gap.is_empty())).collect();
-    let is_same_sale = details.repeats_readings
+    let is_same_sale = earlier.repeats_readings
         || known.is_some()
         || listed.iter().any(|listing| listing.offer.endpoint == offer.endpoint);
     let has_lost = is_same_sale && !newest.is_empty();
@@ -187,8 +213,8 @@ async fn is_new(ledger: &HttpLedger, stream: &str) -> Result<bool, MarketError> 
 
 /// The first chunk that no buyer can have from a ledger that a restore has rolled back. A buyer
 /// would take a chunk with a used number for a bought one.
-fn after_rollback(stored_next: u64, details: &SaleDetails) -> u64 {
-    let lost_ms = details.restored_from.map_or(0, |time| machine_time().since(time).as_millis());
+fn after_rollback(stored_next: u64, earlier: &EarlierSales) -> u64 {
+    let lost_ms = earlier.restored_from.map_or(0, |time| machine_time().since(time).as_millis());
     stored_next.saturating_add(lost_ms.div_ceil(ROLLBACK_CHUNK_MS))
 }
 
@@ -198,7 +224,7 @@ fn describe_unknown_sales(stream: &str) -> MarketError {
         "customers could pay again for readings of {stream}: another directory has sold this \
          stream, and the node does not show how far"
     );
-    LedgerError::refused(SaleDetails::UNKNOWN_SALES, &cause).into()
+    LedgerError::refused(UNKNOWN_SALES, &cause).into()
 }
 
 /// The warning for a directory that shows no sign of a copy.

@@ -16,17 +16,14 @@ use weft_core::{
 };
 use weft_market::{purchase::Instants, store::SellerRecords};
 use weft_text::{
+    Error,
     argument::DIRECTORY,
     files::{beside, replace_private_file},
     format::hex,
 };
-use weft_trade::{
-    MarketError,
-    sell::{LostChunks, SaleStart},
-};
 
-use super::private_source::stored_readings;
-use crate::Error;
+use super::{lost_chunks::LostChunks, private_source::stored_readings, restart::SaleStart};
+use crate::MarketError;
 
 /// Maximum number of remembered rows that the present file lacks. The oldest are forgotten first.
 const ABSENT_MAX: usize = 1 << 20;

@@ -18,8 +18,11 @@ use weft_market::{
 };
 use weft_sealed::ledger_error::LedgerError;
 
-use super::SellerServiceError;
-use crate::ledger::{Ledger, post_sealed};
+use super::service::stopped;
+use crate::{
+    MarketError,
+    ledger::{Ledger, post_sealed},
+};
 
 /// Maximum number of channels whose requests are in flight.
 const CHANNELS_MAX: usize = 32;
@@ -106,7 +109,7 @@ pub async fn settle_channels(
     records: &SellerRecords,
     listed: Option<BodyId>,
     lapses: Option<&LapseReceiver>,
-) -> Result<Vec<String>, SellerServiceError> {
+) -> Result<Vec<String>, MarketError> {
     let stored = blocking(records, read_earnings).await?;
     let mut unsettled = stored.len();
     let mut cause = "the ledger is late".to_owned();
@@ -180,8 +183,8 @@ fn read_earnings(records: &SellerRecords) -> Result<Vec<Earnings>, StoreError> {
 async fn blocking<T: Send + 'static>(
     records: &SellerRecords,
     work: impl FnOnce(&SellerRecords) -> Result<T, StoreError> + Send + 'static,
-) -> Result<T, SellerServiceError> {
+) -> Result<T, MarketError> {
     let records = records.clone();
     let done = spawn_blocking(move || work(&records)).await;
-    Ok(done.map_err(|_| SellerServiceError::Closed)??)
+    Ok(done.map_err(|_| stopped())??)
 }

@@ -1,11 +1,6 @@
-//! Seller site: one port at which one sale, or many, serve their buyers over QUIC and HTTP.
+//! Sockets of a seller: one port at which one sale, or many, serve their buyers over QUIC and HTTP.
 
-use std::{
-    collections::HashMap,
-    net::SocketAddr,
-    path::Path,
-    sync::{Arc, OnceLock},
-};
+use std::{collections::HashMap, net::SocketAddr, path::Path, sync::Arc};
 
 use parking_lot::Mutex;
 use tokio::{net::TcpListener, sync::watch, task::JoinHandle};
@@ -13,37 +8,36 @@ use weft_core::{
     address::NetworkKind,
     digest::{BodyId, NodeId},
     market::{details::OfferDetails, objects::Listing},
-    tx::{NetworkId, StreamName},
+    tx::NetworkId,
 };
 use weft_net::{AlpnEndpoint, AlpnListener};
 use weft_readings::SellerEndpoint;
 use weft_tls::{ServedCertificate, bind_tcp};
 
-use super::{Lapse, LapseReceiver, SellerPort, SellerRouter, web};
+use super::{
+    service::{SellerPort, SellerRouter},
+    web,
+};
 use crate::{
     MarketError,
     ledger::{HttpLedger, Ledger as _},
     random_secret,
 };
 
-/// The sockets of a seller. Dropping the site closes them.
-pub struct SellerSite {
+/// The sockets of a seller. A drop closes them.
+pub struct SellerSockets {
     pub(crate) ledger: Arc<HttpLedger>,
     pub(crate) offers: Arc<Offers>,
-    pub(crate) addresses: Vec<SocketAddr>,
+    pub(super) addresses: Vec<SocketAddr>,
     /// Buyers wait here until the first sale has started.
     guests: Mutex<Option<AlpnListener>>,
     acceptor: Mutex<Option<JoinHandle<()>>>,
     door: Option<AlpnEndpoint>,
     /// The HTTP server, which stops with the sender.
     web: Option<(watch::Sender<bool>, JoinHandle<()>)>,
-    shop: Option<web::BuyerRoutes>,
-    lapses: OnceLock<StreamLapseReceiver>,
 }
 
-type StreamLapseReceiver = Arc<dyn Fn(&StreamName, Lapse) + Send + Sync>;
-
-/// The offers of a site, for its transports.
+/// The offers of a seller, for its transports.
 pub(crate) struct Offers {
     pub(crate) router: SellerRouter,
     pub(crate) network: (NetworkId, NetworkKind),
@@ -52,13 +46,13 @@ pub(crate) struct Offers {
     listed: Mutex<HashMap<BodyId, (Listing, bool)>>,
 }
 
-impl SellerSite {
-    /// A site for one sale.
+impl SellerSockets {
+    /// Sockets for one sale.
     pub fn for_one(endpoint: SellerEndpoint, ledger: Arc<HttpLedger>) -> Self {
         Self::new(endpoint, ledger, SellerRouter::for_one())
     }
 
-    /// A site for sales that start and stop at any time.
+    /// Sockets for sales that start and stop at any time.
     pub fn for_many(endpoint: SellerEndpoint, ledger: Arc<HttpLedger>) -> Self {
         let router = SellerRouter::for_many(ledger.clone());
         Self::new(endpoint, ledger, router)
@@ -70,73 +64,38 @@ impl SellerSite {
         let offers = Arc::new(Offers { router, network, endpoint, listed: Mutex::default() });
         let guests = Mutex::new(Some(guests));
         let acceptor = Mutex::default();
-        Self {
-            ledger,
-            offers,
-            addresses,
-            guests,
-            acceptor,
-            door,
-            web: None,
-            shop: None,
-            lapses: OnceLock::new(),
-        }
-    }
-
-    /// Passes the lapses of all later sales to `receiver`, in place of their warnings.
-    #[doc(hidden)]
-    pub fn report_lapses(&self, receiver: impl Fn(&StreamName, Lapse) + Send + Sync + 'static) {
-        self.lapses.get_or_init(|| Arc::new(receiver));
-    }
-
-    pub(crate) fn lapses_of(&self, stream: &StreamName) -> Option<LapseReceiver> {
-        let receiver = self.lapses.get()?.clone();
-        let stream = stream.clone();
-        Some(Arc::new(move |lapse| receiver(&stream, lapse)))
-    }
-
-    /// Lets a later [`Self::listen_http`] pass all paths but those of the offers to `shop`.
-    #[doc(hidden)]
-    pub fn set_buyer_routes(&mut self, shop: Option<web::BuyerRoutes>) {
-        self.shop = shop;
+        Self { ledger, offers, addresses, guests, acceptor, door, web: None }
     }
 
     /// The address of the QUIC socket; `None` if that belongs to a node.
-    pub fn local_addr(&self) -> Option<SocketAddr> {
+    pub(super) fn local_addr(&self) -> Option<SocketAddr> {
         self.door.as_ref()?.local_addr().ok()
     }
 
-    /// Also takes payments over HTTP at the TCP address `listen`, and returns the bound address.
-    /// With `tls`, the PEM files of a certificate chain and of its key, the site serves HTTPS.
-    pub async fn listen_http(
+    /// Also takes payments over HTTP at the TCP address `listen`; over HTTPS with `tls`, the PEM
+    /// files of a certificate chain and of its key. `shop` gets all paths but those of the offers.
+    pub fn listen_http(
         &mut self,
         listen: SocketAddr,
         tls: Option<(&Path, &Path)>,
-    ) -> Result<SocketAddr, MarketError> {
+        shop: Option<web::BuyerRoutes>,
+    ) -> Result<(), MarketError> {
         let certificate = tls.map(|(chain, key)| ServedCertificate::open(chain, key)).transpose();
         let certificate =
             certificate.map_err(|error| MarketError::invalid("certificate", error))?;
         let listener = bind_tcp(listen).and_then(TcpListener::from_std);
-        let bound = listener.and_then(|tcp| Ok((tcp.local_addr()?, tcp)));
-        let (address, listener) = bound.map_err(|error| {
+        let listener = listener.map_err(|error| {
             MarketError::invalid("address for HTTP", format!("cannot listen on {listen}: {error}"))
         })?;
         let (stop, stopping) = watch::channel(false);
         let offers = self.offers.clone();
-        let server = web::serve(
-            listener,
-            certificate,
-            offers,
-            self.shop.clone(),
-            random_secret()?,
-            stopping,
-        );
+        let server = web::serve(listener, certificate, offers, shop, random_secret()?, stopping);
         self.web = Some((stop, tokio::spawn(server)));
-        Ok(address)
+        Ok(())
     }
 
     /// Closes the sockets, and waits until the next seller can open them.
-    pub async fn close(mut self) {
+    pub(super) async fn close(mut self) {
         if let Some((stop, server)) = self.web.take() {
             stop.send_replace(true);
             // An error means that the runtime stops.
@@ -145,6 +104,11 @@ impl SellerSite {
         if let Some(door) = self.door.take() {
             door.close().await;
         }
+    }
+
+    /// Whether an address of `listing` is one of these, so that no other seller can serve it there.
+    pub(super) fn has_place_of(&self, listing: &Listing) -> bool {
+        listing.offer.addresses.iter().any(|address| self.addresses.contains(address))
     }
 
     /// Serves the buyers of a sale.
@@ -174,7 +138,7 @@ impl Offers {
     }
 }
 
-impl Drop for SellerSite {
+impl Drop for SellerSockets {
     fn drop(&mut self) {
         self.acceptor.lock().iter().for_each(JoinHandle::abort);
     }

@@ -35,7 +35,7 @@ use weft_sdk::{
     Client, Error, Notes, Settings, account::Account, key_source::create_missing_file,
     session::payment::Payment,
 };
-use weft_trade::sell::{SaleDetails, SaleSettings, SaleStore, SellerSite, StreamSale};
+use weft_trade::sell::{Sale, SellOptions, SellerSockets};
 
 use super::{folder::MARKET, reach::api_url};
 use crate::{
@@ -184,27 +184,31 @@ impl DemoSeller {
         }
         let context = self.client.market_account().await?;
         context.lock.share().await?;
-        let mut site = SellerSite::for_many(self.endpoint, context.ledger);
+        let mut sockets = SellerSockets::for_many(self.endpoint, context.ledger);
         // The receiver of the events may have ended already.
-        if let Err(error) = site.listen_http(self.http, None).await {
+        if let Err(error) = sockets.listen_http(self.http, None, None) {
             let _ = events.send(DemoEvent::Failed(format!("browsers cannot buy: {error}"))).await;
         }
-        let site = Arc::new(site);
+        let sockets = Arc::new(sockets);
         let dir = &self.dir;
-        let whole =
-            open_offer(&site, format!("{STREAM}/paid"), "Telemetry of this machine", dir.clone())
-                .await?;
-        let _ = events.send(DemoEvent::Offered(whole.listing().id)).await;
+        let whole = open_offer(
+            &sockets,
+            format!("{STREAM}/paid"),
+            "Telemetry of this machine",
+            dir.clone(),
+        )
+        .await?;
+        let _ = events.send(DemoEvent::Offered(whole.offer())).await;
         let gauge = |[name, title, ..]: [&'static str; 4]| {
             open_offer(
-                &site,
+                &sockets,
                 format!("{STREAM}/paid-{name}"),
                 title,
                 dir.join(format!("sell-{name}")),
             )
         };
         let singles = try_join_all(GAUGES.map(gauge)).await?;
-        drop(site);
+        drop(sockets);
         let mut beat = interval(PERIOD);
         let mut gauges = Gauges::new();
         beat.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -215,16 +219,17 @@ impl DemoSeller {
                 _ = beat.tick() => {}
             }
             let telemetry = json!(gauges.read());
-            whole.publish(reading(&telemetry)).await?;
+            whole.publish_reading(reading(&telemetry)).await?;
             if period > 0 {
                 continue;
             }
             for (sale, [name, _, field, unit]) in singles.iter().zip(GAUGES) {
                 let Some(value) = telemetry.get(field) else { continue };
-                sale.publish(reading(&json!([{ "n": name, "v": value, "u": unit }]))).await?;
+                sale.publish_reading(reading(&json!([{ "n": name, "v": value, "u": unit }])))
+                    .await?;
             }
         }
-        let stopped = join_all(singles.into_iter().chain([whole]).map(StreamSale::stop)).await;
+        let stopped = join_all(singles.into_iter().chain([whole]).map(Sale::stop)).await;
         for result in stopped {
             result?;
         }
@@ -233,16 +238,17 @@ impl DemoSeller {
 }
 
 async fn open_offer(
-    site: &Arc<SellerSite>,
+    sockets: &Arc<SellerSockets>,
     stream: String,
     title: &str,
     dir: PathBuf,
-) -> Result<StreamSale, Error> {
-    let defaults = SaleSettings::per_reading(&stream, 1);
-    let settings = SaleSettings { title: title.to_owned(), sample: SAMPLE, ..defaults };
-    let mut details = SaleDetails::default();
-    details.describes_readings = true;
-    Ok(StreamSale::open(site.clone(), settings, details, SaleStore::Directory(&dir)).await?)
+) -> Result<Sale, Error> {
+    let mut options = SellOptions::new(1);
+    options.title = Some(title.to_owned());
+    options.sample = Some(SAMPLE.readings);
+    options.sample_delay_s = SAMPLE.delay_s;
+    options.net = Some(false);
+    Sale::in_store(sockets.clone(), &stream, &options, &dir).await
 }
 
 fn reading(value: &Value) -> Reading {

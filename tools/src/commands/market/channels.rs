@@ -2,10 +2,14 @@
 //!
 //! Each change returns after its transaction is final.
 
+use std::path::Path;
+
 use serde_json::json;
 use weft_api::{ChannelState, LedgerChannel};
-use weft_core::{time::Span, units::Amount};
-use weft_text::{format::date, ids::ShortId, labels::labelled};
+use weft_core::{time::Span, tx::StreamName, units::Amount};
+use weft_sdk::{Client, Error, ErrorKind, ids::IdKind};
+use weft_text::{argument::DIRECTORY, format::date, ids::ShortId, labels::labelled};
+use weft_trade::sell;
 
 use crate::{account::AccountArgs, args::market::ContextArgs, failure::Failure, output::Output};
 
@@ -123,13 +127,46 @@ pub(crate) async fn claim(args: ClaimArgs, output: Output) -> Result<(), Failure
 
 pub(crate) async fn close(args: CloseArgs, output: Output) -> Result<(), Failure> {
     let client = args.context.client(output)?;
-    let closed = client.internal().close_channel(args.context.dir(), &args.channel).await?;
+    let closed = close_channel(&client, args.context.dir(), &args.channel).await?;
     output.show(&closed, || {
         let id = closed.id;
         let paid_out = closed.paid_out;
         let rest = closed.rest;
         format!("{id}  closed: {paid_out} paid out, {rest} refunded to {}", labelled(&closed.payer))
     })
+}
+
+/// Collects the payments of a channel, and refunds its rest.
+async fn close_channel(
+    client: &Client,
+    directory: &Path,
+    channel: &ShortId,
+) -> Result<LedgerChannel, Error> {
+    let market = client.market_of_account(directory).await?;
+    let node = &market.node;
+    let channel = node.channel(IdKind::Channel.resolve(channel, node).await?).await?;
+    // A seller closes the channels of an ended offer by itself.
+    if channel.state == ChannelState::Closed {
+        return Ok(channel);
+    }
+    // The payments are in one directory of the seller. A close without them would lose them.
+    let offer = node.offer(channel.terms.offer).await;
+    let stream = offer.ok().and_then(|offer| StreamName::parse(&offer.offer.stream).ok());
+    let stores = stream.map(|name| {
+        Vec::from_iter(market.in_each_folder().iter().filter_map(|it| it.store_of(&name)))
+    });
+    let dir = match stores {
+        Some(mut stores) if stores.len() <= 1 => stores.pop(),
+        _ => market.seller_dir_of(&channel)?,
+    };
+    let Some(dir) = dir.filter(|dir| dir.exists()) else {
+        let cause = "the payments of this channel are not in this directory";
+        return Err(Error::new(ErrorKind::NotFound, cause).next(format!(
+            "name the seller's directory with {DIRECTORY:#}; otherwise its payments are lost"
+        )));
+    };
+    sell::close(&dir, channel.id, &client.market_account().await?.ledger).await?;
+    Ok(node.channel(channel.id).await?)
 }
 
 pub(crate) async fn withdraw(args: WithdrawArgs, output: Output) -> Result<(), Failure> {

@@ -10,6 +10,7 @@ mod buy;
 mod channels;
 mod credits;
 mod offers;
+mod pattern;
 mod proofs;
 mod revenue;
 mod sale_events;

@@ -1,6 +1,6 @@
 //! `weft market list` and `end`: search the offers by words, unit and area, and end an own one.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::{collections::BTreeSet, path::Path, time::Duration};
 
 use futures_util::future::join_all;
 use serde::Serialize;
@@ -9,8 +9,8 @@ use tokio::time::timeout;
 use weft_api::{
     Currency, DetailedOffer, ListedOffer, OfferActivity, StreamFilter, content::foreign,
 };
-use weft_core::{address::NetworkKind, units::Amount};
-use weft_sdk::{Area, OfferSearch, OfferSensor, Profile};
+use weft_core::{address::NetworkKind, tx::StreamName, units::Amount};
+use weft_sdk::{Area, Client, Error, OfferSearch, OfferSensor, Profile};
 use weft_text::{
     format::{date, grouped, price_unit, quote, span},
     labels::labelled,
@@ -275,7 +275,7 @@ pub(crate) async fn end(args: EndArgs, output: Output) -> Result<(), Failure> {
         None => result = client.internal().end_offers(&args.offer, &mut ended).await,
     }
     for listed in ended {
-        if let Err(error) = client.internal().record_end(args.context.dir(), &listed).await {
+        if let Err(error) = record_end(&client, args.context.dir(), &listed).await {
             let cause = error.cause();
             output.note(&format!(
                 "warning: cannot record the end in the seller's directory: {cause}; a seller with \
@@ -292,4 +292,13 @@ pub(crate) async fn end(args: EndArgs, output: Output) -> Result<(), Failure> {
         })?;
     }
     Ok(result?)
+}
+
+/// Tells the stopped seller of `directory` that its owner has ended `offer`.
+async fn record_end(client: &Client, directory: &Path, offer: &ListedOffer) -> Result<(), Error> {
+    let stream = StreamName::parse(&offer.offer.stream).map_err(Error::failed)?;
+    for market in client.market_of_account(directory).await?.in_each_folder() {
+        market.record_end(offer.id, &stream)?;
+    }
+    Ok(())
 }

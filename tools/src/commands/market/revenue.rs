@@ -10,6 +10,7 @@ use weft_api::{LedgerChannel, statement::StatementQuery};
 use weft_core::statement::{Cause, EntryKind};
 use weft_sdk::{Client, StatementEntry};
 use weft_text::format::date;
+use weft_trade::{folders, sell::noted_payments};
 
 use crate::{account::AccountArgs, failure::Failure, output::Output, target::Target};
 
@@ -45,7 +46,8 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let ticks = sum(&|channel| channel.claimed.into());
     let open = sold.iter().map(|channel| channel.id.to_string()).collect();
     let ended = ended(&client, &address, &open).await?;
-    let mut paid = client.internal().paid_units(args.dir.as_deref().unwrap_or(Path::new("")));
+    let mut paid =
+        noted_payments(&folders::of_user(args.dir.as_deref().unwrap_or(Path::new("")), None));
     let at_site = client.internal().paid_units_at_site().await?;
     let place = if at_site.is_empty() { "on this machine" } else { "by your site" };
     paid.extend(at_site);

@@ -46,21 +46,22 @@ use weft_import::{
 use weft_input::Item;
 use weft_sdk::{
     Client, Error, Measurement, Place, Sale, SaleEvent, SaleSummary, SellOptions, Seller, Share,
-    internal::sales::{ListedSale, SaleTerms},
-    market::{
-        kept_terms::TermsFile,
-        pattern_sale::{PatternSource, STREAMS_MAX},
-        row_cursor::FileRows,
-        sell_options::{DAYS_MAX, parse_unit},
+    advertise::Advertiser,
+    internal::{
+        sales::{ListedSale, SaleTerms},
+        selling::OwnStreams,
     },
 };
 use weft_text::{
     format::{price_unit, quote, url_host},
     parse::{parse_content_type, parse_start, wildcard_filter},
 };
-use weft_trade::sell::SaleDetails;
+use weft_trade::sell::{DAYS_MAX, FileRows, OFFER_ENDED, STREAMS_MAX, TermsFile, parse_unit};
 
-use super::sale_events::{show_event, show_summary};
+use super::{
+    pattern::PatternSource,
+    sale_events::{show_event, show_summary},
+};
 use crate::{
     args::market::ContextArgs,
     devices::RegistryArgs,
@@ -264,13 +265,13 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let file = args.csv.as_deref().filter(|path| path.is_file());
     let file = file.map(|path| TableFile::open(path, &args.format, output)).transpose()?.flatten();
     let rows = file.as_ref().map_or(0, |file| file.rows.count() as u64);
-    let options = args.terms().fill(args.resources())?;
+    let options = args.resources().with_terms(&args.terms())?;
     let sale = client.internal().sell(&args.stream, &options, names_input || has_input()).await?;
     if !sale.is_private() && !names_input {
         output.note("reading standard input; --from-stream NAME sells a private stream");
     }
     let asked = listen_for_shutdown();
-    show_offer(&sale, rows, client.node(), output).await?;
+    show_offer(&sale, rows, client.node(), &advertiser(&client, output).await?, output).await?;
     let publishing = async {
         if !sale.is_private() {
             publish(&args, file, &sale, output).await?;
@@ -501,10 +502,9 @@ impl TableFile {
     /// The rows that no earlier sale has sold. The caller publishes all of them.
     async fn new_rows(self, sale: &Sale, output: Output) -> Result<Items, Failure> {
         let Self { file, rows } = self;
-        let are_new = sale.select_rows(&rows)?;
+        let are_new = sale.select_rows(&rows).await?;
         let all = are_new.len();
         let new = are_new.iter().filter(|is_new| **is_new).count();
-        sale.announce_rows(new as u64).await?;
         if new < all {
             output.note(&format!("{} of {all} rows are in earlier chunks", all - new));
         }
@@ -532,7 +532,9 @@ enum Step {
 struct Sales<'a> {
     source: &'a PatternSource<'a>,
     seller: &'a Seller,
-    client: &'a Client,
+    options: &'a SellOptions,
+    node: &'a NodeClient,
+    advertiser: Advertiser,
     output: Output,
     steps: FuturesUnordered<LocalBoxFuture<'a, Step>>,
     /// Streams that a search must not start: they wait, start, run or stop, or their offer ended.
@@ -552,14 +554,15 @@ async fn sell_pattern(
     output: Output,
 ) -> Result<(), Failure> {
     let mut options = args.resources();
-    options.directory = client.internal().seller_directory(args.context.dir()).await?;
+    let market = client.market_of_account(args.context.dir()).await?.of_seller();
+    options.directory.clone_from(&market.dir);
     let terms_file = TermsFile::of(&options.directory, &args.stream);
     let terms = terms_file.complete(args.terms(), None)?;
-    let options = terms.apply(options)?;
+    let mut options = options.with_valid_terms(&terms)?;
     let except: Result<Vec<StreamFilter>, _> = terms.except.iter().map(|it| it.parse()).collect();
     let except = except.map_err(Error::usage)?;
-    let notes = output.notes();
-    let mut source = PatternSource::new(pattern, client, &args.registry.devices, &options, notes);
+    let streams = OwnStreams::new(client, &args.registry.devices, args.gateway.as_ref());
+    let mut source = PatternSource::new(pattern, client, market, streams, output.notes());
     source.except = &except;
     source.relist = &args.relist;
     let names = source.names().await?;
@@ -570,7 +573,6 @@ async fn sell_pattern(
     if names.is_empty() {
         return Err(failure);
     }
-    let mut options = options.clone();
     options.streams = names.len();
     let kept = options.shared_chunks_max();
     output.note(&format!("{} streams match; each keeps its newest {kept} chunks", names.len()));
@@ -580,7 +582,9 @@ async fn sell_pattern(
     let mut sales = Sales {
         source,
         seller,
-        client,
+        options: &options,
+        node: client.node(),
+        advertiser: advertiser(client, output).await?,
         output,
         steps: FuturesUnordered::new(),
         known: BTreeSet::new(),
@@ -627,7 +631,7 @@ impl Sales<'_> {
     }
 
     async fn handle(&mut self, step: Step) -> Result<(), Failure> {
-        let Self { source, seller, output, .. } = *self;
+        let Self { source, seller, options, output, .. } = *self;
         match step {
             Step::Searched(Ok(names)) => {
                 // Each search has the limit, but two searches can find different streams.
@@ -659,7 +663,7 @@ impl Sales<'_> {
         {
             self.starting += 1;
             self.steps.push(Box::pin(async move {
-                let started = source.sell(&name, seller).await;
+                let started = source.sell(&name, seller, options).await;
                 Step::Started(name, started.map(|sale| sale.map(Arc::new)))
             }));
         }
@@ -677,7 +681,7 @@ impl Sales<'_> {
             Ok(Some(sale)) => {
                 self.failure = None;
                 self.running.insert(name.clone(), sale.clone());
-                show_offer(&sale, 0, self.client.node(), output).await?;
+                show_offer(&sale, 0, self.node, &self.advertiser, output).await?;
                 self.steps.push(Box::pin(async move {
                     let report = |event| show_event(event, Some(&name), output).map_err(|it| it.0);
                     let served = sale.serve(report).await;
@@ -685,11 +689,11 @@ impl Sales<'_> {
                 }));
             }
             Ok(None) => drop(self.known.remove(&name)),
-            Err(error) if error.code() == Some(SaleDetails::ENDED) => {
+            Err(error) if error.code() == Some(OFFER_ENDED) => {
                 let cause = format!("{name:?} is not for sale: {}", error.cause());
                 let next = format!("sell it again with --relist {name:?}");
                 output.note(&format!("note: {cause}; {next}"));
-                let ended = Failure::new(Exit::NotFound, cause).with_code(SaleDetails::ENDED);
+                let ended = Failure::new(Exit::NotFound, cause).with_code(OFFER_ENDED);
                 self.failure = self.failure.take().map(|_| ended.next(next));
             }
             Err(error) => {
@@ -706,23 +710,29 @@ fn warn(stream: &str, error: &Error, output: Output) {
     output.note(&format!("warning: the sale of {stream:?} has failed: {error}"));
 }
 
+async fn advertiser(client: &Client, output: Output) -> Result<Advertiser, Error> {
+    let host = client.settings().advertise.as_deref();
+    Advertiser::new(host, client.node(), client.node().kind().await?, output.notes())
+}
+
 /// `rows` is the size of a finished file, which the shown command buys whole.
 async fn show_offer(
     sale: &Sale,
     rows: u64,
     node: &NodeClient,
+    advertiser: &Advertiser,
     output: Output,
 ) -> Result<(), Failure> {
     let id = sale.offer();
     let offer = &sale.listing().offer;
     let has_history = sale.is_private();
     // The path of this program is valid only on this machine.
-    let path = std::env::args().next().filter(|_| !sale.advertiser().is_real());
+    let path = std::env::args().next().filter(|_| !advertiser.is_real());
     let weft = path.unwrap_or_else(|| "weft".to_owned());
     let max = offer.price.0.saturating_mul(rows.max(10)).max(1_000);
     let from = if has_history { " --from 0" } else { "" };
     let buy = format!("{weft} market buy {id} --max {max}{from}");
-    let buy = sale.advertiser().with_node(node, &buy).await;
+    let buy = advertiser.with_node(node, &buy).await;
     let stream = offer.stream.as_str();
     let price = offer.price;
     let unit = sale.unit();

@@ -1,19 +1,16 @@
 //! Internal operations of sellers and buyers. Each `directory` has their records, and an empty
 //! one stands for the folders of the account.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
-use weft_api::{ChannelState, LedgerChannel, ListedOffer, NodeClient, machine_time};
+use weft_api::{LedgerChannel, ListedOffer, NodeClient, machine_time};
 use weft_core::{
     time::Span,
-    tx::{ChannelTopUp, OfferEnd, Payload, StreamName},
+    tx::{ChannelTopUp, OfferEnd, Payload},
     units::Amount,
 };
 use weft_market::bill::Month;
-use weft_text::{
-    argument::{DIRECTORY, KEY},
-    ids::ShortId,
-};
+use weft_text::{argument::KEY, ids::ShortId};
 use weft_trade::{
     bill::read_bill,
     buy::{SellerTerms, period, purchase::OfferBuyer, sample, trust::BatchTrust},
@@ -21,18 +18,14 @@ use weft_trade::{
     folders,
     ledger::post,
     offers,
-    sell::{ClaimResult, claim, close},
+    sell::{ClaimResult, claim},
 };
 
 use super::Internal;
 use crate::{
-    Bill, Error, ErrorKind, Sale, SellOptions,
+    Bill, Error, ErrorKind,
     devices::for_each,
     ids::IdKind,
-    market::{
-        payments_file::{self, PaidTicks},
-        source_choice::SaleSource,
-    },
     session::{shared_key::SharedKey, unanswered::repeatable},
 };
 
@@ -40,29 +33,6 @@ use crate::{
 const CHANNELS_PER_PAGE: u16 = 200;
 
 impl Internal<'_> {
-    /// Without `has_input`, the name of a private stream sells that stream.
-    pub async fn sell(
-        &self,
-        stream: &str,
-        options: &SellOptions,
-        has_input: bool,
-    ) -> Result<Sale, Error> {
-        self.refuse_stream_of_site(stream).await?;
-        let client = self.client;
-        let name = StreamName::parse(stream).map_err(Error::usage)?;
-        let market = client.market_of_account(&options.directory).await?.of_sale(&name);
-        let host = client.settings.advertise.as_deref();
-        let _turn = client.posts.lock().await;
-        let registry = client.registry_path();
-        let source = SaleSource { registry: &registry, has_input };
-        Sale::open(&name, options, source, &market, host, client.notes).await
-    }
-
-    /// The directory in which a seller with many streams continues.
-    pub async fn seller_directory(&self, directory: &Path) -> Result<PathBuf, Error> {
-        Ok(self.client.market_of_account(directory).await?.of_seller().dir)
-    }
-
     /// Ends an offer by its id, or all own offers of a stream. Adds each ended offer to `ended`,
     /// also before an error.
     pub async fn end_offers(&self, offer: &str, ended: &mut Vec<ListedOffer>) -> Result<(), Error> {
@@ -72,15 +42,6 @@ impl Internal<'_> {
         for offer in select_offers(&self.client.node, &seller, offer).await? {
             post(&context.ledger, Payload::OfferEnd(OfferEnd { offer: offer.id })).await?;
             ended.push(offer);
-        }
-        Ok(())
-    }
-
-    /// Tells the stopped seller of `directory` that its owner has ended `offer`.
-    pub async fn record_end(&self, directory: &Path, offer: &ListedOffer) -> Result<(), Error> {
-        let stream = StreamName::parse(&offer.offer.stream).map_err(Error::failed)?;
-        for market in self.client.market_of_account(directory).await?.in_each_folder() {
-            market.record_end(offer.id, &stream)?;
         }
         Ok(())
     }
@@ -106,11 +67,6 @@ impl Internal<'_> {
             }
         }
         result
-    }
-
-    /// The units that buyers have paid by the notes of a seller, by the id of their channel.
-    pub fn paid_units(&self, directory: &Path) -> PaidTicks {
-        payments_file::read(&folders::of_user(directory, None))
     }
 
     /// The bill of one month or of all, without names. `None` if the directory has no records.
@@ -140,42 +96,6 @@ impl Internal<'_> {
         };
         for_each(page, keep).await?;
         Ok(channels)
-    }
-
-    /// As the seller, collects the payments of a channel and refunds its rest.
-    pub async fn close_channel(
-        &self,
-        directory: &Path,
-        channel: &ShortId,
-    ) -> Result<LedgerChannel, Error> {
-        let market = self.client.market_of_account(directory).await?;
-        let node = &market.node;
-        let channel = node.channel(IdKind::Channel.resolve(channel, node).await?).await?;
-        // A seller closes the channels of an ended offer by itself.
-        if channel.state == ChannelState::Closed {
-            return Ok(channel);
-        }
-        // The payments are in one directory of the seller. A close without them would lose them.
-        let offer = node.offer(channel.terms.offer).await;
-        let stream = offer.ok().and_then(|offer| StreamName::parse(&offer.offer.stream).ok());
-        let stores = stream.map(|name| {
-            Vec::from_iter(market.in_each_folder().iter().filter_map(|it| it.store_of(&name)))
-        });
-        let dir = match stores {
-            Some(mut stores) if stores.len() <= 1 => stores.pop(),
-            _ => market.seller_dir_of(&channel)?,
-        };
-        let Some(dir) = dir.filter(|dir| dir.exists()) else {
-            let cause = "the payments of this channel are not in this directory";
-
-            let next = format!(
-                "name the seller's directory with {DIRECTORY:#}; otherwise its payments are lost"
-            );
-            return Err(Error::new(ErrorKind::NotFound, cause).next(next));
-        };
-        let _turn = self.client.posts.lock().await;
-        close(&dir, channel.id, &self.client.market_account().await?.ledger).await?;
-        Ok(node.channel(channel.id).await?)
     }
 
     /// As the buyer, ends a channel: within a day, and at once if its seller answers.

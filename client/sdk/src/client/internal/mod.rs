@@ -15,6 +15,7 @@ mod market;
 mod publishing;
 pub mod read;
 pub mod sales;
+pub mod selling;
 pub mod shop;
 pub mod site;
 pub mod tail;

@@ -8,9 +8,10 @@ use weft_site_api::{
     sales::{ConfirmedSales, device_of},
 };
 use weft_text::{argument::KEY, format::quote};
+use weft_trade::sell::PaidTicks;
 
 use super::{Internal, market::select_offers};
-use crate::{Error, ErrorKind, OfferSearch, market::payments_file::PaidTicks, site::OWNER_KEY};
+use crate::{Error, ErrorKind, OfferSearch, site::OWNER_KEY};
 
 pub use weft_site_api::sales::{EndedSales, ListedSale, SaleTerms, SoldStream};
 
@@ -75,7 +76,7 @@ impl Internal<'_> {
         Ok(Some((ended, offers.into_iter().map(|offer| offer.listed).collect())))
     }
 
-    /// As [`Self::paid_units`], for the seller of the user's site.
+    /// The units that buyers have paid by the notes of the site's seller, by their channels.
     pub async fn paid_units_at_site(&self) -> Result<PaidTicks, Error> {
         let Some(site) = self.site() else { return Ok(PaidTicks::new()) };
         site.get(&["sales", "payments"]).await

@@ -19,12 +19,13 @@ use weft_market::{
 use weft_sealed::store::group_commit::GroupCommitWriter;
 
 use super::{
-    SellerServiceEvent, ServiceCommand,
+    SaleEvent, ServiceCommand, Trouble,
     chunk_sealer::SealerEvent,
     ciphertext_cache::CiphertextCache,
     ledger_tasks::{HELLOS_MAX, LedgerTasks},
     port::ConnectionCommand,
     pricing::Pricing,
+    report_trouble,
     supply::SupplyCounter,
     task_event::TaskEvent,
 };
@@ -45,7 +46,7 @@ pub(super) struct SellerActor {
     pub(super) pricing: Pricing,
     pub(super) connections: HashMap<Connection, mpsc::Sender<ConnectionCommand>>,
     /// Payments that are not on disk yet, with the ticket of their write.
-    pub(super) unsynced_payments: Vec<(Ticket, SellerServiceEvent)>,
+    pub(super) unsynced_payments: Vec<(Ticket, SaleEvent)>,
     /// The claimed ticks of settled channels, until the write that deletes their records.
     pub(super) final_claims: HashMap<BodyId, u32>,
     /// The claims that this run has written, so that a payment does not write them again.
@@ -58,7 +59,7 @@ pub(super) struct SellerActor {
     pub(super) published: watch::Sender<u64>,
     /// Sender for the tasks that the actor starts.
     pub(super) task_events: mpsc::Sender<TaskEvent>,
-    pub(super) events: broadcast::Sender<SellerServiceEvent>,
+    pub(super) events: broadcast::Sender<Result<SaleEvent, Trouble>>,
     pub(super) lapses: Option<LapseReceiver>,
     /// The reported cause for which batches wait, until one is final.
     pub(super) waiting_for: Option<String>,
@@ -162,7 +163,7 @@ impl SellerActor {
                 self.supply.add_published(readings);
                 self.published.send_replace(sequence.saturating_add(1));
                 self.waiting_for = None;
-                self.emit(SellerServiceEvent::Published { sequence, readings, batch: chunk.body });
+                self.emit(SaleEvent::Published { chunk: sequence, readings, batch: chunk.body });
             }
             SealerEvent::Dropped(below) => {
                 self.seller.handle(clock::steady(), Input::Dropped { below }, out);
@@ -176,7 +177,7 @@ impl SellerActor {
             SealerEvent::Waiting(cause) => {
                 if self.waiting_for.replace(cause.clone()).as_ref() != Some(&cause) {
                     let trouble = format!("new chunks wait on disk: {cause}");
-                    self.emit(SellerServiceEvent::Trouble(trouble));
+                    report_trouble(&self.events, trouble);
                 }
             }
         }
@@ -217,13 +218,13 @@ impl SellerActor {
             // Without `Synced`, the seller acknowledges no further payment and sends no key. After
             // a restart it continues with the records on disk.
             TaskEvent::Written(_, Err(error)) => {
-                self.emit(SellerServiceEvent::Trouble(error.to_string()));
+                report_trouble(&self.events, error.to_string());
             }
             TaskEvent::Closing(close) => self.ledger_tasks.close(*close),
             TaskEvent::Channel { id, found, claimed } => {
                 if let (Some(index), Some(found)) = (claimed, &found) {
-                    let amount = found.channel.paid();
-                    self.emit(SellerServiceEvent::Claimed { channel: id, index, amount });
+                    let amount = found.channel.paid().0;
+                    self.emit(SaleEvent::Claimed { channel: id, ticks: index, amount });
                 }
                 self.seller.handle(now, Input::Channel { id, found }, out);
             }
@@ -232,7 +233,7 @@ impl SellerActor {
                     && let Some(lapse) = Lapse::find(id, paid, collected, claimed)
                     && let Some(warning) = lapse.report(self.lapses.as_ref())
                 {
-                    self.emit(SellerServiceEvent::Trouble(warning));
+                    report_trouble(&self.events, warning);
                 }
                 if let Some(claimed) = claimed
                     && self.seller.knows(&id)
@@ -241,7 +242,7 @@ impl SellerActor {
                 }
                 self.seller.handle(now, Input::Channel { id, found: None }, out);
             }
-            TaskEvent::Trouble(trouble) => self.emit(SellerServiceEvent::Trouble(trouble)),
+            TaskEvent::Trouble(trouble) => report_trouble(&self.events, trouble),
         }
     }
 
@@ -321,7 +322,7 @@ impl SellerActor {
                 put_collected(&mut batch, &channel, collected);
             }
             if self.seller.has_new_payment(counter) {
-                let payment = SellerServiceEvent::Paid { channel, index: counter.index };
+                let payment = SaleEvent::Paid { channel, ticks: counter.index };
                 self.unsynced_payments.push((ticket, payment));
             }
         }
@@ -334,11 +335,8 @@ impl SellerActor {
         });
     }
 
-    fn emit(&self, event: SellerServiceEvent) {
-        if let SellerServiceEvent::Trouble(cause) = &event {
-            tracing::warn!(%cause, "seller service: operation failed");
-        }
+    fn emit(&self, event: SaleEvent) {
         // An error means that nobody has subscribed.
-        let _ = self.events.send(event);
+        let _ = self.events.send(Ok(event));
     }
 }

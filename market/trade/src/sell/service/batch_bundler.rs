@@ -24,10 +24,8 @@ use weft_market::{
 };
 use weft_sealed::ledger_error::LedgerError;
 
-use super::{
-    batch_publisher::BatchPublisher, chunk_sealer::ChunkSealerError, shared_store::KeyFailure,
-};
-use crate::{clock, ledger::retry_transient};
+use super::{batch_publisher::BatchPublisher, shared_store::KeyFailure};
+use crate::{MarketError, clock, ledger::retry_transient};
 
 /// Maximum number of bodies in flight.
 const IN_FLIGHT_MAX: usize = 32;
@@ -66,7 +64,7 @@ pub(super) struct BundlerQueue {
 }
 
 /// The stored version of a body, and the id of the version that took effect.
-type Published = (SealedBody, Result<BodyId, ChunkSealerError>);
+type Published = (SealedBody, Result<BodyId, MarketError>);
 
 type Callers = Vec<Caller>;
 
@@ -81,7 +79,7 @@ pub(super) struct BatchBundler {
 impl BatchBundler {
     /// Completes the bodies that were in flight at the end of an earlier run. Returns the causes
     /// for which chunks were deleted.
-    pub(super) async fn recover(&self) -> Result<Vec<String>, ChunkSealerError> {
+    pub(super) async fn recover(&self) -> Result<Vec<String>, MarketError> {
         let bodies = self.read(|records| records.end_run().and_then(|()| records.open_bodies()));
         let mut bodies: FuturesOrdered<_> =
             bodies.await?.into_iter().map(|body| self.publish(body)).collect();
@@ -96,7 +94,7 @@ impl BatchBundler {
     pub(super) async fn run(
         self,
         mut requests: mpsc::Receiver<BatchRequest>,
-    ) -> Result<(), ChunkSealerError> {
+    ) -> Result<(), MarketError> {
         let mut in_flight: FuturesOrdered<BoxFuture<'_, (Published, Callers)>> = Default::default();
         let mut waiting = VecDeque::new();
         let mut due = Instant::now();
@@ -134,7 +132,7 @@ impl BatchBundler {
     async fn store(
         &self,
         members: Vec<BatchRequest>,
-    ) -> Result<(SealedBody, Callers), ChunkSealerError> {
+    ) -> Result<(SealedBody, Callers), MarketError> {
         let mut writes = WriteBatch::default();
         let mut callers = Vec::new();
         let mut all = Vec::new();
@@ -175,10 +173,10 @@ impl BatchBundler {
     async fn finish(
         &self,
         (body, applied): Published,
-    ) -> Result<Result<Vec<StoredChunk>, LedgerError>, ChunkSealerError> {
+    ) -> Result<Result<Vec<StoredChunk>, LedgerError>, MarketError> {
         let applied = match applied {
             Ok(id) => Ok(id),
-            Err(ChunkSealerError::Ledger(refusal)) if !refusal.is_passing() => Err(refusal),
+            Err(MarketError::Ledger(refusal)) if !refusal.is_passing() => Err(refusal),
             Err(error) => return Err(error),
         };
         let id = applied.as_ref().ok().copied();

@@ -11,8 +11,10 @@ use weft_core::{digest::BodyId, tx::SealedBody};
 use weft_market::store::WriteBatch;
 use weft_sealed::{ledger_error::LedgerError, store::group_commit::GroupCommitWriter};
 
-use super::chunk_sealer::ChunkSealerError;
-use crate::ledger::{Ledger, Resumption, post_sealed, retry_transient};
+use crate::{
+    MarketError,
+    ledger::{Ledger, Resumption, post_sealed, retry_transient},
+};
 
 /// Pause after a refusal, before the ledger is asked again.
 const PAUSE: Duration = Duration::from_secs(1);
@@ -33,7 +35,7 @@ impl BatchPublisher {
         &self,
         mut sealed: Box<SealedBody>,
         mut replace: impl FnMut(&SealedBody) -> WriteBatch,
-    ) -> Result<BodyId, ChunkSealerError> {
+    ) -> Result<BodyId, MarketError> {
         let mut posted = post_sealed(&*self.ledger, &sealed).await;
         while let Err(refusal) = posted {
             if !refusal.is_passing() && !refusal.is_resumable() {

@@ -28,7 +28,8 @@ use weft_market::{
         put_times, replace_body,
     },
 };
-use weft_sealed::{ledger_error::LedgerError, store::group_commit::GroupCommitWriter};
+use weft_sealed::store::group_commit::GroupCommitWriter;
+use weft_text::Error;
 
 use super::{
     batch_bundler::{BatchRequest, BundlerQueue, Caller},
@@ -37,7 +38,7 @@ use super::{
     retention::Retention,
 };
 use crate::{
-    clock,
+    MarketError, clock,
     ledger::{Ledger, retry_transient},
 };
 
@@ -54,20 +55,6 @@ const STORED_COUNT_MIN: usize = 8;
 
 /// Age above which a reading counts as stored.
 const LIVE_AGE_MAX: Span = Span::from_secs(60);
-
-/// Permanent failure of the sealer.
-#[derive(Debug, thiserror::Error)]
-pub enum ChunkSealerError {
-    /// The market store failed.
-    #[error(transparent)]
-    Store(#[from] StoreError),
-    /// The ledger rejected a batch.
-    #[error("the ledger rejected a batch: {0}")]
-    Ledger(#[from] LedgerError),
-    /// A reading does not fit into a chunk.
-    #[error(transparent)]
-    Cutter(#[from] ChunkerError),
-}
 
 /// Input of the sealer. One queue has both kinds, so an erasure finds each earlier reading.
 pub(crate) enum SealerInput {
@@ -98,7 +85,6 @@ pub(crate) enum SealerEvent {
 pub(super) struct ChunkSealer {
     pub(super) stream: StreamName,
     pub(super) secret: StreamSecret,
-    pub(super) level: SealLevel,
     pub(super) chunker: Chunker,
     /// The signatures of the chunk that the chunker fills. It has only signed readings, or none.
     pub(super) signatures: Signatures,
@@ -124,7 +110,7 @@ struct CompleteChunk {
 }
 
 /// A chunk on its way to the ledger. Resolves once its batch is final.
-type Publication = BoxFuture<'static, Result<StoredChunk, ChunkSealerError>>;
+type Publication = BoxFuture<'static, Result<StoredChunk, MarketError>>;
 
 impl ChunkSealer {
     /// Runs until `inputs` ends and all batches are final. `unfinished` are the chunks whose
@@ -134,7 +120,7 @@ impl ChunkSealer {
         unfinished: Vec<StoredChunk>,
         inputs: &mut mpsc::Receiver<SealerInput>,
         out: mpsc::Sender<SealerEvent>,
-    ) -> Result<(), ChunkSealerError> {
+    ) -> Result<(), MarketError> {
         let mut in_flight: FuturesOrdered<_> =
             unfinished.into_iter().map(|chunk| self.publish(chunk, &out)).collect();
         let mut has_ended = false;
@@ -159,7 +145,9 @@ impl ChunkSealer {
                     continue;
                 }
                 input = inputs.recv(), if !has_ended && has_room => match input {
-                    Some(SealerInput::Reading(reading)) => self.push(reading, !inputs.is_empty())?,
+                    Some(SealerInput::Reading(reading)) => {
+                        self.push(reading, !inputs.is_empty()).map_err(Error::failed)?
+                    }
                     Some(SealerInput::Signed(message)) => {
                         self.push_signed(&message, !inputs.is_empty())
                     }
@@ -257,7 +245,7 @@ impl ChunkSealer {
         &mut self,
         CompleteChunk { mut chunk, signatures }: CompleteChunk,
         out: &mpsc::Sender<SealerEvent>,
-    ) -> Result<Publication, ChunkSealerError> {
+    ) -> Result<Publication, MarketError> {
         if !signatures.is_empty() {
             chunk = seal::blind_with_signatures(chunk.into_readings(), &signatures)
                 .expect("the count leaves room");
@@ -265,7 +253,7 @@ impl ChunkSealer {
             chunk = seal::blind(chunk.into_readings(), ContentType::BLINDING)
                 .expect("the chunker leaves room");
         }
-        let sealed = seal::seal(&self.secret, self.next, self.level, &chunk);
+        let sealed = seal::seal(&self.secret, self.next, SealLevel::Gateway, &chunk);
         let stream = self.stream.clone();
         let bytes = sealed.batch.to_bytes().into();
         let data = Data { stream, content_type: ContentType::SEALED_BATCH, bytes };

@@ -36,33 +36,42 @@ use tokio::{
 };
 use weft_core::{
     digest::BodyId,
-    keys::{KeyError, Verify},
-    market::{
-        batch::{Reading, SealLevel},
-        objects::Listing,
-    },
+    keys::Verify,
+    market::{batch::Reading, objects::Listing},
     time::Time,
-    units::Amount,
 };
 use weft_formats::signed::{Message, Signatures};
 use weft_market::{
-    seal::{ChunkLimits, Chunker, ChunkerError, StreamSecret},
+    seal::{ChunkLimits, Chunker, StreamSecret},
     seller::{self, Input, Limits, Out, Revenue, Seller},
     store::{
         MeasuredChunk, Scope, SellerRecords, SharedRecords, StoreError, StoredChunk, WriteBatch,
     },
 };
 use weft_sealed::{ledger_error::LedgerError, store::group_commit::GroupCommitWriter};
+use weft_text::Error;
 
-use super::service;
-use crate::{clock, ledger::Ledger};
+use self::{
+    actor::SellerActor,
+    chunk_eraser::ChunkEraser,
+    chunk_sealer::{ChunkSealer, SealerEvent, SealerInput},
+    ciphertext_cache::CiphertextCache,
+    ledger_tasks::{LedgerPermits, LedgerTasks},
+    pricing::Pricing,
+    proof_keeper::ProofKeeper,
+    retention::Retention,
+    shared_store::KeyFailure,
+    supply::SupplyCounter,
+    task_event::TaskEvent,
+};
+use super::settlement::LapseReceiver;
+use crate::{MarketError, clock, ledger::Ledger};
 
+pub(super) use self::router::SellerRouter;
 pub use self::{
     batch_bundler::STREAM_BATCHES_MAX,
     chunk_eraser::copy_without_erased,
-    chunk_sealer::ChunkSealerError,
     port::{SellerPort, SellerSession},
-    router::SellerRouter,
     shared_store::SharedStore,
 };
 
@@ -86,77 +95,78 @@ const SHARED_MEMORY: (usize, usize) = (128, 16 << 10);
 const SHARED_PROOF_BYTES: u64 = 1_024;
 
 /// Settings of a seller service.
-#[derive(Clone, Debug)]
-pub struct SellerServiceSettings {
+pub struct ServiceSettings<'a> {
     /// Offer, as on the ledger.
     pub listing: Listing,
-    /// Level of attestation.
-    pub level: SealLevel,
     /// Limits of a chunk.
     pub cut: ChunkLimits,
     /// Maximum size of all stored chunks, in bytes. The oldest are deleted first. Default 1 GiB.
     pub retention_bytes: u64,
     /// Limits and deadlines of the sessions.
     pub limits: Limits,
+    /// Whether the offer is priced per net reading. Its chunks must be blinded.
+    pub is_net: bool,
+    /// The store that has the records of the service beside those of other streams.
+    pub shared: Option<&'a SharedStore>,
+    /// The erased spans of the stream. Their chunks are deleted before the first buyer is served.
+    pub erased: &'a [Range<Time>],
+    /// Without a receiver, a lapse is a [`Trouble`].
+    pub lapses: Option<&'a LapseReceiver>,
 }
 
-impl SellerServiceSettings {
+impl ServiceSettings<'_> {
     /// Default settings for `listing`, with these limits of a chunk.
     pub fn new(listing: Listing, cut: ChunkLimits) -> Self {
-        let level = SealLevel::Gateway;
-        let limits = Limits::default();
-        Self { listing, level, cut, retention_bytes: 1 << 30, limits }
+        Self {
+            listing,
+            cut,
+            retention_bytes: 1 << 30,
+            limits: Limits::default(),
+            is_net: false,
+            shared: None,
+            erased: &[],
+            lapses: None,
+        }
     }
 }
 
-/// Event of a seller service.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum SellerServiceEvent {
+/// An event of [`Sale::serve`](super::Sale::serve).
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub enum SaleEvent {
     /// A chunk is for sale.
+    #[non_exhaustive]
     Published {
-        /// Sequence of the chunk.
-        sequence: u64,
-        /// Number of readings.
+        /// The number of the chunk.
+        chunk: u64,
+        /// The number of its readings.
         readings: u16,
-        /// Body that contains the chunk's batch.
+        /// The id of the body with its batch.
         batch: BodyId,
     },
-    /// A payment is on disk.
+    /// A buyer has paid, and that payment is on disk.
+    #[non_exhaustive]
     Paid {
-        /// Id of the channel.
+        /// The id of the buyer's channel.
         channel: BodyId,
-        /// Total number of ticks paid.
-        index: u32,
+        /// All units that the channel has paid.
+        ticks: u32,
     },
-    /// A claim has taken effect.
+    /// The ledger has paid out.
+    #[non_exhaustive]
     Claimed {
-        /// Id of the channel.
+        /// The id of the buyer's channel.
         channel: BodyId,
-        /// Total number of ticks claimed.
-        index: u32,
-        /// Total amount paid out.
-        amount: Amount,
+        /// All claimed units of the channel.
+        ticks: u32,
+        /// The amount that is paid out, in base units.
+        amount: u64,
     },
-    /// An operation failed: the cause, and the reaction.
-    Trouble(String),
 }
 
-/// Failure of a seller service.
-#[derive(Debug, thiserror::Error)]
-pub enum SellerServiceError {
-    /// The market store failed.
-    #[error(transparent)]
-    Store(#[from] StoreError),
-    /// The limits of a chunk are invalid.
-    #[error(transparent)]
-    Cut(#[from] ChunkerError),
-    /// Publishing has stopped, because the key gave no signature.
-    #[error(transparent)]
-    Key(KeyError),
-    /// The service has stopped.
-    #[error("the seller service has stopped")]
-    Closed,
-}
+/// A failure that does not end the service: its cause, and the reaction.
+#[derive(Clone, Debug)]
+pub struct Trouble(pub String);
 
 /// Command from the owner of the service.
 pub(crate) enum ServiceCommand {
@@ -178,7 +188,7 @@ pub struct SellerService {
     commands: mpsc::Sender<ServiceCommand>,
     sealer: mpsc::Sender<SealerInput>,
     key_failure: KeyFailure,
-    events: broadcast::Sender<SellerServiceEvent>,
+    events: broadcast::Sender<Result<SaleEvent, Trouble>>,
     writer: GroupCommitWriter,
     /// All chunks below this one are final.
     final_end: watch::Receiver<u64>,
@@ -192,36 +202,36 @@ impl SellerService {
     }
 
     /// Queues a reading for sale. Waits while the queue is full.
-    pub async fn publish(&self, reading: Reading) -> Result<(), SellerServiceError> {
+    pub async fn publish(&self, reading: Reading) -> Result<(), MarketError> {
         self.send_to_sealer(SealerInput::Reading(reading)).await
     }
 
     /// Queues the readings of a message for one chunk, which carries the signature in its blinding.
     /// The offer must be net, and its chunks blinded.
-    pub async fn publish_signed(&self, message: Message) -> Result<(), SellerServiceError> {
+    pub async fn publish_signed(&self, message: Message) -> Result<(), MarketError> {
         self.send_to_sealer(SealerInput::Signed(message.into())).await
     }
 
     /// Queues the deletion of each chunk with a reading in `spans`, which are all erased spans of
     /// the stream. It applies to all readings that were published before.
-    pub async fn erase(&self, spans: Vec<Range<Time>>) -> Result<(), SellerServiceError> {
+    pub async fn erase(&self, spans: Vec<Range<Time>>) -> Result<(), MarketError> {
         self.send_to_sealer(SealerInput::Erased(spans)).await
     }
 
     /// Tells buyers that the source ends after `readings`, which count from the start of the
     /// service.
-    pub async fn announce(&self, readings: u64) -> Result<(), SellerServiceError> {
+    pub async fn announce(&self, readings: u64) -> Result<(), MarketError> {
         self.send(ServiceCommand::Announce(readings)).await
     }
 
-    /// Serves a connection with the protocol [`ALPN`](weft_market::ALPN), and drops `guard` at its end.
+    /// Serves a connection of [`ALPN`](weft_market::ALPN), and drops `guard` at its end.
     pub async fn serve(
         &self,
         connection: quinn::Connection,
         guard: Box<dyn Any + Send>,
-    ) -> Result<(), SellerServiceError> {
+    ) -> Result<(), MarketError> {
         if self.port.is_closed() {
-            return Err(SellerServiceError::Closed);
+            return Err(stopped());
         }
         let router = SellerRouter::for_one();
         router.add(self.port.clone());
@@ -230,32 +240,30 @@ impl SellerService {
     }
 
     /// Subscribes to all later events. A slow subscriber loses the oldest ones.
-    pub fn events(&self) -> broadcast::Receiver<SellerServiceEvent> {
+    pub fn events(&self) -> broadcast::Receiver<Result<SaleEvent, Trouble>> {
         self.events.subscribe()
     }
 
     /// Claims all unclaimed payments now, of one channel or of all.
-    pub async fn claim(&self, channel: Option<BodyId>) -> Result<(), SellerServiceError> {
+    pub async fn claim(&self, channel: Option<BodyId>) -> Result<(), MarketError> {
         self.send(ServiceCommand::Claim(channel)).await
     }
 
     /// Replaces the offer by its new state on the ledger, after an update or a halt.
-    pub async fn update_listing(&self, listing: Listing) -> Result<(), SellerServiceError> {
+    pub async fn update_listing(&self, listing: Listing) -> Result<(), MarketError> {
         self.send(ServiceCommand::UpdateListing(listing.into())).await
     }
 
-    /// Reports a failure of a task that works for this service, as [`SellerServiceEvent::Trouble`].
+    /// Reports a failure of a task that works for this service, as a [`Trouble`].
     pub fn report_trouble(&self, cause: String) {
-        tracing::warn!(%cause, "seller service: operation failed");
-        // An error means that nobody has subscribed.
-        let _ = self.events.send(SellerServiceEvent::Trouble(cause));
+        report_trouble(&self.events, cause);
     }
 
     /// Returns the revenue of each channel.
-    pub async fn revenue(&self) -> Result<Vec<Revenue>, SellerServiceError> {
+    pub async fn revenue(&self) -> Result<Vec<Revenue>, MarketError> {
         let (sender, result) = oneshot::channel();
         self.send(ServiceCommand::Revenue(sender)).await?;
-        result.await.map_err(|_| SellerServiceError::Closed)
+        result.await.map_err(|_| stopped())
     }
 
     /// Number of batches written so far, and number of syncs.
@@ -265,24 +273,24 @@ impl SellerService {
 
     /// Closes all connections, claims all payments, and waits until the ledger shows the claims, at
     /// most for `patience`. Unclaimed payments stay on disk.
-    pub async fn stop(&self, patience: Duration) -> Result<(), SellerServiceError> {
-        let (sender, stopped) = oneshot::channel();
+    pub async fn stop(&self, patience: Duration) -> Result<(), MarketError> {
+        let (sender, done) = oneshot::channel();
         self.send(ServiceCommand::Stop(sender, patience)).await?;
-        stopped.await.map_err(|_| SellerServiceError::Closed)?;
+        done.await.map_err(|_| stopped())?;
         let end = *self.final_end.borrow();
         self.port.proofs.finish(&self.writer, end).await;
         Ok(())
     }
 
-    async fn send_to_sealer(&self, input: SealerInput) -> Result<(), SellerServiceError> {
+    async fn send_to_sealer(&self, input: SealerInput) -> Result<(), MarketError> {
         self.sealer.send(input).await.map_err(|_| match self.key_failure.get() {
-            Some(error) => SellerServiceError::Key(error.clone()),
-            None => SellerServiceError::Closed,
+            Some(error) => LedgerError::Key(error.clone()).into(),
+            None => stopped(),
         })
     }
 
-    async fn send(&self, command: ServiceCommand) -> Result<(), SellerServiceError> {
-        self.commands.send(command).await.map_err(|_| SellerServiceError::Closed)
+    async fn send(&self, command: ServiceCommand) -> Result<(), MarketError> {
+        self.commands.send(command).await.map_err(|_| stopped())
     }
 }
 
@@ -298,19 +306,6 @@ impl Drop for SellerService {
     }
 }
 
-/// Optional settings of a seller service.
-#[derive(Clone, Copy, Default)]
-pub struct ServiceOptions<'a> {
-    /// Whether the offer is priced per net reading. Its chunks must be blinded.
-    pub is_net: bool,
-    /// The store that has the records of the service beside those of other streams.
-    pub shared: Option<&'a SharedStore>,
-    /// The erased spans of the stream. Their chunks are deleted before the first buyer is served.
-    pub erased: &'a [Range<Time>],
-    /// Without a receiver, a lapse is a [`Trouble`](super::SellerServiceEvent::Trouble).
-    pub lapses: Option<&'a super::LapseReceiver>,
-}
-
 impl SellerService {
     /// Starts the service with the records of an earlier run: sends unfinished batches again, and
     /// continues with all channels. `secret` is the stream secret in `records`.
@@ -318,14 +313,14 @@ impl SellerService {
     /// # Panics
     /// Outside a tokio runtime.
     pub async fn open(
-        settings: SellerServiceSettings,
-        ServiceOptions { is_net, shared, erased, lapses }: ServiceOptions<'_>,
+        settings: ServiceSettings<'_>,
         secret: StreamSecret,
         records: SellerRecords,
         ledger: Arc<dyn Ledger>,
         verify: Arc<dyn Verify>,
-    ) -> Result<Self, SellerServiceError> {
-        let mut chunker = Chunker::new(settings.cut)?;
+    ) -> Result<Self, MarketError> {
+        let ServiceSettings { is_net, shared, erased, lapses, .. } = settings;
+        let mut chunker = Chunker::new(settings.cut).map_err(Error::failed)?;
         let eraser =
             ChunkEraser { records: records.clone(), secret: secret.clone(), spans: erased.into() };
         eraser.erase().await?;
@@ -347,7 +342,6 @@ impl SellerService {
         let sealer = ChunkSealer {
             stream: offer.stream.clone(),
             secret: secret.clone(),
-            level: settings.level,
             blinds: blinded_from.is_some(),
             chunker,
             signatures: Signatures::default(),
@@ -366,7 +360,7 @@ impl SellerService {
             ledger: ledger.clone(),
             offer: offer.clone(),
             permits: permits.proofs.clone(),
-            bytes_max: proof_bytes_max(&settings, shared),
+            bytes_max: proof_bytes_max(&settings),
             pruned_bytes_max: settings.retention_bytes,
             pruned: Mutex::default(),
             storing: tokio::sync::Mutex::default(),
@@ -411,6 +405,25 @@ impl SellerService {
     }
 }
 
+/// The failure of a call to a service that no longer runs.
+pub(super) fn stopped() -> MarketError {
+    Error::failed("the seller service has stopped").into()
+}
+
+/// The cause for which no further batch can be published.
+pub(super) fn describe_failure(error: &MarketError) -> String {
+    match error {
+        MarketError::Ledger(refusal) => format!("the ledger rejected a batch: {refusal}"),
+        other => other.to_string(),
+    }
+}
+
+fn report_trouble(events: &broadcast::Sender<Result<SaleEvent, Trouble>>, cause: String) {
+    tracing::warn!(%cause, "seller service: operation failed");
+    // An error means that nobody has subscribed.
+    let _ = events.send(Err(Trouble(cause)));
+}
+
 /// Records of an earlier run.
 struct StoredState {
     blinded_from: Option<u64>,
@@ -424,10 +437,7 @@ struct StoredState {
 }
 
 impl StoredState {
-    async fn read(
-        records: SellerRecords,
-        secret: StreamSecret,
-    ) -> Result<Self, SellerServiceError> {
+    async fn read(records: SellerRecords, secret: StreamSecret) -> Result<Self, MarketError> {
         let read = move || {
             let chunks = records.chunks()?;
             let leaves = records.opened()?;
@@ -442,7 +452,7 @@ impl StoredState {
                 closing: records.closing()?,
             })
         };
-        let state = spawn_blocking(read).await.map_err(|_| SellerServiceError::Closed)?;
+        let state = spawn_blocking(read).await.map_err(|_| stopped())?;
         Ok(state?)
     }
 
@@ -457,7 +467,7 @@ impl StoredState {
         unfinished.map(|chunk| u64::from(pricing.listed(chunk).readings)).sum()
     }
 
-    fn retention(&self, settings: &SellerServiceSettings, pricing: Pricing) -> Retention {
+    fn retention(&self, settings: &ServiceSettings<'_>, pricing: Pricing) -> Retention {
         let limits = settings.limits;
         let sample = settings.listing.offer.sample;
         let mut retention = Retention::new(settings.retention_bytes, limits.listed, sample);
@@ -500,9 +510,9 @@ async fn join(shared: &SharedStore, scope: Scope) -> Result<GroupCommitWriter, S
     Ok(shared.writer.scoped(scope))
 }
 
-fn proof_bytes_max(settings: &SellerServiceSettings, shared: Option<&SharedStore>) -> u64 {
+fn proof_bytes_max(settings: &ServiceSettings<'_>) -> u64 {
     let share = SHARED_PROOF_BYTES.saturating_mul(settings.limits.listed as u64);
-    shared.map_or(settings.retention_bytes, |_| settings.retention_bytes.min(share))
+    settings.shared.map_or(settings.retention_bytes, |_| settings.retention_bytes.min(share))
 }
 
 /// Starts the proof keeper for the chunks below `published`. Returns the sender of later values,
@@ -545,14 +555,14 @@ fn start_sealer(
     let task = tokio::spawn(async move {
         if let Err(error) = sealer.run(unfinished, &mut input_queue, sender).await {
             let cause = match &error {
-                ChunkSealerError::Ledger(LedgerError::Key(cause)) => Some(cause),
+                MarketError::Ledger(LedgerError::Key(cause)) => Some(cause),
                 _ => of_bundler.get(),
             };
             if let Some(cause) = cause {
                 of_sealer.get_or_init(|| cause.clone());
             }
             drop(input_queue);
-            let trouble = format!("publishing has stopped: {error}");
+            let trouble = format!("publishing has stopped: {}", describe_failure(&error));
             // The receiver may be closed during shutdown.
             let _ = task_events.send(TaskEvent::Trouble(trouble)).await;
         }

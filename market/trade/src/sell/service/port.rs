@@ -29,9 +29,9 @@ use weft_market::{
 };
 
 use super::{
-    SellerServiceError, ciphertext_cache::CiphertextCache, proof_keeper::ProofKeeper,
-    task_event::TaskEvent,
+    ciphertext_cache::CiphertextCache, proof_keeper::ProofKeeper, stopped, task_event::TaskEvent,
 };
+use crate::MarketError;
 
 /// Maximum number of queued commands. A full queue means that the buyer does not read, and ends the
 /// session.
@@ -103,11 +103,11 @@ impl SellerPort {
     }
 
     /// Opens a session in which a hello must sign `exporter`.
-    pub async fn open(&self, exporter: Exporter) -> Result<SellerSession, SellerServiceError> {
+    pub async fn open(&self, exporter: Exporter) -> Result<SellerSession, MarketError> {
         let connection = Connection(self.next_connection.fetch_add(1, Ordering::Relaxed));
         let (commands, queue) = mpsc::channel(QUEUE_MAX);
         let up = self.events.send(TaskEvent::Up { connection, exporter, commands }).await;
-        up.map_err(|_| SellerServiceError::Closed)?;
+        up.map_err(|_| stopped())?;
         Ok(SellerSession {
             inbound: Inbound { connection, events: self.events.clone() },
             outbound: Outbound { queue, ciphertexts: self.ciphertexts.clone() },
@@ -117,22 +117,19 @@ impl SellerPort {
     }
 
     /// The chunks for sale with readings in a period, by the times of their batches.
-    pub async fn quote(&self, request: PeriodRequest) -> Result<PeriodQuote, SellerServiceError> {
+    pub async fn quote(&self, request: PeriodRequest) -> Result<PeriodQuote, MarketError> {
         let (sender, quote) = oneshot::channel();
         // After an error, the sender is dropped.
         let _ = self.events.send(TaskEvent::Period(request, sender)).await;
-        quote.await.map_err(|_| SellerServiceError::Closed)
+        quote.await.map_err(|_| stopped())
     }
 
     /// As [`Self::quote`], by the times of the measurements.
-    pub async fn quote_measured(
-        &self,
-        request: PeriodRequest,
-    ) -> Result<PeriodQuote, SellerServiceError> {
+    pub async fn quote_measured(&self, request: PeriodRequest) -> Result<PeriodQuote, MarketError> {
         let (sender, quote) = oneshot::channel();
         // After an error, the sender is dropped.
         let _ = self.events.send(TaskEvent::MeasuredPeriod(request, sender)).await;
-        quote.await.map_err(|_| SellerServiceError::Closed)
+        quote.await.map_err(|_| stopped())
     }
 
     /// `None` if the seller cannot answer at present.

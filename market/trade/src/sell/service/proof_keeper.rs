@@ -21,8 +21,8 @@ use weft_market::{
 };
 use weft_sealed::{ledger_error::LedgerError, store::group_commit::GroupCommitWriter};
 
-use super::SellerServiceError;
-use crate::ledger::Ledger;
+use super::stopped;
+use crate::{MarketError, ledger::Ledger};
 
 /// Maximum number of proofs per write.
 const ROUND_MAX: usize = 64;
@@ -78,7 +78,7 @@ impl ProofKeeper {
         self: Arc<Self>,
         writer: GroupCommitWriter,
         mut published: watch::Receiver<u64>,
-    ) -> Result<(), SellerServiceError> {
+    ) -> Result<(), MarketError> {
         loop {
             let end = *published.borrow_and_update();
             match self.store_next(&writer, end).await? {
@@ -161,11 +161,7 @@ impl ProofKeeper {
     }
 
     /// Deletes the proofs of deleted chunks, and stores those of some chunks below `end`.
-    async fn store_next(
-        &self,
-        writer: &GroupCommitWriter,
-        end: u64,
-    ) -> Result<Round, SellerServiceError> {
+    async fn store_next(&self, writer: &GroupCommitWriter, end: u64) -> Result<Round, MarketError> {
         let _storing = self.storing.lock().await;
         let read = self.read(|records| {
             let before = records.proof_cursor()?;
@@ -209,7 +205,7 @@ impl ProofKeeper {
     }
 
     /// The limit for the proofs, by whether the node still proves the oldest chunk for sale.
-    async fn room_for_more(&self) -> Result<u64, SellerServiceError> {
+    async fn room_for_more(&self) -> Result<u64, MarketError> {
         if self.pruned_bytes_max > self.bytes_max {
             let oldest = self.read(|records| records.chunks_from(records.dropped_below()?, 1));
             if let Some(oldest) = oldest.await?.pop()
@@ -230,11 +226,9 @@ impl ProofKeeper {
     async fn read<T: Send + 'static>(
         &self,
         read: impl FnOnce(&SellerRecords) -> Result<T, StoreError> + Send + 'static,
-    ) -> Result<T, SellerServiceError> {
+    ) -> Result<T, MarketError> {
         let records = self.records.clone();
-        Ok(spawn_blocking(move || read(&records))
-            .await
-            .map_err(|_| SellerServiceError::Closed)??)
+        Ok(spawn_blocking(move || read(&records)).await.map_err(|_| stopped())??)
     }
 }
 

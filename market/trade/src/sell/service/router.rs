@@ -43,7 +43,7 @@ const SEND_BYTES: u64 = 512 * 1024;
 const CLOSED: VarInt = VarInt::from_u32(0);
 
 /// The services at one socket, by offer.
-pub struct SellerRouter {
+pub(crate) struct SellerRouter {
     ports: Mutex<HashMap<BodyId, SellerPort>>,
     /// Tells the offer of a channel. `None` for a socket with one service, which gets all buyers.
     ledger: Option<Arc<dyn Ledger>>,
@@ -52,24 +52,24 @@ pub struct SellerRouter {
 
 impl SellerRouter {
     /// A router for one service.
-    pub fn for_one() -> Self {
+    pub(crate) fn for_one() -> Self {
         Self { ports: Mutex::default(), ledger: None, lookups: Semaphore::new(LOOKUPS_MAX) }
     }
 
     /// A router for services that start and stop at any time.
-    pub fn for_many(ledger: Arc<dyn Ledger>) -> Self {
+    pub(crate) fn for_many(ledger: Arc<dyn Ledger>) -> Self {
         Self { ledger: Some(ledger), ..Self::for_one() }
     }
 
     /// Adds a service, and forgets those that have stopped.
-    pub fn add(&self, port: SellerPort) {
+    pub(crate) fn add(&self, port: SellerPort) {
         let mut ports = self.ports();
         ports.retain(|_, port| !port.is_closed());
         ports.insert(port.offer(), port);
     }
 
     /// The running service of an offer.
-    pub fn find(&self, offer: &BodyId) -> Option<SellerPort> {
+    pub(crate) fn find(&self, offer: &BodyId) -> Option<SellerPort> {
         self.ports().get(offer).filter(|port| !port.is_closed()).cloned()
     }
 
@@ -96,7 +96,7 @@ impl SellerRouter {
 
 impl SellerRouter {
     /// Serves a connection with the protocol [`ALPN`](weft_market::ALPN), and drops `guard` at its end.
-    pub async fn serve(&self, quic: Connection, guard: Box<dyn Any + Send>) {
+    pub(crate) async fn serve(&self, quic: Connection, guard: Box<dyn Any + Send>) {
         quic.set_send_window(SEND_BYTES);
         quic.set_max_concurrent_bi_streams(VarInt::from_u32(1));
         let mut exporter = Exporter::default();

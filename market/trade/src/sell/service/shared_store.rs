@@ -18,9 +18,9 @@ use super::{
     LedgerPermits,
     batch_bundler::{BatchBundler, BatchRequest, BundlerQueue, QUEUE_MAX},
     batch_publisher::BatchPublisher,
-    chunk_sealer::ChunkSealerError,
+    describe_failure,
 };
-use crate::ledger::Ledger;
+use crate::{MarketError, ledger::Ledger};
 
 /// The failure of the key that has ended a task, which sets it before it closes its queue.
 pub(super) type KeyFailure = Arc<OnceLock<KeyError>>;
@@ -44,10 +44,7 @@ impl SharedStore {
     ///
     /// # Panics
     /// Outside a tokio runtime.
-    pub async fn open(
-        store: Arc<dyn Store>,
-        ledger: Arc<dyn Ledger>,
-    ) -> Result<Self, ChunkSealerError> {
+    pub async fn open(store: Arc<dyn Store>, ledger: Arc<dyn Ledger>) -> Result<Self, MarketError> {
         let writer = GroupCommitWriter::start(store.clone());
         let records = SharedRecords(store);
         let (troubles, trouble) = watch::channel(String::new());
@@ -67,7 +64,7 @@ impl SharedStore {
         let (requests, queue) = mpsc::channel(QUEUE_MAX);
         let task = tokio::spawn(async move {
             if let Err(error) = bundler.run(queue).await {
-                report(format!("publishing has stopped: {error}"));
+                report(format!("publishing has stopped: {}", describe_failure(&error)));
             }
         });
         let permits = LedgerPermits::new();

@@ -27,7 +27,7 @@ use weft_trade::{
     MarketError,
     buy::{Budget, StreamPurchase},
     ledger::Ledger as _,
-    sell::{SellerService, SellerServiceEvent, SellerServiceSettings, ServiceOptions},
+    sell::{SaleEvent, SellerService, ServiceSettings, Trouble},
 };
 
 use super::ledger::MemoryLedger;
@@ -41,7 +41,7 @@ pub(crate) struct Sale {
     pub(crate) seller: SellerRecords,
     pub(crate) buyer: Arc<dyn Store>,
     pub(crate) service: Arc<SellerService>,
-    events: broadcast::Receiver<SellerServiceEvent>,
+    events: broadcast::Receiver<Result<SaleEvent, Trouble>>,
 }
 
 impl Sale {
@@ -72,17 +72,10 @@ impl Sale {
         let seller = SellerRecords::new(store);
         let secret = seller.open(&listing.offer.stream, [4; 32]).unwrap();
         let cut = ChunkLimits { count: 2, within: Span::from_secs(3_600) };
-        let mut settings = SellerServiceSettings::new(listing.clone(), cut);
+        let mut settings = ServiceSettings::new(listing.clone(), cut);
         settings.limits.listed = listed;
         let verify = Arc::new(HostVerifier);
-        let service = SellerService::open(
-            settings,
-            ServiceOptions::default(),
-            secret,
-            seller.clone(),
-            ledger.clone(),
-            verify,
-        );
+        let service = SellerService::open(settings, secret, seller.clone(), ledger.clone(), verify);
         let service = Arc::new(service.await.unwrap());
         let (events, serving) = (service.events(), service.clone());
         tokio::spawn(async move {
@@ -98,18 +91,11 @@ impl Sale {
     pub(crate) async fn restart(&self) -> SellerService {
         let secret = self.seller.open(&self.listing.offer.stream, [0; 32]).unwrap();
         let cut = ChunkLimits { count: 2, within: Span::from_secs(3_600) };
-        let settings = SellerServiceSettings::new(self.listing.clone(), cut);
+        let settings = ServiceSettings::new(self.listing.clone(), cut);
         let (records, ledger) = (self.seller.clone(), self.ledger.clone());
-        SellerService::open(
-            settings,
-            ServiceOptions::default(),
-            secret,
-            records,
-            ledger,
-            Arc::new(HostVerifier),
-        )
-        .await
-        .unwrap()
+        SellerService::open(settings, secret, records, ledger, Arc::new(HostVerifier))
+            .await
+            .unwrap()
     }
 
     /// Publishes `count` chunks, each of which costs `minutes` ticks under the unit of a minute.
@@ -119,9 +105,7 @@ impl Sale {
                 let reading = Reading { time, content_type: ContentType::RAW, bytes: vec![1] };
                 self.service.publish(reading).await.unwrap();
             }
-            while !matches!(self.events.recv().await.unwrap(), SellerServiceEvent::Published { .. })
-            {
-            }
+            while !matches!(self.events.recv().await.unwrap(), Ok(SaleEvent::Published { .. })) {}
         }
     }
 

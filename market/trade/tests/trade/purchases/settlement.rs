@@ -6,7 +6,7 @@ use weft_core::{codec::Reader, market::terms::Unit, time::Time};
 use weft_market::store::{ListingState, Table, WriteBatch};
 use weft_trade::{
     buy::Budget,
-    sell::{LapseReceiver, SellerServiceEvent, settle_channels},
+    sell::{LapseReceiver, Trouble, settle_channels},
 };
 
 use super::{
@@ -73,7 +73,7 @@ async fn a_running_seller_reports_a_lapse() {
     sale.ledger.state().advance(3 * DAY);
     let service = sale.restart().await;
     let mut events = service.events();
-    let SellerServiceEvent::Trouble(text) = events.recv().await.unwrap() else { panic!() };
+    let Trouble(text) = events.recv().await.unwrap().unwrap_err();
     assert!(text.contains("lapsed: 2 paid units"), "{text}");
     WAIT.until_async(async || sale.seller.opened().unwrap().is_empty()).await;
 }

@@ -14,8 +14,7 @@ use weft_market::{
     store::{MemoryStore, SellerRecords, Store},
 };
 use weft_trade::sell::{
-    STREAM_BATCHES_MAX, SellerService, SellerServiceEvent, SellerServiceSettings, ServiceOptions,
-    SharedStore,
+    STREAM_BATCHES_MAX, SaleEvent, SellerService, ServiceSettings, SharedStore,
 };
 
 use super::{
@@ -54,13 +53,13 @@ impl NetSeller {
     async fn start(&self, erased: &[Range<Time>]) -> SellerService {
         let secret = self.records.open(&self.listing.offer.stream, [4; 32]).unwrap();
         self.records.start_blinding().unwrap();
-        let settings = SellerServiceSettings::new(self.listing.clone(), ChunkLimits::default());
+        let defaults = ServiceSettings::new(self.listing.clone(), ChunkLimits::default());
         let shared = self.shared.as_ref();
-        let options = ServiceOptions { is_net: true, shared, erased, ..ServiceOptions::default() };
+        let settings = ServiceSettings { is_net: true, shared, erased, ..defaults };
         let records = self.records.clone();
         let ledger = self.ledger.clone();
         let verify = Arc::new(HostVerifier);
-        SellerService::open(settings, options, secret, records, ledger, verify).await.unwrap()
+        SellerService::open(settings, secret, records, ledger, verify).await.unwrap()
     }
 
     /// The number of readings that a buyer of `times` pays for.
@@ -104,7 +103,7 @@ async fn publish(
     }
     let mut count = 0;
     while count < readings.len() {
-        if let SellerServiceEvent::Published { readings, .. } = events.recv().await.unwrap() {
+        if let Ok(SaleEvent::Published { readings, .. }) = events.recv().await.unwrap() {
             count += usize::from(readings);
         }
     }

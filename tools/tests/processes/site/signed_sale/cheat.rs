@@ -7,7 +7,7 @@ use tokio::runtime::Runtime;
 use weft_api::{
     Attach, NodeClient, Poster,
     content::{
-        offer::Sensor as OfferSensor,
+        offer::{self, Profile, Sensor as OfferSensor},
         signed::{self, Message},
     },
 };
@@ -22,9 +22,7 @@ use weft_core::{
 use weft_readings::SellerEndpoint;
 use weft_trade::{
     ledger::HttpLedger,
-    sell::{
-        NetPrice, SaleDetails, SaleSettings, SaleStore, SellerServiceEvent, SellerSite, StreamSale,
-    },
+    sell::{Sale, SaleEvent, SellOptions, SellerSockets},
 };
 
 use super::*;
@@ -41,7 +39,7 @@ pub(super) struct Cheat {
     pub(super) offer: String,
     /// Number of the readings in the first message.
     pub(super) true_readings: usize,
-    sale: StreamSale,
+    sale: Sale,
     runtime: Runtime,
     _folder: TempDir,
 }
@@ -64,7 +62,7 @@ impl Cheat {
                 let count = message.readings().len();
                 if is_changed && matches!(fraud, Fraud::WithholdsSignature) {
                     for reading in message.readings() {
-                        sale.publish(reading.clone()).await.unwrap();
+                        sale.publish_reading(reading.clone()).await.unwrap();
                     }
                 } else {
                     sale.publish_signed(message).await.unwrap();
@@ -72,7 +70,7 @@ impl Cheat {
                 let mut published = 0;
                 while published < count {
                     let event = events.recv().await.unwrap();
-                    if let SellerServiceEvent::Published { readings, .. } = event {
+                    if let Ok(SaleEvent::Published { readings, .. }) = event {
                         published += usize::from(readings);
                     }
                 }
@@ -90,19 +88,20 @@ impl Cheat {
     }
 }
 
-async fn open_sale(port: u16, key: DeviceKey, sensor: &str, folder: &Path) -> StreamSale {
+async fn open_sale(port: u16, key: DeviceKey, sensor: &str, folder: &Path) -> Sale {
     let node = NodeClient::new(&format!("http://127.0.0.1:{port}")).unwrap();
     let poster = Poster::open(node.clone(), Arc::new(key), Attach::Here).await.unwrap();
     let ledger = Arc::new(HttpLedger::open(node, Arc::new(poster)).await.unwrap());
     let endpoint = SellerEndpoint::open("127.0.0.1:0".parse().unwrap(), Vec::new(), [7; 32]);
-    let site = Arc::new(SellerSite::for_one(endpoint.await.unwrap(), ledger));
-    let mut settings = SaleSettings::per_reading(STREAM, 1);
-    settings.sample.readings = 0;
-    let mut details = SaleDetails::default();
-    details.net = NetPrice::Always;
-    details.profile.sensor = Some(OfferSensor::new(sensor.to_owned(), false));
-    let store = folder.join("store");
-    StreamSale::open(site, settings, details, SaleStore::Directory(&store)).await.unwrap()
+    let sockets = Arc::new(SellerSockets::for_one(endpoint.await.unwrap(), ledger));
+    let mut profile = Profile::default();
+    profile.sensor = Some(OfferSensor::new(sensor.to_owned(), false));
+    let mut options = SellOptions::new(1);
+    options.net = Some(true);
+    // A sale that describes its readings would withdraw the promise at the first unsigned one.
+    options.describe = false;
+    options.description = Some(offer::join("", &profile));
+    Sale::in_store(sockets, STREAM, &options, &folder.join("store")).await.unwrap()
 }
 
 /// The first messages of the sensor, from the chunks that its owner reads.
