@@ -12,7 +12,9 @@ use std::{
 };
 
 use chardetng::{EncodingDetector, Iso2022JpDetection, Utf8Detection};
-use encoding_rs::{Decoder, DecoderResult, Encoding, UTF_8, WINDOWS_1252};
+use encoding_rs::{
+    Decoder, DecoderResult, Encoding, ISO_8859_2, UTF_8, WINDOWS_1250, WINDOWS_1252,
+};
 use weft_input::InputError;
 
 use super::line_limit::{LimitedLines, LineLength};
@@ -25,6 +27,17 @@ const HEAD_BYTES: u64 = 4096;
 
 /// `°±²³´µ¶·` in Windows-1252. The detector scores words, so it takes `µg/m³` for Slovak.
 const UNIT_SIGNS: RangeInclusive<u8> = 0xb0..=0xb7;
+
+/// The signs among them that are Polish letters: `³` is `ł` in Windows-1250 and ISO-8859-2, and
+/// `±` and `¶` are `ą` and `ś` in ISO-8859-2.
+const CUBED: u8 = 0xb3;
+const PLUS_MINUS: u8 = 0xb1;
+const PILCROW: u8 = 0xb6;
+
+/// The words that `³` can end, in any case. The empty one is a number's, and `Nm` and `Sm` are
+/// those of gas volumes.
+const LENGTH_UNITS: [&str; 12] =
+    ["", "m", "mm", "cm", "dm", "hm", "km", "nm", "sm", "in", "ft", "yd"];
 
 const WESTERN_NOTE: &str =
     "the text is not UTF-8; reading it as Windows-1252 (change it with --encoding)";
@@ -151,24 +164,62 @@ fn is_utf8(mut bytes: impl Read, is_whole: bool) -> io::Result<bool> {
 }
 
 /// Guesses the encoding of a text that is not UTF-8. A guess that reads the same letters as
-/// Windows-1252 counts as that encoding.
+/// Windows-1252 counts as that encoding, unless a sign stands in the place of a letter.
 ///
 /// The detector gets no top-level domain: with a Western one, Polish and Turkish pass as Western.
 fn guess(mut bytes: impl Read, is_whole: bool) -> io::Result<&'static Encoding> {
     let mut detector = EncodingDetector::new(Iso2022JpDetection::Deny);
     let mut letters = BTreeSet::<u8>::new();
+    let mut word = Vec::new();
+    let mut other = None;
     let mut is_over = false;
     while !is_over {
         let mut chunk = Vec::new();
         is_over = (&mut bytes).take(CHUNK_BYTES as u64).read_to_end(&mut chunk)? < CHUNK_BYTES;
+        hide_cubic_metres(&mut chunk);
         detector.feed(&chunk, is_over && is_whole);
         letters.extend(chunk.iter().filter(|byte| !byte.is_ascii() && !UNIT_SIGNS.contains(*byte)));
+        for byte in chunk {
+            if byte.is_ascii_alphabetic() || matches!(byte, CUBED | PLUS_MINUS | PILCROW | 0xc0..) {
+                word.push(byte);
+            } else {
+                other = other.or(encoding_of_misplaced_sign(&word));
+                word.clear();
+            }
+        }
     }
+    let other = other.or(encoding_of_misplaced_sign(&word));
     let guessed = detector.guess(None, Utf8Detection::Deny);
     let letters = Vec::from_iter(letters);
     let [own, western] =
         [guessed, WINDOWS_1252].map(|encoding| encoding.decode_without_bom_handling(&letters).0);
-    Ok(if own == western { WINDOWS_1252 } else { guessed })
+    Ok(if own == western { other.unwrap_or(WINDOWS_1252) } else { guessed })
+}
+
+/// The detector would score `m³` as Polish, and then take a French `è` for `č`. No character of
+/// two bytes ends with one of the delimiters up to `?`.
+fn hide_cubic_metres(bytes: &mut [u8]) {
+    for at in 0..bytes.len() {
+        if let Some([b'm', sign, next, ..]) = bytes.get_mut(at..)
+            && *sign == CUBED
+            && *next <= b'?'
+        {
+            *sign = b' ';
+        }
+    }
+}
+
+/// An encoding that has a letter where Windows-1252 has a sign that makes no sense in `word`.
+fn encoding_of_misplaced_sign(word: &[u8]) -> Option<&'static Encoding> {
+    let is_length =
+        |unit: &[u8]| LENGTH_UNITS.iter().any(|known| unit.eq_ignore_ascii_case(known.as_bytes()));
+    match word {
+        [unit @ .., CUBED] if is_length(unit) => None,
+        [_, inner @ .., _] if inner.contains(&PLUS_MINUS) => Some(ISO_8859_2),
+        [_, _, ..] if word.contains(&PILCROW) => Some(ISO_8859_2),
+        _ if word.contains(&CUBED) => Some(WINDOWS_1250),
+        _ => None,
+    }
 }
 
 /// Decodes an input to UTF-8.
@@ -276,7 +327,7 @@ pub fn lines(file: &Path) -> Result<impl Iterator<Item = Result<String, InputErr
 mod tests {
     use std::io::Write as _;
 
-    use encoding_rs::{SHIFT_JIS, WINDOWS_1250, WINDOWS_1251, WINDOWS_1254};
+    use encoding_rs::{SHIFT_JIS, WINDOWS_1251, WINDOWS_1254};
 
     use super::*;
 
@@ -317,6 +368,13 @@ mod tests {
             (WINDOWS_1251, "время;температура\n1;кухня\n"),
             (SHIFT_JIS, "時刻,温度\n1,台所\n"),
             (WINDOWS_1250, "čas;teplota °C;kuchyně;měření\n"),
+            (WINDOWS_1250, "czas;miasto\n1;Wrocław\n"),
+            (WINDOWS_1250, "t;Hala Główna\n"),
+            (WINDOWS_1250, "t;łazienka\n"),
+            (WINDOWS_1250, "t;stół\n"),
+            (WINDOWS_1250, "t;100 zł"),
+            (ISO_8859_2, "t;Dąbrowa\n"),
+            (ISO_8859_2, "t;Jaśkowo\n"),
             (WINDOWS_1254, "zaman;sıcaklık;basınç;yağış\n"),
         ] {
             let failure = opened(&encoding.encode(text).0).unwrap_err();
@@ -340,6 +398,30 @@ mod tests {
         assert_eq!(encoding(b"t,\xb0C\n1,", false), WINDOWS_1252);
         assert_eq!(encoding(b"t,\xc2", false), UTF_8);
         assert_eq!(encoding(b"1,2\0\n\n\0\0\0", true), UTF_8, "a logger pads its file");
+    }
+
+    #[test]
+    fn units_stay_western_beside_german_and_french_words() {
+        for text in [
+            "t;m³/h\n",
+            "t;cm²\n",
+            "t;Temp±0,5;10³;Nm³/h\n",
+            "Zeit;Küche;m³\n",
+            "Zeit;Größe cm²;Außenluft m³/h;Büro °C\n",
+            "Zeit;Zähler m³;Wärme W/m²K\n",
+            "heure;débit m³/h;température °C\n",
+            "date;humidité;pièce;volume m³\n",
+            "date;poussières µg/m³;température °C\n",
+        ] {
+            assert_eq!(opened(&WINDOWS_1252.encode(text).0).unwrap().0, text);
+        }
+    }
+
+    #[test]
+    fn a_word_is_judged_across_reads() {
+        let padded = |end: &[u8]| [&b"1\n".repeat(CHUNK_BYTES / 2 - 1)[..], end].concat();
+        assert!(opened(&padded(b"ze\xb3\n")).is_err());
+        assert!(opened(&padded(b"cm\xb3\n")).unwrap().0.ends_with("cm³\n"));
     }
 
     #[test]
