@@ -8,7 +8,8 @@ use weft_core::keys::{HostKey, Scheme};
 
 use crate::{
     events::status,
-    posts::{account, account_with, described, problem, reading, stored, tips},
+    posts::{account, reading, stored},
+    replies::{account_with, described, problem, tips},
     scripted::{Reply, Request, ScriptedNode},
 };
 

@@ -12,5 +12,6 @@ mod events;
 mod failover;
 mod posts;
 mod redirects;
+mod replies;
 mod scripted;
 mod versions;

@@ -18,32 +18,12 @@ use weft_core::{
 };
 use weft_device::{AttachPoint, Builder, DraftError};
 
-use crate::scripted::{Reply, Request, ScriptedNode};
+use crate::{
+    replies::{account_with, described, problem, tips},
+    scripted::{Reply, Request, ScriptedNode},
+};
 
 const TIP: [u8; 3] = [0x11, 0x22, 0x33];
-
-pub(crate) fn tips(tips: &[u8]) -> Reply {
-    let tips: Vec<String> = tips.iter().map(|byte| TxId([*byte; 32]).to_string()).collect();
-    let genesis = "abcdef01".repeat(8);
-    Reply::Json(
-        200,
-        json!({ "tips": tips, "anchor": "00".repeat(32), "work_bits": 4, "network": "abcdef01",
-            "genesis": genesis, "prefix": "tweft", "schemes": ["ml-dsa-44"],
-            "version": env!("CARGO_PKG_VERSION") }),
-    )
-}
-
-/// An account whose key is that of the posters in these tests.
-pub(crate) fn account_with(
-    next: u64,
-    consumed: u64,
-    gaps: &serde_json::Value,
-) -> serde_json::Value {
-    let key = HostKey::from_seed(Scheme::MlDsa44, &[1; 32]).unwrap().public_key().id();
-    json!({ "address": "tweft1x", "next": next, "registered": next > 0, "exists": consumed > 0,
-        "balance": "0", "consumed": consumed, "gaps": gaps, "key": key.to_string(),
-        "admitted": true, "commit": 0 })
-}
 
 pub(crate) fn account(next: u64) -> Reply {
     Reply::Json(200, account_with(next, 0, &json!([])))
@@ -56,15 +36,6 @@ pub(crate) fn stored(request: &Request) -> Reply {
         (request.transaction().id(), request.transaction().body_id())
     };
     Reply::Json(201, json!({ "id": id.to_string(), "body": body.to_string(), "position": "5" }))
-}
-
-pub(crate) fn problem(status: u16, code: &str, retry_after_ms: u64) -> Reply {
-    let detail = format!("{code} happened; do something");
-    Reply::Json(
-        status,
-        json!({ "type": format!("/problems/{code}"), "title": code, "status": status,
-            "detail": detail, "code": code, "retry_after_ms": retry_after_ms }),
-    )
 }
 
 async fn poster(node: &ScriptedNode, attach: Attach) -> Poster {
@@ -287,18 +258,6 @@ async fn another_server_and_an_unreachable_one_give_different_errors() {
     let node = ScriptedNode::start(|_, _| Reply::Close).await;
     let error = node.client.tips().await.unwrap_err();
     assert!(matches!(error, ClientError::Unreachable { .. }) && error.is_transient(), "{error}");
-}
-
-pub(crate) fn described(route: &str, fate: &serde_json::Value) -> Reply {
-    let id = route.rsplit('/').next().unwrap();
-    let zero = "00".repeat(32);
-    let content = json!({ "kind": "data", "stream": "hall", "content_type": 0 });
-    let mut value = json!({ "id": "ab".repeat(32), "body": id, "position": "3", "parents": [],
-        "anchor": zero, "issuer": "tweft1x", "sequence": 1, "time": 0, "expires": 0,
-        "size": 2_600, "content": content, "key": zero, "scheme": "ml-dsa-44", "nonce": "1",
-        "authentic": true });
-    value.as_object_mut().unwrap().extend(fate.as_object().unwrap().clone());
-    Reply::Json(200, value)
 }
 
 #[tokio::test]

@@ -8,7 +8,8 @@ use weft_core::keys::{HostKey, Scheme};
 
 use crate::{
     events::status,
-    posts::{account, problem, reading, stored, tips},
+    posts::{account, reading, stored},
+    replies::{problem, tips},
     scripted::{Reply, ScriptedNode},
 };
 

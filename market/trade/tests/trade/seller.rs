@@ -19,7 +19,7 @@ use weft_device::Builder;
 use weft_trade::ledger::{HttpLedger, Ledger as _, Resumption};
 
 use crate::{
-    posts::{account_with, described, problem, tips},
+    replies::{account_with, described, problem, tips},
     scripted::{Reply, ScriptedNode},
 };
 
