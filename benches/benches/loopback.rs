@@ -270,7 +270,7 @@ async fn trade(ticks: u32) -> TradeResult {
         let reading = Reading { time: now(), content_type: ContentType::TEXT, bytes };
         seller.publish(reading).await.expect("an open seller");
         // Each chunk causes one event.
-        events.recv().await.expect("an event of the chunk");
+        events.recv().await.expect("an event of the chunk").expect("no trouble");
     }
     let writer = GroupCommitWriter::start(at_buyer.clone());
     let before = seller.writes().1;

@@ -50,6 +50,8 @@ use weft_trade::{
     ledger::{HttpLedger, Ledger},
 };
 
+use self::tally::{Tally, take};
+
 /// Channels to open concurrently.
 const OPENING_AT_ONCE: usize = 64;
 

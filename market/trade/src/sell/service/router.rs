@@ -95,7 +95,7 @@ impl SellerRouter {
 }
 
 impl SellerRouter {
-    /// Serves a connection with the protocol [`ALPN`](weft_market::ALPN), and drops `guard` at its end.
+    /// Serves a connection of [`ALPN`](weft_market::ALPN), and drops `guard` at its end.
     pub(crate) async fn serve(&self, quic: Connection, guard: Box<dyn Any + Send>) {
         quic.set_send_window(SEND_BYTES);
         quic.set_max_concurrent_bi_streams(VarInt::from_u32(1));

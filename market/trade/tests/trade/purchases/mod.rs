@@ -21,6 +21,8 @@ use weft_trade::{
     buy::{Budget, PurchaseEvent, StreamPurchase, request_terms},
 };
 
+use self::sale::Sale;
+
 const DAY: u64 = 24 * 60;
 
 const FROM_START: Budget = Budget { from: Some(0), ..Budget::of(1_000) };
