@@ -1,5 +1,7 @@
 //! Parsers for the values of flags and parameters. An error states the expected form.
 
+use std::ops::Range;
+
 use data_encoding::HEXLOWER_PERMISSIVE;
 use weft_api::{
     StreamFilter, StreamPattern, machine_time,
@@ -12,13 +14,36 @@ use weft_core::{
     tx::ContentType,
 };
 
-use crate::Error;
+use crate::{
+    Error,
+    argument::{SINCE, UNTIL},
+};
 
 /// Parses an amount. Refuses separators: a comma or a point has another meaning in other countries.
 pub fn parse_amount(text: &str) -> Result<u64, String> {
     let digits = text.bytes().all(|byte| byte.is_ascii_digit());
     let amount = text.parse().ok().filter(|amount| digits && *amount > 0);
     amount.ok_or_else(|| "expected a whole number of base units above 0, such as 1500".into())
+}
+
+/// The times from `since` until `until`, which is now by default. `None` without both.
+pub fn parse_period(
+    since: Option<&str>,
+    until: Option<&str>,
+    zone: &TimeZone,
+) -> Result<Option<Range<Time>>, Error> {
+    let now = machine_time();
+    let parse = |argument, text: Option<&str>| {
+        let time = text.map(|text| time_text::parse_past(text, now, zone)).transpose();
+        time.map_err(|error| Error::usage(error).during(argument))
+    };
+    let times = parse(SINCE, since)?.unwrap_or_default()..parse(UNTIL, until)?.unwrap_or(now);
+    if times.is_empty() {
+        let [since, until] = [times.start, times.end].map(|time| time_text::format(time, zone));
+        return Err(Error::usage(format!("the period from {since} until {until} is empty"))
+            .next(format!("set {UNTIL} after {SINCE}; {UNTIL} is exclusive")));
+    }
+    Ok(since.or(until).map(|_| times))
 }
 
 /// Parses the end of a Grant or a sale.

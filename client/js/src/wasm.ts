@@ -7,7 +7,7 @@ import { toBytes, toText } from "./bytes.js";
 import { UsageError, WeftError, describe } from "./errors.js";
 import type {
   Answer, BillEntry, BuyerInput, BuyerOutput, Evidence, Funds, Goal, Listed, LocateGoal, Lookup,
-  PeriodCost, PlannerAction, PlannerInput, SessionPlan, Step,
+  PeriodPrice, PlannerAction, PlannerInput, SessionPlan, Step,
 } from "./market/steps.js";
 import type {
   BudgetMonth, Channel, Counter, KeptChunk, ListedOffer, Marked, OfferTerms, Range, SignatureTerms,
@@ -85,9 +85,9 @@ interface Functions {
   joinRanges(proofs: string[]): string;
   key(file: string): { id: string; publicKey: string; text: string };
   nextSequence(request: { next: number; counter: number; restart?: object }): number;
-  periodAffords(request: { cost: PeriodCost; limit: string }): boolean;
+  periodAffords(request: { cost: PeriodPrice; limit: string }): boolean;
   periodMissing(request: {
-    cost: PeriodCost; guard: string; kept: [sequence: number, batch: string, readings: number][];
+    cost: PeriodPrice; guard: string; kept: [sequence: number, batch: string, readings: number][];
   }): { missing: number; gaps: Range[] };
   plannerEnd(handle: number): null;
   plannerStart(request: {

@@ -135,12 +135,13 @@ pub use weft_api::{
 pub use weft_core::{
     device::DisableReason, digest::BodyId, market::terms::Unit, time::Time, tx::ContentType,
 };
+pub use weft_market::purchase::PeriodPrice;
 pub use weft_readings::private::Share;
 pub use weft_registry::{InputSettings, Quota, RetainMode, TopicPattern, TopicRule};
 pub use weft_site_api::credentials::DeviceToken;
 pub use weft_text::{ChangeResult, Error, ErrorKind, Note, Notes, measurement::Measurement};
 pub use weft_trade::{
-    buy::{Budget, PeriodPrice, SubscribeOptions, Subscription},
+    buy::{BoughtReading, BoughtStream, Budget, BuyOptions, SubscribeOptions, Subscription},
     sell::{ClaimResult, Sale, SaleEvent, SaleSummary, SellOptions, Seller},
 };
 
@@ -158,8 +159,8 @@ pub use self::{
         terms::Terms,
     },
     client::{
-        AcceptOptions, BillOptions, BoughtReading, BoughtStream, BuyOptions, Client, FollowCursor,
-        FollowOptions, FollowedReading, Follower, NewGrant, Readings, Settings, Transfer,
+        AcceptOptions, BillOptions, Client, FollowCursor, FollowOptions, FollowedReading, Follower,
+        NewGrant, Readings, Settings, Transfer,
     },
     counts::{CountOptions, Period, RangeCheck, RangeReading, VerifiedRange, verify_range},
     devices::manage::{ListedDevice, NamedDevice, NewDevice},

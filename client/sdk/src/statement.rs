@@ -5,8 +5,7 @@ use weft_api::{
     statement::{StatementQuery, parse_cause},
     time_text::TimeZone,
 };
-use weft_text::argument::parse_optional;
-use weft_trade::buy::period::parse_period;
+use weft_text::{argument::parse_optional, parse::parse_period};
 
 use crate::{Error, devices::resolver};
 

@@ -6,7 +6,7 @@ use weft_sdk::{
     Proposal, ReadOptions, SellOptions, Settings, Settlement, SubscribeOptions, Terms, Transfer,
 };
 use weft_sealed::ledger_error::{FailedBody, LedgerError};
-use weft_trade::{MarketError, buy::OpenError};
+use weft_trade::MarketError;
 
 #[tokio::test]
 async fn each_call_can_be_spawned_and_reports_a_missing_node() {
@@ -99,7 +99,7 @@ async fn each_device_call_can_be_spawned_and_edits_the_files_of_a_stopped_gatewa
 #[test]
 fn the_result_of_a_market_call_does_not_depend_on_its_words() {
     let convert = |error: LedgerError| {
-        let error = Error::from(MarketError::Open(OpenError::Ledger(error)));
+        let error = Error::from(MarketError::Open(error));
         error.body().zip(error.result())
     };
     let refusal =

@@ -49,7 +49,7 @@ pub use self::{
     holdings::{Held, Holdings, Omission, OmissionCause, Predecessor, Subscribed},
     kept_proof::{batch_id, is_valid_kept_proof, stated_batch},
     period::{
-        PERIOD_READINGS_MAX, PeriodChunks, PeriodCost, PeriodTally, RUNS_MAX, is_affordable,
+        PERIOD_READINGS_MAX, PeriodChunks, PeriodPrice, PeriodTally, RUNS_MAX, is_affordable,
         measured_times,
     },
     records::{Change, ChannelRecord, Records, Settled, skip_chunks},

@@ -21,14 +21,16 @@ pub const PERIOD_READINGS_MAX: u64 = 2_000_000;
 
 /// The price of the readings in a period, as the seller states it. A purchase pays no more.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct PeriodCost {
+#[non_exhaustive]
+pub struct PeriodPrice {
     /// The chunks with readings in the period, ascending.
     pub chunks: Vec<Range<u64>>,
-    /// Number of readings in these chunks.
+    /// Number of readings in these chunks. The first and the last one can reach beyond the period.
     pub readings: u64,
     /// Number of those readings that are not bought yet.
     pub new_readings: u64,
-    /// Further readings of the period, whose batches nobody proves.
+    /// Further readings of the period, which cannot be bought: the node has pruned their batches,
+    /// and the seller has no proofs of them.
     pub pruned_readings: u64,
     /// Time of the latest of those readings.
     pub pruned_until: Time,
@@ -40,8 +42,8 @@ pub struct PeriodCost {
     pub spent: Amount,
 }
 
-impl PeriodCost {
-    /// The lowest limit that buys the period.
+impl PeriodPrice {
+    /// The lowest spending limit that buys the period: its price, and the amount spent before.
     pub const fn limit(&self) -> Amount {
         Amount(self.spent.0.saturating_add(self.price.0))
     }
@@ -149,7 +151,7 @@ pub(super) fn quote(facts: &Facts, times: &Range<Time>) -> Decision<End> {
     let new = sum_parts(facts, &runs, &chunks.new)?;
     let unproved = sum_parts(facts, &runs, &chunks.unproved)?;
     let stated = runs.iter().map(|run| run.readings).fold(0, u64::saturating_add);
-    Ok(End::Quoted(PeriodCost {
+    Ok(End::Quoted(PeriodPrice {
         chunks: chunks.delivered,
         readings: stated.saturating_sub(unproved.readings),
         new_readings: new.readings,

@@ -4,7 +4,7 @@ use core::{ops::Range, time::Duration};
 
 use weft_core::{digest::BodyId, time::Time, units::Amount};
 
-use super::{Change, ChunkMark, Gap, Held, Holdings, PeriodCost, Records, Repeat, RepeatGuard};
+use super::{Change, ChunkMark, Gap, Held, Holdings, PeriodPrice, Records, Repeat, RepeatGuard};
 use crate::{
     buyer::{Counter, EndReason},
     frame::PeriodQuote,
@@ -44,7 +44,7 @@ pub struct Order {
 pub enum Selection {
     /// All chunks from `from` on. Default: the stored position, or else the seller's next chunk.
     Live { from: Option<u64> },
-    /// The ascending `chunks` of a quote, whose [`PeriodCost::limit`] is `quoted`.
+    /// The ascending `chunks` of a quote, whose [`PeriodPrice::limit`] is `quoted`.
     Period { chunks: Vec<Range<u64>>, quoted: Amount },
 }
 
@@ -139,7 +139,7 @@ pub enum Answer {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum End {
     Held(Box<Held>),
-    Quoted(PeriodCost),
+    Quoted(PeriodPrice),
     /// The parts of the missing chunks, ascending.
     Located(Vec<Gap>),
     /// The run is over. [`EndReason::Stopped`] also stands for a complete order.

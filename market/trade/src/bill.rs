@@ -1,11 +1,12 @@
 //! Bill of market folders: sums the bills of their stores, and asks the node about open channels.
 
 use std::{
+    collections::BTreeSet,
     fs, io,
     path::{Path, PathBuf},
 };
 
-use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use futures_util::{StreamExt as _, TryStreamExt as _, future::BoxFuture, stream};
 use tokio::task::spawn_blocking;
 use weft_api::{
     ChannelState, NodeClient,
@@ -19,7 +20,12 @@ use weft_market::{
 use weft_sealed::store::FjallStore;
 use weft_text::{Error, argument::DIRECTORY};
 
-use crate::{MarketError, buy::stream_lock::typescript_records, restores};
+use crate::{
+    MarketError,
+    buy::stream_lock::typescript_records,
+    folders::{LOCAL, MarketFolders, of_network},
+    restores,
+};
 
 /// Levels of folders below a market directory that can have stores.
 const DEPTH_MAX: usize = 3;
@@ -30,8 +36,35 @@ const LOOKUPS_MAX: usize = 8;
 /// The stores of a directory. Those that only earlier versions have opened have no bill.
 type Stores = Vec<(PathBuf, Option<StoredBill>)>;
 
-/// The rows of `month`, or all rows, without names. `None` if `folders` have no store.
-pub(crate) async fn read_bill(
+/// The rows of a `month` such as `2027-01`, or all rows, without names. An empty `directory` stands
+/// for the folders of all accounts of this user. `None` if they have no store.
+pub fn read_bill<'a>(
+    node: &'a NodeClient,
+    directory: &'a Path,
+    month: Option<&'a str>,
+) -> BoxFuture<'a, Result<Option<Bill>, Error>> {
+    Box::pin(async move {
+        let month = month.map(parse_month).transpose()?;
+        let folders = of_network(directory, node).await?;
+        sum_stores(node, &folders, month).await
+    })
+}
+
+/// Makes an earlier version's folder below the current one known to the accounts of its bill.
+pub async fn note_local_folder(node: &NodeClient) -> Result<(), Error> {
+    let Some(bill) = read_bill(node, Path::new(LOCAL), None).await? else { return Ok(()) };
+    let genesis = node.constants().await?.genesis;
+    for account in BTreeSet::from_iter(bill.rows.iter().map(|row| row.account.as_str())) {
+        MarketFolders::of_account(Path::new(""), genesis, account)?;
+    }
+    Ok(())
+}
+
+fn parse_month(text: &str) -> Result<Month, Error> {
+    text.parse::<Month>().map_err(|error| Error::usage(format!("invalid month {text:?}: {error}")))
+}
+
+async fn sum_stores(
     node: &NodeClient,
     folders: &[PathBuf],
     month: Option<Month>,

@@ -97,12 +97,9 @@ impl MarketError {
         Self::Unanswered("no response from the seller in time; retry later".to_owned())
     }
 
-    /// Marks a failed request to the ledger as one for the opening of a channel.
-    pub(crate) fn while_opening(self) -> Self {
-        match self {
-            Self::Ledger(error) => Self::Open(error),
-            other => other,
-        }
+    /// The error of a seller that has violated the protocol outside of a session.
+    pub(crate) const fn broken(rule: &'static str) -> Self {
+        Self::Refused(EndReason::Broken(rule))
     }
 }
 

@@ -29,7 +29,7 @@ use weft_text::{
 use crate::context::file_prefix;
 
 /// The folder that earlier versions created below the current one.
-pub const LOCAL: &str = "weft-market";
+pub(crate) const LOCAL: &str = "weft-market";
 
 const LIST_FILE: &str = "folders";
 

@@ -7,8 +7,8 @@ use axum::{
     extract::{Query, State, rejection::QueryRejection},
 };
 use serde::Deserialize;
-use weft_routes::routes;
 use weft_sdk::{Bill, Error};
+use weft_trade::bill::read_bill;
 
 use super::{Answer, Routes};
 use crate::{access::audiences::MONEY, journal::Effect, site::Site};
@@ -40,5 +40,5 @@ async fn show(
 ) -> Answer<Option<Bill>> {
     let Query(BillParams { month }) = params.map_err(Error::usage)?;
     let directory = site.plan.folder.market();
-    Ok(Json(site.client.internal().directory_bill(&directory, month.as_deref()).await?))
+    Ok(Json(read_bill(site.client.node(), &directory, month.as_deref()).await?))
 }

@@ -148,7 +148,7 @@ impl Purchase {
         let endpoint = BuyerEndpoint::open().await?;
 
         let quote = request_terms(&*ledger, &*endpoint, listing, SealLevel::Gateway, false).await;
-        let quote = quote.map_err(MarketError::from)?.quote;
+        let quote = quote?.quote;
         let first = order.from.map_or(quote.next, |from| from.max(quote.first));
         // The last chunk may contain more readings than requested.
         let ticks = order.readings.saturating_add(CHUNK_READINGS_MAX as u64);
@@ -164,7 +164,7 @@ impl Purchase {
             .try_collect::<Vec<_>>()
             .await;
         account.remember(&poster).await?;
-        let channels = opened.map_err(MarketError::from)?;
+        let channels = opened?;
         output
             .note(&format!("opened in {:.1} s; buying from chunk {first}", secs(begun.elapsed())));
 

@@ -12,7 +12,7 @@ import { type Ledger, fetchDepositMin } from "./channels.js";
 import { StreamStores, lockStream } from "./held.js";
 import { type Offer, offerId } from "./offers.js";
 import { RecordKeeper, liveEnd } from "./record.js";
-import type { Ending, PeriodCost } from "./steps.js";
+import type { Ending, PeriodPrice } from "./steps.js";
 import { type StoreOptions, Stores } from "./stores.js";
 import { type PeriodOptions, toPeriod } from "./times.js";
 import { ENDLESS, type KeptChunk, type PurchaseStore, type Range, type Supply } from "./types.js";
@@ -267,7 +267,7 @@ async function endChannel(buyer: Buyer): Promise<boolean> {
   throw new RefusedError("cheated", `${cause}; call again to continue without them`);
 }
 
-async function requireBuyable(cost: PeriodCost, limit: string): Promise<void> {
+async function requireBuyable(cost: PeriodPrice, limit: string): Promise<void> {
   if (cost.prunedReadings > 0) {
     const cause = `${cost.prunedReadings} readings of the period cannot be bought: this node has ` +
       "pruned their proofs, and the seller has no valid ones; nothing was locked";
@@ -282,7 +282,7 @@ async function requireBuyable(cost: PeriodCost, limit: string): Promise<void> {
 
 /** Returns the chunks within the period that the seller had deleted before its quote. */
 async function requireDelivered(
-  keeper: RecordKeeper, cost: PeriodCost, guard: string, chunks: AsyncIterable<KeptChunk>,
+  keeper: RecordKeeper, cost: PeriodPrice, guard: string, chunks: AsyncIterable<KeptChunk>,
 ): Promise<Range[]> {
   const kept: [number, string, number][] = [];
   for await (const chunk of chunks) kept.push([chunk.sequence, chunk.batch, chunk.readings.length]);

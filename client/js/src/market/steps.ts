@@ -52,12 +52,12 @@ export interface Held {
 
 /** The result of each goal. A refund lists the channels that stay open. */
 export interface Results {
-  hold: Held; quote: PeriodCost; live: Ending; period: Ending; refund: string[];
+  hold: Held; quote: PeriodPrice; live: Ending; period: Ending; refund: string[];
 }
 
 export interface Ending { code: string; text: string }
 
-export interface PeriodCost {
+export interface PeriodPrice {
   chunks: Range[];
   readings: number;
   newReadings: number;

@@ -1,13 +1,10 @@
 //! Bill of a client: its purchases and sales by month, with the names of the partners.
 
-use std::{
-    collections::BTreeSet,
-    path::{Path, PathBuf},
-};
+use std::path::PathBuf;
 
 use weft_api::bill::Bill;
 use weft_text::{argument::DIRECTORY, labels};
-use weft_trade::folders::{LOCAL, MarketFolders};
+use weft_trade::bill::{note_local_folder, read_bill};
 
 use super::Client;
 use crate::{Error, ErrorKind};
@@ -31,10 +28,10 @@ impl Client {
     pub async fn bill(&self, options: &BillOptions) -> Result<Bill, Error> {
         let internal = self.internal();
         if options.directory.is_none() {
-            self.note_local_folder().await?;
+            note_local_folder(&self.node).await?;
         }
         let directory = options.directory.clone().unwrap_or_default();
-        let mut found = internal.directory_bill(&directory, options.month.as_deref()).await?;
+        let mut found = read_bill(&self.node, &directory, options.month.as_deref()).await?;
         if options.directory.is_none()
             && let Some(site) = internal.site()
             && let Some(sales) = site.bill(options.month.as_deref()).await?
@@ -66,17 +63,5 @@ impl Client {
         });
         bill.currency = self.node.currency().await.name;
         Ok(bill)
-    }
-
-    /// Makes an earlier version's folder below the current one known to the accounts of its bill.
-    async fn note_local_folder(&self) -> Result<(), Error> {
-        let Some(bill) = self.internal().directory_bill(Path::new(LOCAL), None).await? else {
-            return Ok(());
-        };
-        let genesis = self.node.constants().await?.genesis;
-        for account in BTreeSet::from_iter(bill.rows.iter().map(|row| row.account.as_str())) {
-            MarketFolders::of_account(Path::new(""), genesis, account)?;
-        }
-        Ok(())
     }
 }

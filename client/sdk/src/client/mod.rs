@@ -34,7 +34,6 @@ use crate::{
 pub use self::{
     agreements::AcceptOptions,
     bill::BillOptions,
-    buy::{BoughtReading, BoughtStream, BuyOptions},
     follow::{FollowCursor, FollowEvent, FollowOptions, FollowedReading, Follower},
     grants::NewGrant,
     read::Readings,

@@ -15,7 +15,7 @@ use weft_readings::{BatchProver, trusted};
 use weft_text::argument::ISSUER;
 use weft_trade::{
     MarketError,
-    buy::{BoughtFile, kept_marks::KeptMarks, report_repeats},
+    buy::{BoughtFile, KeptMarks, report_repeats},
 };
 
 use super::{ALL_ISSUERS, is_sealed};

@@ -6,7 +6,7 @@ use weft_core::{market::objects::Listing, units::Amount};
 use weft_market::{
     buyer::EndReason,
     purchase::{
-        ChunkSet, End, GapCause, Goal, Order, PeriodCost, PeriodTally, SeenReadings, Selection,
+        ChunkSet, End, GapCause, Goal, Order, PeriodPrice, PeriodTally, SeenReadings, Selection,
     },
 };
 
@@ -40,7 +40,7 @@ struct User {
     has_one_channel: bool,
     buys_periods: bool,
     /// The quote of the running purchase, if that is one of a period.
-    period: Option<PeriodCost>,
+    period: Option<PeriodPrice>,
     is_stopped: bool,
     is_calm: bool,
 }

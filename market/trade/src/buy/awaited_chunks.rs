@@ -23,7 +23,7 @@ use weft_market::{
 };
 use weft_text::{Error, files::beside};
 
-use super::BoughtFile;
+use super::bought_file::BoughtFile;
 use crate::{
     DIRECTORY_LOCKED, MarketError, await_release,
     context::{BUYER_PREFIX, SUBSCRIPTION_PREFIX, entries_of, file_prefix, subscribed_stem},

@@ -13,18 +13,22 @@
 //! Invariant: a chunk is on disk before it counts as received. After a crash it can appear twice.
 
 use std::{
-    collections::HashSet,
+    collections::{HashMap, HashSet},
     fs::{self, File, OpenOptions},
     io::{self, BufReader, Read, Write as _},
     path::{Path, PathBuf},
 };
 
+use weft_api::content::signed::{self, Mark};
 use weft_core::{
-    codec::{Decode, Encode as _, Reader, encode_blob},
+    codec::{Decode as _, Encode as _, Reader, encode_blob},
     digest::BodyId,
+    keys::HostVerifier,
     market::batch::{CHUNK_BYTES_MAX, Chunk, Reading},
     time::Time,
 };
+use weft_market::purchase::SeenReadings;
+use weft_readings::signatures::refusal;
 use weft_text::{Error, Notes, files::beside};
 
 use crate::context::entries_of;
@@ -42,20 +46,27 @@ const RECORD_BYTES_MAX: usize = 8 + 32 + CHUNK_BYTES_MAX;
 
 /// The file of one offer.
 #[derive(Clone, Debug)]
-pub(crate) struct BoughtFile {
+pub struct BoughtFile {
     path: PathBuf,
+    /// Name of the stream.
     pub stream: String,
     /// Address of the account that has sealed the chunks.
     pub source: String,
 }
 
 /// A stored chunk.
-pub(crate) struct BoughtChunk {
+pub struct BoughtChunk {
+    /// Number of the chunk in its stream.
     pub sequence: u64,
     /// Body with the batch of the chunk.
     pub batch: BodyId,
+    /// Its readings, or in a file of blindings its blinding.
     pub readings: Vec<Reading>,
 }
+
+/// The verified marks of the stored chunks that have signatures, by their batches.
+#[derive(Default)]
+pub struct KeptMarks(HashMap<BodyId, Vec<Mark>>);
 
 /// Appends to a file.
 pub(super) struct BoughtWriter {
@@ -72,7 +83,7 @@ impl BoughtFile {
     }
 
     /// The files in `folders` with readings of `stream`, by their first times.
-    pub(crate) fn find(folders: &[PathBuf], stream: &str) -> Vec<Self> {
+    pub fn find(folders: &[PathBuf], stream: &str) -> Vec<Self> {
         let paths = entries_of(folders).into_iter();
         let paths = paths.filter(|path| path.to_string_lossy().ends_with(SUFFIX));
         let mut found: Vec<_> =
@@ -105,12 +116,12 @@ impl BoughtFile {
     }
 
     /// The file with the blinding of each chunk of this one.
-    pub(super) fn blindings(&self) -> Self {
+    pub fn blindings(&self) -> Self {
         Self { path: beside(&self.path, BLINDING), ..self.clone() }
     }
 
     /// Passes each chunk once to `visit`, in the order of the purchases.
-    pub(crate) fn read(
+    pub fn read(
         &self,
         mut visit: impl FnMut(BoughtChunk) -> Result<(), Error>,
     ) -> Result<(), Error> {
@@ -185,6 +196,51 @@ impl BoughtWriter {
         ));
         *self = Self::open(self.name.clone(), self.notes)?;
         Ok(())
+    }
+}
+
+impl KeptMarks {
+    /// Verifies the chunks of `file` whose batches are `wanted`.
+    ///
+    /// Signatures take far more room than readings, so only the readings wait in memory.
+    pub fn add(&mut self, file: &BoughtFile, wanted: impl Fn(BodyId) -> bool) -> Result<(), Error> {
+        let mut chunks = HashMap::<BodyId, Vec<Reading>>::new();
+        file.blindings().read(|kept| {
+            if wanted(kept.batch) && kept.readings.first().and_then(signed::sensor).is_some() {
+                chunks.insert(kept.batch, Vec::new());
+            }
+            Ok(())
+        })?;
+        if chunks.is_empty() {
+            return Ok(());
+        }
+        file.read(|kept| {
+            chunks.entry(kept.batch).and_modify(|readings| *readings = kept.readings);
+            Ok(())
+        })?;
+        file.blindings().read(|kept| {
+            // A crash can leave a blinding without its readings.
+            let Some(readings) = chunks.remove(&kept.batch).filter(|it| !it.is_empty()) else {
+                return Ok(());
+            };
+            let blinding = kept.readings.first();
+            let marks = signed::check(&file.stream, &readings, blinding, &HostVerifier);
+            self.0.insert(kept.batch, marks.map_err(|fault| refusal(&file.stream, fault))?);
+            Ok(())
+        })
+    }
+
+    /// The mark of the reading at `place` in the chunk of `batch`.
+    pub fn get(&self, batch: BodyId, place: usize) -> Mark {
+        self.0.get(&batch).and_then(|marks| marks.get(place)).copied().unwrap_or(Mark::Unsigned)
+    }
+}
+
+/// Reports the readings that an export has left out.
+pub fn report_repeats(notes: Notes, seen: &SeenReadings) {
+    let count = seen.refused();
+    if count > 0 {
+        notes.note(&format!("note: {count} bought readings repeat others, and are left out"));
     }
 }
 

@@ -9,7 +9,7 @@ use aws_lc_rs::hmac;
 use weft_core::digest::Salt;
 use weft_market::store::BuyerRecords;
 
-use super::channel::{OpenError, blocking};
+use crate::{MarketError, blocking, random_secret};
 
 /// Length of the random part of a salt, in bytes.
 const RANDOM_BYTES: usize = 20;
@@ -19,14 +19,14 @@ pub(super) struct ChainSeed(hmac::Key);
 
 impl ChainSeed {
     /// Reads the seed of `records`, which is created when first needed.
-    pub(super) async fn load(records: &BuyerRecords) -> Result<Self, OpenError> {
-        let fresh = random()?;
+    pub(super) async fn load(records: &BuyerRecords) -> Result<Self, MarketError> {
+        let fresh = random_secret()?;
         let seed = blocking(records, move |records| records.seed(fresh)).await?;
         Ok(Self(hmac::Key::new(hmac::HMAC_SHA256, &seed)))
     }
 
-    pub(super) fn create_salt(&self) -> Result<Salt, OpenError> {
-        Ok(self.tagged(Salt(random()?)))
+    pub(super) fn create_salt(&self) -> Result<Salt, MarketError> {
+        Ok(self.tagged(Salt(random_secret()?)))
     }
 
     /// Whether this seed has created `salt`.
@@ -45,11 +45,4 @@ impl ChainSeed {
         tag.iter_mut().zip(digest.as_ref()).for_each(|(byte, of_digest)| *byte = *of_digest);
         salt
     }
-}
-
-/// Cryptographically secure random bytes.
-fn random<const BYTES: usize>() -> Result<[u8; BYTES], OpenError> {
-    let mut bytes = [0; BYTES];
-    aws_lc_rs::rand::fill(&mut bytes).map_err(|_| OpenError::NoRandomness)?;
-    Ok(bytes)
 }

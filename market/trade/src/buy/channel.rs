@@ -1,18 +1,20 @@
-//! Payment channels of the buyer: opens a channel, and extends an open one.
+//! Payment channels of the buyer: opens and extends them, and compares them with the ledger.
 //!
-//! Invariant: the secret of the pay chain and the signed body are on disk before the body is sent.
-//! A crash at any point therefore leads to one channel: the buyer sends the stored body again, and
-//! the ledger applies it once. Only an outcome of the ledger removes the stored body.
+//! Invariants:
+//! - The secret of the pay chain and the signed body are on disk before the body is sent. A crash
+//!   at any point therefore leads to one channel: the buyer sends the stored body again, and the
+//!   ledger applies it once. Only an outcome of the ledger removes the stored body.
+//! - The state of the ledger decides whether a channel is open. The history of its opening may be
+//!   pruned.
 
 use std::time::Duration;
 
-use tokio::task::spawn_blocking;
 use weft_core::{
     digest::Salt,
     market::{
         chain::{CHAIN_MAX, PayChain},
         objects::{Channel, Listing},
-        terms::GRACE_MAX,
+        terms::{GRACE_MAX, Unit},
     },
     outcome::Outcome,
     time::{Span, Time},
@@ -21,18 +23,21 @@ use weft_core::{
 };
 use weft_market::{
     buyer::Counter,
-    store::{BuyerRecords, Purchase, StoreError},
+    store::{BuyerRecords, Purchase, StoredChannel},
 };
 use weft_sealed::ledger_error::LedgerError;
 
 use super::chain_seed::ChainSeed;
-use crate::ledger::{Ledger, post_sealed, retry_transient};
+use crate::{
+    MarketError, blocking,
+    ledger::{Ledger, post_sealed, retry_transient},
+};
 
 /// Default time to the expiry. A buyer that stops gets its deposit back after it, and the grace.
 const LIFETIME: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// Outcomes after which the opening of a channel can never take effect.
-pub(super) const FINAL_REFUSALS: &[Outcome] = &[
+const FINAL_REFUSALS: &[Outcome] = &[
     Outcome::Insufficient,
     Outcome::NoOffer,
     Outcome::OfferDiffers,
@@ -72,34 +77,12 @@ pub struct BuyerChannel {
     pub counter: Counter,
 }
 
-/// Failure to open or resume a channel.
-#[derive(Debug, thiserror::Error)]
-pub enum OpenError {
-    /// The market store failed.
-    #[error(transparent)]
-    Store(#[from] StoreError),
-    /// The ledger rejected the channel.
-    #[error("cannot open a channel: {0}")]
-    Ledger(#[from] LedgerError),
-    /// The deposit does not cover one tick.
-    #[error("deposit too small: {deposit} does not cover one paid unit of {price}; deposit more")]
-    TooSmall {
-        /// Requested deposit.
-        deposit: Amount,
-        /// Price of a tick.
-        price: Amount,
-    },
-    /// The operating system provides no random bytes for a secret.
-    #[error("the operating system provides no random bytes")]
-    NoRandomness,
-    /// The program is shutting down.
-    #[error("the program is shutting down")]
-    Stopping,
-}
-
 /// Moves the expiry of `channel` to a full lifetime once half of that lifetime is left, and
 /// returns the new expiry. Adds nothing to the deposit, so a repetition does no harm.
-pub async fn extend_channel(ledger: &dyn Ledger, channel: &Channel) -> Result<Time, LedgerError> {
+pub(super) async fn extend_channel(
+    ledger: &dyn Ledger,
+    channel: &Channel,
+) -> Result<Time, LedgerError> {
     let now = ledger.committed(Time::ZERO).await?;
     if channel.terms.expiry > now + span(LIFETIME / 2) {
         return Ok(channel.terms.expiry);
@@ -118,33 +101,112 @@ pub async fn open_channel(
     listing: &Listing,
     settings: ChannelSettings,
     first: u64,
-) -> Result<BuyerChannel, OpenError> {
-    let now = retry_transient(|| ledger.committed(Time::ZERO)).await?;
+) -> Result<BuyerChannel, MarketError> {
+    let now = retry_transient(|| ledger.committed(Time::ZERO)).await.map_err(MarketError::Open)?;
     let seed = ChainSeed::load(records).await?;
     let salt = seed.create_salt()?;
     let secret = seed.secret(&salt);
     let (terms, chain) = create_terms(listing, settings, now, secret, salt)?;
-    let sealed = retry_transient(|| ledger.seal(Payload::ChannelOpen(terms.clone()))).await?;
-    let purchase = Purchase { secret, sealed };
+    let sealed = retry_transient(|| ledger.seal(Payload::ChannelOpen(terms.clone()))).await;
+    let purchase = Purchase { secret, sealed: sealed.map_err(MarketError::Open)? };
     let counter = Counter::starting_at(first);
     let stored = (purchase.clone(), counter.clone());
     blocking(records, move |records| records.put(&stored.0, &stored.1)).await?;
     let posted = post_sealed(ledger, &purchase.sealed).await;
     // The ledger's state decides, because the node may have pruned the outcome.
-    match (retry_transient(|| ledger.channel(purchase.channel())).await?, posted) {
+    let found = retry_transient(|| ledger.channel(purchase.channel())).await;
+    match (found.map_err(MarketError::Open)?, posted) {
         (Some(found), _) => Ok(BuyerChannel { channel: found.channel, chain, counter }),
         (None, Ok(())) => {
             let cause = "the new channel is already closed; retry".to_owned();
-            Err(LedgerError::refused(Outcome::NoChannel.code(), cause).into())
+            Err(MarketError::Open(LedgerError::refused(Outcome::NoChannel.code(), cause)))
         }
         (None, Err(error)) => {
             // After any other error the deposit can be locked, and the next run needs the secret.
             if error.has_outcome(FINAL_REFUSALS) {
                 blocking(records, move |records| records.remove_rejected(&purchase)).await?;
             }
-            Err(error.into())
+            Err(MarketError::Open(error))
         }
     }
+}
+
+/// Compares the stored channels of `listing` with the ledger, and returns the open ones in
+/// ascending order of their expiries.
+///
+/// Deletes the records of settled channels, sends a stored channel that was possibly never sent,
+/// and adds the open channels of a newer copy of the store.
+pub async fn survey_channels(
+    ledger: &dyn Ledger,
+    records: &BuyerRecords,
+    listing: &Listing,
+) -> Result<Vec<BuyerChannel>, MarketError> {
+    let offer = listing.id;
+    let is_per_chunk = listing.offer.unit == Unit::Chunk;
+    let seed = ChainSeed::load(records).await?;
+    let stored = blocking(records, move |records| records.channels_of(&offer)).await?;
+    let mut found = Vec::new();
+    for stored in stored.into_iter().filter(|stored| stored.payer == ledger.account()) {
+        match find(ledger, &stored).await {
+            Ok(Some(channel)) => {
+                found.push((channel, stored.purchase.map(|purchase| purchase.secret)));
+                continue;
+            }
+            Ok(None) => {}
+            Err(error) if error.is_obstructed() => continue,
+            Err(error) => return Err(MarketError::Open(error)),
+        }
+        let claimed = retry_transient(|| ledger.settled_ticks(stored.id)).await;
+        let claimed = claimed.map_err(MarketError::Open)?;
+        blocking(records, move |records| records.settle(&stored, claimed, is_per_chunk)).await?;
+    }
+    let listed = retry_transient(|| ledger.channels_for(offer)).await;
+    for channel in listed.map_err(MarketError::Open)? {
+        let is_known = found.iter().any(|(known, _)| known.id == channel.id);
+        if !is_known && seed.has_created(&channel.terms.salt) {
+            found.push((channel.clone(), None));
+            blocking(records, move |records| {
+                let next = records.position(&offer)?.map_or(0, |position| position.next);
+                records.put_found(&channel, next)
+            })
+            .await?;
+        }
+    }
+    let mut open = Vec::new();
+    for (channel, secret) in found {
+        let id = channel.id;
+        let salt = channel.terms.salt;
+        let secret = secret.unwrap_or_else(|| seed.secret(&salt));
+        let counter = blocking(records, move |records| records.counter(&id)).await?;
+        let chain = PayChain::new(salt, secret, channel.terms.length);
+        open.extend(chain.map(|chain| BuyerChannel { channel, chain, counter }));
+    }
+    open.sort_by_key(|open| open.channel.terms.expiry);
+    Ok(open)
+}
+
+/// Looks up a stored channel, and sends its opening again if that can still take effect. `None` if
+/// the channel is settled or was rejected. Fails if the opening has no outcome.
+async fn find(ledger: &dyn Ledger, stored: &StoredChannel) -> Result<Option<Channel>, LedgerError> {
+    let look_up = || retry_transient(|| ledger.channel(stored.id));
+    let mut found = look_up().await?;
+    if found.is_none()
+        && let Some(purchase) = &stored.purchase
+    {
+        let mut posted = Ok(());
+        if retry_transient(|| ledger.committed(Time::ZERO)).await? < stored.terms.expiry {
+            posted = post_sealed(ledger, &purchase.sealed).await;
+        }
+        // A refusal does not show that an earlier attempt had no effect.
+        found = look_up().await?;
+        if let Err(error) = posted
+            && found.is_none()
+            && !error.has_outcome(FINAL_REFUSALS)
+        {
+            return Err(error);
+        }
+    }
+    Ok(found.map(|found| found.channel))
 }
 
 fn create_terms(
@@ -153,12 +215,12 @@ fn create_terms(
     now: Time,
     secret: [u8; 32],
     salt: Salt,
-) -> Result<(ChannelOpen, PayChain), OpenError> {
+) -> Result<(ChannelOpen, PayChain), MarketError> {
     let deposit = settings.deposit;
     let price = listing.offer.price;
     let ticks = deposit.0.checked_div(price.0).unwrap_or(0).min(CHAIN_MAX.into());
     let length = u32::try_from(ticks).unwrap_or(CHAIN_MAX);
-    let too_small = OpenError::TooSmall { deposit, price };
+    let too_small = MarketError::TooSmall { deposit, price };
     let chain = PayChain::new(salt, secret, length).ok_or(too_small)?;
     let terms = ChannelOpen {
         offer: listing.id,
@@ -176,13 +238,4 @@ fn create_terms(
 
 fn span(time: Duration) -> Span {
     Span::from_millis(u64::try_from(time.as_millis()).unwrap_or(u64::MAX))
-}
-
-pub(super) async fn blocking<T: Send + 'static>(
-    records: &BuyerRecords,
-    work: impl FnOnce(&BuyerRecords) -> Result<T, StoreError> + Send + 'static,
-) -> Result<T, OpenError> {
-    let records = records.clone();
-    let done = spawn_blocking(move || work(&records)).await;
-    Ok(done.map_err(|_| OpenError::Stopping)??)
 }

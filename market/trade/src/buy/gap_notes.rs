@@ -7,10 +7,10 @@ use serde_json::{Value, json};
 use tokio::time::timeout;
 use weft_core::{market::objects::Listing, time::Time};
 use weft_market::purchase::{ChunkSet, Gap, GapCause, Held, Omission, measured_times};
-use weft_readings::BuyerEndpoint;
+use weft_sealed::dial::Dial;
 use weft_text::{Notes, format::date};
 
-use super::{BoughtFile, locate_gap};
+use super::{bought_file::BoughtFile, driver::locate_gap};
 
 /// Time for the seller's answers about one gap. A seller waits longer for the next payment.
 const LOCATE_TIME: Duration = Duration::from_secs(10);
@@ -24,14 +24,14 @@ pub(super) struct GapNote {
 /// Words the gaps of one purchase. Clones share the reported chunks.
 #[derive(Clone)]
 pub(super) struct GapNotes {
-    dial: Arc<BuyerEndpoint>,
+    dial: Arc<dyn Dial>,
     /// The start of a subscription.
     since: Option<Time>,
     reported: Arc<Mutex<ChunkSet>>,
 }
 
 impl GapNotes {
-    pub(super) fn new(dial: Arc<BuyerEndpoint>, since: Option<Time>) -> Self {
+    pub(super) fn new(dial: Arc<dyn Dial>, since: Option<Time>) -> Self {
         Self { dial, since, reported: Arc::default() }
     }
 

@@ -8,7 +8,7 @@ use weft_market::purchase::{ChunkMark, ChunkSet, Held, Holdings, Subscribed};
 use weft_sealed::dial::Dial;
 use weft_text::Error;
 
-use super::{BoughtFile, find_held};
+use super::{bought_file::BoughtFile, driver::find_held};
 
 /// The files of one stream and source, as one purchase sees them.
 #[derive(Clone)]

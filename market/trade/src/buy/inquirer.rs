@@ -7,7 +7,11 @@ use std::time::Duration;
 use quinn::{Connection, SendStream};
 use tokio::{sync::Mutex, time::timeout};
 use weft_core::{
-    address::Address, codec::Encode as _, digest::BodyId, market::objects::Listing, tx::Data,
+    address::Address,
+    codec::Encode as _,
+    digest::BodyId,
+    market::{batch::SealedBatch, objects::Listing},
+    tx::Data,
 };
 use weft_market::{
     buyer::EndReason,
@@ -16,10 +20,11 @@ use weft_market::{
 };
 use weft_sealed::{
     dial::{self, Dial},
+    ledger_error::LedgerError,
     link::{EitherFrame, LinkError, Receiver},
 };
 
-use super::{batch_lookup::offered_batch, requests::TermsRequestError};
+use super::requests::MarketError;
 use crate::ledger::{Ledger, retry_transient};
 
 /// Timeout for one answer. Below the time in which a seller awaits the payment of a chunk.
@@ -28,11 +33,11 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(20);
 /// Maximum number of requests in a search for the first chunk with a proof.
 const PROBES_MAX: usize = 8;
 
-const UNEXPECTED: EndReason = EndReason::Broken("unexpected response to an inquiry");
+const UNEXPECTED: &str = "unexpected response to an inquiry";
 
 /// Inquiries to the seller of one offer.
 pub struct Inquirer {
-    listing: Listing,
+    pub(super) listing: Listing,
     /// The connection of the last answer.
     link: Mutex<Option<Link>>,
 }
@@ -57,10 +62,10 @@ impl Inquirer {
     }
 
     /// Asks whether further readings come.
-    pub async fn supply(&self, dial: &dyn Dial) -> Result<Supply, TermsRequestError> {
+    pub async fn supply(&self, dial: &dyn Dial) -> Result<Supply, MarketError> {
         match self.ask(dial, Inquiry::Supply(self.listing.id)).await? {
             InquiryAnswer::Supply(supply) => Ok(supply),
-            _ => Err(UNEXPECTED.into()),
+            _ => Err(MarketError::broken(UNEXPECTED)),
         }
     }
 
@@ -69,15 +74,17 @@ impl Inquirer {
         &self,
         dial: &dyn Dial,
         request: PeriodRequest,
-    ) -> Result<PeriodQuote, TermsRequestError> {
+    ) -> Result<PeriodQuote, MarketError> {
         let answer = self.ask(dial, Inquiry::Measured(request.clone())).await?;
-        let InquiryAnswer::Measured(quote) = answer else { return Err(UNEXPECTED.into()) };
+        let InquiryAnswer::Measured(quote) = answer else {
+            return Err(MarketError::broken(UNEXPECTED));
+        };
         if quote.chunks.is_empty() {
             return Ok(PeriodQuote::default());
         }
         let among = request.chunks;
         let is_among = among.start <= quote.chunks.start && quote.chunks.end <= among.end;
-        if is_among { Ok(quote) } else { Err(UNEXPECTED.into()) }
+        if is_among { Ok(quote) } else { Err(MarketError::broken(UNEXPECTED)) }
     }
 
     /// The first chunk at or after `from` whose batch the node or the seller proves; `u64::MAX` if
@@ -87,7 +94,7 @@ impl Inquirer {
         ledger: &dyn Ledger,
         dial: &dyn Dial,
         from: u64,
-    ) -> Result<u64, TermsRequestError> {
+    ) -> Result<u64, MarketError> {
         let at_node = ledger.first_unpruned(&self.listing.offer, from).await?;
         let mut chunk = from;
         for _ in 0..PROBES_MAX {
@@ -103,7 +110,7 @@ impl Inquirer {
     }
 
     /// Whether the seller keeps the proof of `chunk`, as it does after an erasure.
-    pub async fn has_proof(&self, dial: &dyn Dial, chunk: u64) -> Result<bool, TermsRequestError> {
+    pub async fn has_proof(&self, dial: &dyn Dial, chunk: u64) -> Result<bool, MarketError> {
         let answer = self.ask(dial, Inquiry::Proof { offer: self.listing.id, chunk }).await?;
         Ok(matches!(answer, InquiryAnswer::Proof(_)))
     }
@@ -113,19 +120,32 @@ impl Inquirer {
         &self,
         dial: &dyn Dial,
         chunk: u64,
-    ) -> Result<Option<BodyId>, TermsRequestError> {
+    ) -> Result<Option<BodyId>, MarketError> {
         Ok(match self.ask(dial, Inquiry::Proof { offer: self.listing.id, chunk }).await? {
             InquiryAnswer::Proof(file) => stated_batch(&file),
             _ => None,
         })
     }
 
-    pub(super) const fn listing(&self) -> &Listing {
-        &self.listing
+    /// Looks up the sealed batch in `body`, which the seller has named for chunk `sequence`: at the
+    /// node, or else at the seller. `None` unless the body is of the offer's stream and source.
+    pub(super) async fn look_up_batch(
+        &self,
+        ledger: &dyn Ledger,
+        dial: &dyn Dial,
+        sequence: u64,
+        body: BodyId,
+    ) -> Result<Option<Box<SealedBatch>>, LedgerError> {
+        let found = match retry_transient(|| ledger.data(body)).await? {
+            None => self.proved_data(ledger, dial, sequence, body).await,
+            found => found,
+        };
+        let batch = found.and_then(|(issuer, data)| offered_batch(&self.listing, issuer, &data));
+        Ok(batch.map(Box::new))
     }
 
     /// The issuer and the payload of `body`, if the seller proves it as the batch of `chunk`.
-    pub(super) async fn proved_data(
+    async fn proved_data(
         &self,
         ledger: &dyn Ledger,
         dial: &dyn Dial,
@@ -148,11 +168,11 @@ impl Inquirer {
         ledger: &dyn Ledger,
         dial: &dyn Dial,
         chunk: u64,
-    ) -> Result<Probe, TermsRequestError> {
+    ) -> Result<Probe, MarketError> {
         let proof = match self.ask(dial, Inquiry::Proof { offer: self.listing.id, chunk }).await? {
             InquiryAnswer::Proof(proof) => proof,
             InquiryAnswer::NoProof { next } if next > chunk => return Ok(Probe::Later(next)),
-            _ => return Err(UNEXPECTED.into()),
+            _ => return Err(MarketError::broken(UNEXPECTED)),
         };
         if let Some((body, issuer, data)) = retry_transient(|| ledger.verify_proof(&proof)).await?
             && offered_batch(&self.listing, issuer, &data).is_some_and(|it| it.chunk == chunk)
@@ -162,11 +182,7 @@ impl Inquirer {
         Ok(Probe::Later(u64::MAX))
     }
 
-    async fn ask(
-        &self,
-        dial: &dyn Dial,
-        inquiry: Inquiry,
-    ) -> Result<InquiryAnswer, TermsRequestError> {
+    async fn ask(&self, dial: &dyn Dial, inquiry: Inquiry) -> Result<InquiryAnswer, MarketError> {
         let mut kept = self.link.lock().await;
         let response = async {
             // A seller ends a connection after some inquiries or some seconds.
@@ -180,16 +196,16 @@ impl Inquirer {
             let mut link = Link { _quic: quic, sender, receiver: Receiver::new(receiver) };
             link.exchange(&inquiry).await.map(|answer| (link, answer))
         };
-        match timeout(ANSWER_TIMEOUT, response).await.map_err(|_| TermsRequestError::Late)? {
+        match timeout(ANSWER_TIMEOUT, response).await.map_err(|_| MarketError::late())? {
             Ok((link, answer)) => {
                 *kept = Some(link);
                 Ok(answer)
             }
             // A seller calls each frame malformed whose tag it does not know.
-            Err(TermsRequestError::Refused(EndReason::Refused(refusal)))
+            Err(MarketError::Refused(EndReason::Refused(refusal)))
                 if refusal.code == Code::Malformed =>
             {
-                Err(TermsRequestError::Outdated)
+                Err(MarketError::Outdated)
             }
             Err(error) => Err(error),
         }
@@ -197,12 +213,20 @@ impl Inquirer {
 }
 
 impl Link {
-    async fn exchange(&mut self, inquiry: &Inquiry) -> Result<InquiryAnswer, TermsRequestError> {
+    async fn exchange(&mut self, inquiry: &Inquiry) -> Result<InquiryAnswer, MarketError> {
         self.sender.write_all(&inquiry.to_bytes()).await.map_err(LinkError::from)?;
         match self.receiver.next().await?.ok_or(LinkError::Ended)? {
             EitherFrame::First(answer) => Ok(answer),
-            EitherFrame::Second(ToBuyer::Error(refusal)) => Err(EndReason::Refused(refusal).into()),
-            EitherFrame::Second(_) => Err(UNEXPECTED.into()),
+            EitherFrame::Second(ToBuyer::Error(refusal)) => {
+                Err(MarketError::Refused(EndReason::Refused(refusal)))
+            }
+            EitherFrame::Second(_) => Err(MarketError::broken(UNEXPECTED)),
         }
     }
+}
+
+/// The batch in `data`, if `issuer` has posted it for the stream of `listing`.
+fn offered_batch(listing: &Listing, issuer: Address, data: &Data) -> Option<SealedBatch> {
+    let offer = &listing.offer;
+    if issuer == offer.source && data.stream == offer.stream { data.sealed_batch() } else { None }
 }

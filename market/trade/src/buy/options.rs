@@ -1,10 +1,61 @@
-//! Budget and events of a purchase.
+//! Options of a purchase: its budget, its selection, and the committee that it trusts.
+//!
+//! Invariant: a purchase trusts only its first committee and verified successors. Without a
+//! committee file, it stores the genesis that the node reports at the first run.
 
+use std::path::{Path, PathBuf};
+
+use weft_api::NodeClient;
 use weft_core::{
-    digest::BodyId,
-    market::batch::{Reading, SealLevel},
+    epoch::{PROTOCOL_GENESIS, Trust},
+    market::batch::SealLevel,
 };
-use weft_market::buyer::{EndReason, Exposure};
+use weft_keys::genesis_file;
+use weft_market::buyer::Exposure;
+use weft_readings::trusted;
+use weft_text::Error;
+
+/// The limits of a purchase.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct BuyOptions {
+    /// The amount that all runs together may spend on the offer, and the chunks to buy.
+    pub budget: Budget,
+    /// The directory with the records of the purchase. A later run continues from them. The default
+    /// is the empty path, which selects the folder of the account in the user's data folder. Any
+    /// other directory pays for its own readings.
+    pub directory: PathBuf,
+    /// A genesis or committee file. The default is that of `Settings`, or else the genesis that
+    /// the node reported at first.
+    pub committee: Option<PathBuf>,
+    /// Whether the proofs of batches are not verified.
+    pub trust_node: bool,
+    /// The start of a period, in the forms of `ReadOptions`. The purchase then buys the readings of
+    /// that period that the directory lacks, returns the rest of its deposit, and gives all
+    /// readings of the period. It locks nothing if the price is too high.
+    pub since: Option<String>,
+    /// The end of the period, exclusive. The default is now.
+    pub until: Option<String>,
+    /// Requires that a sensor has signed each reading itself: `any`, or its address. The purchase
+    /// fails with the code `sensor_signature` at another reading, and pays nothing further.
+    pub sensor_signature: Option<String>,
+}
+
+impl BuyOptions {
+    /// Buys from the next chunk on, for at most `max_spend` base units.
+    pub fn new(max_spend: u64) -> Self {
+        let budget = Budget::of(max_spend);
+        Self {
+            budget,
+            directory: PathBuf::new(),
+            committee: None,
+            trust_node: false,
+            since: None,
+            until: None,
+            sensor_signature: None,
+        }
+    }
+}
 
 /// Spending limits and selection of a purchase.
 #[derive(Clone, Copy, Debug)]
@@ -37,38 +88,18 @@ impl Budget {
     }
 }
 
-/// Paid reading, fully verified against the ledger.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct PurchasedReading {
-    /// Index of the chunk in the stream.
-    pub chunk: u64,
-    /// Index within the chunk.
-    pub place: usize,
-    /// Id of the body that contains the chunk's batch. A proof is requested by this id.
-    pub batch: BodyId,
-    /// Whether the committee's proof of the batch was verified before the payment.
-    pub is_proved: bool,
-    /// Number of ticks that the channel paid, up to and including this chunk.
-    pub ticks: u32,
-    /// Content of the reading.
-    pub reading: Reading,
-}
-
-/// Event of a purchase.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum PurchaseEvent {
-    /// A reading arrived.
-    Reading(Box<PurchasedReading>),
-    /// These chunks do not arrive: the seller lacks them, neither node nor seller proves their
-    /// batches, or another copy of the directory has bought them.
-    Gap {
-        /// First missing chunk.
-        from: u64,
-        /// First chunk after the gap.
-        to: u64,
-    },
-    /// The seller is unreachable or cannot deliver. The purchase retries automatically.
-    Waiting(String),
-    /// The purchase ended for this reason.
-    Ended(EndReason),
+/// Loads the committee that must certify each batch before its payment: the one in `named`, the one
+/// that is set for `node`, or else the genesis of the first run, which the file `stored` keeps.
+pub(super) async fn load_trust(
+    node: &NodeClient,
+    named: Option<&Path>,
+    stored: &Path,
+) -> Result<Trust, Error> {
+    if let Some(trust) = trusted::select(node, named).await? {
+        return Ok(trust);
+    }
+    if !stored.exists() {
+        genesis_file::store(&node.genesis().await?, PROTOCOL_GENESIS, stored)?;
+    }
+    trusted::load(stored)
 }

@@ -2,22 +2,22 @@
 
 use std::{collections::HashSet, ops::Range, time::Duration};
 
+use futures_util::future::BoxFuture;
 use tokio::time::{sleep, timeout};
 use weft_api::{
     content::signed::{Mark, SignatureFault},
-    machine_time,
     time_text::{self, TimeZone},
 };
 use weft_core::{
     digest::BodyId,
-    market::{batch::Reading, objects::Listing},
+    market::objects::Listing,
     time::{Span, Time},
     tx::{ChannelWithdraw, Payload},
     units::Amount,
 };
 use weft_market::{
     frame::Supply,
-    purchase::{PERIOD_READINGS_MAX, PeriodTally, SeenReadings, is_affordable},
+    purchase::{PERIOD_READINGS_MAX, PeriodPrice, PeriodTally, SeenReadings, is_affordable},
 };
 use weft_readings::signatures::{describe_left_out, require};
 use weft_text::{
@@ -27,12 +27,15 @@ use weft_text::{
 };
 
 use super::{
-    BoughtChunk, BoughtFile, Budget, PeriodPrice, kept_marks::KeptMarks, period_rows::first_time,
-    purchase::OfferBuyer, report_repeats, subscription::refund::SubscribedChannel,
-    trust::BatchTrust,
+    bought_file::{BoughtChunk, BoughtFile, KeptMarks, report_repeats},
+    inquirer::Inquirer,
+    options::{Budget, load_trust},
+    purchase::OfferBuyer,
+    stream_purchase::PurchasedReading,
+    subscription::refund::SubscribedChannel,
 };
 use crate::{
-    MarketContext, MarketError, SPENDING_LIMIT,
+    MarketAccount, MarketContext, MarketError, SPENDING_LIMIT,
     ledger::{Ledger as _, post},
 };
 
@@ -42,78 +45,57 @@ const KEYS_TIME: Duration = Duration::from_secs(20);
 /// Pause between two requests to a seller that is still publishing its file.
 const LOADING_PAUSE: Duration = Duration::from_millis(500);
 
-/// A bought reading of a period.
-pub struct KeptReading {
-    pub chunk: u64,
-    pub place: usize,
-    /// Body with the batch of the chunk.
-    pub batch: BodyId,
-    pub reading: Reading,
-    pub mark: Mark,
-}
-
-/// The times from `since` until `until`, which is now by default. `None` without both.
-pub fn parse_period(
-    since: Option<&str>,
-    until: Option<&str>,
-    zone: &TimeZone,
-) -> Result<Option<Range<Time>>, Error> {
-    let now = machine_time();
-    let parse = |argument, text: Option<&str>| {
-        let time = text.map(|text| time_text::parse_past(text, now, zone)).transpose();
-        time.map_err(|error| Error::usage(error).during(argument))
-    };
-    let times = parse(SINCE, since)?.unwrap_or_default()..parse(UNTIL, until)?.unwrap_or(now);
-    if times.is_empty() {
-        let [since, until] = [times.start, times.end].map(|time| time_text::format(time, zone));
-        return Err(Error::usage(format!("the period from {since} until {until} is empty"))
-            .next(format!("set {UNTIL} after {SINCE}; {UNTIL} is exclusive")));
-    }
-    Ok(since.or(until).map(|_| times))
-}
-
 impl OfferBuyer {
     /// The offer, as the ledger lists it.
     pub async fn listing(&self) -> Result<Listing, Error> {
-        let listing = self.context.ledger.listing(self.offer).await.map_err(MarketError::from)?;
+        let listing = self.account.ledger.listing(self.offer).await.map_err(MarketError::from)?;
         listing.ok_or_else(|| self.name_export(MarketError::NoOffer.into()))
     }
 
     /// Asks the seller for the price of the readings at `times`. Locks nothing.
-    pub async fn quote(&self, times: Range<Time>) -> Result<PeriodPrice, Error> {
-        self.find_held().await.map_err(|error| self.name_export(error))?;
-        if !times.is_empty() {
-            self.warn_of_unsigned().await?;
-        }
-        self.holding_buyer().quote(self.offer, times).await.map_err(|error| match error {
-            MarketError::NoOffer | MarketError::TermsRequest(_) => self.name_export(error.into()),
-            error => error.into(),
+    pub fn quote(&self, times: Range<Time>) -> BoxFuture<'_, Result<PeriodPrice, Error>> {
+        Box::pin(async move {
+            self.find_held().await.map_err(|error| self.name_export(error))?;
+            if !times.is_empty() {
+                self.warn_of_unsigned().await?;
+            }
+            self.holding_buyer().quote(self.offer, times).await.map_err(|error| match error {
+                MarketError::NoOffer
+                | MarketError::Refused(_)
+                | MarketError::Unanswered(_)
+                | MarketError::Outdated => self.name_export(error.into()),
+                error => error.into(),
+            })
         })
     }
 
     /// The price of all readings, if the seller offers a finished file. `None` also for a directory
     /// that follows the offer live, and so waits for the rows that a restart of the seller adds.
-    pub async fn quote_file(&self) -> Result<Option<PeriodPrice>, Error> {
-        if self.buyer.records().live_position(&self.offer).map_err(MarketError::from)?.is_some() {
-            return Ok(None);
-        }
-        let listing = self.context.ledger.listing(self.offer).await.map_err(MarketError::from)?;
-        let Some(listing) = listing else { return Ok(None) };
-        let mut has_waited = false;
-        loop {
-            match self.buyer.supply(listing.clone()).await? {
-                Supply::Live => return Ok(None),
-                Supply::Finished => break,
-                Supply::Loading if has_waited => sleep(LOADING_PAUSE).await,
-                Supply::Loading => {
-                    has_waited = true;
-                    self.notes.note("waiting: the seller is still publishing its file");
-                    // A seller with the same key signs its batches meanwhile.
-                    self.share_key().await?;
+    pub fn quote_file(&self) -> BoxFuture<'_, Result<Option<PeriodPrice>, Error>> {
+        Box::pin(async move {
+            if self.buyer.records.live_position(&self.offer).map_err(MarketError::from)?.is_some() {
+                return Ok(None);
+            }
+            let listing =
+                self.account.ledger.listing(self.offer).await.map_err(MarketError::from)?;
+            let Some(listing) = listing else { return Ok(None) };
+            let mut has_waited = false;
+            loop {
+                let supply = Inquirer::new(listing.clone()).supply(&*self.buyer.dial).await?;
+                match supply {
+                    Supply::Live => return Ok(None),
+                    Supply::Finished => break,
+                    Supply::Loading if has_waited => sleep(LOADING_PAUSE).await,
+                    Supply::Loading => {
+                        has_waited = true;
+                        self.notes.note("waiting: the seller is still publishing its file");
+                        // A seller with the same key signs its batches meanwhile.
+                        self.account.lock.share().await?;
+                    }
                 }
             }
-        }
-        self.quote(Time::ZERO..Time::from_millis(u64::MAX)).await.map(Some)
+            self.quote(Time::ZERO..Time::from_millis(u64::MAX)).await.map(Some)
+        })
     }
 
     /// Tells the user of a seller that has left where the bought readings are.
@@ -131,60 +113,61 @@ impl OfferBuyer {
 
     /// Buys the chunks of `price` that the directory lacks, and asks for the rest of the deposit.
     /// Returns the bought readings with a measurement at `times`, sorted by the first such one.
-    pub async fn buy_period(
+    pub fn buy_period(
         &self,
         times: Range<Time>,
         price: PeriodPrice,
-        budget: Budget,
-    ) -> Result<Vec<KeptReading>, Error> {
-        if price.readings > PERIOD_READINGS_MAX {
-            let cause = format!("the period has more than {PERIOD_READINGS_MAX} readings");
-            return Err(Error::usage(cause).next(format!("split it with {SINCE} and {UNTIL}")));
-        }
-        require_proofs(&price)?;
-        require_limit(&price, &budget)?;
-        let listing = self.listing().await?;
-        let file = self.file(&listing);
-        let budget = Budget { from: None, readings: None, ..budget };
-        self.require_kept_signatures(&file, &price, &times)?;
-        let mut purchase =
-            self.buy_within(budget, Some(price.clone()), Some(times.clone())).await?;
-        let bought = purchase.finish().await;
-        let has_channel = purchase.stream.channel() != BodyId::ZERO;
-        drop(purchase);
-        if let Err(error) = bought {
-            if error.code() == Some(SignatureFault::CODE)
-                && let Err(unmet) = self.require_kept_signatures(&file, &price, &times)
-            {
-                self.refund(None).await?;
-                return Err(unmet);
+    ) -> BoxFuture<'_, Result<Vec<PurchasedReading>, Error>> {
+        Box::pin(async move {
+            if price.readings > PERIOD_READINGS_MAX {
+                let cause = format!("the period has more than {PERIOD_READINGS_MAX} readings");
+                return Err(Error::usage(cause).next(format!("split it with {SINCE} and {UNTIL}")));
             }
-            return Err(error);
-        }
-        if has_channel {
-            self.refund(None).await?;
-        }
-        self.require_bought(&price)?;
-        let mut seen = SeenReadings::for_export();
-        let (tally, mut all) = self.read_period(&file, &price, &times, &mut seen)?;
-        self.require_complete(&listing, &tally).await?;
-        if price.borders_gap && all.is_empty() {
-            let cause = "the seller has no readings in this period, and may have deleted them";
-            return Err(Error::new(ErrorKind::NotFound, cause)
-                .next(format!("select another period with {SINCE} and {UNTIL}")));
-        }
-        if price.borders_gap {
-            let text = "warning: readings can be missing at an edge of the period, where the \
-                        seller has deleted or skipped chunks";
-            self.notes.note_with(text, &[("code", "borders_gap".into())]);
-        }
-        report_repeats(self.notes, &seen);
-        if let Some(note) = describe_left_out(self.demand, all.iter().map(|one| one.mark)) {
-            self.notes
-                .note_with(&format!("note: {note}"), &[("code", SignatureFault::CODE.into())]);
-        }
-        all.retain(|one| require(self.demand, &file.stream, one.mark).is_ok());
-        Ok(all)
+            require_proofs(&price)?;
+            require_limit(&price, &self.budget)?;
+            let listing = self.listing().await?;
+            let file = self.file(&listing);
+            let budget = Budget { from: None, readings: None, ..self.budget };
+            self.require_kept_signatures(&file, &price, &times)?;
+            let mut purchase =
+                self.buy_within(budget, Some(price.clone()), Some(times.clone())).await?;
+            let bought = purchase.finish().await;
+            let has_channel = purchase.stream.channel() != BodyId::ZERO;
+            drop(purchase);
+            if let Err(error) = bought {
+                if error.code() == Some(SignatureFault::CODE)
+                    && let Err(unmet) = self.require_kept_signatures(&file, &price, &times)
+                {
+                    self.refund(None).await?;
+                    return Err(unmet);
+                }
+                return Err(error);
+            }
+            if has_channel {
+                self.refund(None).await?;
+            }
+            self.require_bought(&price)?;
+            let mut seen = SeenReadings::for_export();
+            let (tally, mut all) = self.read_period(&file, &price, &times, &mut seen)?;
+            self.require_complete(&listing, &tally).await?;
+            if price.borders_gap && all.is_empty() {
+                let cause = "the seller has no readings in this period, and may have deleted them";
+                return Err(Error::new(ErrorKind::NotFound, cause)
+                    .next(format!("select another period with {SINCE} and {UNTIL}")));
+            }
+            if price.borders_gap {
+                let text = "warning: readings can be missing at an edge of the period, where the \
+                            seller has deleted or skipped chunks";
+                self.notes.note_with(text, &[("code", "borders_gap".into())]);
+            }
+            report_repeats(self.notes, &seen);
+            if let Some(note) = describe_left_out(self.demand, all.iter().map(|one| one.mark)) {
+                self.notes
+                    .note_with(&format!("note: {note}"), &[("code", SignatureFault::CODE.into())]);
+            }
+            all.retain(|one| require(self.demand, &file.stream, one.mark).is_ok());
+            Ok(all)
+        })
     }
 
     /// Fails if a kept reading at `times` rules out the demand, so that nothing more is paid for
@@ -208,10 +191,10 @@ impl OfferBuyer {
         price: &PeriodPrice,
         times: &Range<Time>,
         seen: &mut SeenReadings,
-    ) -> Result<(PeriodTally, Vec<KeptReading>), Error> {
+    ) -> Result<(PeriodTally, Vec<PurchasedReading>), Error> {
         let mut all = Vec::new();
         let tally = self.read_delivered(own.clone(), price, |kept| {
-            if let Some(time_ms) = first_time(&own.stream, &kept.reading, times)
+            if let Some(time_ms) = kept.rows_at(&own.stream, times).iter().map(|row| row.time).min()
                 && seen.admit(kept.batch, &kept.reading)
             {
                 all.push((time_ms, kept));
@@ -226,8 +209,8 @@ impl OfferBuyer {
     fn mark(
         &self,
         own: &BoughtFile,
-        mut kept: Vec<KeptReading>,
-    ) -> Result<Vec<KeptReading>, Error> {
+        mut kept: Vec<PurchasedReading>,
+    ) -> Result<Vec<PurchasedReading>, Error> {
         let batches = HashSet::<BodyId>::from_iter(kept.iter().map(|one| one.batch));
         let mut marks = KeptMarks::default();
         for file in own.of_other_purchases(&self.folders).iter().chain([own]) {
@@ -243,14 +226,16 @@ impl OfferBuyer {
     }
 
     /// Fails unless the directory has each reading of `price`.
-    pub async fn require_delivery(
-        &self,
-        listing: &Listing,
-        price: &PeriodPrice,
-    ) -> Result<(), Error> {
-        self.require_bought(price)?;
-        let tally = self.read_delivered(self.file(listing), price, drop)?;
-        self.require_complete(listing, &tally).await
+    pub fn require_delivery<'a>(
+        &'a self,
+        listing: &'a Listing,
+        price: &'a PeriodPrice,
+    ) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move {
+            self.require_bought(price)?;
+            let tally = self.read_delivered(self.file(listing), price, drop)?;
+            self.require_complete(listing, &tally).await
+        })
     }
 
     /// Reports the gaps of `tally`, and fails if it lacks a quoted reading.
@@ -275,7 +260,7 @@ impl OfferBuyer {
     fn require_bought(&self, price: &PeriodPrice) -> Result<(), Error> {
         let buyer = self.holding_buyer();
         for run in &price.chunks {
-            let unbought = buyer.records().unbought(&self.offer, run.clone());
+            let unbought = buyer.records.unbought(&self.offer, run.clone());
             if !unbought.map_err(MarketError::from)?.is_empty() {
                 let cause = "the purchase is incomplete: it was stopped, or costs more than the \
                              seller has stated";
@@ -291,7 +276,7 @@ impl OfferBuyer {
         &self,
         own: BoughtFile,
         price: &PeriodPrice,
-        mut visit: impl FnMut(KeptReading),
+        mut visit: impl FnMut(PurchasedReading),
     ) -> Result<PeriodTally, Error> {
         let guard = self.held.get().map(|held| held.guard.clone()).unwrap_or_default();
         let mut tally = PeriodTally::new(price.chunks.clone(), price.readings, guard);
@@ -301,7 +286,16 @@ impl OfferBuyer {
                     return Ok(());
                 }
                 for (place, reading) in readings.into_iter().enumerate() {
-                    visit(KeptReading { chunk, place, batch, reading, mark: Mark::Unsigned });
+                    visit(PurchasedReading {
+                        chunk,
+                        place,
+                        batch,
+                        reading,
+                        mark: Mark::Unsigned,
+                        ticks: None,
+                        is_proved: None,
+                        blinding: None,
+                    });
                 }
                 Ok(())
             })?;
@@ -311,43 +305,45 @@ impl OfferBuyer {
 
     /// Asks the seller to close the channels of the directory, or `only` one. Returns those that
     /// are closed. Each other one gets a note, and ends at its due time.
-    pub async fn refund(&self, only: Option<BodyId>) -> Result<Vec<BodyId>, Error> {
-        // A seller with the same key signs the close.
-        self.share_key().await?;
-        let mut closed = Vec::new();
-        if let Err(error) = timeout(KEYS_TIME, self.fetch_keys())
-            .await
-            .unwrap_or_else(|late| Err(Error::failed(late)))
-        {
-            let cause = error.cause();
-            self.notes.note(&format!(
-                "note: no refund at once, because a paid chunk is still open: {cause}"
-            ));
-            return Ok(closed);
-        }
-        let results = match self.buyer.refund(self.offer, only).await {
-            Err(MarketError::NoOffer) => {
-                self.notes.note("note: the offer has ended, and no deposit is locked for it");
-                Vec::new()
+    pub fn refund(&self, only: Option<BodyId>) -> BoxFuture<'_, Result<Vec<BodyId>, Error>> {
+        Box::pin(async move {
+            // A seller with the same key signs the close.
+            self.account.lock.share().await?;
+            let mut closed = Vec::new();
+            if let Err(error) = timeout(KEYS_TIME, self.fetch_keys())
+                .await
+                .unwrap_or_else(|late| Err(Error::failed(late)))
+            {
+                let cause = error.cause();
+                self.notes.note(&format!(
+                    "note: no refund at once, because a paid chunk is still open: {cause}"
+                ));
+                return Ok(closed);
             }
-            results => results?,
-        };
-        self.report_gaps().await?;
-        for (channel, result) in results {
-            match result {
-                Ok(()) => closed.push(channel),
-                Err(error) => self.notes.note(&format!(
-                    "note: the seller has not closed channel {channel}: {error}; `weft balance` \
-                     shows when the rest of the deposit returns"
-                )),
+            let results = match self.buyer.refund(self.offer, only).await {
+                Err(MarketError::NoOffer) => {
+                    self.notes.note("note: the offer has ended, and no deposit is locked for it");
+                    Vec::new()
+                }
+                results => results?,
+            };
+            self.report_gaps().await?;
+            for (channel, result) in results {
+                match result {
+                    Ok(()) => closed.push(channel),
+                    Err(error) => self.notes.note(&format!(
+                        "note: the seller has not closed channel {channel}: {error}; `weft balance` \
+                         shows when the rest of the deposit returns"
+                    )),
+                }
             }
-        }
-        Ok(closed)
+            Ok(closed)
+        })
     }
 
     /// No further purchase of the offer may follow a refund, so the refund reports the gaps.
     async fn report_gaps(&self) -> Result<(), MarketError> {
-        let records = self.buyer.records();
+        let records = &self.buyer.records;
         let cause = "their channel has ended before they were recorded as received";
         for chunks in records.gaps(&self.offer)? {
             let seller = self.listing().await.ok();
@@ -402,36 +398,39 @@ pub fn require_limit(price: &PeriodPrice, budget: &Budget) -> Result<(), Error> 
 }
 
 /// Ends a channel as its payer: on the ledger within a day, and at once if its seller answers.
-pub async fn withdraw(market: &MarketContext, channel: BodyId, notes: Notes) -> Result<(), Error> {
-    let context = market.open(notes).await?;
-    post(&context.ledger, Payload::ChannelWithdraw(ChannelWithdraw { channel })).await?;
-    // The withdrawal has taken effect, so no later step may fail the call.
-    let refund = async {
-        let offer = context.node.channel(channel).await?.terms.offer;
-        match SubscribedChannel::find(&market.folders.all, offer, channel).await {
-            Ok(Some(subscribed)) => return subscribed.refund(context).await,
-            Ok(None) => {}
-            // The channel can still be that of a single purchase.
-            Err(error) => {
-                notes.note(&format!("note: cannot read a subscription: {}", error.cause()));
+pub fn withdraw(
+    channel: BodyId,
+    market: &MarketContext,
+    account: MarketAccount,
+    notes: Notes,
+) -> BoxFuture<'_, Result<(), Error>> {
+    Box::pin(async move {
+        post(&account.ledger, Payload::ChannelWithdraw(ChannelWithdraw { channel })).await?;
+        // The withdrawal has taken effect, so no later step may fail the call.
+        let refund = async {
+            let offer = market.node.channel(channel).await?.terms.offer;
+            match SubscribedChannel::find(&market.folders.all, offer, channel).await {
+                Ok(Some(subscribed)) => return subscribed.refund(account).await,
+                Ok(None) => {}
+                // The channel can still be that of a single purchase.
+                Err(error) => {
+                    notes.note(&format!("note: cannot read a subscription: {}", error.cause()));
+                }
             }
+            let market = &market.of_purchase(offer);
+            if !market.buyer_dir(offer).exists() {
+                return Err(Error::usage(
+                    "this directory has not opened the channel, or its subscription still runs",
+                ));
+            }
+            // A shop shows its customers the proofs of batches, but no transactions.
+            let trust = load_trust(&market.node, None, &market.genesis_file(offer)).await?;
+            let buyer = OfferBuyer::with_trust(offer, Some(trust), market, account, notes).await?;
+            buyer.refund(Some(channel)).await.map(drop)
+        };
+        if let Err(error) = refund.await {
+            notes.note(&format!("note: no refund at once: {}", error.cause()));
         }
-        let market = &market.of_purchase(offer);
-        if !market.buyer_dir(offer).exists() {
-            return Err(Error::usage(
-                "this directory has not opened the channel, or its subscription still runs",
-            ));
-        }
-        // A shop shows its customers the proofs of batches, but no transactions.
-        let trust = BatchTrust::default().load(&context.node, &market.genesis_file(offer)).await?;
-        OfferBuyer::with_account(offer, market, context, trust, notes)
-            .await?
-            .refund(Some(channel))
-            .await
-            .map(drop)
-    };
-    if let Err(error) = refund.await {
-        notes.note(&format!("note: no refund at once: {}", error.cause()));
-    }
-    Ok(())
+        Ok(())
+    })
 }

@@ -1,4 +1,5 @@
-//! Purchase of a stream with the user's key and directory. Gaps and waits become notes.
+//! Purchase of one offer into a directory: keeps its chunks in files, pays for none that the
+//! directory has, and turns gaps and waits into notes.
 
 use std::{
     ops::Range,
@@ -8,43 +9,39 @@ use std::{
     time::Duration,
 };
 
-use tokio::{sync::OnceCell, task::spawn_blocking, time::sleep};
-use weft_api::{
-    Currency, NodeClient,
-    content::signed::{Demand, SignatureFault},
+use futures_util::future::BoxFuture;
+use tokio::{sync::OnceCell, time::sleep};
+use weft_api::content::signed::{Demand, SignatureFault};
+use weft_core::{
+    digest::BodyId, epoch::Trust, market::objects::Listing, outcome::Outcome, time::Time,
 };
-use weft_core::{digest::BodyId, epoch::Trust, market::objects::Listing, time::Time};
 use weft_market::{
     buyer::EndReason,
-    purchase::{ChunkSet, Gap, Held},
-    store::{BuyerRecords, MarketStore, Store},
+    purchase::{ChunkSet, Gap, Held, PeriodPrice},
+    store::{BuyerRecords, MarketStore},
 };
 use weft_readings::{
     BuyerEndpoint,
     signatures::{describe_left_out, require},
 };
-use weft_sdk::{ids::IdKind, network::params_in_force, session::once::resumable};
-use weft_sealed::{ledger_error::LedgerError, store::group_commit::GroupCommitWriter};
 use weft_text::{
     ChangeResult, Error, ErrorKind, Notes,
-    argument::{MAX_SPEND, SENSOR_SIGNATURE},
-    ids::ShortId,
+    argument::{FIRST_CHUNK, MAX_SPEND, SENSOR_SIGNATURE},
 };
 
 use super::{
-    BoughtFile, Budget, MarketBuyer, OpenError, PeriodPrice, PurchaseEvent, PurchasedReading,
-    StreamPurchase,
     awaited_chunks::awaited_elsewhere,
-    bought_file::BoughtWriter,
-    ended_offer::describe_ended_offer,
-    gap_notes::GapNotes,
+    bought_file::{BoughtFile, BoughtWriter},
+    driver::MarketBuyer,
+    gap_notes::{GapNotes, report_gap},
     held_chunks::StreamFiles,
+    open_store,
+    options::{Budget, BuyOptions, load_trust},
     stream_lock::{StreamLock, refuse_typescript},
-    trust::BatchTrust,
+    stream_purchase::{PurchaseEvent, PurchasedReading, StreamPurchase},
 };
 use crate::{
     DIRECTORY_LOCKED, MarketAccount, MarketContext, MarketError,
-    error::from_end,
     ledger::{HttpLedger, Ledger as _},
     restores,
 };
@@ -54,10 +51,11 @@ const SELLER_PAUSE: Duration = Duration::from_secs(5);
 
 /// A purchase with an open channel. Other commands can use its key.
 pub struct Purchase {
+    /// The purchase below the files and notes, for its listing and its stop.
     pub stream: StreamPurchase,
     /// Whether a rest that buys no chunk counts as the spending limit, also after a payment. A
     /// command ends with the code `channel_used` instead.
-    pub ends_at_limit: bool,
+    pub(super) ends_at_limit: bool,
     /// Readings that fail this demand are kept, but not returned.
     demand: Option<Demand>,
     files: ChunkFiles,
@@ -68,21 +66,21 @@ pub struct Purchase {
     _lock: Option<Arc<StreamLock>>,
     /// The channel of the last note.
     channel: BodyId,
-    node: NodeClient,
     notes: Notes,
 }
 
 /// The key and the store for the purchases of one offer.
 pub struct OfferBuyer {
+    /// The id of the offer.
     pub offer: BodyId,
     pub(super) buyer: MarketBuyer,
-    pub(super) context: AccountContext,
+    pub(super) account: MarketAccount,
     pub(super) notes: Notes,
     pub(super) dir: PathBuf,
     /// The folders with all purchases of the account.
     pub(super) folders: Vec<PathBuf>,
+    pub(super) budget: Budget,
     pub(super) demand: Option<Demand>,
-    dial: Arc<BuyerEndpoint>,
     pub(super) gaps: GapNotes,
     /// Found at its first use, because a refund must work without the seller.
     pub(super) held: OnceCell<Held>,
@@ -98,72 +96,71 @@ pub(super) struct ChunkFiles {
 }
 
 impl OfferBuyer {
-    pub async fn open(
-        offer: &ShortId,
-        args: &MarketContext,
-        trust: &BatchTrust,
+    /// Opens the records for quotes, purchases and refunds of `offer`. Buys only readings whose
+    /// signatures meet `demand`, which the caller has resolved from `options`.
+    pub fn open<'a>(
+        offer: BodyId,
+        options: &'a BuyOptions,
+        demand: Option<Demand>,
+        market: &'a MarketContext,
+        account: MarketAccount,
         notes: Notes,
-    ) -> Result<Self, Error> {
-        let offer = IdKind::Offer.resolve(offer, &args.node).await?;
-        let args = &args.of_purchase(offer);
-        let context = args.open(notes).await?;
-        context.ledger.require_key().await.map_err(MarketError::from)?;
-        let trust = trust.load(&context.node, &args.genesis_file(offer)).await?;
-        restores::warn_buyer(&args.dir, notes);
-        Self::with_account(offer, args, context, trust, notes).await
+    ) -> BoxFuture<'a, Result<Self, Error>> {
+        Box::pin(async move {
+            let market = market.of_purchase(offer);
+            account.ledger.require_key().await.map_err(MarketError::from)?;
+            let mut trust = None;
+            if !options.trust_node {
+                let stored = market.genesis_file(offer);
+                trust =
+                    Some(load_trust(&market.node, options.committee.as_deref(), &stored).await?);
+            }
+            restores::warn_buyer(&market.dir, notes);
+            let buyer = Self::with_trust(offer, trust, &market, account, notes).await?;
+            Ok(Self { budget: options.budget, demand, ..buyer })
+        })
     }
 
-    pub(super) async fn with_account(
+    /// A buyer without a budget. Without `trust`, it trusts the node.
+    pub(super) async fn with_trust(
         offer: BodyId,
-        args: &MarketContext,
-        context: AccountContext,
         trust: Option<Trust>,
+        market: &MarketContext,
+        account: MarketAccount,
         notes: Notes,
     ) -> Result<Self, Error> {
         let ledger = match trust {
-            Some(trust) => Arc::new(HttpLedger::clone(&context.ledger).trusting(trust)),
-            None => context.ledger.clone(),
+            Some(trust) => Arc::new(HttpLedger::clone(&account.ledger).trusting(trust)),
+            None => account.ledger.clone(),
         };
-        let dir = args.buyer_dir(offer);
+        let dir = market.buyer_dir(offer);
         let dial = BuyerEndpoint::open().await?;
-        let path = dir.clone();
-        let store =
-            spawn_blocking(move || MarketStore::open(&path)).await.map_err(Error::failed)?;
-        let store: Arc<dyn Store> = Arc::new(store.map_err(MarketError::from)?);
+        let store = open_store(&dir, MarketStore::open).await?;
         let mut lock = None;
         let mut is_subscribed = false;
         if let Some(listing) = ledger.listing(offer).await.map_err(MarketError::from)? {
-            lock = StreamLock::for_offer(&args.folders.home, &listing)?.map(Arc::new);
+            lock = StreamLock::for_offer(&market.folders.home, &listing)?.map(Arc::new);
             is_subscribed = lock.is_none();
         }
-        let records = BuyerRecords::new(store.clone());
-        let records = (records, GroupCommitWriter::start(store));
-        let buyer = MarketBuyer::new(records, context.key.clone(), ledger, dial.clone());
         Ok(Self {
             offer,
-            buyer,
-            context,
+            buyer: MarketBuyer::new(store, account.key.clone(), ledger, dial.clone()),
+            account,
             notes,
             dir,
-            folders: args.folders.all.clone(),
+            folders: market.folders.all.clone(),
+            budget: Budget::of(0),
             demand: None,
-            gaps: GapNotes::new(dial.clone(), None),
-            dial,
+            gaps: GapNotes::new(dial, None),
             held: OnceCell::new(),
             lock,
             is_subscribed,
         })
     }
 
-    /// Buys only readings whose signatures meet `demand`.
-    #[must_use]
-    pub fn demanding(self, demand: Option<Demand>) -> Self {
-        Self { demand, ..self }
-    }
-
     /// Warns, before any payment, of an offer that promises a signature for only some readings.
     pub(super) async fn warn_of_unsigned(&self) -> Result<(), Error> {
-        let sensor = self.context.ledger.sensor(self.offer).await.map_err(MarketError::from)?;
+        let sensor = self.account.ledger.sensor(self.offer).await.map_err(MarketError::from)?;
         if sensor.is_some_and(|sensor| sensor.partial) {
             self.notes.note_with(&partly_signed_warning(), &[("code", "partly_signed".into())]);
         }
@@ -171,17 +168,15 @@ impl OfferBuyer {
     }
 
     /// Buys the chunks of `period`, or without one from the position of the directory on.
-    pub async fn buy(
-        &self,
-        budget: Budget,
-        period: Option<PeriodPrice>,
-    ) -> Result<Purchase, Error> {
-        // The quote of a period has warned already.
-        if self.demand.is_some() && period.is_none() {
-            self.warn_of_unsigned().await?;
-        }
-        let purchase = self.buy_within(budget, period, None).await?;
-        Ok(Purchase { demand: self.demand, ..purchase })
+    pub fn buy(&self, period: Option<PeriodPrice>) -> BoxFuture<'_, Result<Purchase, Error>> {
+        Box::pin(async move {
+            // The quote of a period has warned already.
+            if self.demand.is_some() && period.is_none() {
+                self.warn_of_unsigned().await?;
+            }
+            let purchase = self.buy_within(self.budget, period, None).await?;
+            Ok(Purchase { demand: self.demand, ..purchase })
+        })
     }
 
     /// As [`Self::buy`], for a caller that itself selects the readings at `times`.
@@ -191,7 +186,7 @@ impl OfferBuyer {
         period: Option<PeriodPrice>,
         times: Option<Range<Time>>,
     ) -> Result<Purchase, Error> {
-        let Self { offer, context, notes, .. } = self;
+        let Self { offer, account, notes, .. } = self;
         if self.is_subscribed {
             return Err(Error::failed("a subscription buys this stream into the same directory")
                 .with_code(DIRECTORY_LOCKED)
@@ -200,15 +195,14 @@ impl OfferBuyer {
         let held = self.await_held().await?;
         let first = match &period {
             Some(period) => period.chunks.first().map(|run| run.start),
-            None => budget.from.or(self
-                .buyer
-                .records()
-                .live_position(offer)
-                .map_err(MarketError::from)?),
+            None => {
+                let position = self.buyer.records.live_position(offer);
+                budget.from.or(position.map_err(MarketError::from)?)
+            }
         };
         // A refund fetches its last keys through a period without chunks.
         let can_pay = period.as_ref().is_none_or(|period| period.new_readings > 0);
-        if let Some(listing) = context.ledger.listing(*offer).await.map_err(MarketError::from)? {
+        if let Some(listing) = account.ledger.listing(*offer).await.map_err(MarketError::from)? {
             let file = self.file(&listing);
             if can_pay {
                 refuse_typescript(&file, &self.folders)?;
@@ -220,19 +214,15 @@ impl OfferBuyer {
         }
         let buyer = self.holding_buyer().demanding(self.demand, times);
         let open = async {
-            let opened = buyer.buy(*offer, budget, period).await;
-            context.lock.share().await?;
+            let opened = StreamPurchase::start(*offer, budget, period, buyer.clone()).await;
+            account.lock.share().await?;
             match opened {
                 Ok(stream) => Ok(stream),
-                Err(MarketError::NoOffer) => {
-                    Err(describe_ended_offer(buyer.records(), *offer, *notes))
-                }
-                Err(error) => Err(describe_opening_error(error, &context.node).await),
+                Err(error) => Err(describe_failure(error, &buyer, *offer, *notes).await),
             }
         };
-        let stream = resumable(open).await?;
+        let stream = account.lock.track_opening(Box::pin(open)).await?;
         let channel = stream.channel();
-        let node = context.node.clone();
         let notes = *notes;
         if channel != BodyId::ZERO {
             notes.note(&format!("channel {channel}"));
@@ -254,24 +244,13 @@ impl OfferBuyer {
             unreported: None,
             _lock: self.lock.clone(),
             channel,
-            node,
             notes,
         })
     }
 
-    /// The base unit, as the node describes it.
-    pub async fn currency(&self) -> Currency {
-        self.context.node.currency().await
-    }
-
-    /// Lets other commands use the key.
-    pub async fn share_key(&self) -> Result<(), Error> {
-        self.context.lock.share().await
-    }
-
     /// Finds the chunks of the directory's other purchases. An ended offer has none.
     pub(super) async fn find_held(&self) -> Result<&Held, Error> {
-        let ledger = &*self.context.ledger;
+        let ledger = &*self.account.ledger;
         let find = async {
             let listing = ledger.listing(self.offer).await.map_err(MarketError::from)?;
             let Some(listing) = listing else { return Ok(Held::default()) };
@@ -282,7 +261,7 @@ impl OfferBuyer {
                 awaited_elsewhere(&self.dir, &self.folders, self.offer, ledger).await?
             };
             let files = StreamFiles::around(self.file(&listing), &self.folders);
-            files.find_held(None, awaited, &listing, &*self.dial).await
+            files.find_held(None, awaited, &listing, &*self.buyer.dial).await
         };
         self.held.get_or_try_init(|| Box::pin(find)).await
     }
@@ -294,7 +273,7 @@ impl OfferBuyer {
 
     /// As [`Self::find_held`]. A purchase with a channel waits for its seller, as its sessions do.
     async fn await_held(&self) -> Result<&Held, Error> {
-        let has_channel = !self.buyer.records().purchases().map_err(MarketError::from)?.is_empty();
+        let has_channel = !self.buyer.records.purchases().map_err(MarketError::from)?.is_empty();
         loop {
             match self.find_held().await {
                 Err(error) if has_channel && error.kind() == ErrorKind::Unreachable => {
@@ -302,14 +281,14 @@ impl OfferBuyer {
                 }
                 held => return held,
             }
-            self.share_key().await?;
+            self.account.lock.share().await?;
             sleep(SELLER_PAUSE).await;
         }
     }
 
     /// The file with the bought readings.
     pub(super) fn file(&self, listing: &Listing) -> BoughtFile {
-        file_of(&self.dir, listing, &self.context.ledger)
+        file_of(&self.dir, listing, &self.account.ledger)
     }
 }
 
@@ -344,8 +323,7 @@ impl Purchase {
                     if let Some(note) = describe_chunk_demand(self.demand, &self.stream, &bought) {
                         self.notes.note_with(&note, &[("code", SignatureFault::CODE.into())]);
                     }
-                    let mark = self.stream.mark(bought.place);
-                    if require(self.demand, &self.file.stream, mark).is_ok() {
+                    if require(self.demand, &self.file.stream, bought.mark).is_ok() {
                         return Ok(Some(*bought));
                     }
                 }
@@ -354,13 +332,16 @@ impl Purchase {
                     self.report_gap().await;
                 }
                 Ok(PurchaseEvent::Waiting(cause)) => self.notes.note(&format!("waiting: {cause}")),
-                Ok(PurchaseEvent::Ended(end)) => return self.handle_end(end).await.map(|()| None),
-                Err(MarketError::NoOffer) => {
-                    let records = self.stream.records();
-                    let offer = self.stream.listing().id;
-                    return Err(describe_ended_offer(records, offer, self.notes));
+                Ok(PurchaseEvent::Ended(end)) => {
+                    self.handle_end(end)?;
+                    break;
                 }
-                Err(error) => return Err(describe_opening_error(error, &self.node).await),
+                Err(error) => {
+                    let offer = self.stream.listing().id;
+                    return Err(
+                        describe_failure(error, &self.stream.buyer, offer, self.notes).await
+                    );
+                }
             }
         }
         Ok(None)
@@ -375,15 +356,16 @@ impl Purchase {
         self.unreported = None;
     }
 
-    async fn handle_end(&mut self, end: EndReason) -> Result<(), Error> {
+    fn handle_end(&self, end: EndReason) -> Result<(), MarketError> {
+        let machine = &self.stream.machine;
         match end {
             EndReason::Stopped => {}
             EndReason::SpendCap { .. } => self.notes.note(&end.to_string()),
-            EndReason::ChainUsed if self.ends_at_limit || !self.stream.has_paid() => {
-                self.stream.renew().await?;
-                return Err(from_end(&end));
+            // The purchase has opened each channel that the budget allows.
+            EndReason::ChainUsed if self.ends_at_limit || !machine.has_paid() => {
+                return Err(MarketError::Ended(machine.reached_limit().unwrap_or(end)));
             }
-            _ => return Err(from_end(&end)),
+            _ => return Err(MarketError::Ended(end)),
         }
         Ok(())
     }
@@ -405,10 +387,10 @@ impl ChunkFiles {
             return Ok(());
         }
         // The blinding first, so that a crash leaves no stored chunk without the means to prove it.
-        if let Some(blinding) = purchase.blinding().map(slice::from_ref) {
+        if let Some(blinding) = bought.blinding.as_deref().map(slice::from_ref) {
             self.blindings.add(bought.chunk, bought.batch, blinding)?;
         }
-        self.readings.add(bought.chunk, bought.batch, purchase.chunk())
+        self.readings.add(bought.chunk, bought.batch, &purchase.chunk)
     }
 }
 
@@ -428,7 +410,7 @@ pub(super) fn describe_chunk_demand(
     if bought.place > 0 {
         return None;
     }
-    let marks = (0..purchase.chunk().len()).map(|place| purchase.mark(place));
+    let marks = (0..purchase.chunk.len()).map(|place| purchase.mark(place));
     Some(format!("note: chunk {}: {}", bought.chunk, describe_left_out(demand, marks)?))
 }
 
@@ -440,23 +422,51 @@ pub(super) fn file_of(
     BoughtFile::of_purchase(dir, offer.stream.as_str(), offer.source.text(ledger.kind()))
 }
 
-/// Describes why no channel was opened. Names the minimum deposit if the deposit is too small.
-async fn describe_opening_error(error: MarketError, node: &NodeClient) -> Error {
-    let is_small = matches!(
-        &error,
-        MarketError::Open(OpenError::Ledger(LedgerError::Refused { code, .. }))
-            if code == "small_deposit"
-    );
-    let failure = Error::from(error);
-    if !is_small {
+/// The failure of a purchase whose `offer` is not listed. Reports its position and its last gaps.
+fn describe_ended_offer(records: &BuyerRecords, offer: BodyId, notes: Notes) -> Error {
+    let failure = Error::from(MarketError::NoOffer);
+    let (Ok(Some(position)), Ok(missing)) = (records.position(&offer), records.missing(&offer))
+    else {
         return failure;
+    };
+    for gap in missing.ranges() {
+        report_gap(notes, gap, "the offer has ended before they were recorded as received");
     }
-    match params_in_force(node).await {
-        Ok(params) => failure.next(format!(
-            "raise {MAX_SPEND} to at least {}, the minimum deposit of a channel, plus the \
-             amount already spent on this offer",
-            params.dust
-        )),
-        _ => failure,
+    // A period moves the position, but the live purchase continues at its own place.
+    let next = match records.kept_position(&offer) {
+        Ok(Some(Some(kept))) => records.first_unbought(&offer, kept).unwrap_or(kept),
+        _ => position.next,
+    };
+    notes.note_with(
+        &format!(
+            "the offer has ended or expired before chunk {next}; `weft balance` shows when the \
+             deposit returns"
+        ),
+        &[("next_chunk", next.into())],
+    );
+    failure.next(format!(
+        "find the seller's new offer with `weft market list`, and buy it with {FIRST_CHUNK} {next}"
+    ))
+}
+
+/// Adds what the user needs after the end of an offer, or to raise a deposit that is too small.
+async fn describe_failure(
+    error: MarketError,
+    buyer: &MarketBuyer,
+    offer: BodyId,
+    notes: Notes,
+) -> Error {
+    let is_small = match &error {
+        MarketError::NoOffer => return describe_ended_offer(&buyer.records, offer, notes),
+        MarketError::Open(error) => error.has_outcome(&[Outcome::SmallDeposit]),
+        _ => false,
+    };
+    let failure = Error::from(error);
+    if is_small && let Ok(minimum) = buyer.ledger.deposit_min().await {
+        return failure.next(format!(
+            "raise {MAX_SPEND} to at least {minimum}, the minimum deposit of a channel, plus the \
+             amount already spent on this offer"
+        ));
     }
+    failure
 }

@@ -6,7 +6,13 @@
 //!
 //! Invariant: at most one write is in flight, and a payment is sent after its write.
 
-use std::{collections::VecDeque, pin::Pin, sync::Arc, time::Duration};
+use std::{
+    collections::VecDeque,
+    hash::{BuildHasher as _, Hasher as _, RandomState},
+    pin::Pin,
+    sync::Arc,
+    time::Duration,
+};
 
 use bytes::Bytes;
 use futures_util::{StreamExt as _, future::pending, stream::FuturesUnordered};
@@ -26,10 +32,9 @@ use weft_core::{
     time::Backoff,
 };
 use weft_market::{
-    buyer::{Buyer, Counter, Event, Input, Out, PurchaseOptions, Settings, SignatureTerms, Ticket},
+    buyer::{Buyer, Counter, Event, Input, Out, PurchaseOptions, Settings, Ticket},
     frame::ToBuyer,
     hello::{EXPORTER_LABEL, Exporter},
-    purchase::RepeatGuard,
     store::{StoreError, progress, put_released},
 };
 use weft_sealed::{
@@ -39,12 +44,9 @@ use weft_sealed::{
     store::group_commit::GroupCommitWriter,
 };
 
-use super::{
-    batch_lookup::look_up_batch, channel::BuyerChannel, inquirer::Inquirer, jitter::jittered,
-    session_bill::BuyerBill,
-};
+use super::{channel::BuyerChannel, inquirer::Inquirer, session_bill::BuyerBill};
 use crate::{
-    clock,
+    MarketError, clock,
     ledger::{Ledger, retry_transient},
 };
 
@@ -80,17 +82,6 @@ pub enum BuyerSessionEvent {
     },
 }
 
-/// Permanent failure of a buyer session. Payments are on disk, so a new session can resume.
-#[derive(Debug, thiserror::Error)]
-pub enum BuyerSessionError {
-    /// The market store failed.
-    #[error(transparent)]
-    Store(#[from] StoreError),
-    /// The ledger refused a request.
-    #[error(transparent)]
-    Ledger(#[from] LedgerError),
-}
-
 type BoxFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 
 /// Result of a batch lookup on the ledger.
@@ -98,7 +89,7 @@ type BatchResult = Result<Option<Box<SealedBatch>>, LedgerError>;
 
 /// Session of a buyer with one seller.
 pub struct BuyerSession {
-    buyer: Buyer,
+    pub(super) buyer: Buyer,
     channel: BodyId,
     seller: Arc<Inquirer>,
     ledger: Arc<dyn Ledger>,
@@ -180,45 +171,21 @@ impl BuyerSession {
         self.handle(Input::Stop);
     }
 
-    /// Stops before chunk `sequence`, as [`Buyer::stop_before`] does.
-    pub const fn stop_before(&mut self, sequence: u64) {
-        self.buyer.stop_before(sequence);
-    }
-
     /// As [`Buyer::count_net_readings`].
     pub const fn count_net_readings(&mut self) {
         self.buyer.count_net_readings();
         self.bill.count_net_readings();
     }
 
-    /// As [`Buyer::restore_released`], with the value in the buyer's records.
-    pub const fn restore_released(&mut self, index: u32) {
-        self.buyer.restore_released(index);
-    }
-
-    /// As [`Buyer::require_signatures`].
-    pub const fn require_signatures(&mut self, terms: SignatureTerms) {
-        self.buyer.require_signatures(terms);
-    }
-
-    /// As [`Buyer::set_guard`].
-    pub fn set_guard(&mut self, guard: RepeatGuard) {
-        self.buyer.set_guard(guard);
-    }
-
-    /// As [`Buyer::take_guard`].
-    pub fn take_guard(&mut self) -> RepeatGuard {
-        self.buyer.take_guard()
-    }
-
     /// Ends the session at once, as the end of its channel does.
-    pub fn interrupt(&mut self) {
+    pub(super) fn interrupt(&mut self) {
         self.handle(Input::Channel(None));
     }
 
     /// Returns the next event; `None` after the end. The call confirms that the previous event was
-    /// processed. Dropping the future loses nothing.
-    pub async fn next(&mut self) -> Option<Result<BuyerSessionEvent, BuyerSessionError>> {
+    /// processed. Dropping the future loses nothing. A failure is permanent, but the payments are
+    /// on disk, so a new session can resume.
+    pub async fn next(&mut self) -> Option<Result<BuyerSessionEvent, MarketError>> {
         loop {
             if let Err(error) = self.bill.flush(self.buyer.counter()).await {
                 return Some(Err(self.fail(error.into())));
@@ -239,7 +206,7 @@ impl BuyerSession {
     }
 
     /// Ends the session without a further write.
-    fn fail(&mut self, error: BuyerSessionError) -> BuyerSessionError {
+    fn fail(&mut self, error: MarketError) -> MarketError {
         self.has_ended = true;
         self.next_write = None;
         self.current_write = None;
@@ -247,7 +214,7 @@ impl BuyerSession {
     }
 
     /// Waits for one event and handles it. All outputs are processed or started on return.
-    async fn step(&mut self) -> Result<Option<BuyerSessionEvent>, BuyerSessionError> {
+    async fn step(&mut self) -> Result<Option<BuyerSessionEvent>, MarketError> {
         self.start_write();
         let latest = Instant::now() + TICK_INTERVAL_MAX;
         let tick = self.buyer.deadline().map_or(latest, |due| clock::until(due).min(latest));
@@ -287,7 +254,7 @@ impl BuyerSession {
         match event {
             ConnectionEvent::Due => {
                 let dial = self.dial.clone();
-                let listing = self.seller.listing().clone();
+                let listing = self.seller.listing.clone();
                 self.connection = ConnectionState::Connecting(Box::pin(connect(dial, listing)));
                 None
             }
@@ -343,9 +310,8 @@ impl BuyerSession {
             let ledger = self.ledger.clone();
             let dial = self.dial.clone();
             let seller = self.seller.clone();
-            let lookup = async move {
-                (body, look_up_batch(&*ledger, &*dial, &seller, sequence, body).await)
-            };
+            let lookup =
+                async move { (body, seller.look_up_batch(&*ledger, &*dial, sequence, body).await) };
             self.batch_lookups.push(Box::pin(lookup));
         }
         if let Some(after) = redial {
@@ -423,5 +389,28 @@ async fn await_write<T>(write: &mut Option<BoxFuture<T>>) -> T {
     match write {
         Some(write) => write.await,
         None => pending().await,
+    }
+}
+
+/// Returns a random duration between half of `pause` and `pause`, so that disconnected buyers do
+/// not reconnect at the same time.
+fn jittered(pause: Duration) -> Duration {
+    // Each `RandomState` has other keys, which is random enough for this purpose.
+    let random = RandomState::new().build_hasher().finish() % 1_024;
+    let half = pause / 2;
+    half + half.mul_f64(f64::from(u16::try_from(random).unwrap_or(0)) / 1_023.0)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn jitter_is_between_half_and_all_of_the_pause() {
+        let pause = Duration::from_secs(8);
+        let pauses: Vec<_> = (0..64).map(|_| jittered(pause)).collect();
+        assert!(pauses.iter().all(|jittered| (pause / 2..=pause).contains(jittered)));
+        assert!(pauses.windows(2).any(|pair| pair[0] != pair[1]), "they differ");
+        assert_eq!(jittered(Duration::ZERO), Duration::ZERO);
     }
 }

@@ -15,7 +15,7 @@ use serde_json::Value;
 use weft_core::{codec::Encode as _, market::objects::Listing};
 use weft_text::{Error, ErrorKind, argument::DIRECTORY};
 
-use super::BoughtFile;
+use super::bought_file::BoughtFile;
 use crate::{
     DIRECTORY_LOCKED,
     context::{entries_of, file_id},
@@ -83,7 +83,7 @@ pub(super) fn refuse_typescript(file: &BoughtFile, folders: &[PathBuf]) -> Resul
 }
 
 /// The records of TypeScript in `folders` that have a channel or a payment.
-pub(super) fn typescript_records(folders: &[PathBuf]) -> impl Iterator<Item = Value> {
+pub(crate) fn typescript_records(folders: &[PathBuf]) -> impl Iterator<Item = Value> {
     let files = entries_of(folders).into_iter().filter(|path| {
         let name = path.file_name().unwrap_or_default().to_string_lossy();
         name.starts_with("web-") && name.ends_with(".json")

@@ -3,18 +3,25 @@
 //! Invariant: all work that outlasts a call of `next` is a stored future, so that the call is
 //! cancel safe.
 
-use std::{collections::VecDeque, mem, path::Path, sync::Arc};
+use std::{collections::VecDeque, mem, ops::Range, path::Path, sync::Arc, time::Duration};
 
 use futures_util::{
-    FutureExt as _, Stream,
+    FutureExt as _,
     future::{BoxFuture, OptionFuture},
-    stream,
 };
-use tokio::{sync::oneshot, time::Instant};
+use tokio::{
+    sync::oneshot,
+    time::{Instant, sleep},
+};
+use weft_api::content::{Decoded, decode};
 use weft_core::{
     digest::BodyId,
     keys::{HostVerifier, Sign},
-    market::{batch::Reading, objects::Listing},
+    market::{
+        batch::Reading,
+        objects::{Channel, Listing},
+    },
+    time::Time,
     units::Amount,
 };
 use weft_formats::{
@@ -23,22 +30,69 @@ use weft_formats::{
 };
 use weft_market::{
     buyer::{EndReason, Event, PurchaseOptions, SignatureTerms},
-    purchase::{Answer, End, Goal, Order, PurchaseMachine, Selection, SessionPlan, Step},
-    store::{BuyerRecords, MarketStore, Store},
+    purchase::{
+        Answer, End, Goal, Order, PeriodPrice, PurchaseMachine, Selection, SessionPlan, Step,
+    },
+    store::{BuyerRecords, MarketStore},
 };
 use weft_readings::BuyerEndpoint;
-use weft_sealed::{dial::Dial, ledger_error::LedgerError, store::group_commit::GroupCommitWriter};
+use weft_sealed::ledger_error::LedgerError;
 
 use super::{
-    Budget, BuyerChannel, BuyerSession, BuyerSessionEvent, MarketBuyer, PeriodPrice, PurchaseEvent,
-    PurchasedReading,
-    channel_watch::{is_outdated, keep_open},
-    driver::PurchaseDriver,
+    channel::{BuyerChannel, extend_channel},
+    driver::{MarketBuyer, PurchaseDriver},
+    open_store,
+    options::Budget,
+    session::{BuyerSession, BuyerSessionEvent},
 };
 use crate::{
-    MarketError, blocking,
+    MarketError,
     ledger::{HttpLedger, Ledger},
 };
+
+/// Interval between two checks of the expiry of a channel in use.
+const EXTENSION_INTERVAL: Duration = Duration::from_secs(60);
+
+/// Paid reading, fully verified against the ledger.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PurchasedReading {
+    /// Index of the chunk in the stream.
+    pub chunk: u64,
+    /// Index within the chunk.
+    pub place: usize,
+    /// Id of the body that contains the chunk's batch. A proof is requested by this id.
+    pub batch: BodyId,
+    /// Content of the reading.
+    pub reading: Reading,
+    /// The signature of its sensor.
+    pub mark: Mark,
+    /// Number of ticks that the channel paid, up to and including this chunk. Like the further
+    /// fields, it is `None` for a reading of a period, which comes from the files of the directory.
+    pub ticks: Option<u32>,
+    /// Whether the committee's proof of the batch was verified before the payment.
+    pub is_proved: Option<bool>,
+    /// The blinding of the chunk, with its first reading. Evidence of the chunk needs it.
+    pub blinding: Option<Box<Reading>>,
+}
+
+/// Event of a purchase.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum PurchaseEvent {
+    /// A reading arrived.
+    Reading(Box<PurchasedReading>),
+    /// These chunks do not arrive: the seller lacks them, neither node nor seller proves their
+    /// batches, or another copy of the directory has bought them.
+    Gap {
+        /// First missing chunk.
+        from: u64,
+        /// First chunk after the gap.
+        to: u64,
+    },
+    /// The seller is unreachable or cannot deliver. The purchase retries automatically.
+    Waiting(String),
+    /// The purchase ended for this reason.
+    Ended(EndReason),
+}
 
 /// Purchase in progress. Requesting the next event confirms that the previous one was processed.
 /// After a crash, an unconfirmed reading is delivered again without a second payment.
@@ -46,17 +100,16 @@ use crate::{
 /// The purchase extends its channel, and replaces one that has ended or is used up, as far as the
 /// budget allows. It fails with [`MarketError::NoOffer`] once its offer has ended.
 pub struct StreamPurchase {
-    machine: PurchaseMachine,
+    pub(super) machine: PurchaseMachine,
     state: State,
-    buyer: MarketBuyer,
+    pub(super) buyer: MarketBuyer,
     budget: Budget,
     listing: Listing,
     is_net: bool,
     signatures: SignatureTerms,
     ready: VecDeque<PurchaseEvent>,
-    /// The readings of the last chunk, and its blinding.
-    chunk: Vec<Reading>,
-    blinding: Option<Reading>,
+    /// All readings of the chunk with the last returned reading.
+    pub(super) chunk: Vec<Reading>,
     marks: Vec<Mark>,
 }
 
@@ -76,91 +129,90 @@ struct Session {
     _extension: oneshot::Sender<()>,
 }
 
+impl PurchasedReading {
+    /// The rows of this reading of `stream` that were measured at `times`. A SenML pack or a
+    /// message of line protocol gives those that an export has, whenever the message arrived.
+    pub fn rows_at(&self, stream: &str, times: &Range<Time>) -> Vec<Decoded> {
+        let Reading { time, content_type, bytes } = &self.reading;
+        let mut rows = decode(stream, *content_type, bytes, time.as_millis());
+        rows.retain(|row| times.contains(&Time::from_millis(row.time)));
+        rows
+    }
+}
+
 impl StreamPurchase {
     /// Buys `offer` within `budget`. The directory `dir` stores channels and position, so that
     /// another call continues there, also after a crash. `key` belongs to the account of `ledger`.
-    pub async fn open(
+    pub fn open(
         offer: BodyId,
         budget: Budget,
         dir: &Path,
         key: Arc<dyn Sign>,
         ledger: Arc<HttpLedger>,
-    ) -> Result<Self, MarketError> {
-        ledger.require_key().await?;
-        let store = blocking(&dir.to_owned(), |dir| MarketStore::open(&dir)).await?;
-        let store: Arc<dyn Store> = Arc::new(store);
-        let caller = BuyerEndpoint::open().await?;
-        let records = BuyerRecords::new(store.clone());
-        let writer = GroupCommitWriter::start(store);
-        Self::open_with(offer, budget, &records, writer, key, ledger, caller).await
+    ) -> BoxFuture<'_, Result<Self, MarketError>> {
+        Box::pin(async move {
+            ledger.require_key().await?;
+            let store = open_store(dir, MarketStore::open).await?;
+            let dial = BuyerEndpoint::open().await?;
+            Self::start(offer, budget, None, MarketBuyer::new(store, key, ledger, dial)).await
+        })
     }
 
-    /// Buys with a store and a socket that may be shared.
-    pub async fn open_with(
-        offer: BodyId,
-        budget: Budget,
-        records: &BuyerRecords,
-        writer: GroupCommitWriter,
-        key: Arc<dyn Sign>,
-        ledger: Arc<dyn Ledger>,
-        dial: Arc<dyn Dial>,
-    ) -> Result<Self, MarketError> {
-        MarketBuyer::new((records.clone(), writer), key, ledger, dial)
-            .buy(offer, budget, None)
-            .await
-    }
-
-    pub(crate) async fn start(
+    /// Buys `offer` within `budget`: the chunks of `period`, or without one from the position on.
+    pub fn start(
         offer: BodyId,
         budget: Budget,
         period: Option<PeriodPrice>,
         mut buyer: MarketBuyer,
-    ) -> Result<Self, MarketError> {
-        let selection = match period {
-            Some(period) => Selection::Period { quoted: period.limit(), chunks: period.chunks },
-            None => Selection::Live { from: budget.from },
-        };
-        let listing = buyer.ledger.listing(offer).await?.ok_or(MarketError::NoOffer)?;
-        let sensor = buyer.ledger.sensor(offer).await?;
-        // Read once, so that a seller cannot take its promise back during the purchase.
-        let times = buyer.demanded_times.take();
-        let signatures =
-            SignatureTerms::new(sensor.as_ref(), buyer.demand, times).map_err(|fault| {
-                let signer = sensor.as_ref().and_then(Sensor::account);
-                let reason = buyer.demand.map_or(fault.to_string(), |it| it.explain(fault, signer));
-                LedgerError::refused(SignatureFault::CODE, &format!("{reason}; nothing was locked"))
-            })?;
-        let limit = Amount(budget.max);
-        let guard = mem::take(&mut buyer.guard);
-        let order =
-            Order { selection, limit, guard, readings: budget.readings, has_one_channel: false };
-        let driver = PurchaseDriver::new(offer, buyer.clone());
-        let mut purchase = Self {
-            machine: PurchaseMachine::new(Goal::Buy(order)),
-            state: State::Ended,
-            listing,
-            is_net: buyer.ledger.is_net(offer).await?,
-            signatures,
-            buyer,
-            budget,
-            ready: VecDeque::new(),
-            chunk: Vec::new(),
-            blinding: None,
-            marks: Vec::new(),
-        };
-        purchase.begin_step(driver)?;
-        // The caller gets a purchase that has its channel, or has something to report.
-        while purchase.channel() == BodyId::ZERO && purchase.ready.is_empty() {
-            purchase.advance().await?;
-        }
-        Ok(purchase)
-    }
-
-    /// Explains an end with [`EndReason::ChainUsed`]: fails with [`EndReason::SpendCap`] if the
-    /// budget allows no more than the used channel could pay. Otherwise returns `false`, because
-    /// [`Self::next`] has opened each channel that the budget allows.
-    pub async fn renew(&mut self) -> Result<bool, MarketError> {
-        self.machine.reached_limit().map_or(Ok(false), |reason| Err(reason.into()))
+    ) -> BoxFuture<'static, Result<Self, MarketError>> {
+        Box::pin(async move {
+            let selection = match period {
+                Some(period) => Selection::Period { quoted: period.limit(), chunks: period.chunks },
+                None => Selection::Live { from: budget.from },
+            };
+            let listing = buyer.ledger.listing(offer).await?.ok_or(MarketError::NoOffer)?;
+            let sensor = buyer.ledger.sensor(offer).await?;
+            // Read once, so that a seller cannot take its promise back during the purchase.
+            let times = buyer.demanded_times.take();
+            let signatures =
+                SignatureTerms::new(sensor.as_ref(), buyer.demand, times).map_err(|fault| {
+                    let signer = sensor.as_ref().and_then(Sensor::account);
+                    let reason =
+                        buyer.demand.map_or(fault.to_string(), |it| it.explain(fault, signer));
+                    LedgerError::refused(
+                        SignatureFault::CODE,
+                        format!("{reason}; nothing was locked"),
+                    )
+                })?;
+            let limit = Amount(budget.max);
+            let guard = mem::take(&mut buyer.guard);
+            let order = Order {
+                selection,
+                limit,
+                guard,
+                readings: budget.readings,
+                has_one_channel: false,
+            };
+            let driver = PurchaseDriver::new(offer, buyer.clone());
+            let mut purchase = Self {
+                machine: PurchaseMachine::new(Goal::Buy(order)),
+                state: State::Ended,
+                listing,
+                is_net: buyer.ledger.is_net(offer).await?,
+                signatures,
+                buyer,
+                budget,
+                ready: VecDeque::new(),
+                chunk: Vec::new(),
+                marks: Vec::new(),
+            };
+            purchase.begin_step(driver)?;
+            // The caller gets a purchase that has its channel, or has something to report.
+            while purchase.channel() == BodyId::ZERO && purchase.ready.is_empty() {
+                purchase.advance().await?;
+            }
+            Ok(purchase)
+        })
     }
 
     /// Returns the offer as listed on the ledger.
@@ -178,24 +230,8 @@ impl StreamPurchase {
         &self.buyer.records
     }
 
-    /// Whether this run has paid through the current channel.
-    pub const fn has_paid(&self) -> bool {
-        self.machine.has_paid()
-    }
-
-    /// The blinding of the chunk with the last returned reading. Evidence of the chunk needs it.
-    pub const fn blinding(&self) -> Option<&Reading> {
-        self.blinding.as_ref()
-    }
-
-    /// All readings of the chunk with the last returned reading.
-    pub fn chunk(&self) -> &[Reading] {
-        &self.chunk
-    }
-
     /// The signature of the reading at `place` in the chunk with the last returned reading.
-    #[doc(hidden)]
-    pub fn mark(&self, place: usize) -> Mark {
+    pub(super) fn mark(&self, place: usize) -> Mark {
         self.marks.get(place).copied().unwrap_or(Mark::Unsigned)
     }
 
@@ -227,51 +263,31 @@ impl StreamPurchase {
         self.ready.pop_front().map(Ok)
     }
 
-    /// Returns only the readings, as a stream. An unexpected end of the purchase is its last item.
-    pub fn readings(self) -> impl Stream<Item = Result<PurchasedReading, MarketError>> + Send {
-        stream::unfold(Some(self), |buying| async move {
-            let mut buying = buying?;
-            loop {
-                match buying.next().await? {
-                    Ok(PurchaseEvent::Reading(bought)) => return Some((Ok(*bought), Some(buying))),
-                    Ok(PurchaseEvent::Gap { .. } | PurchaseEvent::Waiting(_))
-                    | Ok(PurchaseEvent::Ended(EndReason::Stopped)) => {}
-                    Ok(PurchaseEvent::Ended(end)) => {
-                        // Confirms the last readings before the stream ends.
-                        while buying.next().await.is_some() {}
-                        return Some((Err(end.into()), None));
-                    }
-                    Err(error) => return Some((Err(error), None)),
-                }
-            }
-        })
-    }
-}
-
-impl StreamPurchase {
     /// Waits for one event of the session, or for the answer to another step.
-    async fn advance(&mut self) -> Result<(), MarketError> {
-        match &mut self.state {
-            State::Buying(buying) => tokio::select! {
-                event = buying.session.next() => match event {
-                    Some(event) => self.handle_event(event?),
-                    None => self.handle_session_end()?,
-                },
-                Some(is_outdated) = OptionFuture::from(buying.check.as_mut()) => {
-                    buying.check = None;
-                    if is_outdated {
-                        buying.session.interrupt();
+    fn advance(&mut self) -> BoxFuture<'_, Result<(), MarketError>> {
+        Box::pin(async move {
+            match &mut self.state {
+                State::Buying(buying) => tokio::select! {
+                    event = buying.session.next() => match event {
+                        Some(event) => self.handle_event(event?),
+                        None => self.handle_session_end()?,
+                    },
+                    Some(is_outdated) = OptionFuture::from(buying.check.as_mut()) => {
+                        buying.check = None;
+                        if is_outdated {
+                            buying.session.interrupt();
+                        }
                     }
+                },
+                State::Performing(step) => {
+                    let (driver, answer) = step.await;
+                    self.machine.handle(answer);
+                    self.begin_step(driver)?;
                 }
-            },
-            State::Performing(step) => {
-                let (driver, answer) = step.await;
-                self.machine.handle(answer);
-                self.begin_step(driver)?;
+                State::Ended => {}
             }
-            State::Ended => {}
-        }
-        Ok(())
+            Ok(())
+        })
     }
 
     fn begin_step(&mut self, mut driver: PurchaseDriver) -> Result<(), MarketError> {
@@ -323,10 +339,10 @@ impl StreamPurchase {
         let MarketBuyer { writer, key, ledger, dial, .. } = self.buyer.clone();
         let _extension = keep_open(ledger.clone(), channel.channel.clone());
         let mut session = BuyerSession::new(options, channel, key, ledger, dial, writer);
-        session.set_guard(plan.guard);
-        session.require_signatures(self.signatures.clone());
-        session.restore_released(plan.released);
-        session.stop_before(plan.stop_before.unwrap_or(u64::MAX));
+        session.buyer.set_guard(plan.guard);
+        session.buyer.require_signatures(self.signatures.clone());
+        session.buyer.restore_released(plan.released);
+        session.buyer.stop_before(plan.stop_before.unwrap_or(u64::MAX));
         if self.is_net {
             session.count_net_readings();
         }
@@ -350,12 +366,19 @@ impl StreamPurchase {
                 let stream = self.listing.offer.stream.as_str();
                 self.marks = signed::check_chunk(stream, &chunk, &HostVerifier).unwrap_or_default();
                 let mut readings = chunk.into_readings();
-                self.blinding = readings.split_off(count).pop();
+                let mut blinding = readings.split_off(count).pop().map(Box::new);
                 self.chunk.clone_from(&readings);
                 for (place, reading) in readings.into_iter().enumerate() {
-                    let chunk = sequence;
-                    let bought =
-                        PurchasedReading { chunk, place, batch, is_proved, ticks, reading };
+                    let bought = PurchasedReading {
+                        chunk: sequence,
+                        place,
+                        batch,
+                        reading,
+                        mark: self.mark(place),
+                        ticks: Some(ticks),
+                        is_proved: Some(is_proved),
+                        blinding: blinding.take(),
+                    };
                     self.ready.push_back(PurchaseEvent::Reading(Box::new(bought)));
                 }
             }
@@ -379,7 +402,7 @@ impl StreamPurchase {
         let State::Buying(mut buying) = mem::replace(&mut self.state, State::Ended) else {
             return Ok(());
         };
-        self.machine.handle_guard(buying.session.take_guard());
+        self.machine.handle_guard(buying.session.buyer.take_guard());
         self.machine.handle(Answer::SessionOver { lasted: buying.start.elapsed() });
         self.begin_step(buying.driver)
     }
@@ -388,4 +411,33 @@ impl StreamPurchase {
         self.state = State::Ended;
         self.ready.push_back(PurchaseEvent::Ended(reason));
     }
+}
+
+/// Extends `channel` while its offer is listed, until the returned sender is dropped. A started
+/// extension is completed, because it may hold the lock of the key.
+fn keep_open(ledger: Arc<dyn Ledger>, mut channel: Channel) -> oneshot::Sender<()> {
+    let (sender, mut dropped) = oneshot::channel();
+    tokio::spawn(async move {
+        loop {
+            tokio::select! {
+                _ = &mut dropped => return,
+                () = sleep(EXTENSION_INTERVAL) => {}
+            }
+            if let Ok(Some(_)) = ledger.listing(channel.terms.offer).await
+                && let Ok(expiry) = extend_channel(&*ledger, &channel).await
+            {
+                channel.terms.expiry = expiry;
+            }
+        }
+    });
+    sender
+}
+
+/// Whether the ledger shows that the offer or `channel` has ended, or that the seller has moved.
+async fn is_outdated(ledger: Arc<dyn Ledger>, known: Listing, channel: BodyId) -> bool {
+    let is_elsewhere = |Listing { offer, .. }| {
+        offer.endpoint != known.offer.endpoint || offer.addresses != known.offer.addresses
+    };
+    ledger.listing(known.id).await.is_ok_and(|listed| listed.is_none_or(is_elsewhere))
+        || matches!(ledger.channel(channel).await, Ok(None))
 }

@@ -32,7 +32,7 @@ use weft_core::{
 };
 use weft_formats::offer::Sensor;
 use weft_market::ledger::OpenChannel;
-use weft_sealed::ledger_error::{LedgerError, LedgerFuture};
+use weft_sealed::ledger_error::LedgerFuture;
 
 use crate::MarketError;
 

@@ -4,7 +4,9 @@
 //! again, without a new payment. Notes go to standard error, so standard output has readings only.
 
 use std::{
+    collections::BTreeMap,
     fs::{File, OpenOptions},
+    iter,
     ops::Range,
     path::{Path, PathBuf},
     pin::pin,
@@ -15,29 +17,31 @@ use clap::value_parser;
 use serde::Serialize;
 use serde_json::json;
 use tokio::time::{Instant, sleep_until};
-use weft_api::{Currency, content::foreign, machine_time, time_text::TimeZone};
+use weft_api::{
+    Currency, NodeClient,
+    content::{Decoded, foreign},
+    machine_time,
+    time_text::TimeZone,
+};
 use weft_core::{
     address::NetworkKind,
+    digest::BodyId,
     market::batch::{Reading, SealLevel},
     time::Time,
     tx::ContentType,
     units::Amount,
 };
 use weft_job::ExportedReading;
-use weft_market::buyer::Exposure;
+use weft_market::{buyer::Exposure, purchase::PeriodPrice};
 use weft_readings::signatures::sensor_text;
-use weft_sdk::{PeriodPrice, signatures::parse_demand};
+use weft_sdk::{ids::IdKind, signatures::parse_demand};
 use weft_text::{
     format::{grouped, hex, text_or_hex},
     ids::ShortId,
-    parse::{parse_level, time_zone},
+    parse::{parse_level, parse_period, time_zone},
 };
 use weft_trade::buy::{
-    Budget, PurchasedReading,
-    period::{KeptReading, parse_period, require_limit, require_proofs},
-    period_rows::sorted_rows,
-    purchase::{OfferBuyer, Purchase},
-    trust::BatchTrust,
+    self, Budget, BuyOptions, OfferBuyer, Purchase, PurchasedReading, require_limit, require_proofs,
 };
 
 use super::offers::with_money;
@@ -124,21 +128,25 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         readings: args.limit,
         ..Budget::of(args.max.unwrap_or_default())
     };
-    let trust = BatchTrust { committee: args.committee, trust_node: args.trust_node };
+    let mut options = BuyOptions::new(budget.max);
+    options.budget = budget;
+    options.directory = args.context.dir().to_owned();
+    options.committee = args.committee;
+    options.trust_node = args.trust_node;
     let demand = parse_demand(args.sensor_signature.as_deref())?;
-    let buyer = client.internal().buyer(&args.offer, args.context.dir(), &trust).await?;
-    let buyer = buyer.demanding(demand);
+    let buyer = client.internal().buyer(&args.offer, &options, demand).await?;
+    let node = client.node();
     if args.quote {
-        return quote(&buyer, times, output).await;
+        return quote(&buyer, node, times, output).await;
     }
-    let kind = client.node().kind().await?;
+    let kind = node.kind().await?;
     if let Some(times) = times {
-        return buy_period(&buyer, times, budget, args.csv, zone, kind, output).await;
+        return buy_period(&buyer, node, times, args.csv, zone, kind, output).await;
     }
     let file = if args.from.is_none() { buyer.quote_file().await? } else { None };
     let mut whole = None;
     if let Some(price) = &file {
-        let currency = buyer.currency().await;
+        let currency = node.currency().await;
         output.note(&format!("the offer is a finished file: {}", describe(price, &currency)));
         require_proofs(price)?;
         if args.limit.is_none() {
@@ -146,8 +154,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
             whole = Some((buyer.listing().await?, price.clone()));
         }
     }
-    let bought =
-        async { follow(buyer.buy(budget, file).await?, args.limit, table, kind, output).await };
+    let bought = async { follow(buyer.buy(file).await?, args.limit, table, kind, output).await };
     let bought = bought.await;
     if args.refund || (whole.is_some() && bought.is_ok()) {
         for channel in buyer.refund(None).await? {
@@ -188,9 +195,7 @@ async fn follow(
         };
         // After the limit the chunk is not confirmed, so the next run prints all its readings.
         let Some(bought) = bought.filter(|_| left > 0) else { return Ok(()) };
-        let mark = purchase.stream.mark(bought.place);
-        let row = ReadingRow::bought(&stream, &bought, purchase.stream.blinding());
-        let row = row.marked(mark.name(), sensor_text(mark, kind));
+        let row = ReadingRow::bought(&stream, &bought, kind);
         if let Some(table) = &mut table {
             table.add(&row)?;
         }
@@ -239,6 +244,7 @@ async fn wait_for(deadline: Option<Instant>) {
 /// Prints the price of `times`, or else of all stored readings.
 async fn quote(
     buyer: &OfferBuyer,
+    node: &NodeClient,
     times: Option<Range<Time>>,
     output: Output,
 ) -> Result<(), Failure> {
@@ -247,14 +253,14 @@ async fn quote(
         "new_readings": price.new_readings, "pruned_readings": price.pruned_readings,
         "price": price.price.to_string(),
         "spent": price.spent.to_string() });
-    let currency = buyer.currency().await;
+    let currency = node.currency().await;
     output.show(&value, || describe(&price, &currency))
 }
 
 async fn buy_period(
     buyer: &OfferBuyer,
+    node: &NodeClient,
     times: Range<Time>,
-    budget: Budget,
     csv: Option<PathBuf>,
     zone: TimeZone,
     kind: NetworkKind,
@@ -264,9 +270,9 @@ async fn buy_period(
     let table = csv.map(|path| Destination::open(Some(path))).transpose()?;
     let offer = buyer.listing().await?.offer;
     let price = buyer.quote(times.clone()).await?;
-    output.note(&describe(&price, &buyer.currency().await));
+    output.note(&describe(&price, &node.currency().await));
     let stream = offer.stream.as_str();
-    let kept = buyer.buy_period(times.clone(), price, budget).await?;
+    let kept = buyer.buy_period(times.clone(), price).await?;
     let signed = kept.iter().filter(|one| one.mark.sensor().is_some()).count();
     if signed > 0 {
         output.note(&format!(
@@ -275,10 +281,10 @@ async fn buy_period(
         ));
     }
     let Some((destination, writer)) = table else {
-        return kept.iter().try_for_each(|KeptReading { chunk, place, batch, reading, mark }| {
-            let row = ReadingRow::new(stream, *chunk, *place, reading, batch.to_string());
-            output.value(&row.marked(mark.name(), sensor_text(*mark, kind)))
-        });
+        for bought in &kept {
+            output.value(&ReadingRow::bought(stream, bought, kind))?;
+        }
+        return Ok(());
     };
     let issuer = offer.source.text(kind);
     // The wide table has no place on the ledger.
@@ -291,6 +297,31 @@ async fn buy_period(
     let Some(file) = destination.complete()? else { return Ok(()) };
     let file = file.display().to_string();
     output.show(&json!({ "file": file, "rows": rows }), || format!("wrote {file}: {rows} rows"))
+}
+
+/// The rows at `times` in the order of their times. `kept` is sorted by its first rows, so only
+/// the readings that overlap in time are decoded at once.
+fn sorted_rows<'a>(
+    stream: &'a str,
+    kept: &'a [PurchasedReading],
+    times: &'a Range<Time>,
+) -> impl Iterator<Item = Decoded> + 'a {
+    let mut readings = kept.iter();
+    let mut waiting = BTreeMap::<(u64, _, _), _>::new();
+    // No reading that is still encoded has an earlier row.
+    let mut horizon_ms = 0;
+    iter::from_fn(move || {
+        while waiting.first_key_value().is_none_or(|((time_ms, ..), _)| *time_ms >= horizon_ms) {
+            let Some(bought) = readings.next() else { break };
+            let rows = bought.rows_at(stream, times);
+            horizon_ms = rows.iter().map(|row| row.time).min().unwrap_or(horizon_ms);
+            let arrival = (bought.chunk, bought.place, readings.len());
+            for (index, row) in rows.into_iter().enumerate() {
+                waiting.insert((row.time, arrival, index), row);
+            }
+        }
+        waiting.pop_first().map(|(_, row)| row)
+    })
 }
 
 fn describe(price: &PeriodPrice, currency: &Currency) -> String {
@@ -326,7 +357,11 @@ pub(crate) struct SampleArgs {
 
 pub(crate) async fn sample(args: SampleArgs, output: Output) -> Result<(), Failure> {
     let client = args.context.client(output)?;
-    let (stream, terms) = client.internal().sample(&args.offer).await?;
+    let offer: BodyId = IdKind::Offer.resolve(&args.offer, client.node()).await?;
+    let account = client.market_account().await?;
+    let stream = client.node().offer(offer).await?.offer.stream;
+    account.lock.share().await?;
+    let terms = buy::sample(offer, &*account.ledger).await?;
     for sample in &terms.chunks {
         let blinding = sample.chunk.readings().get(sample.chunk.without_blinding().len());
         for (place, reading) in sample.chunk.without_blinding().iter().enumerate() {
@@ -391,13 +426,7 @@ impl ReadingRow {
         ["time", "stream", "chunk", "place", "content_type", "value"];
 
     /// Creates the row of a sample reading at `place` in `chunk`.
-    pub(super) fn new(
-        stream: &str,
-        chunk: u64,
-        place: usize,
-        reading: &Reading,
-        batch: String,
-    ) -> Self {
+    fn new(stream: &str, chunk: u64, place: usize, reading: &Reading, batch: String) -> Self {
         let ContentType(number) = reading.content_type;
         let name = reading.content_type.name();
         let (text, data) = text_or_hex(&reading.bytes);
@@ -418,20 +447,17 @@ impl ReadingRow {
         }
     }
 
-    /// Creates the row of a reading with its payment.
-    pub(super) fn bought(
-        stream: &str,
-        bought: &PurchasedReading,
-        blinding: Option<&Reading>,
-    ) -> Self {
-        let PurchasedReading { chunk, place, batch, is_proved, ticks, reading } = bought;
-        let row = Self::new(stream, *chunk, *place, reading, batch.to_string());
-        Self { ticks: Some(*ticks), proved: Some(*is_proved), ..row }.with_blinding(blinding)
-    }
-
-    /// Adds the result of the check of the sensor's signature.
-    pub(super) fn marked(self, signature: &'static str, sensor: Option<String>) -> Self {
-        Self { signature: Some(signature), sensor, ..self }
+    /// Creates the row of a bought reading, with its payment and the check of its signature.
+    pub(super) fn bought(stream: &str, bought: &PurchasedReading, kind: NetworkKind) -> Self {
+        let batch = bought.batch.to_string();
+        let row = Self {
+            ticks: bought.ticks,
+            proved: bought.is_proved,
+            signature: Some(bought.mark.name()),
+            sensor: sensor_text(bought.mark, kind),
+            ..Self::new(stream, bought.chunk, bought.place, &bought.reading, batch)
+        };
+        row.with_blinding(bought.blinding.as_deref())
     }
 
     fn with_blinding(self, blinding: Option<&Reading>) -> Self {

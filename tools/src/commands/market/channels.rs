@@ -5,13 +5,16 @@
 use std::path::Path;
 
 use serde_json::json;
-use weft_api::{ChannelState, LedgerChannel};
+use weft_api::{ChannelState, LedgerChannel, NodeClient, pages::collect};
 use weft_core::{time::Span, tx::StreamName, units::Amount};
 use weft_sdk::{Client, Error, ErrorKind, ids::IdKind};
 use weft_text::{argument::DIRECTORY, format::date, ids::ShortId, labels::labelled};
 use weft_trade::sell;
 
 use crate::{account::AccountArgs, args::market::ContextArgs, failure::Failure, output::Output};
+
+/// Number of channels per request.
+const CHANNELS_PER_PAGE: u16 = 200;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct ListArgs {
@@ -21,10 +24,21 @@ pub(crate) struct ListArgs {
     target: crate::target::Target,
 }
 
+/// The channels of an account that have not ended.
+pub(super) async fn open_channels(
+    node: &NodeClient,
+    address: &str,
+) -> Result<Vec<LedgerChannel>, Failure> {
+    let page = async |after: Option<String>| {
+        node.channels(address, after.as_deref(), CHANNELS_PER_PAGE).await
+    };
+    Ok(collect(page).await?)
+}
+
 pub(crate) async fn list(args: ListArgs, output: Output) -> Result<(), Failure> {
     let client = args.whose.client(&args.target, output)?;
     let address = client.internal().selected_account(args.whose.named()).await?;
-    let channels = client.internal().channels(&address).await?;
+    let channels = open_channels(client.node(), &address).await?;
     for channel in &channels {
         output.show(channel, || describe(channel, &address))?;
     }

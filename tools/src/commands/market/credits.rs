@@ -7,7 +7,13 @@ use std::{
 
 use clap::Subcommand;
 use serde::Deserialize;
-use weft_sdk::{Client, Error, ErrorKind, Settings};
+use weft_sdk::{Error, ErrorKind, Settings};
+use weft_site_api::{
+    SiteClient,
+    credits::{
+        CreditDecision, CreditStatus, GivenAmount, HOOK_NAME, HookChange, ListedCredit, NewCredit,
+    },
+};
 use weft_text::{
     format::{date, url_host},
     parse::parse_amount,
@@ -75,11 +81,12 @@ struct Row {
 pub(crate) async fn hook(args: HookArgs, output: Output) -> Result<(), Failure> {
     let client = open_client(Settings::default(), output)?;
     if args.end {
-        let ended = client.internal().end_hook().await?;
+        let ended = client.internal().end_credential(&format!("hook/{HOOK_NAME}")).await?;
         return output.show(&ended, || ended.summary("the token of the payment hook"));
     }
     let site = client.internal().site_status().await?;
-    let status = client.internal().change_hook(args.limit, args.renew).await?;
+    let change = HookChange { daily_limit: args.limit.map(GivenAmount::Number), renew: args.renew };
+    let status: CreditStatus = client.internal().require_site()?.post(&["hook"], &change).await?;
     let host = url_host(site.hosts.first().map_or("127.0.0.1", String::as_str));
     let url = site.public_url.clone().unwrap_or(format!("https://{host}:{}", site.ports.https));
     if let Some(end) = status.waits_until {
@@ -102,29 +109,35 @@ pub(crate) async fn hook(args: HookArgs, output: Output) -> Result<(), Failure> 
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
-    let client = open_client(Settings::default(), output)?;
+    let site = open_client(Settings::default(), output)?.internal().require_site()?;
     match args.action {
-        None => list(&client, output).await,
+        None => list(&site, output).await,
         Some(Action::Approve { ids }) => {
             for id in ids {
-                let listed = client.internal().approve_credit(id).await?;
+                let listed = decide(&site, CreditDecision { id, approve: true }).await?;
+                // The ledger has refused the credit.
+                if listed.is_waiting() {
+                    return Err(Failure::new(Exit::Refused, listed.summary()).next(
+                        "check `weft balance`; or decline the top-up, and refund the customer",
+                    ));
+                }
                 output.show(&listed, || listed.summary())?;
             }
             Ok(())
         }
         Some(Action::Decline { ids }) => {
             for id in ids {
-                let listed = client.internal().decline_credit(id).await?;
+                let listed = decide(&site, CreditDecision { id, approve: false }).await?;
                 output.show(&listed, || listed.summary())?;
             }
             Ok(())
         }
-        Some(Action::Replay { file, yes }) => replay(&client, &file, yes, output).await,
+        Some(Action::Replay { file, yes }) => replay(&site, &file, yes, output).await,
     }
 }
 
-async fn list(client: &Client, output: Output) -> Result<(), Failure> {
-    let status = client.internal().credits().await?;
+async fn list(site: &SiteClient, output: Output) -> Result<(), Failure> {
+    let status: CreditStatus = site.get(&["credits"]).await?;
     output.note(&match status.has_hook {
         true => format!("limit of the hook: {}", status.usage()),
         false => "note: the site has no payment hook; `weft market hook` creates one".to_owned(),
@@ -144,16 +157,22 @@ async fn list(client: &Client, output: Output) -> Result<(), Failure> {
 
 /// Asks before it pays, because no site can tell a lost credit from a payment whose decline is
 /// lost too, or whose id a spreadsheet has rewritten. A replay has no daily limit.
-async fn replay(client: &Client, file: &Path, is_yes: bool, output: Output) -> Result<(), Failure> {
+async fn replay(
+    site: &SiteClient,
+    file: &Path,
+    is_yes: bool,
+    output: Output,
+) -> Result<(), Failure> {
     let rows = read_list(file)?;
     let mut missing = BTreeMap::new();
     for (row, amount) in &rows {
-        match client.internal().lacks_credit(&row.id, &row.to, *amount).await {
-            Ok(true) => {
+        let trial = NewCredit { dry_run: true, ..NewCredit::new(&row.id, &row.to, *amount) };
+        match credit(site, trial).await {
+            Ok(listed) if listed.is_missing() => {
                 missing.entry(&row.id).or_insert((&row.to, *amount));
             }
             Err(error) if !is_of_row(&error) => return Err(error.into()),
-            Ok(false) | Err(_) => {}
+            Ok(_) | Err(_) => {}
         }
     }
     if !missing.is_empty() {
@@ -161,7 +180,7 @@ async fn replay(client: &Client, file: &Path, is_yes: bool, output: Output) -> R
     }
     let mut open = 0;
     for (row, amount) in &rows {
-        match client.internal().credit(&row.id, &row.to, *amount).await {
+        match credit(site, NewCredit::new(&row.id, &row.to, *amount)).await {
             Ok(listed) => {
                 open += usize::from(listed.is_waiting());
                 output.show(&listed, || listed.summary())?;
@@ -178,6 +197,14 @@ async fn replay(client: &Client, file: &Path, is_yes: bool, output: Output) -> R
     }
     Err(Failure::new(Exit::Refused, format!("payments that are not credited: {open}"))
         .next("see `weft market credits`, and correct the rows with a warning; a repeat is safe"))
+}
+
+async fn decide(site: &SiteClient, decision: CreditDecision) -> Result<ListedCredit, Error> {
+    site.post(&["credits", "decisions"], &decision).await
+}
+
+async fn credit(site: &SiteClient, credit: NewCredit) -> Result<ListedCredit, Error> {
+    site.post(&["credits"], &credit).await
 }
 
 /// One wrong row must not keep the other customers from their credit.

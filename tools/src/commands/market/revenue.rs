@@ -12,6 +12,7 @@ use weft_sdk::{Client, StatementEntry};
 use weft_text::format::date;
 use weft_trade::{folders, sell::noted_payments};
 
+use super::channels::open_channels;
 use crate::{account::AccountArgs, failure::Failure, output::Output, target::Target};
 
 #[derive(Debug, clap::Args)]
@@ -36,7 +37,7 @@ struct Ended {
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let client = args.whose.client(&args.target, output)?;
     let address = client.internal().selected_account(args.whose.named()).await?;
-    let channels = client.internal().channels(&address).await?;
+    let channels = open_channels(client.node(), &address).await?;
     let sold: Vec<_> = channels.iter().filter(|one| one.terms.payee == address).collect();
     let sum = |amount: &dyn Fn(&LedgerChannel) -> u64| {
         sold.iter().map(|channel| u128::from(amount(channel))).sum::<u128>()

@@ -72,6 +72,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     options.sensor_signature = args.sensor_signature;
     options.committee = args.committee;
     options.trust_node = args.trust_node;
+    let kind = client.node().kind().await?;
     let mut subscription = client.subscribe(&args.pattern, &options).await?;
     let mut signal = pin!(shutdown_signal());
     let mut is_stopping = false;
@@ -83,10 +84,8 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
                 subscription.stop();
             }
             next = subscription.next_paid() => {
-                let Some(next) = next? else { return Ok(()) };
-                let blinding = next.blinding.as_ref();
-                let row = ReadingRow::bought(&next.stream, &next.bought, blinding);
-                output.value(&row.marked(next.signature, next.sensor))?;
+                let Some((file, bought)) = next? else { return Ok(()) };
+                output.value(&ReadingRow::bought(&file.stream, &bought, kind))?;
             }
         }
     }

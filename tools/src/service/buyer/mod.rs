@@ -33,10 +33,12 @@ use weft_node::{
 };
 use weft_tls::wait_until_set;
 use weft_trade::{
-    self as market, MarketError,
-    buy::{Budget, PurchasedReading, StreamPurchase},
+    MarketError,
+    buy::{self, Budget, PurchasedReading, StreamPurchase},
     ledger::HttpLedger,
 };
+
+use self::seller_probe::SellerProbe;
 
 /// Readings buffered for a slow reader; a reader that falls further behind is disconnected.
 const BEHIND_MAX: usize = 1_024;
@@ -204,14 +206,12 @@ impl NodeBuyer {
             let event = match progress {
                 None => break "the purchase ended".to_owned(),
                 Some(Err(error)) => break error.to_string(),
-                Some(Ok(market::PurchaseEvent::Ended(end))) => break end.to_string(),
-                Some(Ok(market::PurchaseEvent::Reading(bought))) => {
+                Some(Ok(buy::PurchaseEvent::Ended(end))) => break end.to_string(),
+                Some(Ok(buy::PurchaseEvent::Reading(bought))) => {
                     PurchaseEvent::Reading(Arc::new(live_reading(&bought)))
                 }
-                Some(Ok(market::PurchaseEvent::Waiting(cause))) => {
-                    PurchaseEvent::Note(cause.into())
-                }
-                Some(Ok(market::PurchaseEvent::Gap { from, to })) => {
+                Some(Ok(buy::PurchaseEvent::Waiting(cause))) => PurchaseEvent::Note(cause.into()),
+                Some(Ok(buy::PurchaseEvent::Gap { from, to })) => {
                     let last = to.saturating_sub(1);
                     PurchaseEvent::Note(format!("gap: chunks {from} to {last} are missing").into())
                 }
@@ -252,7 +252,7 @@ fn live_reading(bought: &PurchasedReading) -> LiveReading {
         data: text.is_none().then(|| HEXLOWER.encode(&reading.bytes)),
         text,
         batch: bought.batch.to_string(),
-        ticks: bought.ticks,
+        ticks: bought.ticks.unwrap_or_default(),
     }
 }
 

@@ -3,19 +3,16 @@
 
 use std::path::Path;
 
-use weft_api::{LedgerChannel, ListedOffer, NodeClient, machine_time};
+use weft_api::{LedgerChannel, ListedOffer, NodeClient, content::signed::Demand, machine_time};
 use weft_core::{
     time::Span,
     tx::{ChannelTopUp, OfferEnd, Payload},
     units::Amount,
 };
-use weft_market::bill::Month;
 use weft_text::{argument::KEY, ids::ShortId};
 use weft_trade::{
-    bill::read_bill,
-    buy::{SellerTerms, period, purchase::OfferBuyer, sample, trust::BatchTrust},
+    buy::{OfferBuyer, withdraw},
     context::seller_dirs,
-    folders,
     ledger::post,
     offers,
     sell::{ClaimResult, claim},
@@ -23,14 +20,10 @@ use weft_trade::{
 
 use super::Internal;
 use crate::{
-    Bill, Error, ErrorKind,
-    devices::for_each,
+    BuyOptions, Error, ErrorKind,
     ids::IdKind,
     session::{shared_key::SharedKey, unanswered::repeatable},
 };
-
-/// Number of channels per request.
-const CHANNELS_PER_PAGE: u16 = 200;
 
 impl Internal<'_> {
     /// Ends an offer by its id, or all own offers of a stream. Adds each ended offer to `ended`,
@@ -69,35 +62,6 @@ impl Internal<'_> {
         result
     }
 
-    /// The bill of one month or of all, without names. `None` if the directory has no records.
-    pub async fn directory_bill(
-        &self,
-        directory: &Path,
-        month: Option<&str>,
-    ) -> Result<Option<Bill>, Error> {
-        let parse = |text: &str| {
-            text.parse::<Month>()
-                .map_err(|error| Error::usage(format!("invalid month {text:?}: {error}")))
-        };
-        let month = month.map(parse).transpose()?;
-        let node = &self.client.node;
-        read_bill(node, &folders::of_network(directory, node).await?, month).await
-    }
-
-    /// The channels of an account that have not ended.
-    pub async fn channels(&self, address: &str) -> Result<Vec<LedgerChannel>, Error> {
-        let mut channels = Vec::new();
-        let page = async |after: Option<String>| {
-            self.client.node.channels(address, after.as_deref(), CHANNELS_PER_PAGE).await
-        };
-        let keep = |channel| {
-            channels.push(channel);
-            Ok(())
-        };
-        for_each(page, keep).await?;
-        Ok(channels)
-    }
-
     /// As the buyer, ends a channel: within a day, and at once if its seller answers.
     pub async fn withdraw_channel(
         &self,
@@ -107,7 +71,8 @@ impl Internal<'_> {
         let market = self.client.market_of_account(directory).await?;
         let channel = IdKind::Channel.resolve(channel, &market.node).await?;
         let _turn = self.client.posts.lock().await;
-        period::withdraw(&market, channel, self.client.notes).await?;
+        let account = self.client.market_account().await?;
+        withdraw(channel, &market, account, self.client.notes).await?;
         Ok(market.node.channel(channel).await?)
     }
 
@@ -132,24 +97,17 @@ impl Internal<'_> {
         .await
     }
 
-    /// The stream of an offer, and the terms of its seller with the free chunks.
-    pub async fn sample(&self, offer: &ShortId) -> Result<(String, SellerTerms), Error> {
-        let offer = IdKind::Offer.resolve(offer, &self.client.node).await?;
-        let context = self.client.market_account().await?;
-        let stream = self.client.node.offer(offer).await?.offer.stream;
-        context.lock.share().await?;
-        Ok((stream, sample(offer, &context.ledger).await?))
-    }
-
     /// Locks the key and the records for quotes, purchases and refunds of one offer.
     pub async fn buyer(
         &self,
         offer: &ShortId,
-        directory: &Path,
-        trust: &BatchTrust,
+        options: &BuyOptions,
+        demand: Option<Demand>,
     ) -> Result<OfferBuyer, Error> {
-        let market = self.client.market_of_account(directory).await?;
-        OfferBuyer::open(offer, &market, trust, self.client.notes).await
+        let market = self.client.market_of_account(&options.directory).await?;
+        let offer = IdKind::Offer.resolve(offer, &market.node).await?;
+        let account = self.client.market_account().await?;
+        OfferBuyer::open(offer, options, demand, &market, account, self.client.notes).await
     }
 }
 

@@ -1,4 +1,4 @@
-//! Internal operations of a shop: the owner's credits, and the proofs that a customer keeps.
+//! Internal operations of a shop's customer: finds the seller, and keeps the proofs of payments.
 //!
 //! ```text
 //! DIRECTORY/proofs/NETWORK-ACCOUNT/genesis.toml      the network, as first seen
@@ -15,6 +15,7 @@ use std::{
     time::Duration,
 };
 
+use futures_util::future::BoxFuture;
 use serde::Serialize;
 use tokio::{
     task::JoinSet,
@@ -32,13 +33,7 @@ use weft_core::{
     tx::Payload,
 };
 use weft_keys::genesis_file;
-use weft_site_api::{
-    credentials::EndedCredential,
-    credits::{
-        CreditDecision, CreditStatus, GivenAmount, HOOK_NAME, HookChange, ListedCredit, NewCredit,
-    },
-};
-use weft_trade::folders::MarketFolders;
+use weft_trade::{buy::PaymentProofs, folders::MarketFolders};
 
 use super::Internal;
 use crate::{
@@ -103,22 +98,6 @@ impl ProofSaver {
         }
     }
 
-    /// Saves the last proofs, once. Their failure is a note, because the purchase has its result.
-    /// Cancel safe.
-    pub(crate) async fn finish(&mut self) {
-        if self.is_finished {
-            return;
-        }
-        self.searches.shutdown().await;
-        if let Err(cause) = self.save_last().await {
-            self.client.notes.note(&format!(
-                "warning: the proofs of your newest payments are not saved: {cause}; run `weft \
-                 market proofs` later"
-            ));
-        }
-        self.is_finished = true;
-    }
-
     async fn save_last(&self) -> Result<(), String> {
         // A node that is gone, or is no shop, must not delay the result.
         let currency = timeout(SHOP_TIME, self.client.node.currency()).await;
@@ -133,52 +112,26 @@ impl ProofSaver {
     }
 }
 
+impl PaymentProofs for ProofSaver {
+    /// A failure is a note, because the purchase has its result.
+    fn finish(&mut self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            if self.is_finished {
+                return;
+            }
+            self.searches.shutdown().await;
+            if let Err(cause) = self.save_last().await {
+                self.client.notes.note(&format!(
+                    "warning: the proofs of your newest payments are not saved: {cause}; run `weft \
+                     market proofs` later"
+                ));
+            }
+            self.is_finished = true;
+        })
+    }
+}
+
 impl Internal<'_> {
-    pub async fn credits(&self) -> Result<CreditStatus, Error> {
-        self.require_site()?.get(&["credits"]).await
-    }
-
-    pub async fn credit(&self, id: &str, to: &str, amount: u64) -> Result<ListedCredit, Error> {
-        self.require_site()?.post(&["credits"], &NewCredit::new(id, to, amount)).await
-    }
-
-    /// Whether the payment is new to the site. Credits nothing.
-    pub async fn lacks_credit(&self, id: &str, to: &str, amount: u64) -> Result<bool, Error> {
-        let credit = NewCredit { dry_run: true, ..NewCredit::new(id, to, amount) };
-        let listed: ListedCredit = self.require_site()?.post(&["credits"], &credit).await?;
-        Ok(listed.is_missing())
-    }
-
-    /// Fails if the credit still waits, because the ledger refuses it.
-    pub async fn approve_credit(&self, id: String) -> Result<ListedCredit, Error> {
-        let decision = CreditDecision { id, approve: true };
-        let listed: ListedCredit =
-            self.require_site()?.post(&["credits", "decisions"], &decision).await?;
-        if listed.is_waiting() {
-            return Err(Error::new(ErrorKind::Refused, listed.summary())
-                .next("check `weft balance`; or decline the top-up, and refund the customer"));
-        }
-        Ok(listed)
-    }
-
-    pub async fn decline_credit(&self, id: String) -> Result<ListedCredit, Error> {
-        let decision = CreditDecision { id, approve: false };
-        self.require_site()?.post(&["credits", "decisions"], &decision).await
-    }
-
-    pub async fn change_hook(
-        &self,
-        limit: Option<u64>,
-        renew: bool,
-    ) -> Result<CreditStatus, Error> {
-        let change = HookChange { daily_limit: limit.map(GivenAmount::Number), renew };
-        self.require_site()?.post(&["hook"], &change).await
-    }
-
-    pub async fn end_hook(&self) -> Result<EndedCredential, Error> {
-        self.end_credential(&format!("hook/{HOOK_NAME}")).await
-    }
-
     /// The address of a seller, also from the name of its shop.
     pub async fn seller(&self, text: &str) -> Result<String, Error> {
         resolver::seller(&self.client.node, text, self.client.key()).await

@@ -4,14 +4,12 @@ use std::time::Duration;
 
 use futures_util::{Stream, stream};
 use tokio::time::sleep;
-use weft_api::{ListedOffer, NodeClient, StreamFilter};
+use weft_api::{ListedOffer, NodeClient, StreamFilter, pages::try_for_each};
 use weft_core::{address::NetworkKind, market::objects::Listing, units::Amount};
 use weft_market::subscription::OfferTerms;
-use weft_sdk::{
-    devices::{PAGE, for_each},
-    network::params_in_force,
-};
 use weft_text::Error;
+
+use crate::PAGE;
 
 /// Pause between two searches. A stream that is found late loses no reading.
 const SEARCH_PAUSE: Duration = Duration::from_secs(5);
@@ -32,11 +30,11 @@ pub(super) struct ListedTerms {
 
 impl Catalogue {
     pub(super) async fn search(&self) -> Result<ListedTerms, Error> {
-        let mut offers = Vec::new();
         let page = |after: Option<String>| async move {
             self.node.offers(after.as_deref(), PAGE, None, Some(&self.seller)).await
         };
-        for_each(page, |ListedOffer { id, seller, offer, .. }| {
+        let mut offers = Vec::new();
+        let keep = |ListedOffer { id, seller, offer, .. }| {
             if seller == self.seller && self.pattern.matches(&offer.stream) {
                 let unit = offer.ledger_unit();
                 let price = Amount(offer.price);
@@ -48,10 +46,11 @@ impl Catalogue {
                     unit,
                 });
             }
-            Ok(())
-        })
-        .await?;
-        Ok(ListedTerms { offers, deposit_min: params_in_force(&self.node).await?.dust })
+            Ok::<_, Error>(())
+        };
+        try_for_each(page, keep).await?;
+        let deposit_min = self.node.network().await?.config.decoded().params.dust;
+        Ok(ListedTerms { offers, deposit_min })
     }
 
     /// Searches again and again, each time after a pause.

@@ -7,37 +7,36 @@ use std::{collections::HashMap, pin::pin, sync::Arc, time::Duration};
 use futures_util::StreamExt as _;
 use tokio::{
     sync::{Mutex, Semaphore, mpsc, watch},
-    task::{JoinSet, spawn_blocking},
+    task::JoinSet,
     time::{Instant, MissedTickBehavior, interval},
 };
 use weft_api::{
-    StreamFilter, machine_time,
+    machine_time,
     time_text::{self, TimeZone},
 };
 use weft_core::{digest::BodyId, time::Time};
 use weft_market::{
-    store::{MarketStore, Store, StoreError, SubscriptionRecords, SubscriptionState},
+    store::{MarketStore, StoreError, SubscriptionRecords, SubscriptionState},
     subscription::{Action, BudgetMonth, Funds, Planner, STREAMS_MAX, TaskEnd},
 };
 use weft_readings::BuyerEndpoint;
-use weft_sdk::{addresses, devices::resolver, signatures::parse_demand};
 use weft_sealed::store::group_commit::GroupCommitWriter;
 use weft_text::{
     Error, ErrorKind, Notes,
-    argument::{BUDGET, SELLER, SINCE, parse_positional},
+    argument::{BUDGET, SINCE},
     files::beside,
     format::date,
 };
 
 use super::{
-    DeliveredChunk, SubscribeOptions,
+    DeliveredChunk, SubscribeOptions, SubscribedStreams,
     catalogue::{Catalogue, terms_of},
     reports::Reports,
     task::{STOP_TIME, Task, TaskContext, TaskKind, TaskReport},
 };
 use crate::{
-    MarketContext, MarketError, SPENDING_LIMIT,
-    buy::{awaited_chunks::AwaitedMark, trust::BatchTrust},
+    MarketAccount, MarketContext, MarketError, SPENDING_LIMIT, await_release,
+    buy::{awaited_chunks::AwaitedMark, open_store, options::load_trust},
     ledger::HttpLedger,
     restores,
 };
@@ -72,9 +71,10 @@ pub(super) struct Coordinator {
 
 impl Coordinator {
     pub(super) async fn open(
-        pattern: &str,
+        streams: SubscribedStreams,
         options: &SubscribeOptions,
         market: MarketContext,
+        account: MarketAccount,
         deliveries: mpsc::Sender<DeliveredChunk>,
         reports: Reports,
         notes: Notes,
@@ -83,7 +83,9 @@ impl Coordinator {
         let since =
             options.since.as_deref().map(|it| time_text::parse_past(it, now, &TimeZone::UTC));
         let since = since.transpose().map_err(|error| Error::usage(error).during(SINCE))?;
-        let catalogue = find_catalogue(pattern, &options.seller, &market).await?;
+        let SubscribedStreams { pattern, seller, demand } = streams;
+        let catalogue = Catalogue { node: market.node.clone(), seller, pattern };
+        let pattern = catalogue.pattern.as_str();
         let listed = catalogue.search().await?;
         let terms = reports.terms;
         terms.check(&listed.offers, listed.deposit_min).map_err(|low| {
@@ -92,26 +94,20 @@ impl Coordinator {
                 .next(format!("raise {BUDGET} to at least {}, or narrow the pattern", low.needed))
         })?;
 
-        let demand = parse_demand(options.sensor_signature.as_deref())?;
-        let account = market.open(notes).await?;
-        account.ledger.require_key().await.map_err(MarketError::from)?;
-        // A subscription runs for months, and must not keep other commands from the key.
-        account.lock.share().await?;
         let buyer = account.ledger.poster().address();
         let store_in = |it: &MarketContext| it.subscription_dir(&buyer, &catalogue.seller, pattern);
         let market = market.continuing(|it| store_in(it).exists());
         let store_dir = store_in(&market);
         restores::warn_buyer(&market.dir, notes);
-        let path = store_dir.clone();
-        let store =
-            spawn_blocking(move || MarketStore::open_small(&path)).await.map_err(Error::failed)?;
-        let store: Arc<dyn Store> = Arc::new(store.map_err(store_error)?);
+        let open =
+            || async { open_store(&store_dir, MarketStore::open_small).await.map_err(Error::from) };
+        let store = await_release(open).await?;
         let records = SubscriptionRecords::new(store.clone());
         let state = load_state(&records, since, now)?;
-        let trust =
-            BatchTrust { committee: options.committee.clone(), trust_node: options.trust_node };
         let mut ledger = HttpLedger::clone(&account.ledger).limiting_lookups(LOOKUPS_MAX);
-        if let Some(trust) = trust.load(&market.node, &beside(&store_dir, ".genesis.toml")).await? {
+        if !options.trust_node {
+            let stored = beside(&store_dir, ".genesis.toml");
+            let trust = load_trust(&market.node, options.committee.as_deref(), &stored).await?;
             ledger = ledger.trusting(trust);
         }
 
@@ -257,19 +253,6 @@ impl Coordinator {
             stop.send_replace(true);
         }
     }
-}
-
-async fn find_catalogue(
-    pattern: &str,
-    seller: &str,
-    market: &MarketContext,
-) -> Result<Catalogue, Error> {
-    let pattern = parse_positional("pattern", pattern, str::parse::<StreamFilter>)?;
-    let node = market.node.clone();
-    let kind = node.kind().await?;
-    let seller = resolver::seller(&node, seller, market.key.as_deref()).await?;
-    let seller = addresses::parse(&seller, kind, |error| Error::usage(error).during(SELLER))?;
-    Ok(Catalogue { node, seller: seller.text(kind), pattern })
 }
 
 /// A later start than the stored one passes, because `7d` means another time in each run.

@@ -20,14 +20,19 @@ mod reports;
 mod start;
 mod task;
 
-use std::{path::PathBuf, vec};
+use std::{path::PathBuf, sync::Arc, vec};
 
+use futures_util::future::BoxFuture;
 use tokio::{
     sync::{mpsc, oneshot, watch},
     task::JoinSet,
 };
-use weft_api::content::decode;
+use weft_api::{
+    StreamFilter,
+    content::{decode, signed::Demand},
+};
 use weft_core::{
+    address::NetworkKind,
     market::{
         batch::{Reading, SealLevel},
         terms::Unit,
@@ -35,11 +40,18 @@ use weft_core::{
     units::Amount,
 };
 use weft_market::subscription::SubscriptionTerms;
-use weft_sdk::{BoughtReading, client::internal::shop::ProofSaver};
 use weft_text::{Error, Notes};
 
-use super::{PurchasedReading, subscription};
-use crate::MarketContext;
+use self::{
+    coordinator::Coordinator,
+    reports::{NoteQueue, Reports},
+};
+use super::{
+    bought_file::BoughtFile,
+    readings::{BoughtReading, PaymentProofs},
+    stream_purchase::PurchasedReading,
+};
+use crate::{MarketAccount, MarketContext, MarketError};
 
 /// The seller and the limits of a subscription.
 #[derive(Clone, Debug)]
@@ -53,10 +65,10 @@ pub struct SubscribeOptions {
     pub max_price: u64,
     /// The unit of `max_price`. An offer with another unit waits, unless that unit is a chunk.
     pub per: Unit,
-    /// The time of the first wanted measurement, in the forms of
-    /// [`ReadOptions`](crate::ReadOptions). Only the first run sets it; the default is that run.
+    /// The time of the first wanted measurement, in the forms of `ReadOptions`. Only the first run
+    /// sets it; the default is that run.
     pub since: Option<String>,
-    /// As in [`BuyOptions`](crate::BuyOptions). A later run with the same account, seller and
+    /// As in [`BuyOptions`](super::BuyOptions). A later run with the same account, seller and
     /// pattern continues from its records.
     pub directory: PathBuf,
     /// Stops the subscription after this number of readings. Paid chunks still arrive.
@@ -66,9 +78,9 @@ pub struct SubscribeOptions {
     pub refund: bool,
     /// The required signer of the readings.
     pub level: SealLevel,
-    /// As in [`BuyOptions`](crate::BuyOptions). An offer that names no such sensor waits.
+    /// As in [`BuyOptions`](super::BuyOptions). An offer that names no such sensor waits.
     pub sensor_signature: Option<String>,
-    /// As in [`BuyOptions`](crate::BuyOptions).
+    /// As in [`BuyOptions`](super::BuyOptions).
     pub committee: Option<PathBuf>,
     /// Whether the proofs of batches are not verified.
     pub trust_node: bool,
@@ -81,27 +93,30 @@ pub struct Subscription {
     current: Option<DeliveredChunk>,
     /// Readings until the stop.
     left: u64,
+    kind: NetworkKind,
     stop: watch::Sender<bool>,
     coordinator: JoinSet<Result<(), Error>>,
     /// Kept while the last proofs are saved, because the program can cancel that wait.
     failure: Option<Error>,
-    proofs: Option<ProofSaver>,
+    proofs: Box<dyn PaymentProofs>,
 }
 
-/// A reading with the facts of its payment.
-pub struct SubscribedReading {
-    pub stream: String,
-    pub issuer: String,
-    pub bought: PurchasedReading,
-    /// The blinding of the chunk, with its first reading.
-    pub blinding: Option<Reading>,
-    /// As in [`BoughtReading`].
-    pub signature: &'static str,
-    pub sensor: Option<String>,
+/// The streams of a subscription, with the names of its options resolved.
+#[derive(Clone, Debug)]
+pub struct SubscribedStreams {
+    /// The pattern of their names.
+    pub pattern: StreamFilter,
+    /// The address of their seller.
+    pub seller: String,
+    /// The signature that each reading must have.
+    pub demand: Option<Demand>,
 }
+
+/// A reading, with the file that names its stream and its issuer.
+type FiledReading = (Arc<BoughtFile>, PurchasedReading);
 
 struct DeliveredChunk {
-    readings: vec::IntoIter<SubscribedReading>,
+    readings: vec::IntoIter<FiledReading>,
     processed: oneshot::Sender<()>,
 }
 
@@ -125,13 +140,20 @@ impl SubscribeOptions {
     }
 }
 
-impl Subscription {
-    pub(crate) async fn open(
-        pattern: &str,
-        options: &SubscribeOptions,
-        market: MarketContext,
-        notes: Notes,
-    ) -> Result<Self, Error> {
+/// Buys `streams` within the limits of `options`, and follows new streams and new prices.
+pub fn subscribe(
+    streams: SubscribedStreams,
+    options: &SubscribeOptions,
+    market: MarketContext,
+    account: MarketAccount,
+    proofs: Box<dyn PaymentProofs>,
+    notes: Notes,
+) -> BoxFuture<'_, Result<Subscription, Error>> {
+    Box::pin(async move {
+        account.ledger.require_key().await.map_err(MarketError::from)?;
+        // A subscription runs for months, and must not keep other commands from the key.
+        account.lock.share().await?;
+        let kind = account.ledger.kind();
         // Each purchase waits until its chunk is processed, so a longer queue would not help.
         let (deliveries, chunks) = mpsc::channel(1);
         let left = options.limit.unwrap_or(u64::MAX);
@@ -143,46 +165,35 @@ impl Subscription {
         };
         let (reports, queue) = Reports::new(terms, market.node.currency().await, notes);
         let opened =
-            Coordinator::open(pattern, options, market, deliveries, reports, notes).await?;
+            Coordinator::open(streams, options, market, account, deliveries, reports, notes)
+                .await?;
         let mut coordinator = JoinSet::new();
         coordinator.spawn(opened.run(stopping));
-        Ok(Self {
+        Ok(Subscription {
             notes: queue,
             chunks,
             current: None,
             left,
+            kind,
             stop,
             coordinator,
             failure: None,
-            proofs: None,
+            proofs,
         })
-    }
+    })
+}
 
-    pub(crate) fn with_proofs(self, proofs: ProofSaver) -> Self {
-        Self { proofs: Some(proofs), ..self }
-    }
-
+impl Subscription {
     /// Confirms the previous reading, and returns the next one of any stream. Returns `None` after
     /// a stop. After a crash, the next run can repeat the last chunk of each stream. Cancel safe.
     ///
     /// A used-up budget, a high price, an outage and a gap are [`Notes`], and the call waits on.
     /// The call fails for a dishonest seller or node, and for a broken store.
     pub async fn next(&mut self) -> Result<Option<BoughtReading>, Error> {
-        let Some(next) = self.next_paid().await? else { return Ok(None) };
-        let SubscribedReading { stream, issuer, bought, signature, sensor, .. } = next;
-        let PurchasedReading { chunk, place, batch, reading, .. } = bought;
-        let time_ms = reading.time.as_millis();
-        let decoded = decode(&stream, reading.content_type, &reading.bytes, time_ms);
-        Ok(Some(BoughtReading {
-            decoded,
-            stream,
-            issuer,
-            body: batch,
-            chunk,
-            place,
-            signature,
-            sensor,
-        }))
+        let Some((file, bought)) = self.next_paid().await? else { return Ok(None) };
+        let Reading { time, content_type, bytes } = &bought.reading;
+        let decoded = decode(&file.stream, *content_type, bytes, time.as_millis());
+        Ok(Some(BoughtReading::new(&bought, decoded, &file.stream, &file.source, self.kind)))
     }
 
     /// Stops paying. [`Self::next`] returns the readings that are paid already, and then `None`.
@@ -192,7 +203,7 @@ impl Subscription {
 
     /// As [`Self::next`], without decoding.
     #[doc(hidden)]
-    pub async fn next_paid(&mut self) -> Result<Option<SubscribedReading>, Error> {
+    pub async fn next_paid(&mut self) -> Result<Option<FiledReading>, Error> {
         loop {
             self.notes.flush().await;
             if let Some(reading) = self.current.as_mut().and_then(|chunk| chunk.readings.next()) {
@@ -215,9 +226,7 @@ impl Subscription {
                 if let Some(ended) = self.coordinator.join_next().await {
                     self.failure = ended.map_err(Error::failed).flatten().err();
                 }
-                if let Some(proofs) = &mut self.proofs {
-                    proofs.finish().await;
-                }
+                self.proofs.finish().await;
                 return self.failure.take().map_or(Ok(None), Err);
             }
         }

@@ -13,12 +13,12 @@ use weft_text::Error;
 
 use crate::{
     MarketAccount, MarketError,
-    buy::{BoughtFile, MarketBuyer},
+    buy::{bought_file::BoughtFile, driver::MarketBuyer},
     context::{SUBSCRIPTION_PREFIX, entries_of, subscribed_stem},
 };
 
 /// A channel, with the locked store of the subscription that has opened it.
-pub(crate) struct SubscribedChannel {
+pub(in crate::buy) struct SubscribedChannel {
     store: Arc<dyn Store>,
     offer: BodyId,
     channel: BodyId,
@@ -26,7 +26,7 @@ pub(crate) struct SubscribedChannel {
 
 impl SubscribedChannel {
     /// Searches the stopped subscriptions in `folders`.
-    pub(crate) async fn find(
+    pub(in crate::buy) async fn find(
         folders: &[PathBuf],
         offer: BodyId,
         channel: BodyId,
@@ -37,14 +37,14 @@ impl SubscribedChannel {
     }
 
     /// Asks the seller to close the channel, and waits for that.
-    pub(crate) async fn refund(self, account: AccountContext) -> Result<(), Error> {
+    pub(in crate::buy) async fn refund(self, account: MarketAccount) -> Result<(), Error> {
         let Self { store, offer, channel } = self;
         // A seller with the same key signs the close.
         account.lock.share().await?;
         let dial = BuyerEndpoint::open().await?;
         let records = SubscriptionRecords::new(store.clone()).of_offer(offer);
         let writer = GroupCommitWriter::start(store).for_offer(offer);
-        let buyer = MarketBuyer::new((records, writer), account.key, account.ledger, dial);
+        let buyer = MarketBuyer::with_records(records, writer, account.key, account.ledger, dial);
         let awaits_key = match buyer.awaits_key(offer).await {
             Err(MarketError::NoOffer) => false,
             awaits => awaits?,

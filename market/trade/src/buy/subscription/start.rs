@@ -12,7 +12,7 @@ use weft_market::{
 use super::task::{TaskContext, TaskError};
 use crate::{
     MarketError,
-    buy::{Inquirer, held_chunks::StreamFiles, request_quote},
+    buy::{held_chunks::StreamFiles, inquirer::Inquirer, requests::request_quote},
 };
 
 /// Questions to the records and the seller about one offer. The caller limits the time.
@@ -71,6 +71,6 @@ impl<'a> StartSearch<'a> {
     async fn first_run(&self, among: Range<u64>) -> Result<PeriodQuote, MarketError> {
         let mut request = PeriodRequest::all(self.listing.id);
         request.chunks = among;
-        Ok(self.seller.period(&*self.context.dial, request).await?)
+        self.seller.period(&*self.context.dial, request).await
     }
 }

@@ -13,7 +13,7 @@ use std::{
 use tokio::{
     sync::{Mutex, Semaphore, mpsc, oneshot, watch},
     task::spawn_blocking,
-    time::{sleep, timeout},
+    time::sleep,
 };
 use weft_api::{
     content::signed::{Demand, SignatureFault},
@@ -33,25 +33,25 @@ use weft_market::{
     store::{BuyerRecords, StoreError, SubscriptionRecords},
     subscription::{Funds, OfferTerms, TaskEnd},
 };
-use weft_readings::{
-    BuyerEndpoint,
-    signatures::{require, sensor_text},
-};
+use weft_readings::{BuyerEndpoint, signatures::require};
 use weft_sealed::store::group_commit::GroupCommitWriter;
 use weft_text::{Error, ErrorKind, Notes};
 
 use super::{
-    DeliveredChunk, SubscribedReading, catalogue::terms_of, reports::Reports, start::StartSearch,
+    DeliveredChunk, FiledReading, catalogue::terms_of, reports::Reports, start::StartSearch,
 };
 use crate::{
     MarketError,
     buy::{
-        BoughtFile, Budget, ChannelSurvey, MarketBuyer, OpenError, PurchaseEvent, StreamPurchase,
-        TermsRequestError,
         awaited_chunks::{AwaitedMark, awaited_elsewhere},
+        bought_file::BoughtFile,
+        channel::survey_channels,
+        driver::{MarketBuyer, within},
         gap_notes::{GapNote, GapNotes},
+        options::Budget,
         purchase::{ChunkFiles, describe_chunk_demand, file_of, partly_signed_warning},
         stream_lock::{OTHER_RECORDS, StreamLock, refuse_typescript},
+        stream_purchase::{PurchaseEvent, StreamPurchase},
     },
     context::subscribed_stem,
     folders::MarketFolders,
@@ -258,7 +258,7 @@ impl Task {
         let buyer = self.buyer().holding(held).demanding(context.demand, None);
         let has_opened = context.has_opened.lock().await;
         let first_opening = (!*has_opened).then_some(has_opened);
-        let purchase = buyer.buy(self.offer, budget, None).await?;
+        let purchase = StreamPurchase::start(self.offer, budget, None, buyer).await?;
         if let Some(mut has_opened) = first_opening {
             *has_opened = true;
         }
@@ -282,7 +282,7 @@ impl Task {
         mut files: ChunkFiles,
     ) -> Result<(), TaskError> {
         let reports = &self.context.reports;
-        let file = self.context.file(purchase.listing());
+        let file = Arc::new(self.context.file(purchase.listing()));
         let mut readings = Vec::new();
         let mut stop_time = pin!(self.await_stop(STOP_TIME));
         let mut is_stopping = false;
@@ -305,22 +305,9 @@ impl Task {
                     if let Some(note) = describe_chunk_demand(demand, &purchase, &bought) {
                         reports.report_signatures(SignatureFault::CODE, &self.terms, &note);
                     }
-                    let mark = purchase.mark(bought.place);
-                    let is_last = bought.place + 1 == purchase.chunk().len();
-                    let reading = SubscribedReading {
-                        signature: mark.name(),
-                        sensor: sensor_text(mark, self.context.ledger.kind()),
-                        stream: file.stream.clone(),
-                        issuer: file.source.clone(),
-                        blinding: if bought.place == 0 {
-                            purchase.blinding().cloned()
-                        } else {
-                            None
-                        },
-                        bought: *bought,
-                    };
-                    if require(demand, &file.stream, mark).is_ok() {
-                        readings.push(reading);
+                    let is_last = bought.place + 1 == purchase.chunk.len();
+                    if require(demand, &file.stream, bought.mark).is_ok() {
+                        readings.push((file.clone(), *bought));
                     }
                     if is_last {
                         self.hand_over(mem::take(&mut readings)).await?;
@@ -339,7 +326,7 @@ impl Task {
     }
 
     /// Returns once the program has processed `readings`, and got all notes before them.
-    async fn hand_over(&self, readings: Vec<SubscribedReading>) -> Result<(), TaskError> {
+    async fn hand_over(&self, readings: Vec<FiledReading>) -> Result<(), TaskError> {
         let (processed, confirmation) = oneshot::channel();
         let chunk = DeliveredChunk { readings: readings.into_iter(), processed };
         // Without a receiver, the confirmation fails too.
@@ -383,7 +370,8 @@ impl Task {
         if buyer.awaits_key(self.offer).await? {
             let nothing = buyer.quote(self.offer, Time::ZERO..Time::ZERO).await?;
             let budget = Budget { level: self.context.level, ..Budget::of(u64::MAX) };
-            let purchase = buyer.buy(self.offer, budget, Some(nothing)).await?;
+            let purchase =
+                StreamPurchase::start(self.offer, budget, Some(nothing), buyer.clone()).await?;
             let files =
                 ChunkFiles::open(self.context.file(purchase.listing()), self.context.notes)?;
             match within(KEYS_TIME, self.deliver(purchase, files)).await {
@@ -400,8 +388,7 @@ impl Task {
         let Some(listing) = self.stored_listing()? else { return Ok(()) };
         // This only waits for the closes, and the survey shows the result.
         let _ = self.buyer().refund(self.offer, None).await;
-        let survey = ChannelSurvey::take(&*self.context.ledger, &self.records, &listing).await;
-        let open = survey.map_err(MarketError::from)?.open;
+        let open = survey_channels(&*self.context.ledger, &self.records, &listing).await?;
         for channel in open.iter().filter(|open| !open.counter.unkeyed.is_empty()) {
             self.records.skip_to(&self.offer, &channel.channel.id, channel.counter.next)?;
         }
@@ -461,8 +448,7 @@ impl Task {
         let listing = ledger.listing(self.offer).await?.ok_or(MarketError::NoOffer)?;
         // The planner has checked price and unit only for the terms that the search returned.
         if terms_of(&listing, ledger.kind()) != self.terms {
-            let rule = "the node has listed it with other terms".to_owned();
-            return Err(MarketError::invalid("offer", rule));
+            return Err(MarketError::invalid("offer", "the node has listed it with other terms"));
         }
         Ok(listing)
     }
@@ -470,7 +456,13 @@ impl Task {
     fn buyer(&self) -> MarketBuyer {
         let TaskContext { writer, key, ledger, dial, .. } = &*self.context;
         let writer = writer.for_offer(self.offer);
-        MarketBuyer::new((self.records.clone(), writer), key.clone(), ledger.clone(), dial.clone())
+        MarketBuyer::with_records(
+            self.records.clone(),
+            writer,
+            key.clone(),
+            ledger.clone(),
+            dial.clone(),
+        )
     }
 
     /// Runs `work`, but no longer than `delay` after the stop.
@@ -498,7 +490,7 @@ impl From<MarketError> for TaskError {
     fn from(error: MarketError) -> Self {
         match error {
             MarketError::NoOffer
-            | MarketError::Open(OpenError::TooSmall { .. })
+            | MarketError::TooSmall { .. }
             | MarketError::Ended(
                 EndReason::Stopped
                 | EndReason::SpendCap { .. }
@@ -506,7 +498,7 @@ impl From<MarketError> for TaskError {
                 | EndReason::ChainUsed
                 | EndReason::Settled,
             ) => Self::Regular,
-            MarketError::Open(OpenError::Ledger(error))
+            MarketError::Open(error)
                 if error.has_outcome(&[Outcome::SmallDeposit, Outcome::NoOffer]) =>
             {
                 Self::Regular
@@ -534,12 +526,4 @@ impl From<Error> for TaskError {
         let is_fatal = error.kind() == ErrorKind::NotProven || error.code() == Some(OTHER_RECORDS);
         if is_fatal { Self::Fatal(error) } else { Self::Passing(error) }
     }
-}
-
-/// Limits the time of an exchange with the seller.
-async fn within<T>(
-    time: Duration,
-    work: impl Future<Output = Result<T, TaskError>>,
-) -> Result<T, TaskError> {
-    timeout(time, work).await.map_err(|_| MarketError::from(TermsRequestError::Late))?
 }

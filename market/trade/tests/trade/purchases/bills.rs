@@ -18,7 +18,7 @@ use weft_market::{
 };
 use weft_sealed::store::FjallStore;
 use weft_trade::{
-    buy::{Budget, ChannelSurvey, PurchaseEvent},
+    buy::{Budget, PurchaseEvent, survey_channels},
     sell::settle_channels,
 };
 
@@ -46,7 +46,7 @@ impl BilledSale {
         service.stop(Duration::ZERO).await.unwrap();
         ledger.state().advance(3 * DAY);
         settle_channels(&**ledger, seller, Some(listing.id), None).await.unwrap();
-        ChannelSurvey::take(&**ledger, &BuyerRecords::new(buyer.clone()), listing).await.unwrap();
+        survey_channels(&**ledger, &BuyerRecords::new(buyer.clone()), listing).await.unwrap();
     }
 }
 

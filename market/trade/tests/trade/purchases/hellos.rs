@@ -9,7 +9,7 @@ use weft_market::{
     store::BuyerRecords,
 };
 use weft_trade::{
-    buy::ChannelSurvey,
+    buy::survey_channels,
     ledger::Ledger as _,
     sell::{SellerService, SellerSession},
 };
@@ -28,8 +28,8 @@ async fn paid_sale() -> (Sale, Hello) {
     sale.publish(1, 1).await;
     assert_eq!(run(&sale, FROM_START, 0).await, "0");
     let records = BuyerRecords::new(sale.buyer.clone());
-    let survey = ChannelSurvey::take(&*sale.ledger, &records, &sale.listing).await.unwrap();
-    let open = survey.open.first().unwrap();
+    let channels = survey_channels(&*sale.ledger, &records, &sale.listing).await.unwrap();
+    let open = channels.first().unwrap();
     let (channel, leaves) = (open.channel.id, open.chain.leaves());
     let digest = hello_digest(sale.ledger.network(), &channel, &EXPORTER);
     let signature = sale.ledger.key.sign(&digest).unwrap();

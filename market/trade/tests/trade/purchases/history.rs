@@ -1,6 +1,6 @@
 //! Purchases of stored chunks: their start, their times, their price, and the seller's proofs.
 
-use std::{ops::Range, sync::Arc};
+use std::ops::Range;
 
 use weft_core::{
     market::{
@@ -12,12 +12,12 @@ use weft_core::{
 };
 use weft_market::{
     frame::{PeriodRequest, Supply},
-    store::{BuyerRecords, Table, WriteBatch},
+    purchase::PeriodPrice,
+    store::{Table, WriteBatch},
 };
 use weft_readings::BuyerEndpoint;
-use weft_sealed::store::group_commit::GroupCommitWriter;
 use weft_trade::{
-    buy::{Budget, Inquirer, MarketBuyer, PeriodPrice, request_period, request_terms},
+    buy::{Budget, Inquirer, StreamPurchase, request_period, request_terms},
     sell::SellerService,
 };
 
@@ -30,22 +30,17 @@ use super::{
 
 const ALL_TIMES: Range<Time> = Time::ZERO..Time::from_millis(u64::MAX);
 
-async fn buyer(sale: &Sale) -> MarketBuyer {
-    let records = BuyerRecords::new(sale.buyer.clone());
-    let writer = GroupCommitWriter::start(sale.buyer.clone());
-    let dial: Arc<BuyerEndpoint> = BuyerEndpoint::open().await.unwrap();
-    MarketBuyer::new((records, writer), sale.ledger.key.clone(), sale.ledger.clone(), dial)
-}
-
 async fn quote(sale: &Sale) -> PeriodPrice {
-    buyer(sale).await.quote(sale.listing.id, ALL_TIMES).await.unwrap()
+    sale.market_buyer().await.quote(sale.listing.id, ALL_TIMES).await.unwrap()
 }
 
 /// Buys all chunks with the stated price as the limit.
 async fn buy_all(sale: &Sale) -> String {
     let price = quote(sale).await;
     let budget = Budget::of(price.limit().0);
-    let mut purchase = buyer(sale).await.buy(sale.listing.id, budget, Some(price)).await.unwrap();
+    let buyer = sale.market_buyer().await;
+    let purchase = StreamPurchase::start(sale.listing.id, budget, Some(price), buyer).await;
+    let mut purchase = purchase.unwrap();
     receive(&mut purchase, u64::MAX).await
 }
 

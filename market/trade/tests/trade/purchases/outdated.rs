@@ -5,7 +5,7 @@ use std::assert_matches;
 use weft_core::{codec::Encode as _, market::terms::Unit, time::Span};
 use weft_market::frame::{Code, Quote, Refusal, ToBuyer};
 use weft_readings::SellerEndpoint;
-use weft_trade::{MarketError, buy::TermsRequestError};
+use weft_trade::MarketError;
 
 use super::{FROM_START, run, sale::Sale};
 
@@ -54,7 +54,7 @@ async fn an_outdated_seller_is_refused_with_and_without_a_stored_channel() {
         }
         replace_seller(&sale).await;
         let refused = sale.buy(FROM_START).await.err();
-        assert_matches!(refused, Some(MarketError::TermsRequest(TermsRequestError::Outdated)));
+        assert_matches!(refused, Some(MarketError::Outdated));
         assert_eq!(sale.ledger.state().opened, channels);
     }
 }

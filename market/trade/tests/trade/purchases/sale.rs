@@ -18,14 +18,13 @@ use weft_core::{
 };
 use weft_market::{
     seal::ChunkLimits,
-    store::{BuyerRecords, MemoryStore, SellerRecords, Store, Table, WriteBatch},
+    store::{MemoryStore, SellerRecords, Store, Table, WriteBatch},
 };
 use weft_readings::{BuyerEndpoint, SellerEndpoint};
-use weft_sealed::store::group_commit::GroupCommitWriter;
 use weft_testing::{DEADLINE, Wait};
 use weft_trade::{
     MarketError,
-    buy::{Budget, StreamPurchase},
+    buy::{Budget, MarketBuyer, StreamPurchase},
     ledger::Ledger as _,
     sell::{SaleEvent, SellerService, ServiceSettings, Trouble},
 };
@@ -126,11 +125,12 @@ impl Sale {
     }
 
     pub(crate) async fn buy(&self, budget: Budget) -> Result<StreamPurchase, MarketError> {
-        let records = BuyerRecords::new(self.buyer.clone());
-        let writer = GroupCommitWriter::start(self.buyer.clone());
-        let (key, dial) = (self.ledger.key.clone(), BuyerEndpoint::open().await?);
-        let (offer, ledger) = (self.listing.id, self.ledger.clone());
-        StreamPurchase::open_with(offer, budget, &records, writer, key, ledger, dial).await
+        StreamPurchase::start(self.listing.id, budget, None, self.market_buyer().await).await
+    }
+
+    pub(crate) async fn market_buyer(&self) -> MarketBuyer {
+        let dial = BuyerEndpoint::open().await.unwrap();
+        MarketBuyer::new(self.buyer.clone(), self.ledger.key.clone(), self.ledger.clone(), dial)
     }
 
     /// Copies the buyer's store.
