@@ -6,8 +6,7 @@ use futures_util::{Stream, StreamExt as _};
 use serde_json::json;
 use tokio::sync::Notify;
 use weft_api::{ClientError, Cursor, EventFilter, NodeEvent};
-
-use crate::scripted::{Reply, ScriptedNode};
+use weft_scripted::{Reply, ScriptedNode};
 
 fn attached(cursor: u64) -> String {
     let data = json!({ "cursor": cursor.to_string(), "id": "ab".repeat(32),

@@ -5,12 +5,11 @@ use std::{assert_matches, sync::Arc, time::Duration};
 use serde_json::json;
 use weft_api::{Attach, Cursor, FinalOutcome, NodeClient, Poster};
 use weft_core::keys::{HostKey, Scheme};
+use weft_scripted::{Reply, Request, ScriptedNode, account_with, described, problem, tips};
 
 use crate::{
     events::status,
     posts::{account, reading, stored},
-    replies::{account_with, described, problem, tips},
-    scripted::{Reply, Request, ScriptedNode},
 };
 
 /// A node that answers `/v1/status`, and all other requests by `script`.

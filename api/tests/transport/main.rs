@@ -12,6 +12,4 @@ mod events;
 mod failover;
 mod posts;
 mod redirects;
-mod replies;
-mod scripted;
 mod versions;

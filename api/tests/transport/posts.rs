@@ -17,11 +17,7 @@ use weft_core::{
     units::Sequence,
 };
 use weft_device::{AttachPoint, Builder, DraftError};
-
-use crate::{
-    replies::{account_with, described, problem, tips},
-    scripted::{Reply, Request, ScriptedNode},
-};
+use weft_scripted::{Reply, Request, ScriptedNode, account_with, described, problem, tips};
 
 const TIP: [u8; 3] = [0x11, 0x22, 0x33];
 

@@ -4,8 +4,7 @@ use std::assert_matches;
 
 use serde_json::json;
 use weft_api::ClientError;
-
-use crate::scripted::{Reply, ScriptedNode};
+use weft_scripted::{Reply, ScriptedNode};
 
 fn submitted() -> Reply {
     let (id, body) = ("ab".repeat(32), "cd".repeat(32));

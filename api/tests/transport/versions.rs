@@ -5,12 +5,11 @@ use std::{assert_matches, sync::Arc};
 use serde_json::json;
 use weft_api::{Attach, ClientError, NodeClient, Poster, TimeQuery};
 use weft_core::keys::{HostKey, Scheme};
+use weft_scripted::{Reply, ScriptedNode, problem, tips};
 
 use crate::{
     events::status,
     posts::{account, reading, stored},
-    replies::{problem, tips},
-    scripted::{Reply, ScriptedNode},
 };
 
 /// A node that states `version` only in its status, as each one up to 0.4.0 does. With `None`, a

@@ -6,9 +6,4 @@
 )]
 
 mod purchases;
-#[path = "../../../../api/tests/transport/replies.rs"]
-mod replies;
-#[path = "../../../../api/tests/transport/scripted.rs"]
-#[expect(dead_code, reason = "the tests of `weft-api` use the rest")]
-mod scripted;
 mod seller;

@@ -16,12 +16,8 @@ use weft_core::{
     units::Sequence,
 };
 use weft_device::Builder;
+use weft_scripted::{Reply, ScriptedNode, account_with, described, problem, tips};
 use weft_trade::ledger::{HttpLedger, Ledger as _, Resumption};
-
-use crate::{
-    replies::{account_with, described, problem, tips},
-    scripted::{Reply, ScriptedNode},
-};
 
 #[tokio::test]
 async fn a_batch_of_a_former_member_gets_a_new_sequence_once() {

@@ -1,7 +1,10 @@
 //! Scripted node: answers requests by a function and records them.
 
+#![expect(clippy::unwrap_used, reason = "a test that cannot go on fails")]
+
 use std::sync::{Arc, Mutex};
 
+use serde_json::json;
 use tokio::{
     io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader},
     net::{TcpListener, TcpStream},
@@ -10,39 +13,49 @@ use tokio::{
 use weft_api::NodeClient;
 use weft_core::{
     codec::Decode as _,
+    digest::TxId,
+    keys::{HostKey, Scheme, Sign as _},
     tx::{SealedBody, Transaction},
 };
 
 /// Recorded request.
 #[derive(Clone, Debug)]
-pub(crate) struct Request {
-    pub(crate) method: String,
+pub struct Request {
+    /// Method, such as `GET`.
+    pub method: String,
     /// Path with query.
-    pub(crate) target: String,
-    pub(crate) last_event_id: Option<String>,
-    pub(crate) authorization: Option<String>,
-    pub(crate) body: Vec<u8>,
+    pub target: String,
+    /// Header `Last-Event-ID`.
+    pub last_event_id: Option<String>,
+    /// Header `Authorization`.
+    pub authorization: Option<String>,
+    /// Content.
+    pub body: Vec<u8>,
 }
 
 impl Request {
-    pub(crate) fn transaction(&self) -> Transaction {
+    /// The content, as a transaction.
+    pub fn transaction(&self) -> Transaction {
         Transaction::from_bytes(&self.body).unwrap()
     }
 
-    pub(crate) fn sealed_body(&self) -> SealedBody {
+    /// The content, as a signed body.
+    pub fn sealed_body(&self) -> SealedBody {
         SealedBody::from_bytes(&self.body).unwrap()
     }
 
     /// Method and path, without the query.
-    pub(crate) fn route(&self) -> String {
+    pub fn route(&self) -> String {
         let path = self.target.split('?').next().unwrap();
         format!("{} {path}", self.method)
     }
 }
 
 /// Response of the script.
-pub(crate) enum Reply {
+pub enum Reply {
+    /// A status, and JSON.
     Json(u16, serde_json::Value),
+    /// Binary content.
     Bytes(Vec<u8>),
     /// Beginning of an event stream; then the connection is closed.
     Events(String),
@@ -54,17 +67,17 @@ pub(crate) enum Reply {
     Redirect(u16, String),
 }
 
-pub(crate) struct ScriptedNode {
-    pub(crate) client: NodeClient,
+/// A node on a port of this machine.
+pub struct ScriptedNode {
+    /// A client of this node.
+    pub client: NodeClient,
     requests: Arc<Mutex<Vec<Request>>>,
 }
 
 impl ScriptedNode {
     /// Answers by `script`, whose arguments are the request and the number of earlier requests to
     /// the same path.
-    pub(crate) async fn start(
-        script: impl Fn(&Request, usize) -> Reply + Send + Sync + 'static,
-    ) -> Self {
+    pub async fn start(script: impl Fn(&Request, usize) -> Reply + Send + Sync + 'static) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let client = NodeClient::new(&format!("http://{}", listener.local_addr().unwrap()));
         let requests = Arc::new(Mutex::new(Vec::new()));
@@ -81,14 +94,57 @@ impl ScriptedNode {
     }
 
     /// Returns all requests in order.
-    pub(crate) fn all_requests(&self) -> Vec<Request> {
+    pub fn all_requests(&self) -> Vec<Request> {
         self.requests.lock().unwrap().clone()
     }
 
     /// Returns all requests to one route in order.
-    pub(crate) fn requests(&self, route: &str) -> Vec<Request> {
+    pub fn requests(&self, route: &str) -> Vec<Request> {
         self.all_requests().into_iter().filter(|request| request.route() == route).collect()
     }
+}
+
+/// The answer to a request for tips. Each byte stands for an id that repeats it.
+pub fn tips(tips: &[u8]) -> Reply {
+    let tips: Vec<String> = tips.iter().map(|byte| TxId([*byte; 32]).to_string()).collect();
+    let genesis = "abcdef01".repeat(8);
+    Reply::Json(
+        200,
+        json!({ "tips": tips, "anchor": "00".repeat(32), "work_bits": 4, "network": "abcdef01",
+            "genesis": genesis, "prefix": "tweft", "schemes": ["ml-dsa-44"],
+            "version": env!("CARGO_PKG_VERSION") }),
+    )
+}
+
+/// An account whose key is that of the seed with 32 bytes of 1.
+pub fn account_with(next: u64, consumed: u64, gaps: &serde_json::Value) -> serde_json::Value {
+    let key = HostKey::from_seed(Scheme::MlDsa44, &[1; 32]).unwrap().public_key().id();
+    json!({ "address": "tweft1x", "next": next, "registered": next > 0, "exists": consumed > 0,
+        "balance": "0", "consumed": consumed, "gaps": gaps, "key": key.to_string(),
+        "admitted": true, "commit": 0 })
+}
+
+/// A refusal with this status and code.
+pub fn problem(status: u16, code: &str, retry_after_ms: u64) -> Reply {
+    let detail = format!("{code} happened; do something");
+    Reply::Json(
+        status,
+        json!({ "type": format!("/problems/{code}"), "title": code, "status": status,
+            "detail": detail, "code": code, "retry_after_ms": retry_after_ms }),
+    )
+}
+
+/// The description of the body that `route` ends with, completed by the fields of `fate`.
+pub fn described(route: &str, fate: &serde_json::Value) -> Reply {
+    let id = route.rsplit('/').next().unwrap();
+    let zero = "00".repeat(32);
+    let content = json!({ "kind": "data", "stream": "hall", "content_type": 0 });
+    let mut value = json!({ "id": "ab".repeat(32), "body": id, "position": "3", "parents": [],
+        "anchor": zero, "issuer": "tweft1x", "sequence": 1, "time": 0, "expires": 0,
+        "size": 2_600, "content": content, "key": zero, "scheme": "ml-dsa-44", "nonce": "1",
+        "authentic": true });
+    value.as_object_mut().unwrap().extend(fate.as_object().unwrap().clone());
+    Reply::Json(200, value)
 }
 
 async fn serve(
