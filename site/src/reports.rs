@@ -9,7 +9,10 @@ use weft_core::codec::Encode as _;
 use weft_readings::trusted;
 use weft_registry::{ErasedSpan, TRUSTED_FILE};
 use weft_report::{Choices, Report, ReportOptions};
-use weft_sdk::{Error, ErrorKind, ReadOptions, Tags, counts::PATIENCE, internal::read::ReportFile};
+use weft_sdk::{
+    Error, ErrorKind, ReadOptions, Tags,
+    counts::{PATIENCE, report::ReportFile},
+};
 use weft_site_api::{
     reports::{JournalChunks, LostProof, ReportContext, ReportSubject},
     sales::device_of,

@@ -30,6 +30,7 @@ mod print;
 pub mod program;
 mod service;
 pub mod signals;
+mod site;
 pub mod target;
 pub mod time;
 mod webhook;

@@ -7,7 +7,7 @@ use weft_api::{
     FixedPeer, StreamPattern,
     content::{Decoded, foreign},
 };
-use weft_text::{ChangeResult, Error, ErrorKind, format::date};
+use weft_text::{ChangeResult, Error, ErrorKind, Notes, format::date};
 
 use crate::credentials::{LoginRole, ROLE_CODE};
 
@@ -626,6 +626,16 @@ pub struct Changed<T> {
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct EndedShares {
     pub ended: Vec<ListedShare>,
+}
+
+impl<T> Changed<T> {
+    /// Passes the warnings to `notes`, and returns the result.
+    pub fn report(self, notes: Notes) -> T {
+        for note in &self.notes {
+            notes.note(note);
+        }
+        self.value
+    }
 }
 
 impl ListedShare {

@@ -2,7 +2,7 @@
 //!
 //! Invariant: a login crosses a network only inside of TLS, and only to the URL of its context.
 
-use std::time::Duration;
+use std::{pin::pin, time::Duration};
 
 use futures_util::future::BoxFuture;
 use serde::{Serialize, de::DeserializeOwned};
@@ -16,8 +16,9 @@ use weft_core::{epoch::Trust, tx::NetworkId};
 use weft_text::{Error, ErrorKind, Notes};
 
 use crate::{
-    api::{Changed, FeedLine, ListedPartner, MemberChange, SiteProblem, SiteReading},
+    api::{Changed, FeedLine, ListedPartner, MemberChange, SiteProblem, SiteReading, SiteStatus},
     credentials::{LoginRole, Session},
+    rights::DeviceRights,
 };
 
 /// The next step if a site does not answer, or has another authority than its login names.
@@ -27,6 +28,9 @@ pub const UNREACHABLE_STEP: &str = "run `weft doctor` on its machine, with sudo 
 
 /// Limit of a request. A change waits up to a minute for each of its transactions.
 const REQUEST_TIME: Duration = Duration::from_secs(200);
+
+/// Time after which a note explains the wait of a confirmation.
+const NOTE_TIME: Duration = Duration::from_secs(3);
 
 /// Silence after which a feed counts as lost. A site sends a line every 10 s.
 const SILENCE_MAX: Duration = Duration::from_secs(30);
@@ -104,6 +108,30 @@ impl SiteClient {
     ) -> Result<T, Error> {
         let body = serde_json::to_vec(body).map_err(Error::usage)?;
         self.call("PATCH", path, &[], Some(body)).await
+    }
+
+    pub async fn status(&self) -> Result<SiteStatus, Error> {
+        self.get(&["status"]).await
+    }
+
+    pub async fn device_rights(&self, name: &str) -> Result<DeviceRights, Error> {
+        self.get(&["devices", name, "rights"]).await
+    }
+
+    /// Confirms the shares or the sales after a restore. The site waits within this one request,
+    /// so that it notices each share that arrives meanwhile.
+    pub async fn confirm_restored<T: DeserializeOwned>(
+        &self,
+        kind: &str,
+        notes: Notes,
+    ) -> Result<T, Error> {
+        let path = [kind, "confirmation"];
+        let mut request = pin!(self.post(&path, &()));
+        if let Ok(answer) = timeout(NOTE_TIME, &mut request).await {
+            return answer;
+        }
+        notes.note("note: a restored site must catch up with the ledger; waiting up to 2 min");
+        request.await
     }
 
     /// The role of the login.

@@ -9,12 +9,13 @@ use axum::{
 use tokio::task::spawn_blocking;
 use weft_core::device::DeviceState;
 use weft_registry::{
-    CommandChange, DeviceFiles, DeviceName, DeviceRecord, DeviceUpdate, RetentionChange,
+    CommandChange, DeviceChange, DeviceFiles, DeviceName, DeviceRecord, DeviceUpdate,
+    RetentionChange,
 };
 use weft_routes::routes;
 use weft_sdk::{
     Command, CommandReport, CountOptions, DeviceToken, DisableReason, Error, ErrorKind,
-    ListedDevice, NewDevice, StreamCount,
+    ListedDevice, NewDevice, StreamCount, devices::registry::Request,
 };
 use weft_site_api::{
     api::CountRequest,
@@ -143,7 +144,7 @@ async fn change(
         DeviceUpdate::Enabled(true) => enable(&site, &record).await?,
         DeviceUpdate::Enabled(false) => disable(&site, &record).await?,
         DeviceUpdate::ShownName(shown) => {
-            site.client.internal().rename_device(&record.name, &shown).await?;
+            site.client.internal().manager()?.rename(&record.name, &shown).await?;
         }
         DeviceUpdate::Quota(change) => {
             site.client.internal().set_device_quota(&record.name, change).await?;
@@ -151,11 +152,19 @@ async fn change(
         DeviceUpdate::Erase(span) => {
             login.require(LoginRole::Owner, "an erasure")?;
             let change = RetentionChange::erasing(span);
-            site.client.internal().change_retention(&record.name, change).await?;
+            site.client
+                .internal()
+                .registry()?
+                .send(&record.name, Request::Retention(change))
+                .await?;
         }
         DeviceUpdate::Commands(commands) => {
             let change = CommandChange { commands, ..CommandChange::default() };
-            site.client.internal().change_commands(&record.name, change).await?;
+            site.client
+                .internal()
+                .registry()?
+                .send(&record.name, Request::Commands(change))
+                .await?;
         }
     }
     Ok(Json(()))
@@ -169,19 +178,25 @@ async fn enable(site: &Site, record: &DeviceRecord) -> Result<(), Error> {
         site.require_progress()?;
         return site.client.enable_device(record.name.as_str()).await.map(drop);
     }
-    site.client.internal().set_entry_enabled(&record.name, true).await
+    set_entry_enabled(site, &record.name, true).await
 }
 
 /// The gateway refuses the device at once. During a standstill, the ledger stays as it is.
 async fn disable(site: &Site, record: &DeviceRecord) -> Result<(), Error> {
     if record.entry.is_some() {
-        site.client.internal().set_entry_enabled(&record.name, false).await?;
+        set_entry_enabled(site, &record.name, false).await?;
         if site.require_progress().is_err() {
             return Ok(());
         }
     }
     site.require_progress()?;
     site.client.disable_device(record.name.as_str(), DisableReason::Unspecified).await.map(drop)
+}
+
+/// Enables or disables only the entry at the gateway. Waits for no change of the ledger.
+async fn set_entry_enabled(site: &Site, name: &DeviceName, enabled: bool) -> Result<(), Error> {
+    let change = DeviceChange { enabled: Some(enabled), ..DeviceChange::default() };
+    site.client.internal().registry()?.change(name, change).await
 }
 
 async fn remove(
@@ -192,7 +207,7 @@ async fn remove(
     let record = find_record(&site, &name).await?;
     login.may_change(&site, &record)?;
     refuse_source(&site, &record.name)?;
-    site.client.internal().remove_device(&record.name).await?;
+    site.client.internal().manager()?.remove(&record.name).await?;
     Ok(Json(()))
 }
 

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 use weft_api::content::foreign;
-use weft_sdk::{Error, ErrorKind, Settings, Tags};
+use weft_sdk::{Error, ErrorKind, Tags};
 use weft_site::alarms::{
     Definition, ListedAlarm, ListedReminders, ListedRule, NamedReceiver, NewRule, Pause, Receiver,
     RuleChange, SensorSelection,
@@ -22,7 +22,7 @@ use crate::{
     },
     failure::Failure,
     output::Output,
-    target::open_client,
+    site::open_site,
 };
 
 #[derive(Debug, clap::Args)]
@@ -127,7 +127,7 @@ struct DeliveryArgs {
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
-    let site = open_client(Settings::default(), output)?.internal().require_site()?;
+    let site = open_site(output)?;
     match args.action {
         Action::Add(args) => add(&site, *args, output).await,
         Action::Edit(args) => edit(&site, *args, output).await,

@@ -1,10 +1,12 @@
 //! `weft balance`: prints the balance and the locks of an account as of the last commit.
 
+use serde::Serialize;
 use weft_api::{
     Account,
     locks::{AccountLocks, Lock, LockKind},
 };
 use weft_core::{time::Time, units::Amount};
+use weft_sdk::account::report_open;
 use weft_text::{
     format::{grouped, lock_text, minute},
     labels::labelled,
@@ -20,13 +22,27 @@ pub(crate) struct Args {
     target: Target,
 }
 
+#[derive(Serialize)]
+struct Balance {
+    #[serde(flatten)]
+    account: Account,
+    locked: AccountLocks,
+}
+
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let client = args.account.client(&args.target, output)?;
-    let balance = client.internal().balance(args.account.named()).await?;
+    let node = client.node();
+    let account =
+        node.account(&client.internal().selected_account(args.account.named()).await?).await?;
+    if args.account.named().is_none() {
+        report_open(client.settings().key.as_deref(), node, output.notes()).await?;
+    }
+    let locked = node.locks(&account.address).await?;
+    let balance = Balance { account, locked };
     let locked = &balance.locked;
     let is_customer = !locked.complete
         && args.account.named().is_none()
-        && client.node().currency().await.account.is_some_and(|shop| shop != locked.address);
+        && node.currency().await.account.is_some_and(|shop| shop != locked.address);
     let locks = locks_text(locked, if is_customer { Scope::Market } else { Scope::All });
     output.show(&balance, || text(&balance.account) + &locks)
 }

@@ -4,6 +4,7 @@
 
 use std::path::PathBuf;
 
+use serde_json::json;
 use weft_api::network::{AcceptClock, NodeClocks};
 use weft_core::time::Time;
 use weft_node::Config;
@@ -63,7 +64,11 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         }
         clocks = match key {
             Some(key) => node.accept_clock(&*key, seen).await?,
-            None => client.internal().confirm_clock(seen.0).await?,
+            None => {
+                // The site trusts its clock if this time agrees.
+                let request = json!({ "time": seen.0.as_millis() });
+                client.internal().require_site()?.post(&["clock"], &request).await?
+            }
         };
     }
     let NodeClocks { time, system_time, refused_step_ms, in_doubt, .. } = clocks;

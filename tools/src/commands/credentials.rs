@@ -1,9 +1,9 @@
 //! `weft credentials`: lists everything that opens a site, or ends one entry.
 
-use weft_sdk::Settings;
+use weft_site_api::credentials::{CredentialKind, EndedCredential, ListedCredential};
 use weft_text::format::date;
 
-use crate::{failure::Failure, output::Output, print::list::List, target::open_client};
+use crate::{failure::Failure, output::Output, print::list::List, site::open_site};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
@@ -13,14 +13,15 @@ pub(crate) struct Args {
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
-    let client = open_client(Settings::default(), output)?;
     if let Some(id) = &args.end {
-        let ended = client.internal().end_credential(id).await?;
+        let (kind, name) = parse_id(id)?;
+        let ended: EndedCredential =
+            open_site(output)?.delete(&["credentials", kind.name(), name], &[]).await?;
         output.show(&ended, || ended.summary(id))?;
         ended.notes().iter().for_each(|note| output.note(note));
         return Ok(());
     }
-    let all = client.internal().credentials().await?;
+    let all: Vec<ListedCredential> = open_site(output)?.get(&["credentials"]).await?;
     if all.is_empty() {
         output.note("note: no credentials; only users who can read the site's folder have access");
     }
@@ -39,4 +40,14 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         })?;
     }
     list.finish()
+}
+
+/// Splits `KIND/NAME`.
+fn parse_id(id: &str) -> Result<(CredentialKind, &str), Failure> {
+    let invalid = |cause: String| {
+        Failure::usage(format!("invalid credential {id:?}: {cause}"))
+            .next("copy the first column of `weft credentials`")
+    };
+    let (kind, name) = id.split_once('/').ok_or_else(|| invalid("write KIND/NAME".into()))?;
+    Ok((kind.parse().map_err(invalid)?, name))
 }

@@ -19,7 +19,8 @@ use std::path::PathBuf;
 
 use clap::Subcommand;
 use weft_registry::DeviceName;
-use weft_sdk::Client;
+use weft_sdk::{Client, Error, Notes, devices::registry::RegistryAccess};
+use weft_text::labels;
 
 use crate::{args::once::tracked, devices::ManageArgs, failure::Failure, output::Output};
 
@@ -136,11 +137,34 @@ impl Action {
         let Some(text) = self.device_mut() else { return Ok(()) };
         let end = if has_stream { text.find('/') } else { None };
         let (shown, stream) = text.split_at(end.unwrap_or(text.len()));
-        if let Some(name) = client.internal().device_shown_as(shown).await? {
+        if let Some(name) = device_shown_as(client, shown).await? {
             *text = format!("{name}{stream}");
         }
         Ok(())
     }
+}
+
+/// The registry file or the URL of the gateway, for the text of an operation.
+fn gateway_location(client: &Client) -> Result<PathBuf, Error> {
+    // That operation explains the selection.
+    Ok(RegistryAccess::open(client.settings(), Notes::NONE)?.location().to_owned())
+}
+
+/// The name of the device that is shown as `text`; `None` for a name, a label or an address,
+/// and for a gateway that cannot be read, which the next operation reports.
+async fn device_shown_as(client: &Client, text: &str) -> Result<Option<DeviceName>, Error> {
+    if !matches!(labels::find(text), Ok(None)) {
+        return Ok(None);
+    }
+    let Ok(registry) = RegistryAccess::open(client.settings(), Notes::NONE) else {
+        return Ok(None);
+    };
+    let mut names = registry.shown_as(text).await.unwrap_or_default();
+    if let [first, second, ..] = names.as_slice() {
+        let cause = format!("{text:?} is ambiguous: {first} and {second} are shown so");
+        return Err(Error::usage(cause).next("write the name of the device"));
+    }
+    Ok(names.pop())
 }
 
 fn parse_name(text: &str) -> Result<DeviceName, Failure> {
@@ -174,7 +198,7 @@ pub(crate) async fn run(mut args: Args, output: Output) -> Result<(), Failure> {
         Action::Off { device, reason } => change::off(gateway, device, reason, output).await,
         Action::Token { name } => {
             let client = client()?;
-            let location = client.internal().gateway_location()?;
+            let location = gateway_location(&client)?;
             let token = client.replace_device_token(parse_name(&name)?.as_str()).await?;
             entry::show_token(&client, &location, &token, output).await
         }

@@ -11,6 +11,7 @@ use weft_core::{
     digest::{BodyId, TxId},
     tx::{Body, BodyReading, ContentType, Data},
 };
+use weft_sdk::ids::IdKind;
 use weft_text::{
     format::{date, values},
     ids::ShortId,
@@ -81,7 +82,7 @@ impl Member {
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let client = args.target.library(None, output)?;
     let node = client.node();
-    let described = find(node, client.internal().transaction_id(&args.id).await?).await?;
+    let described = find(node, IdKind::Transaction.resolve(&args.id, node).await?).await?;
     if described.issuer.is_empty() {
         let cause = format!("{} withholds the content of {}", node.url(), args.id);
         let next = "set WEFT_TOKEN to a token of `weft token new NAME --all`";

@@ -11,22 +11,30 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use serde::Serialize;
-use weft_api::{BodyView, ClientError, Cursor, HistoryEntry, IncomingTransfer, NodeClient, Page};
-use weft_core::statement::Cause;
-use weft_core::units::Sequence;
-use weft_sdk::{Client, StatementEntry};
-use weft_text::format::date;
-use weft_text::labels::labelled;
+use weft_api::{
+    BodyView, ClientError, Cursor, HistoryEntry, IncomingTransfer, NodeClient, Page, machine_time,
+    statement::StatementQuery,
+};
+use weft_core::{statement::Cause, time::Span, units::Sequence};
+use weft_sdk::{Client, Error, StatementEntry, account::report_open};
+use weft_text::{format::date, labels::labelled};
 
-use crate::account::AccountArgs;
-use crate::failure::Failure;
-use crate::output::Output;
-use crate::print::describe::{OtherPayload, market_operation, summary};
-use crate::print::statement::entry_line;
-use crate::target::Target;
+use crate::{
+    account::AccountArgs,
+    failure::Failure,
+    output::Output,
+    print::{
+        describe::{OtherPayload, market_operation, summary},
+        statement::entry_line,
+    },
+    target::Target,
+};
 
 /// Maximum number of entries in one response.
 const PAGE_MAX: u16 = 1_000;
+
+/// Periods before now in which the newest entries are searched first, in hours.
+const RECENT_HOURS: [u64; 3] = [1, 24, 32 * 24];
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
@@ -51,7 +59,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let node = client.node();
     let address = client.internal().selected_account(args.account.named()).await?;
     if args.account.named().is_none() {
-        client.internal().report_open().await?;
+        report_open(client.settings().key.as_deref(), node, output.notes()).await?;
     }
     if args.received {
         let fetch = async |after, size| node.received(&address, after, size).await;
@@ -93,7 +101,7 @@ async fn show_newest(
     let selects = |entry: &StatementEntry| {
         entry.cause != Cause::Transfer.name() && (!args.received || entry.change > 0)
     };
-    let entries = client.internal().newest_entries(address, limit, selects).await?;
+    let entries = newest_entries(client, address, limit, selects).await?;
     let indent = if args.received { "" } else { "       " };
     let mut entries = entries.iter().rev().peekable();
     let text = |entry: &StatementEntry| {
@@ -269,6 +277,34 @@ async fn find_start<T>(
             return Ok(Cursor(low));
         }
     }
+}
+
+/// The newest `count` entries that `selects` accepts, oldest first.
+async fn newest_entries(
+    client: &Client,
+    address: &str,
+    count: usize,
+    selects: impl Fn(&StatementEntry) -> bool,
+) -> Result<VecDeque<StatementEntry>, Error> {
+    let recent =
+        RECENT_HOURS.map(|hours| Some(machine_time().before(Span::from_secs(hours * 3_600))));
+    let mut found = VecDeque::new();
+    for since in recent.into_iter().chain([None]) {
+        let mut query = StatementQuery::default();
+        query.since = since;
+        found.clear();
+        let keep = |entry| {
+            found.extend(Some(entry).filter(&selects));
+            found.drain(..found.len().saturating_sub(count));
+            Ok::<_, Error>(())
+        };
+        if client.internal().scan_statement(address, query, keep).await?.pruned_before.is_some()
+            || found.len() == count
+        {
+            break;
+        }
+    }
+    Ok(found)
 }
 
 #[cfg(test)]

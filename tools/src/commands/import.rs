@@ -2,13 +2,11 @@
 
 use std::path::PathBuf;
 
-use weft_sdk::Settings;
-
 use crate::{
     failure::Failure,
     import::site::{self, Consent, RowArgs},
     output::Output,
-    target::open_client,
+    site::open_site,
 };
 
 #[derive(Debug, clap::Args)]
@@ -41,6 +39,6 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         (_, true) => Consent::Given,
         _ => Consent::AskAtTerminal,
     };
-    let site = open_client(Settings::default(), output)?.internal().require_site()?;
+    let site = open_site(output)?;
     site::import(&site, &file, &settings, consent, output).await
 }

@@ -5,13 +5,12 @@ use weft_api::{
     machine_time,
     time_text::{self, TimeZone},
 };
-use weft_sdk::Settings;
 use weft_site::alarms::{IncidentPage, ListedIncident, NewAcknowledgement};
 use weft_site_api::SiteClient;
 use weft_text::format::{date, span};
 use weft_watch::incidents::{Acknowledgement, Ending};
 
-use crate::{failure::Failure, output::Output, target::open_client};
+use crate::{failure::Failure, output::Output, site::open_site};
 
 /// The most incidents that a site lists in one answer.
 const PAGE: usize = 500;
@@ -66,7 +65,7 @@ struct ListArgs {
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
-    let site = open_client(Settings::default(), output)?.internal().require_site()?;
+    let site = open_site(output)?;
     match args.action {
         Action::List(args) => list(&site, args, output).await,
         Action::Show { id } => {

@@ -3,13 +3,22 @@
 use std::io::{IsTerminal as _, stdin};
 
 use weft_core::time::Time;
-use weft_sdk::{Client, Settings};
+use weft_sdk::ErrorKind;
+use weft_site_api::{
+    SiteClient,
+    api::{Changed, CodeRequest, Departure, EndedShares, IssuedCode, MemberChange},
+};
 use weft_text::{
     format::date,
     parse::{parse_amount, parse_expiry},
 };
 
-use crate::{failure::Failure, output::Output, print::list::List, target::open_client};
+use crate::{
+    failure::Failure,
+    output::Output,
+    print::list::List,
+    site::{open_site, parse_name, refuse_name_of_label},
+};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
@@ -60,20 +69,28 @@ struct Change {
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
-    let client = open_client(Settings::default(), output)?;
-    let Some(name) = args.name else { return list(&client, output).await };
+    let site = open_site(output)?;
+    let Some(name) = args.name else { return list(&site, output).await };
     let Change { end, rename, block, unblock } = args.change;
     if end {
-        return remove(&client, &name, args.ending, output).await;
+        return remove(&site, &name, args.ending, output).await;
     }
     if rename.is_some() || block || unblock {
         let blocked = (block || unblock).then_some(block);
-        let member = client.internal().change_member(&name, rename, blocked).await?;
+        let change = MemberChange { name: rename, blocked };
+        let member = site.change_member(&name, &change).await?.report(output.notes());
         let state = if member.blocked { "blocked" } else { "admitted" };
         return output.show(&member, || format!("{} is {state}", member.name));
     }
-    let ticket =
-        client.internal().invite(name.clone(), args.host, args.until, args.balance).await?;
+    refuse_name_of_label(&site, &name).await?;
+    let request = CodeRequest {
+        name: name.clone(),
+        host: args.host,
+        until: args.until.map(Time::as_millis),
+        balance: args.balance,
+        role: None,
+    };
+    let ticket: IssuedCode = site.post(&["tickets"], &request).await?;
     if let (None, Some(note)) = (&ticket.member, ticket.port_note()) {
         output.note(&note);
     }
@@ -116,25 +133,34 @@ fn parse_balance(text: &str) -> Result<u64, String> {
 
 /// A terminal is asked whenever a site drops out, and a script only if money or duties are open.
 async fn remove(
-    client: &Client,
+    site: &SiteClient,
     name: &str,
     ending: Ending,
     output: Output,
 ) -> Result<(), Failure> {
     let Ending { leave, yes } = ending;
-    let departure = client.internal().departure(name, leave).await?;
+    let partner = parse_name(name)?;
+    let mut query = vec![("leave", leave.to_string())];
+    let departure =
+        match site.get_with::<Departure>(&["partners", &partner, "departure"], &query).await {
+            // A site of 0.4.0 lacks the route, and the removal itself reports an unknown name.
+            Err(error) if error.kind() == ErrorKind::NotFound => Departure::default(),
+            departure => departure?,
+        };
     let is_asked = departure.needs_confirmation || stdin().is_terminal();
     if !departure.effects.is_empty() {
         let preview = format!("warning: {}", departure.effects.join("\n  "));
         output.require_consent(yes || !is_asked, &preview, "End the link?")?;
     }
     let confirmed = yes || departure.needs_confirmation;
-    let shares = client.internal().remove_partner(name, leave, confirmed).await?;
+    query.push(("confirmed", confirmed.to_string()));
+    let removed: Changed<EndedShares> = site.delete(&["partners", &partner], &query).await?;
+    let shares = removed.report(output.notes());
     output.show(&shares, || format!("removed {name}; ended shares: {}", shares.ended.len()))
 }
 
-async fn list(client: &Client, output: Output) -> Result<(), Failure> {
-    let members = client.internal().partners().await?;
+async fn list(site: &SiteClient, output: Output) -> Result<(), Failure> {
+    let members = site.members().await?;
     if members.is_empty() {
         output.note("note: no partners; add one with `weft invite NAME`");
     }
@@ -157,7 +183,7 @@ async fn list(client: &Client, output: Output) -> Result<(), Failure> {
     // A program that reads the list does not tell the owner.
     let seen = members.iter().filter(|member| member.is_new && !output.is_json());
     for card in seen.filter_map(|member| member.card.as_ref()) {
-        client.internal().change_member(&card.owner, None, None).await?;
+        site.change_member(&card.owner, &MemberChange::default()).await?.report(output.notes());
     }
     Ok(())
 }

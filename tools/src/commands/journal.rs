@@ -8,12 +8,11 @@ use weft_api::{
 };
 use weft_core::time::Time;
 use weft_input::timestamp::parse_zone;
-use weft_sdk::Settings;
 use weft_site::journal::{Entry, FileDigest, JournalPage, NewNote, text::details};
 use weft_site_api::{SiteClient, api::SiteStatus};
 use weft_text::format::hex;
 
-use crate::{failure::Failure, files::digest::hash_file, output::Output, target::open_client};
+use crate::{failure::Failure, files::digest::hash_file, output::Output, site::open_site};
 
 /// Number of the entries that are shown without a selection of times.
 const LAST_DEFAULT: usize = 50;
@@ -59,7 +58,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     if args.csv && output.is_json() {
         return Err(Failure::usage("--csv and --json are two formats").next("select one"));
     }
-    let site = open_client(Settings::default(), output)?.internal().require_site()?;
+    let site = open_site(output)?;
     let Args { device, kind, since, until, last, all, csv } = args;
     let is_limited = !all && since.is_none();
     let kind = (!kind.is_empty()).then(|| kind.join(","));
@@ -84,7 +83,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
 }
 
 pub(crate) async fn add_note(args: NoteArgs, output: Output) -> Result<(), Failure> {
-    let site = open_client(Settings::default(), output)?.internal().require_site()?;
+    let site = open_site(output)?;
     let mut note = NewNote { text: args.text, file: None };
     if let Some(path) = &args.file {
         let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();

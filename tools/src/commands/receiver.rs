@@ -1,12 +1,11 @@
 //! `weft receiver`: adds, lists, tests and removes the named receivers of a site.
 
 use weft_api::content::foreign;
-use weft_sdk::Settings;
 use weft_site::alarms::{NamedReceiver, NewReceiver};
 use weft_site_api::SiteClient;
 use weft_text::labels::parse_name;
 
-use crate::{args::receivers::ReceiverArgs, failure::Failure, output::Output, target::open_client};
+use crate::{args::receivers::ReceiverArgs, failure::Failure, output::Output, site::open_site};
 
 /// Number of the rules that the list names for one receiver.
 const RULES_SHOWN: usize = 10;
@@ -53,7 +52,7 @@ struct AddArgs {
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
-    let site = open_client(Settings::default(), output)?.internal().require_site()?;
+    let site = open_site(output)?;
     match args.action {
         Action::Add(args) => add(&site, *args, output).await,
         Action::List => list(&site, output).await,

@@ -2,10 +2,26 @@
 
 use clap::ArgGroup;
 use weft_api::content::foreign;
-use weft_sdk::{Client, NewGrant, Settings};
-use weft_text::format::quote;
+use weft_core::time::Time;
+use weft_site_api::{
+    SiteClient,
+    api::{
+        Changed, CopyChoice, EndedShares, LinkRequest, ListedShare, NamedPorts, NewLink,
+        ShareRequest,
+    },
+};
+use weft_text::{
+    argument::parse_optional,
+    format::quote,
+    parse::{parse_expiry, parse_grant_start},
+};
 
-use crate::{failure::Failure, output::Output, print::list::List, target::open_client};
+use crate::{
+    failure::Failure,
+    output::Output,
+    print::list::List,
+    site::{open_site, refuse_name_of_label},
+};
 
 #[derive(Debug, clap::Args)]
 #[command(group = ArgGroup::new("receiver").args(["with", "link"]).requires("device"))]
@@ -61,7 +77,7 @@ pub(crate) struct Args {
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
-    let client = open_client(Settings::default(), output)?;
+    let site = open_site(output)?;
     let Args {
         device,
         with,
@@ -77,13 +93,15 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         ..
     } = args;
     if confirm {
-        client.internal().confirm_shares().await?;
+        site.confirm_restored::<Vec<ListedShare>>("shares", output.notes()).await?;
     }
     match (device, with) {
         (Some(device), _) if accept || decline => {
-            for chosen in
-                client.internal().choose_copy(device, accept, args.sensor_signature).await?
-            {
+            let choice =
+                CopyChoice { device, accepted: accept, sensor_signature: args.sensor_signature };
+            let devices: Vec<String> = site.post(&["shares", "acceptances"], &choice).await?;
+            for device in devices {
+                let chosen = CopyChoice { device, ..choice.clone() };
                 output.show(&chosen, || match chosen.accepted {
                     true => format!("accepted {}; the console shows it", chosen.device),
                     false => format!("declined {}; this site keeps no copy", chosen.device),
@@ -92,33 +110,50 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
             Ok(())
         }
         (Some(device), with) if end => {
-            let shares = match link || guest.is_some() {
-                true => client.internal().end_links(&device, guest.as_deref()).await?,
-                false => client.internal().end_shares(&device, with.as_deref()).await?,
-            };
-            for share in shares.ended {
+            let mut query = vec![("device", device)];
+            if link || guest.is_some() {
+                query.push(("link", true.to_string()));
+            }
+            query.extend(with.or(guest).map(|name| ("with", name)));
+            let shares: Changed<EndedShares> = site.delete(&["shares"], &query).await?;
+            for share in shares.report(output.notes()).ended {
                 let text = || format!("ended the share of {} with {}", share.device, share.partner);
                 output.show(&share, text)?;
             }
             Ok(())
         }
         (Some(device), with) if link || with.is_some() => {
-            let mut share = NewGrant::new(device, with.or(guest).unwrap_or_default());
-            share.since = since;
-            share.until = until;
-            share.command = if args.no_commands { Some(String::new()) } else { commands };
-            match link {
-                true => give_link(&client, share, output).await,
-                false => give(&client, share, output).await,
+            let endless = until.as_deref() == Some("never");
+            let since = parse_optional("since", since.as_deref(), parse_grant_start)?;
+            let until = if endless {
+                None
+            } else {
+                parse_optional("until", until.as_deref(), parse_expiry)?
+            };
+            let since = since.map(Time::as_millis);
+            let until = until.map(Time::as_millis);
+            let commands = if args.no_commands { Some(String::new()) } else { commands };
+            match with {
+                Some(with) => {
+                    let request = ShareRequest { device, with, since, until, endless, commands };
+                    give(&site, &request, output).await
+                }
+                None => {
+                    let guest = guest.filter(|name| !name.is_empty());
+                    let request = LinkRequest { device, since, until, endless, commands, guest };
+                    give_link(&site, &request, output).await
+                }
             }
         }
-        (device, _) => list(&client, device, output).await,
+        (device, _) => list(&site, device, output).await,
     }
 }
 
-async fn give(client: &Client, share: NewGrant, output: Output) -> Result<(), Failure> {
-    let site = client.internal().site_ports().await?;
-    let share = client.internal().share(share).await?;
+async fn give(site: &SiteClient, request: &ShareRequest, output: Output) -> Result<(), Failure> {
+    let named: NamedPorts = site.get(&["ports"]).await?;
+    refuse_name_of_label(site, &request.with).await?;
+    let share: Changed<ListedShare> = site.post(&["shares"], request).await?;
+    let share = share.report(output.notes());
     output.show(&share, || {
         let device = &share.device;
         let partner = &share.partner;
@@ -130,26 +165,30 @@ async fn give(client: &Client, share: NewGrant, output: Output) -> Result<(), Fa
              end it    weft share {device} --with {partner} --end",
             share.period(),
             String::from_iter(commands),
-            site.name,
-            site.ports.readers,
+            named.name,
+            named.ports.readers,
         )
     })
 }
 
-async fn give_link(client: &Client, share: NewGrant, output: Output) -> Result<(), Failure> {
-    let site = client.internal().site_ports().await?;
-    let link = client.internal().share_by_link(share).await?;
+async fn give_link(
+    site: &SiteClient,
+    request: &LinkRequest,
+    output: Output,
+) -> Result<(), Failure> {
+    let named: NamedPorts = site.get(&["ports"]).await?;
+    let link: NewLink = site.post(&["links"], request).await?;
     output.show(&link, || {
         let share = &link.share;
         let device = &share.device;
         let commands = share.commands.iter().map(|it| format!(", and the commands {}", quote(it)));
-        let needs = match (&site.demo_node, &site.public_url) {
+        let needs = match (&named.demo_node, &named.public_url) {
             (Some(_), _) => "a browser on this machine, because `weft dev` has no TLS".to_owned(),
             (None, Some(url)) => format!("{url}, which `weft doctor` checks"),
             (None, None) => format!(
                 "TCP port {} of this site, forwarded for guests outside of your network\n\
                  browsers  warn of the site's own certificate, unless you have supplied one",
-                site.ports.https
+                named.ports.https
             ),
         };
         format!(
@@ -165,8 +204,8 @@ async fn give_link(client: &Client, share: NewGrant, output: Output) -> Result<(
     })
 }
 
-async fn list(client: &Client, device: Option<String>, output: Output) -> Result<(), Failure> {
-    let mut shares = client.internal().shares().await?;
+async fn list(site: &SiteClient, device: Option<String>, output: Output) -> Result<(), Failure> {
+    let mut shares: Vec<ListedShare> = site.get(&["shares"]).await?;
     shares.retain(|share| device.as_ref().is_none_or(|name| *name == share.device));
     if shares.is_empty() {
         output.note("note: no shares; add one with `weft share DEVICE --with PARTNER` or `--link`");

@@ -10,10 +10,13 @@ use data_encoding::BASE64;
 use jiff::tz::TimeZone;
 use serde_json::json;
 use weft_api::{machine_time, time_text};
-use weft_sdk::{Client, Settings};
+use weft_site_api::{
+    SiteClient,
+    stamps::{ExportedStamp, NewAuthority, StampStatus},
+};
 use weft_text::format::quote;
 
-use crate::{failure::Failure, output::Output, target::open_client};
+use crate::{failure::Failure, output::Output, site::open_site};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
@@ -47,16 +50,16 @@ enum Action {
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
-    let client = open_client(Settings::default(), output)?;
-    let status = match args.action {
-        None => client.internal().stamp_status().await?,
+    let site = open_site(output)?;
+    let status: StampStatus = match args.action {
+        None => site.get(&["stamps"]).await?,
         Some(Action::Use { url, certificate }) => {
             let certificates = certificate.as_deref().map(read_pem).transpose()?;
-            client.internal().set_stamp_authority(url, certificates).await?
+            site.post(&["stamp-authority"], &NewAuthority { url, certificates }).await?
         }
-        Some(Action::Now) => client.internal().stamp_now().await?,
-        Some(Action::Stop) => client.internal().remove_stamp_authority().await?,
-        Some(Action::Save { file, since }) => return save(&client, &file, since, output).await,
+        Some(Action::Now) => site.post(&["stamps"], &json!({})).await?,
+        Some(Action::Stop) => site.delete(&["stamp-authority"], &[]).await?,
+        Some(Action::Save { file, since }) => return save(&site, &file, since, output).await,
     };
     output.show(&status, || {
         let authority = match &status.authority {
@@ -71,7 +74,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
 }
 
 async fn save(
-    client: &Client,
+    site: &SiteClient,
     file: &Path,
     since: Option<String>,
     output: Output,
@@ -83,7 +86,8 @@ async fn save(
         let cause = format!("{} exists", present.display());
         return Err(Failure::usage(cause).next("select another name"));
     }
-    let exported = client.internal().export_stamp(since.map(|time| time.as_millis())).await?;
+    let query = since.map(|time| ("since", time.as_millis().to_string()));
+    let exported: ExportedStamp = site.get_with(&["stamps", "token"], query.as_slice()).await?;
     for (path, text) in [(file, &exported.token), (&data_file, &exported.data)] {
         let bytes = BASE64.decode(text.as_bytes()).map_err(Failure::failed)?;
         fs::write(path, bytes).map_err(|error| {

@@ -40,8 +40,8 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let mut value = json!({ "status": status, "peers": peers, "failed_checks": failed });
     let mut head = String::new();
     let client = args.target.library(None, output)?;
-    if client.internal().site().is_some() {
-        let site = client.internal().site_status().await?;
+    if let Some(site) = client.internal().site() {
+        let site = site.status().await?;
         head = format!("site       {}; {}\n", site.name, waiting_text(site.waiting));
         head.extend(site.warnings.iter().map(|warning| format!("warning    {warning}\n")));
         head.extend(site.rejoined.as_ref().map(weft_site::rejoined::lines));

@@ -4,6 +4,7 @@ use std::{collections::BTreeMap, path::PathBuf, slice};
 
 use weft_api::{StreamPage, StreamSummary, content::Decoded, series::SeriesPage};
 use weft_sdk::ReadOptions;
+use weft_site_api::api::ListedShare;
 use weft_text::{
     format::{date, values},
     labels::labelled,
@@ -57,11 +58,13 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let mut list = List::with_fixed_header(HEADER, output);
     // The ledger has only sealed batches of a private stream, and none before the first proof.
     let mut live = BTreeMap::new();
-    let mut received = Vec::new();
+    let mut received = Vec::<ListedShare>::new();
     if !output.is_json() {
         let newest = client.internal().newest_live(name).await?;
         live.extend(newest.into_iter().map(|it| (it.stream, it.decoded)));
-        received = client.internal().shares().await.unwrap_or_default();
+        if let Some(site) = client.internal().site() {
+            received = site.get(&["shares"]).await.unwrap_or_default();
+        }
         received.retain(|share| share.received);
     }
     is_empty &= live.is_empty();

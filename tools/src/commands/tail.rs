@@ -10,11 +10,9 @@ use weft_api::{
 use weft_core::time::Time;
 use weft_sdk::{
     ALL_ISSUERS, Share,
-    internal::{
-        site::SiteReading,
-        tail::{TailOptions, TailReading},
-    },
+    internal::tail::{TailOptions, TailReading},
 };
+use weft_site_api::api::SiteReading;
 use weft_text::{format::selected_values, labels::labelled, parse::time_zone};
 
 use crate::{args::series::SeriesArgs, failure::Failure, output::Output, target::Target};

@@ -6,7 +6,6 @@ use weft_api::{
     content::{NamedValue, foreign},
     series::Selector,
 };
-use weft_sdk::Settings;
 use weft_site::values::api::{Description, DescriptionPatch, ListedValue, SiteZone, ValueKind};
 use weft_site_api::{SiteClient, api::SiteStatus};
 use weft_text::format::exact_span;
@@ -16,7 +15,7 @@ use crate::{
     args::{rules::parse_span, series::SeriesArgs},
     failure::Failure,
     output::Output,
-    target::open_client,
+    site::open_site,
 };
 
 /// The properties of a description: each with its flag, and its member in JSON.
@@ -115,7 +114,7 @@ pub(crate) struct ZoneArgs {
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
-    let site = open_client(Settings::default(), output)?.internal().require_site()?;
+    let site = open_site(output)?;
     match args.action {
         Action::List { stream } => list(&site, &stream, output).await,
         Action::Set(args) => set(&site, *args, output.of_change()).await,
@@ -131,7 +130,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
 }
 
 pub(crate) async fn run_zone(args: ZoneArgs, output: Output) -> Result<(), Failure> {
-    let site = open_client(Settings::default(), output)?.internal().require_site()?;
+    let site = open_site(output)?;
     let zone = match args.zone {
         None => {
             let status: SiteStatus = site.get(&["status"]).await?;

@@ -3,5 +3,6 @@
 pub(crate) mod address_list;
 mod args;
 pub(crate) mod audit;
+pub(crate) mod site_list;
 
 pub(crate) use self::args::{ManageArgs, RegistryArgs, SignerArgs};

@@ -68,7 +68,7 @@ pub fn address_for(uri: &Path, key: &Key) -> Result<Address, Error> {
 }
 
 /// Reports the bodies that the key `named` has left open, for a command that posts nothing.
-pub(crate) async fn report_open(
+pub async fn report_open(
     named: Option<&Path>,
     node: &NodeClient,
     notes: Notes,

@@ -40,7 +40,7 @@ impl Client {
     /// The devices of the gateway and those that the account owns, in the order of their names.
     /// Removed devices are left out.
     pub async fn devices(&self) -> Result<Vec<ListedDevice>, Error> {
-        let mut devices = self.internal().all_devices().await?;
+        let mut devices = self.internal().manager()?.list().await?;
         devices.retain(|device| !device.removed);
         Ok(devices)
     }

@@ -19,7 +19,7 @@ mod fleet;
 mod included;
 mod manage;
 mod prover;
-pub(crate) mod report;
+pub mod report;
 mod report_parts;
 mod stamps;
 mod verified;

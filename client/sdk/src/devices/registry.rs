@@ -47,7 +47,7 @@ pub struct RegistryAccess {
 }
 
 #[derive(Clone)]
-pub(crate) enum Request {
+pub enum Request {
     Add(NewEntry),
     Change(DeviceChange),
     Retention(RetentionChange),
@@ -209,7 +209,7 @@ impl RegistryAccess {
 
     /// The devices that have `text` as their shown name, without removed ones if others have it.
     /// Empty if `text` is the name of a device.
-    pub(crate) async fn shown_as(&self, text: &str) -> Result<Vec<DeviceName>, Error> {
+    pub async fn shown_as(&self, text: &str) -> Result<Vec<DeviceName>, Error> {
         let is_text = |shown: &Option<String>| shown.as_deref() == Some(text);
         // Most names are no shown names, which the small file tells.
         if !self.is_remote()
@@ -329,7 +329,7 @@ impl RegistryAccess {
         }
     }
 
-    pub(crate) async fn send(&self, name: &DeviceName, request: Request) -> Result<(), Error> {
+    pub async fn send(&self, name: &DeviceName, request: Request) -> Result<(), Error> {
         if let Some(remote) = &self.remote {
             return remote.send(name, &request).await;
         }

@@ -7,7 +7,9 @@ use std::{
 
 use clap::ArgGroup;
 use serde_json::{Value, json};
-use weft_sdk::{AgreementChange, AgreementStatus, Applied, Client, Error, Settlement};
+use weft_sdk::{
+    AgreementChange, AgreementStatus, Applied, Client, Error, Settlement, commands::CommandGateway,
+};
 use weft_text::parse::{parse_amount, parse_expiry};
 
 use super::{AgreementId, terms::read_voters};
@@ -201,8 +203,11 @@ impl LockArgs {
             return;
         }
         for lock in devices {
-            let marked =
-                client.internal().tenant_commands(lock, self.lock_gateway.as_deref()).await;
+            let url = self.lock_gateway.as_deref();
+            let marked = match CommandGateway::select(url, client.settings(), output.notes()) {
+                Ok(gateway) => gateway.client().tenant_commands(lock).await.ok(),
+                Err(_) => None,
+            };
             output.note(&match marked.as_deref() {
                 Some([]) => "warning: no command of the lock is marked for tenants, so the tenant \
                     cannot open it; its owner runs `weft command define LOCK NAME --tenants`"

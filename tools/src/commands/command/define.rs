@@ -7,6 +7,7 @@ use weft_core::time::Span;
 use weft_registry::{
     CommandChange, CommandDefinition, CommandName, Decimal, DeviceName, ValueRange,
 };
+use weft_sdk::devices::registry::Request;
 use weft_text::format::exact_span;
 
 use super::parse_duration;
@@ -100,7 +101,7 @@ pub(super) async fn define(
     let definition = definition.or(present);
     let mut change = CommandChange::default();
     change.commands.insert(name.clone(), Some(definition.clone()));
-    gateway.change_commands(device, change).await?;
+    gateway.registry()?.send(device, Request::Commands(change)).await?;
 
     let topic = definition.topic(device, name);
     let allowed = definition.allowed();
@@ -141,7 +142,7 @@ pub(super) async fn remove(
     }
     let mut change = CommandChange::default();
     change.commands.insert(name.clone(), None);
-    gateway.change_commands(device, change).await?;
+    gateway.registry()?.send(device, Request::Commands(change)).await?;
     output
         .show(&json!({ "device": device, "name": name }), || format!("removed  {name} of {device}"))
 }
@@ -155,7 +156,7 @@ pub(super) async fn set(
     let max_age_ms = args.max_age.as_millis();
     let change = CommandChange { max_age_ms: Some(max_age_ms), ..CommandChange::default() };
     let client = registry.client(args.device.ca.as_deref(), output)?;
-    client.internal().change_commands(device, change).await?;
+    client.internal().registry()?.send(device, Request::Commands(change)).await?;
     output.show(&json!({ "device": device, "max_age_ms": max_age_ms }), || {
         let max_age = exact_span(max_age_ms);
         format!("{device} takes commands for {max_age} after the newest known commit")

@@ -7,7 +7,9 @@ mod trust;
 use std::path::{Path, PathBuf};
 
 use clap::value_parser;
+use data_encoding::HEXLOWER;
 use weft_core::{
+    codec::Decode as _,
     committee::{Committee, Validator},
     digest::NodeId,
     epoch::ConfigChange,
@@ -28,6 +30,7 @@ use crate::{
     files::public_key_file,
     governance::{GovernorArgs, GovernorSession, ProposalArgs, overview},
     output::Output,
+    site::refuse_name_of_label,
     target::Target,
 };
 
@@ -190,7 +193,18 @@ async fn site_key(
         return Ok(Some(key));
     }
     // Explains an open ticket, and a site that has not answered.
-    Ok(target.library(None, output)?.internal().partner_node(name).await?)
+    let Some(site) = target.library(None, output)?.internal().site() else { return Ok(None) };
+    let Some(partner) = site.members().await?.into_iter().find(|partner| partner.name == name)
+    else {
+        return Ok(None);
+    };
+    let card = partner.card.ok_or_else(|| {
+        Failure::usage(format!("{name} has not joined yet"))
+            .next("wait until it has run `weft up --join TICKET`")
+    })?;
+    refuse_name_of_label(&site, name).await?;
+    let key = HEXLOWER.decode(card.node_key.as_bytes()).map_err(Failure::failed)?;
+    PublicKey::from_bytes(&key).map(Some).map_err(Failure::failed)
 }
 
 /// The validator whose id begins with `prefix`.

@@ -8,7 +8,7 @@ use weft_registry::DeviceName;
 use weft_sdk::{Error, NamedDevice};
 use weft_text::{ids::ShortId, labels::labelled};
 
-use super::{entry::show_token, parse_name};
+use super::{entry::show_token, gateway_location, parse_name};
 use crate::{
     devices::{ManageArgs, SignerArgs},
     failure::Failure,
@@ -42,7 +42,7 @@ pub(super) async fn on(
     let client = args.signer.managing(gateway, output)?;
     let devices = client.internal();
     if let Some(token) = devices.restore_device(&args.name, args.grant.as_ref()).await? {
-        show_token(&client, &devices.gateway_location()?, &token, output).await?;
+        show_token(&client, &gateway_location(&client)?, &token, output).await?;
         output.note("the removal ended the old token: enter the new one in the sensor");
         return Ok(());
     }
@@ -120,7 +120,7 @@ pub(super) async fn replace(
     output: Output,
 ) -> Result<(), Failure> {
     let client = args.signer.managing(gateway, output)?;
-    let location = client.internal().gateway_location()?;
+    let location = gateway_location(&client)?;
     let name = parse_name(&args.name)?;
     let replaced = client.internal().replace_device(&name, args.to.as_deref()).await?;
     if let Some(changed) = replaced.key_change

@@ -5,7 +5,7 @@ use weft_api::content::foreign;
 use weft_registry::{DeviceName, DeviceRecord};
 use weft_sdk::Client;
 
-use super::{entry::show_token, parse_name};
+use super::{entry::show_token, gateway_location, parse_name, rights};
 use crate::{failure::Failure, output::Output};
 
 #[derive(Debug, clap::Args)]
@@ -30,7 +30,7 @@ pub(super) async fn rename(
     output: Output,
 ) -> Result<(), Failure> {
     let name = parse_name(&args.name)?;
-    let record = client.internal().rename_device(&name, &args.shown_name).await?;
+    let record = client.internal().manager()?.rename(&name, &args.shown_name).await?;
     output.show(&json!({ "device": name, "shown_name": record.shown_name }), || {
         let shown = foreign::line(record.shown_name.as_deref().unwrap_or(name.as_str()));
         format!(
@@ -42,8 +42,8 @@ pub(super) async fn rename(
 
 pub(super) async fn remove(client: &Client, name: &str, output: Output) -> Result<(), Failure> {
     let name = parse_name(name)?;
-    let record = client.internal().remove_device(&name).await?;
-    let rights = client.internal().known_rights(name.as_str()).await.unwrap_or_default();
+    let record = client.internal().manager()?.remove(&name).await?;
+    let rights = rights::known(client, name.as_str(), output).await.unwrap_or_default();
     output.show(&json!({ "device": name, "removed": record.removed }), || {
         let mut lines = vec![
             format!("removed    {name} is disabled and hidden; its token and sessions have ended"),
@@ -70,10 +70,10 @@ pub(super) async fn set_privacy(
     output: Output,
 ) -> Result<(), Failure> {
     let devices = client.internal();
-    let location = devices.gateway_location()?;
+    let location = gateway_location(client)?;
     let token = match privacy {
         Privacy::Private => devices.make_device_private(name).await?,
-        Privacy::Public => devices.make_device_public(name).await?,
+        Privacy::Public => devices.manager()?.make_public(name).await?,
     };
     let (kind, earlier) = match privacy {
         Privacy::Private => ("private", "earlier readings stay public"),

@@ -28,6 +28,7 @@ use weft_text::format::url_host;
 use super::{
     change::SignedBy,
     correct::{Privacy, set_privacy},
+    gateway_location,
     pairing::{gateway_failure, gateway_url},
     parse_name, rights,
 };
@@ -146,7 +147,7 @@ pub(super) async fn add(
     device.input = args.input.into_settings();
     device.input.keep_levels = args.keep_levels.then_some(true);
     device.quota = args.quota.change().applied_to(device.quota);
-    let location = client.internal().gateway_location()?;
+    let location = gateway_location(&client)?;
     if args.inherit {
         client.internal().require_site()?;
     }
@@ -155,17 +156,17 @@ pub(super) async fn add(
         confirm_public(name, &location, output)?;
     }
     let token = client.add_device(&device).await?;
-    let site = client.internal();
     let mut inherited = Ok(());
     if args.inherit {
         let inherit = async {
+            let site = client.internal().require_site()?;
             let withheld = site.device_rights(name).await?.withheld();
-            site.inherit_rights(name, &withheld).await.map(drop)
+            rights::extend(&site, name, &withheld).await.map(drop)
         };
         inherited = inherit.await;
     }
     let epcis = context.as_ref().and_then(|context| context.company.as_deref());
-    let all = client.internal().known_rights(name).await;
+    let all = rights::known(&client, name, output).await;
     let readers = match &all {
         Some(DeviceRights { rights, .. }) if rights.iter().all(|right| right.withheld) => ONLY_YOU,
         _ => AT_THE_SITE,
@@ -208,7 +209,7 @@ pub(super) async fn show_token(
     output: Output,
 ) -> Result<(), Failure> {
     print_token(client, location, token, None, AT_THE_SITE, output).await?;
-    if let Some(all) = client.internal().known_rights(&token.name).await {
+    if let Some(all) = rights::known(client, &token.name, output).await {
         all.notes(&token.name).iter().for_each(|note| output.note(note));
     }
     Ok(())
@@ -235,7 +236,7 @@ async fn print_token(
     // The token is in force already, so no failure may hide it.
     if epcis.is_none()
         && let Some(api) = client.internal().site()
-        && let Ok(site) = client.internal().site_status().await
+        && let Ok(site) = api.status().await
     {
         let is_private = endpoint.is_some();
         let network = api.network().await.ok();

@@ -27,7 +27,7 @@ use weft_text::{
 };
 
 use super::entry::{InputArgs, QuotaArgs};
-use crate::{failure::Failure, output::Output};
+use crate::{devices::site_list::DeviceImport, failure::Failure, output::Output};
 
 /// Maximum size of a list and of a token file, in bytes: 100,000 devices with long names.
 const FILE_BYTES_MAX: u64 = 64 << 20;
@@ -96,7 +96,7 @@ pub(super) async fn run(client: &Client, args: Args, output: Output) -> Result<(
     settings.batch = args.batch;
     settings.quota = args.quota.change().applied_to(settings.quota);
     settings.input = args.input.into_settings();
-    let mut list = client.internal().device_import(settings)?;
+    let mut list = DeviceImport::new(client.internal().require_site()?, settings, output.notes());
     if args.inherit {
         list.require_owner().await?;
     }

@@ -9,6 +9,7 @@ use weft_registry::{DeviceName, Quota};
 use weft_sdk::ListedDevice;
 use weft_text::format::{UNKNOWN_STATE, date};
 
+use super::gateway_location;
 use crate::{
     devices::{ManageArgs, SignerArgs},
     failure::{Exit, Failure},
@@ -46,7 +47,7 @@ pub(super) async fn run(registry: &ManageArgs, args: Args, output: Output) -> Re
         }
         None => None,
     };
-    let listed = client.internal().all_devices().await?.into_iter();
+    let listed = client.internal().manager()?.list().await?.into_iter();
     let listed = listed.filter(|device| args.all || !device.removed);
     let mut devices = BTreeMap::from_iter(listed.map(|device| (device.name.clone(), device)));
     // Programs expect the devices of the gateway, which is a released interface.
@@ -62,7 +63,7 @@ pub(super) async fn run(registry: &ManageArgs, args: Args, output: Output) -> Re
         devices.entry(name.clone()).or_insert_with(|| ListedDevice::named(name));
     }
     if devices.is_empty() {
-        let place = client.internal().gateway_location()?.display().to_string();
+        let place = gateway_location(&client)?.display().to_string();
         output.note(&format!("no devices in {place}; add one with `weft device new NAME`"));
     }
     let mut list = List::new(HEADER, output);

@@ -5,8 +5,9 @@ use std::net::SocketAddr;
 use serde_json::json;
 use weft_api::{content::foreign, machine_time, time_text};
 use weft_core::time::Time;
-use weft_registry::{DeviceName, ErasedSpan, RetentionChange};
-use weft_sdk::Client;
+use weft_registry::{DeviceName, ErasedSpan, Retention, RetentionChange};
+use weft_sdk::{Client, devices::registry::Request, internal::Internal};
+use weft_site_api::reports::LostProof;
 use weft_text::{
     format::{date, exact_span, time_span},
     parse::parse_start,
@@ -84,7 +85,7 @@ pub(super) async fn erase(client: &Client, args: EraseArgs, output: Output) -> R
     let name = target.split('/').next().unwrap_or_default().parse().map_err(Failure::usage)?;
     let gateway = client.internal();
     // A public device fails before the question.
-    gateway.retention(&name).await?;
+    retention_of(&gateway, &name).await?;
     let record = gateway.device_record(&name).await?;
     let has_public = !record.private || record.was_public;
     let public = if has_public { PUBLIC_READINGS_STAY } else { "" };
@@ -102,7 +103,8 @@ pub(super) async fn erase(client: &Client, args: EraseArgs, output: Output) -> R
          backups{public}"
     );
     output.require_consent(yes, &preview, "Erase these readings for good?")?;
-    gateway.change_retention(&name, RetentionChange::erasing(span.clone())).await?;
+    let change = RetentionChange::erasing(span.clone());
+    gateway.registry()?.send(&name, Request::Retention(change)).await?;
     output.show(&json!({ "device": name, "erased": span }), || {
         format!("erased     {described}{public}")
     })
@@ -116,7 +118,7 @@ pub(super) async fn retention(
     let RetentionArgs { name, keep_ms, yes } = args;
     let name = parse_name(&name)?;
     let gateway = client.internal();
-    let mut rules = gateway.retention(&name).await?;
+    let mut rules = retention_of(&gateway, &name).await?;
     if let Some(ms @ 1..) = keep_ms {
         let limit = date(machine_time().as_millis().saturating_sub(ms));
         let preview = format!(
@@ -126,8 +128,9 @@ pub(super) async fn retention(
         output.require_consent(yes, &preview, "Delete old readings for good?")?;
     }
     if let Some(keep_ms) = keep_ms {
-        gateway.change_retention(&name, RetentionChange::keeping(keep_ms)).await?;
-        rules = gateway.retention(&name).await?;
+        let change = RetentionChange::keeping(keep_ms);
+        gateway.registry()?.send(&name, Request::Retention(change)).await?;
+        rules = retention_of(&gateway, &name).await?;
     }
     let (keep_ms, erased) = rules.map(|rules| (rules.keep_ms, rules.erased)).unwrap_or_default();
     output.show(&json!({ "device": name, "keep_ms": keep_ms, "erased": erased }), || {
@@ -141,17 +144,32 @@ pub(super) async fn retention(
     })
 }
 
+/// The retention and the erased spans of a device. Fails unless it has private readings.
+async fn retention_of(
+    gateway: &Internal<'_>,
+    name: &DeviceName,
+) -> Result<Option<Retention>, Failure> {
+    let record = gateway.device_record(name).await?;
+    if record.has_private_readings() {
+        return Ok(record.retention);
+    }
+    let cause = format!("{name} is not private, so its gateway cannot delete its readings");
+    Err(Failure::usage(cause).next("`weft device list` shows the private devices"))
+}
+
 /// The lines on the readings that stay, but lose their proof. Only a site can name them.
 async fn describe_lost_proofs(
     client: &Client,
     name: &DeviceName,
     span: &ErasedSpan,
 ) -> Result<String, Failure> {
-    let Some(all) = client.internal().preview_erasure(name, span).await? else {
+    let Some(site) = client.internal().site() else {
         return Ok("unproved   the other readings of their chunks, so that reports of that time \
                    fail: one day of an import, or the whole span of a backlog that arrived at once"
             .to_owned());
     };
+    let all: Vec<LostProof> =
+        site.post(&["devices", name.as_str(), "erasure-previews"], span).await?;
     let mut lines = String::new();
     for lost in &all {
         let times = time_span(&(Time::from_millis(lost.since)..Time::from_millis(lost.until)));

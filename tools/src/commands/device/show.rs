@@ -20,11 +20,12 @@ use weft_core::{
     tx::{DeviceOperation, Payload, Transaction},
 };
 use weft_readings::trusted;
-use weft_registry::DeviceRecord;
+use weft_registry::{DeviceName, DeviceRecord};
 use weft_sdk::{
-    Client,
+    Client, Error, ErrorKind,
     devices::{Ledger, PAGE, await_proof, registry::RegistryAccess},
 };
+use weft_site_api::api::DeviceSigner;
 use weft_text::{
     format::{date, device_state, minute, span, until_text},
     labels::labelled,
@@ -73,7 +74,7 @@ pub(super) async fn show(
             let record = manager.record_of(&device, &ledger).await;
             let sensor = match &record {
                 Some(record) if record.private || record.was_private => {
-                    client()?.internal().sensor_of(&record.name).await?
+                    sensor_of(&client()?, &record.name).await?
                 }
                 _ => None,
             };
@@ -357,5 +358,14 @@ async fn collect<T, K>(
             return Ok(kept);
         }
         after = next;
+    }
+}
+
+/// The address of the sensor that signs the private readings of `device`. Only a site names it.
+async fn sensor_of(client: &Client, device: &DeviceName) -> Result<Option<String>, Error> {
+    let Some(site) = client.internal().site() else { return Ok(None) };
+    match site.get::<DeviceSigner>(&["devices", device.as_str()]).await {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+        details => Ok(details?.sensor),
     }
 }

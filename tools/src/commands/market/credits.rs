@@ -7,9 +7,10 @@ use std::{
 
 use clap::Subcommand;
 use serde::Deserialize;
-use weft_sdk::{Error, ErrorKind, Settings};
+use weft_sdk::{Error, ErrorKind};
 use weft_site_api::{
     SiteClient,
+    credentials::EndedCredential,
     credits::{
         CreditDecision, CreditStatus, GivenAmount, HOOK_NAME, HookChange, ListedCredit, NewCredit,
     },
@@ -23,7 +24,7 @@ use crate::{
     failure::{Exit, Failure},
     output::Output,
     print::list::List,
-    target::open_client,
+    site::open_site,
 };
 
 #[derive(Debug, clap::Args)]
@@ -79,14 +80,14 @@ struct Row {
 }
 
 pub(crate) async fn hook(args: HookArgs, output: Output) -> Result<(), Failure> {
-    let client = open_client(Settings::default(), output)?;
+    let api = open_site(output)?;
     if args.end {
-        let ended = client.internal().end_credential(&format!("hook/{HOOK_NAME}")).await?;
+        let ended: EndedCredential = api.delete(&["credentials", "hook", HOOK_NAME], &[]).await?;
         return output.show(&ended, || ended.summary("the token of the payment hook"));
     }
-    let site = client.internal().site_status().await?;
+    let site = api.status().await?;
     let change = HookChange { daily_limit: args.limit.map(GivenAmount::Number), renew: args.renew };
-    let status: CreditStatus = client.internal().require_site()?.post(&["hook"], &change).await?;
+    let status: CreditStatus = api.post(&["hook"], &change).await?;
     let host = url_host(site.hosts.first().map_or("127.0.0.1", String::as_str));
     let url = site.public_url.clone().unwrap_or(format!("https://{host}:{}", site.ports.https));
     if let Some(end) = status.waits_until {
@@ -109,7 +110,7 @@ pub(crate) async fn hook(args: HookArgs, output: Output) -> Result<(), Failure> 
 }
 
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
-    let site = open_client(Settings::default(), output)?.internal().require_site()?;
+    let site = open_site(output)?;
     match args.action {
         None => list(&site, output).await,
         Some(Action::Approve { ids }) => {

@@ -239,7 +239,10 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let names_input = args.csv.is_some() || args.telemetry || args.stdin.is_some();
     let is_named = names_input || args.from_stream.is_some();
     // The site of `weft dev` has no HTTPS port, and no seller.
-    if !is_named && client.internal().site_status().await.is_ok_and(|site| site.ports.https > 0) {
+    if !is_named
+        && let Some(site) = client.internal().site()
+        && site.status().await.is_ok_and(|site| site.ports.https > 0)
+    {
         output.note("note: this sale stops with the command; with --site, your site keeps selling");
     }
     if let Some(filter) = wildcard_filter(&args.stream).filter(|_| !is_named) {
@@ -313,12 +316,13 @@ async fn sell_at_site(terms: &SaleTerms, client: &Client, output: Output) -> Res
             withheld.len()
         ));
     }
-    let status = client.internal().site_status().await?;
+    let site = client.internal().require_site()?;
+    let status = site.status().await?;
     let host = status.hosts.first().map_or("127.0.0.1", String::as_str);
     // The buyers' port exists from the first offered stream on.
     let plain = format!("http://{}:{}", url_host(host), status.ports.http);
     let url = status.shop.clone().unwrap_or(plain);
-    let partners = client.internal().partners().await.unwrap_or_default();
+    let partners = site.members().await.unwrap_or_default();
     let has_partners = partners.iter().any(|partner| partner.card.is_some());
     let price = terms.price.unwrap_or_default();
     let currency = client.node().currency().await;

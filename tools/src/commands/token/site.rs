@@ -4,7 +4,11 @@ use std::path::Path;
 
 use serde_json::json;
 use weft_node::tokens::Scope;
-use weft_sdk::{Client, Settings};
+use weft_sdk::{Client, Settings, site::finder};
+use weft_site_api::{
+    SiteClient,
+    api::{IssuedToken, ListedToken},
+};
 
 use super::{
     Action, COLUMNS, DEV_FOLDER, NO_TOKENS, NewToken, NodeSelection, expiry, read_text, row,
@@ -18,30 +22,31 @@ pub(super) fn select(nodes: &NodeSelection, output: Output) -> Option<Client> {
         return None;
     }
     let client = open_client(Settings::default(), output).ok()?;
-    let is_for_site = match Path::new(DEV_FOLDER).exists() {
-        true => client.internal().site().is_some(),
-        false => client.internal().is_for_site(),
-    };
+    let is_for_site = client.internal().site().is_some()
+        || (!Path::new(DEV_FOLDER).exists() && finder::unusable_site().is_some());
     is_for_site.then_some(client)
 }
 
 pub(super) async fn run(action: &Action, client: &Client, output: Output) -> Result<(), Failure> {
+    let site = client.internal().require_site()?;
     match action {
-        Action::New(new) => create(new, client, output).await,
-        Action::List(_) => list(client, output).await,
+        Action::New(new) => create(new, &site, output).await,
+        Action::List(_) => list(&site, output).await,
         Action::Remove { name, .. } => {
-            client.internal().remove_reader_token(&name.to_string()).await?;
+            site.delete::<()>(&["tokens", &name.to_string()], &[]).await?;
             show_removed(name, 1, output)
         }
     }
 }
 
-async fn create(new: &NewToken, client: &Client, output: Output) -> Result<(), Failure> {
+async fn create(new: &NewToken, site: &SiteClient, output: Output) -> Result<(), Failure> {
     let name = new.name.to_string();
     let until = new.until.as_deref().map(expiry).transpose()?;
     let scope = Scope { read: new.read.clone(), all: new.all, until };
-    let status = client.internal().site_status().await?;
-    let token = client.internal().new_reader_token(name.clone(), new.read.clone(), until).await?;
+    let status = site.status().await?;
+    let request =
+        ListedToken { name: name.clone(), all: new.read.is_empty(), read: new.read.clone(), until };
+    let IssuedToken { token } = site.post(&["tokens"], &request).await?;
     let value = json!({ "name": name, "token": token, "read": scope.read, "all": scope.all,
         "until": until, "files": [], "hosts": status.hosts, "ports": status.ports });
     output.show(&value, || {
@@ -65,8 +70,8 @@ async fn create(new: &NewToken, client: &Client, output: Output) -> Result<(), F
     })
 }
 
-async fn list(client: &Client, output: Output) -> Result<(), Failure> {
-    let tokens = client.internal().reader_tokens().await?;
+async fn list(site: &SiteClient, output: Output) -> Result<(), Failure> {
+    let tokens: Vec<ListedToken> = site.get(&["tokens"]).await?;
     if tokens.is_empty() {
         output.note(NO_TOKENS);
     }

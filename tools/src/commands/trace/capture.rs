@@ -9,6 +9,7 @@ use std::{
 
 use serde_json::json;
 use weft_api::{CaptureJob, EpcisClient, EpcisCompany, EventState};
+use weft_sdk::devices::Resolver;
 use weft_trace::{Event, Record};
 
 use super::{
@@ -144,7 +145,13 @@ async fn logger_uri(own: &CompanyArgs, name: &str) -> Result<String, Failure> {
     if name.starts_with("weft:") {
         return Ok(name.to_owned());
     }
-    Ok(own.library(Output::selected())?.internal().source_uri(name).await?)
+    let client = own.library(Output::selected())?;
+    let settings = client.settings();
+    let kind = client.node().kind().await?;
+    let resolver =
+        Resolver::new(client.node(), kind, settings.devices.as_deref(), settings.key.as_deref());
+    let source = resolver.source(name).await?;
+    Ok(format!("weft:{}/{}", source.issuer.text(kind), source.stream))
 }
 
 /// Refuses an id with other content, and notes the events on which the command has no effect.

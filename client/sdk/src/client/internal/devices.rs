@@ -1,26 +1,20 @@
 //! Internal operations on devices: their state, names, private readings and commands.
 
-use std::{
-    net::SocketAddr,
-    path::{Path, PathBuf},
-};
+use std::{net::SocketAddr, path::Path};
 
 use weft_api::FixedPeer;
 use weft_core::device::DisableReason;
 use weft_registry::{
-    CommandChange, DeviceChange, DeviceName, DeviceRecord, DeviceUpdate, InputSettings, Quota,
-    QuotaChange, Retention, RetentionChange,
+    DeviceChange, DeviceName, DeviceRecord, DeviceUpdate, InputSettings, Quota, QuotaChange,
 };
-use weft_text::{ids::ShortId, labels};
+use weft_text::ids::ShortId;
 
 use super::Internal;
 use crate::{
-    Client, Command, CommandReport, DeviceToken, Error, ListedDevice, NamedDevice, NewDevice,
-    Notes,
+    Command, CommandReport, DeviceToken, Error, NamedDevice, NewDevice, Notes,
     account::open_unlocked,
     commands::CommandGateway,
     devices::{
-        Resolver,
         manage::{ChangedDevice, Manager, NameState, Replacement, parse_name},
         private::listen_at,
         registry::{RegistryAccess, Request},
@@ -28,52 +22,10 @@ use crate::{
 };
 
 impl Internal<'_> {
-    /// The registry file or the URL of the gateway, for the text of an operation.
-    pub fn gateway_location(&self) -> Result<PathBuf, Error> {
-        // That operation explains the selection.
-        Ok(RegistryAccess::open(&self.client.settings, Notes::NONE)?.location().to_owned())
-    }
-
-    /// The name of the device that is shown as `text`; `None` for a name, a label or an address,
-    /// and for a gateway that cannot be read, which the next operation reports.
-    pub async fn device_shown_as(&self, text: &str) -> Result<Option<DeviceName>, Error> {
-        if !matches!(labels::find(text), Ok(None)) {
-            return Ok(None);
-        }
-        let Ok(registry) = RegistryAccess::open(&self.client.settings, Notes::NONE) else {
-            return Ok(None);
-        };
-        let mut names = registry.shown_as(text).await.unwrap_or_default();
-        if let [first, second, ..] = names.as_slice() {
-            let cause = format!("{text:?} is ambiguous: {first} and {second} are shown so");
-            return Err(Error::usage(cause).next("write the name of the device"));
-        }
-        Ok(names.pop())
-    }
-
-    /// As [`Client::devices`], with the removed devices.
-    pub async fn all_devices(&self) -> Result<Vec<ListedDevice>, Error> {
-        self.manager()?.list().await
-    }
-
     /// As [`Client::add_device`], inside of a site that has found the name among no published ones.
     pub async fn add_with_free_name(&self, device: &NewDevice) -> Result<DeviceToken, Error> {
         let _turn = self.client.posts.lock().await;
         self.manager()?.add_named(device, self.client.offline_advertiser()?, NameState::Free).await
-    }
-
-    /// Sets the name for people. Token, topics and streams stay. Needs no node.
-    pub async fn rename_device(
-        &self,
-        name: &DeviceName,
-        shown_name: &str,
-    ) -> Result<DeviceRecord, Error> {
-        self.manager()?.rename(name, shown_name).await
-    }
-
-    /// Disables and hides a device, and ends its token. Readings and Grants stay. Needs no node.
-    pub async fn remove_device(&self, name: &DeviceName) -> Result<DeviceRecord, Error> {
-        self.manager()?.remove(name).await
     }
 
     /// Enables a removed device, and returns its new token; `None` for any other device.
@@ -94,20 +46,6 @@ impl Internal<'_> {
     ) -> Result<Option<DeviceToken>, Error> {
         let _turn = self.client.posts.lock().await;
         self.manager()?.make_private(name, self.client.offline_advertiser()?).await
-    }
-
-    /// Makes later readings public. Returns the new token; `None` if the device is public already.
-    pub async fn make_device_public(
-        &self,
-        name: &DeviceName,
-    ) -> Result<Option<DeviceToken>, Error> {
-        self.manager()?.make_public(name).await
-    }
-
-    /// Enables or disables only the entry at the gateway. Waits for no change of the ledger.
-    pub async fn set_entry_enabled(&self, name: &DeviceName, enabled: bool) -> Result<(), Error> {
-        let change = DeviceChange { enabled: Some(enabled), ..DeviceChange::default() };
-        self.registry()?.change(name, change).await
     }
 
     /// `grant` allows the change of a device of another owner.
@@ -261,32 +199,6 @@ impl Internal<'_> {
         registry.record(name).await?.ok_or_else(|| registry.unknown(name))
     }
 
-    /// The retention and the erased spans of a device. Fails unless it has private readings.
-    pub async fn retention(&self, name: &DeviceName) -> Result<Option<Retention>, Error> {
-        let record = self.device_record(name).await?;
-        if record.has_private_readings() {
-            return Ok(record.retention);
-        }
-        let cause = format!("{name} is not private, so its gateway cannot delete its readings");
-        Err(Error::usage(cause).next("`weft device list` shows the private devices"))
-    }
-
-    pub async fn change_retention(
-        &self,
-        name: &DeviceName,
-        change: RetentionChange,
-    ) -> Result<(), Error> {
-        self.registry()?.send(name, Request::Retention(change)).await
-    }
-
-    pub async fn change_commands(
-        &self,
-        name: &DeviceName,
-        change: CommandChange,
-    ) -> Result<(), Error> {
-        self.registry()?.send(name, Request::Commands(change)).await
-    }
-
     /// Selects the gateway for the commands of this client's key.
     pub async fn command_gateway(&self, url: Option<&str>) -> Result<CommandGateway, Error> {
         let gateway = CommandGateway::select(url, &self.client.settings, self.client.notes)?;
@@ -305,22 +217,8 @@ impl Internal<'_> {
         gateway.send((account, &*key), command).await
     }
 
-    /// The commands of a lock that are marked for tenants; `None` if no gateway shows them.
-    pub async fn tenant_commands(&self, lock: &str, gateway: Option<&str>) -> Option<Vec<String>> {
-        let gateway = CommandGateway::select(gateway, &self.client.settings, self.client.notes);
-        gateway.ok()?.client().tenant_commands(lock).await.ok()
-    }
-
-    /// The issuer and the stream of `DEVICE/STREAM`, as `weft:ADDRESS/STREAM`.
-    pub async fn source_uri(&self, name: &str) -> Result<String, Error> {
-        let Client { node, settings, .. } = self.client;
-        let kind = node.kind().await?;
-        let resolver = Resolver::new(node, kind, settings.devices.as_deref(), self.client.key());
-        let source = resolver.source(name).await?;
-        Ok(format!("weft:{}/{}", source.issuer.text(kind), source.stream))
-    }
-
-    pub(in crate::client) fn registry(&self) -> Result<&RegistryAccess, Error> {
+    /// The gateway of the client's devices.
+    pub fn registry(&self) -> Result<&RegistryAccess, Error> {
         if let Some(registry) = self.registry.get() {
             return Ok(registry);
         }
@@ -328,7 +226,8 @@ impl Internal<'_> {
         Ok(self.registry.get_or_init(|| opened))
     }
 
-    pub(in crate::client) fn manager(&self) -> Result<Manager, Error> {
+    /// The operations on devices that need no turn of the key.
+    pub fn manager(&self) -> Result<Manager, Error> {
         Ok(self.manager_of(self.registry()?.clone()))
     }
 

@@ -7,7 +7,6 @@
 //! its client.
 
 pub mod agreements;
-mod device_import;
 mod devices;
 mod grants;
 mod live;
@@ -17,7 +16,7 @@ pub mod read;
 pub mod sales;
 pub mod selling;
 pub mod shop;
-pub mod site;
+mod site;
 pub mod tail;
 pub mod wallet;
 

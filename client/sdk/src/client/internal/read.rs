@@ -7,25 +7,23 @@ use std::{path::Path, time::Duration};
 use weft_api::{FinalReading, StreamFilter, StreamPage, TimeQuery, series::SeriesPage};
 use weft_core::epoch::Trust;
 use weft_readings::trusted;
-use weft_registry::{DeviceName, ErasedSpan};
 use weft_report::ReportOptions;
-use weft_text::parse::wildcard_filter;
+use weft_site_api::{api::SiteReading, reports::ReportContext, rows::SiteRow};
+use weft_text::{
+    argument::{SINCE, parse_positional},
+    parse::wildcard_filter,
+};
 
 use super::Internal;
-
-pub use crate::counts::report::{PendingReport, ReportFile};
 use crate::{
     Error, ErrorKind, Notes, ReadOptions, VerifiedRange,
-    counts::{StampSource, download, report},
+    counts::{
+        StampSource, download,
+        report::{self, PendingReport, ReportFile},
+    },
     private::SharedPlace,
     query::{MergedQuery, Query, Selector},
 };
-use weft_site_api::{
-    api::{DeviceSigner, SiteReading},
-    reports::{LostProof, ReportContext},
-    rows::SiteRow,
-};
-use weft_text::argument::{SINCE, parse_positional};
 
 /// Longest wait for a certified state while the owner of a stream is away, and may have been the
 /// only validator. A ledger at rest commits three times in 8 s.
@@ -198,25 +196,6 @@ impl Internal<'_> {
             }
             (pending, _) => pending,
         }
-    }
-
-    /// The address of the sensor that signs the private readings of `device`. Only a site names it.
-    pub async fn sensor_of(&self, device: &DeviceName) -> Result<Option<String>, Error> {
-        let Some(site) = self.site() else { return Ok(None) };
-        match site.get::<DeviceSigner>(&["devices", device.as_str()]).await {
-            Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
-            details => Ok(details?.sensor),
-        }
-    }
-
-    /// The readings that an erasure would leave without a proof. Only a site can name them.
-    pub async fn preview_erasure(
-        &self,
-        device: &DeviceName,
-        span: &ErasedSpan,
-    ) -> Result<Option<Vec<LostProof>>, Error> {
-        let Some(site) = self.site() else { return Ok(None) };
-        site.post(&["devices", device.as_str(), "erasure-previews"], span).await.map(Some)
     }
 
     /// Sends the readings that wait at a site. Returns the query and the trusted committee.

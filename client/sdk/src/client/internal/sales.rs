@@ -5,6 +5,7 @@ use std::path::Path;
 use weft_api::{ListedOffer, StreamFilter};
 use weft_site_api::{
     SiteClient,
+    api::Changed,
     sales::{ConfirmedSales, device_of},
 };
 use weft_text::{argument::KEY, format::quote};
@@ -22,7 +23,8 @@ impl Internal<'_> {
         let site = self.own_site().ok_or_else(|| {
             Error::usage("a site sells only for its owner").next(format!("omit {KEY}"))
         })?;
-        Ok(self.noted(site.post(&["sales"], terms).await?))
+        let stored: Changed<ListedSale> = site.post(&["sales"], terms).await?;
+        Ok(stored.report(self.client.notes))
     }
 
     pub async fn sales(&self) -> Result<Vec<ListedSale>, Error> {
@@ -31,8 +33,10 @@ impl Internal<'_> {
 
     /// Ends the suspension of all sales after a restore.
     pub async fn confirm_sales(&self) -> Result<Vec<ListedSale>, Error> {
-        let confirmed = self.confirm_restored("sales").await?;
-        Ok(self.noted::<ConfirmedSales>(confirmed).sales)
+        let notes = self.client.notes;
+        let confirmed: Changed<ConfirmedSales> =
+            self.require_site()?.confirm_restored("sales", notes).await?;
+        Ok(confirmed.report(notes).sales)
     }
 
     /// Ends the site's sale of a stream, of a pattern, or of the offer with an id. Returns the
@@ -57,10 +61,11 @@ impl Internal<'_> {
         search.pattern = Some(pattern);
         // The end must also work at a node that is behind.
         let mut offers = self.client.search_offers(&search).await.unwrap_or_default();
-        let ended = match site.delete(&["sales"], &[("stream", stream)]).await {
-            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
-            ended => self.noted(ended?),
-        };
+        let ended =
+            match site.delete::<Changed<EndedSales>>(&["sales"], &[("stream", stream)]).await {
+                Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
+                ended => ended?.report(self.client.notes),
+            };
         let left = self.client.search_offers(&search).await;
         if let Ok(left @ [first, ..]) = left.as_deref() {
             self.client.notes.note(&format!(

@@ -127,10 +127,7 @@ impl<'a> OwnStreams<'a> {
 
     /// At a site, the owner's command covers only the devices that existed at its start.
     async fn refuse_later_device(&self, device: &str) -> Result<(), Error> {
-        let site = self.client.internal();
-        if site.site().is_none() {
-            return Ok(());
-        }
+        let Some(site) = self.client.internal().site() else { return Ok(()) };
         let added = match site.device_rights(device).await {
             Ok(rights) => Time::from_millis(rights.added),
             // The device is one of another gateway.

@@ -1,20 +1,12 @@
-//! Internal operations of an account: balance, payments, key, statements, and proofs.
+//! Internal operations of an account: payments, key, statements, and proofs.
 
-use std::{collections::VecDeque, path::Path, time::Duration};
+use std::{path::Path, time::Duration};
 
-use serde::Serialize;
 use weft_api::{
-    self as host, Attach,
-    locks::AccountLocks,
-    machine_time,
+    Attach, machine_time,
     statement::{Statement, StatementEntry, StatementQuery},
 };
-use weft_core::{
-    codec::Encode as _,
-    digest::{KeyId, TxId},
-    keys::Sign as _,
-    time::Span,
-};
+use weft_core::{codec::Encode as _, digest::KeyId, keys::Sign as _};
 use weft_keys::Location;
 use weft_readings::trusted;
 use weft_text::ids::ShortId;
@@ -22,7 +14,7 @@ use weft_text::ids::ShortId;
 use super::Internal;
 use crate::{
     Applied, Error, Transfer,
-    account::{Account, address_of, report_open},
+    account::{Account, address_of},
     devices::resolver,
     ids::IdKind,
     query::proof,
@@ -33,9 +25,6 @@ use crate::{
         last_commit, unanswered,
     },
 };
-
-/// Periods before now in which the newest entries are searched first, in hours.
-const RECENT_HOURS: [u64; 3] = [1, 24, 32 * 24];
 
 /// A refusal for the key uses no sequence, so the body takes effect if that key returns.
 const RETURNING_KEY: &str = "warning: if this key was in force before, anybody can submit its \
@@ -50,31 +39,7 @@ pub struct Rotation {
     pub applied: Option<Applied>,
 }
 
-/// An account as of the last commit.
-#[derive(Serialize)]
-pub struct Balance {
-    #[serde(flatten)]
-    pub account: host::Account,
-    pub locked: AccountLocks,
-}
-
 impl Internal<'_> {
-    /// The balance and the locks of [`Self::selected_account`].
-    pub async fn balance(&self, named: Option<&str>) -> Result<Balance, Error> {
-        let node = &self.client.node;
-        let account = node.account(&self.selected_account(named).await?).await?;
-        if named.is_none() {
-            self.report_open().await?;
-        }
-        let locked = node.locks(&account.address).await?;
-        Ok(Balance { account, locked })
-    }
-
-    /// Notes each body that earlier calls with the key have left open.
-    pub async fn report_open(&self) -> Result<(), Error> {
-        report_open(self.client.key(), &self.client.node, self.client.notes).await
-    }
-
     /// As [`Client::send`](crate::Client::send), but returns once a node has stored the payment.
     pub async fn submit_payment(&self, transfer: &Transfer) -> Result<Applied, Error> {
         self.client.pay(transfer, false).await
@@ -161,34 +126,6 @@ impl Internal<'_> {
         }
     }
 
-    /// The newest `count` entries that `selects` accepts, oldest first.
-    pub async fn newest_entries(
-        &self,
-        address: &str,
-        count: usize,
-        selects: impl Fn(&StatementEntry) -> bool,
-    ) -> Result<VecDeque<StatementEntry>, Error> {
-        let recent =
-            RECENT_HOURS.map(|hours| Some(machine_time().before(Span::from_secs(hours * 3_600))));
-        let mut found = VecDeque::new();
-        for since in recent.into_iter().chain([None]) {
-            let mut query = StatementQuery::default();
-            query.since = since;
-            found.clear();
-            let keep = |entry| {
-                found.extend(Some(entry).filter(&selects));
-                found.drain(..found.len().saturating_sub(count));
-                Ok::<_, Error>(())
-            };
-            if self.scan_statement(address, query, keep).await?.pruned_before.is_some()
-                || found.len() == count
-            {
-                break;
-            }
-        }
-        Ok(found)
-    }
-
     /// The address of an address, a label or a device.
     pub async fn account(&self, text: &str) -> Result<String, Error> {
         resolver::account(&self.client.node, text, self.client.key()).await
@@ -200,11 +137,6 @@ impl Internal<'_> {
             Some(name) => self.account(name).await,
             None => Ok(address_of(self.client.key())?.text(self.client.node.kind().await?)),
         }
-    }
-
-    /// Completes the id of a transaction.
-    pub async fn transaction_id(&self, id: &ShortId) -> Result<TxId, Error> {
-        IdKind::Transaction.resolve(id, &self.client.node).await
     }
 
     /// The epoch of the committee in `file`, or else of the trusted one; 0 for the genesis.
@@ -220,7 +152,7 @@ impl Internal<'_> {
         epoch: u32,
         patience: Duration,
     ) -> Result<Vec<u8>, Error> {
-        let id = self.transaction_id(id).await?;
+        let id = IdKind::Transaction.resolve(id, &self.client.node).await?;
         let customer = self.node_of_customer().await?;
         let node = customer.as_ref().map_or(&self.client.node, |(node, _)| node);
         Ok(proof::fetch(node, id, epoch, patience).await?.to_bytes())

@@ -38,16 +38,12 @@ impl Manager {
     }
 
     /// Sets the shown name, and returns the changed record.
-    pub(crate) async fn rename(
-        &self,
-        name: &DeviceName,
-        shown_name: &str,
-    ) -> Result<DeviceRecord, Error> {
+    pub async fn rename(&self, name: &DeviceName, shown_name: &str) -> Result<DeviceRecord, Error> {
         self.change_profile(name, ProfileChange::renaming(shown_name)).await
     }
 
     /// Disables and hides a device, and ends its token. Returns the changed record.
-    pub(crate) async fn remove(&self, name: &DeviceName) -> Result<DeviceRecord, Error> {
+    pub async fn remove(&self, name: &DeviceName) -> Result<DeviceRecord, Error> {
         self.change_profile(name, ProfileChange::removing()).await
     }
 
@@ -105,10 +101,7 @@ impl Manager {
 
     /// Posts the later readings to the ledger. Returns the new token; `None` if the device is
     /// public already.
-    pub(crate) async fn make_public(
-        &self,
-        name: &DeviceName,
-    ) -> Result<Option<DeviceToken>, Error> {
+    pub async fn make_public(&self, name: &DeviceName) -> Result<Option<DeviceToken>, Error> {
         if !self.active_record(name).await?.private {
             return Ok(None);
         }

@@ -6,13 +6,11 @@ use weft_registry::{
     DeviceName, Token,
     device_lists::{DEVICES_MAX, DeviceList, ListCheck, ListItem, ListProgress},
 };
+use weft_sdk::{Error, ErrorKind, NewDevice, Notes};
 use weft_site_api::SiteClient;
 
-use super::Internal;
-use crate::{Error, ErrorKind, NewDevice, Notes};
-
 /// A list of devices for a site.
-pub struct DeviceImport {
+pub(crate) struct DeviceImport {
     site: SiteClient,
     /// A request without devices.
     settings: DeviceList,
@@ -20,22 +18,16 @@ pub struct DeviceImport {
     notes: Notes,
 }
 
-impl Internal<'_> {
-    /// Begins an empty list. Each device gets privacy, batching, quota and input of `settings`.
-    pub fn device_import(&self, settings: NewDevice) -> Result<DeviceImport, Error> {
-        let NewDevice { public, batch, quota, input, .. } = settings;
-        Ok(DeviceImport {
-            site: self.require_site()?,
-            settings: DeviceList { public, batch, quota, input, ..DeviceList::default() },
-            items: Vec::new(),
-            notes: self.client.notes,
-        })
-    }
-}
-
 impl DeviceImport {
+    /// Begins an empty list. Each device gets privacy, batching, quota and input of `settings`.
+    pub(crate) fn new(site: SiteClient, settings: NewDevice, notes: Notes) -> Self {
+        let NewDevice { public, batch, quota, input, .. } = settings;
+        let settings = DeviceList { public, batch, quota, input, ..DeviceList::default() };
+        Self { site, settings, items: Vec::new(), notes }
+    }
+
     /// Fails unless the login may call [`Self::inherit`].
-    pub async fn require_owner(&self) -> Result<(), Error> {
+    pub(crate) async fn require_owner(&self) -> Result<(), Error> {
         if self.site.role().await?.is_owner() {
             return Ok(());
         }
@@ -44,7 +36,7 @@ impl DeviceImport {
     }
 
     /// Extends the earlier rights that match a device to it. Returns those rights.
-    pub async fn inherit(&self) -> Result<BTreeSet<String>, Error> {
+    pub(crate) async fn inherit(&self) -> Result<BTreeSet<String>, Error> {
         let mut rights = BTreeSet::new();
         for items in self.items.chunks(DEVICES_MAX) {
             let names = Vec::from_iter(items.iter().map(|item| &item.name));
@@ -55,12 +47,12 @@ impl DeviceImport {
     }
 
     /// The caller stores `token` before [`Self::add`], because the site keeps only its hash.
-    pub fn push(&mut self, name: DeviceName, token: Token, shown_name: Option<String>) {
+    pub(crate) fn push(&mut self, name: DeviceName, token: Token, shown_name: Option<String>) {
         self.items.push(ListItem { name, token, shown_name });
     }
 
     /// Checks all devices. The last request counts those of the others, for limits and balance.
-    pub async fn check(&self) -> Result<ListCheck, Error> {
+    pub(crate) async fn check(&self) -> Result<ListCheck, Error> {
         let mut all = ListCheck::default();
         for devices in self.items.chunks(DEVICES_MAX) {
             let devices = devices.to_vec();
@@ -76,7 +68,7 @@ impl DeviceImport {
     }
 
     /// Adds all devices. Returns the rights that leave one out.
-    pub async fn add(&self) -> Result<BTreeSet<String>, Error> {
+    pub(crate) async fn add(&self) -> Result<BTreeSet<String>, Error> {
         let total = self.items.len();
         let mut withheld = BTreeSet::new();
         let mut done = 0;
