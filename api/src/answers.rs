@@ -1,4 +1,4 @@
-//! Node API responses: tips, accounts, transactions and node status.
+//! Node API responses: tips, accounts, transactions and readiness.
 //!
 //! Invariant: ids, cursors and schemes are parsed on arrival, so an invalid text is an error of the
 //! request that returned it. Unknown fields are ignored, so that clients can use newer nodes.
@@ -17,7 +17,7 @@ use weft_core::{
 };
 
 use super::{
-    BodyView, Finality, LedgerAccount, Problem, ReadingView, TxStatus,
+    BodyView, LedgerAccount, Problem, ReadingView, TxStatus,
     agreements::Base64,
     text::{self, encoded::Encoded},
 };
@@ -164,7 +164,7 @@ impl TryFrom<TipsAnswer> for Tips {
 
 /// Acknowledgement: the transaction is stored durably on the node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = StoredTransaction))]
 pub struct Submitted {
     /// Transaction id.
     #[serde(with = "text")]
@@ -374,53 +374,6 @@ pub struct TxDetails {
     #[serde(default, with = "text::list", skip_serializing_if = "Vec::is_empty")]
     #[cfg_attr(feature = "openapi", schema(value_type = Vec<String>))]
     pub attachments: Vec<TxId>,
-}
-
-/// Node status.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Status {
-    /// Node id.
-    pub node: String,
-    /// Software version of the node.
-    pub version: String,
-    /// Network id.
-    pub network: String,
-    /// Genesis id of the network.
-    #[serde(with = "text")]
-    pub genesis: GenesisId,
-    /// Name of the network.
-    pub label: String,
-    /// Uptime in ms.
-    pub uptime_ms: u64,
-    /// Position of the newest transaction in the node's local order.
-    pub position: Cursor,
-    /// Number of transactions without children.
-    pub tips: u64,
-    /// Number of connected peers.
-    pub peers: u64,
-    /// Whether the node is syncing.
-    pub syncing: bool,
-    /// Finality progress of the node.
-    #[serde(default)]
-    pub finality: Finality,
-    /// Further fields of the response.
-    #[serde(flatten)]
-    pub more: serde_json::Map<String, serde_json::Value>,
-}
-
-/// Connected peer.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Peer {
-    /// Node id of the peer.
-    pub id: String,
-    /// Address on which the peer accepts connections, if known.
-    #[serde(default)]
-    pub address: Option<String>,
-    /// Whether the operator configured this peer.
-    pub fixed: bool,
-    /// Further fields of the response.
-    #[serde(flatten)]
-    pub more: serde_json::Map<String, serde_json::Value>,
 }
 
 /// Readiness of a node, with the result of each check.

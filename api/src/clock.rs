@@ -5,7 +5,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use tokio::time::{Instant, sleep};
 use weft_core::time::{Span, Time};
 
-use super::{ClientError, Finality, NodeClient, Status};
+use super::{ClientError, Finality, NodeClient, status::Status};
 
 /// Difference from the network's time above which a clock counts as wrong. Far above the error of
 /// machines with NTP plus a slow response.
@@ -143,8 +143,7 @@ impl NodeClient {
 /// unless the network ends a halt.
 fn is_dated_back(status: &Status, now: Time) -> bool {
     let Finality { time, made_at, .. } = status.finality;
-    let rest_lag_ms = status.more.get("rest_lag_ms").and_then(serde_json::Value::as_u64);
-    let lead_ms = made_at.saturating_sub(time).saturating_sub(rest_lag_ms.unwrap_or(0));
+    let lead_ms = made_at.saturating_sub(time).saturating_sub(status.rest_lag_ms);
     now.as_millis().saturating_sub(made_at) <= STALLED_MS
         && Duration::from_millis(lead_ms) > CLOCK_DIFFERENCE_MAX
 }

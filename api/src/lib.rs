@@ -58,6 +58,7 @@ mod final_answers;
 mod fixed_peer;
 mod http;
 pub mod locks;
+pub mod lookups;
 mod market_answers;
 pub mod names;
 pub mod network;
@@ -74,6 +75,7 @@ mod series_params;
 pub mod site_streams;
 mod sse;
 pub mod statement;
+pub mod status;
 mod stream_answers;
 pub mod text;
 pub mod time_text;
@@ -82,8 +84,8 @@ pub mod webhook;
 mod work;
 
 pub use answers::{
-    Account, Cursor, CursorError, LogLine, Page, Peer, Readiness, ReadinessCheck, Reading,
-    RestartInfo, Status, Submitted, SubmittedBodies, Tips, TxDetails,
+    Account, Cursor, CursorError, LogLine, Page, Readiness, ReadinessCheck, Reading, RestartInfo,
+    Submitted, SubmittedBodies, Tips, TxDetails,
 };
 pub use body_view::{BodyView, DecodedContent, ReadingView, TransferOutput};
 pub use certificate::TlsFault;

@@ -1,23 +1,17 @@
 //! Accounts: their keys, sequences and membership, their history, and their locked funds.
 
 use data_encoding::HEXLOWER_PERMISSIVE;
-use serde::Deserialize;
 use weft_core::{
-    codec::Encode as _,
-    digest::KeyId,
-    keys::{PublicKey, Scheme},
-    outcome::Outcome,
-    params::LEAVES_MAX,
-    replay::SequenceRestart,
-    units::Sequence,
+    codec::Encode as _, digest::KeyId, keys::PublicKey, outcome::Outcome, params::LEAVES_MAX,
+    replay::SequenceRestart, units::Sequence,
 };
 
 use super::{NodeClient, paging, present, time_parameter};
 use crate::{
     Account, ClientError, Cursor, HistoryEntry, IncomingTransfer, Page, codes,
     locks::AccountLocks,
+    lookups::{HistoryPage, KeyView, ReceivedPage},
     statement::{Statement, StatementQuery},
-    text,
 };
 
 /// Reason why the ledger refuses the bodies of a key at present. The reason can pass.
@@ -121,13 +115,7 @@ impl NodeClient {
     /// Returns the public key with this id, and verifies the id. Fails with status 404 if the node
     /// does not know the key.
     pub async fn key(&self, id: KeyId) -> Result<PublicKey, ClientError> {
-        #[derive(Deserialize)]
-        struct Answer {
-            #[serde(with = "text")]
-            scheme: Scheme,
-            key: String,
-        }
-        let answer: Answer = self.json(&["v1", "keys", &id.to_string()], &[]).await?;
+        let answer: KeyView = self.json(&["v1", "keys", &id.to_string()], &[]).await?;
         let bytes = HEXLOWER_PERMISSIVE.decode(answer.key.as_bytes()).ok();
         let key = bytes.and_then(|bytes| PublicKey::new(answer.scheme, bytes.into()).ok());
         key.filter(|key| key.id() == id).ok_or_else(|| ClientError::NotANode {
@@ -144,13 +132,9 @@ impl NodeClient {
         after: Cursor,
         limit: u16,
     ) -> Result<Page<HistoryEntry>, ClientError> {
-        #[derive(Deserialize)]
-        struct Answer {
-            bodies: Vec<HistoryEntry>,
-            next: Cursor,
-        }
         let query = paging(after, limit);
-        let answer: Answer = self.json(&["v1", "accounts", address, "history"], &query).await?;
+        let answer: HistoryPage =
+            self.json(&["v1", "accounts", address, "history"], &query).await?;
         Ok(Page { items: answer.bodies, next: answer.next })
     }
 
@@ -162,13 +146,9 @@ impl NodeClient {
         after: Cursor,
         limit: u16,
     ) -> Result<Page<IncomingTransfer>, ClientError> {
-        #[derive(Deserialize)]
-        struct Answer {
-            transfers: Vec<IncomingTransfer>,
-            next: Cursor,
-        }
         let query = paging(after, limit);
-        let answer: Answer = self.json(&["v1", "accounts", address, "received"], &query).await?;
+        let answer: ReceivedPage =
+            self.json(&["v1", "accounts", address, "received"], &query).await?;
         Ok(Page { items: answer.transfers, next: answer.next })
     }
 

@@ -19,6 +19,7 @@ use super::{NodeClient, id_paging, paging};
 use crate::{
     ClientError, Cursor, MarketPage, Page,
     devices::{DeviceEvent, GrantInfo, GrantToken, TokenRequest},
+    lookups::DeviceHistoryPage,
     names::PublishedName,
     text::encoded::Encoded,
 };
@@ -66,13 +67,8 @@ impl NodeClient {
         after: Cursor,
         limit: u16,
     ) -> Result<Page<DeviceEvent>, ClientError> {
-        #[derive(Deserialize)]
-        struct Answer {
-            changes: Vec<DeviceEvent>,
-            next: Cursor,
-        }
         let path = ["v1", "devices", address, "history"];
-        let Answer { changes, next } = self.json(&path, &paging(after, limit)).await?;
+        let DeviceHistoryPage { changes, next } = self.json(&path, &paging(after, limit)).await?;
         Ok(Page { items: changes, next })
     }
 

@@ -18,7 +18,6 @@ use std::{
 
 use futures_util::future::{BoxFuture, join_all, select_ok};
 use reqwest::Url;
-use serde::Deserialize;
 use tokio::{
     sync::Mutex,
     time::{Instant, sleep, timeout},
@@ -26,7 +25,11 @@ use tokio::{
 use weft_core::digest::GenesisId;
 
 use super::NodeClient;
-use crate::{Authorities, ClientError, Cursor, Status, transport::Transport};
+use crate::{
+    Authorities, ClientError, Cursor,
+    status::{Health, Status},
+    transport::Transport,
+};
 
 /// Addresses of a local node: that of `weft dev` and `weft init`, then the default of `api.listen`.
 pub const DEFAULT_NODES: &str = "http://127.0.0.1:14265,http://127.0.0.1:4811";
@@ -120,12 +123,6 @@ fn address(text: &str) -> Result<Url, String> {
 
 /// Time and result of the last probe of a node, which all waiting requests share.
 type LastProbe = Mutex<Option<(Instant, bool)>>;
-
-#[derive(Deserialize)]
-struct Health {
-    #[serde(default)]
-    busy_ms: u64,
-}
 
 impl NodeClient {
     /// Whether the client has several nodes to choose from.

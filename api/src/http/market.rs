@@ -5,7 +5,7 @@ use weft_core::digest::BodyId;
 use super::{NodeClient, id_paging, present};
 use crate::{
     ChannelPage, ClientError, Currency, DetailedOffer, LedgerChannel, ListedOffer, MarketPage,
-    OwnPayments, offer_search::OfferSearch,
+    OwnPayments, lookups::OfferPage, offer_search::OfferSearch,
 };
 
 impl NodeClient {
@@ -61,12 +61,7 @@ impl NodeClient {
         &self,
         query: &[(&'static str, String)],
     ) -> Result<MarketPage<DetailedOffer>, ClientError> {
-        #[derive(serde::Deserialize)]
-        struct Answer {
-            offers: Vec<DetailedOffer>,
-            next: String,
-        }
-        let answer: Answer = self.json(&["v1", "market", "offers"], query).await?;
+        let answer: OfferPage = self.json(&["v1", "market", "offers"], query).await?;
         Ok(MarketPage { items: answer.offers, next: answer.next })
     }
 

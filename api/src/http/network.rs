@@ -21,11 +21,12 @@ use weft_core::{
 
 use super::NodeClient;
 use crate::{
-    ClientError, Problem, Status, codes,
+    ClientError, Problem, codes,
     network::{
         AcceptClock, DismissReports, EpochInfo, NetworkInfo, NodeClocks, RECOVERY_REPORTED,
         RecoveryCommand, Trust, TrustError, WARNING_HEADER,
     },
+    status::Status,
 };
 use weft_device::DraftError;
 

@@ -5,7 +5,10 @@ use serde::{Deserialize, Serialize};
 use weft_core::time::Time;
 
 use super::NodeClient;
-use crate::{ClientError, Peer, Readiness, Status, StreamPattern, clock};
+use crate::{
+    ClientError, Readiness, StreamPattern, clock,
+    status::{Peer, Peers, Status},
+};
 
 /// Clients that may read at a node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -48,11 +51,7 @@ impl NodeClient {
 
     /// Returns the connected peers.
     pub async fn peers(&self) -> Result<Vec<Peer>, ClientError> {
-        #[derive(Deserialize)]
-        struct Answer {
-            peers: Vec<Peer>,
-        }
-        let answer: Answer = self.json(&["v1", "peers"], &[]).await?;
+        let answer: Peers = self.json(&["v1", "peers"], &[]).await?;
         Ok(answer.peers)
     }
 

@@ -7,7 +7,6 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use reqwest::header::ACCEPT;
-use serde::Deserialize;
 use weft_core::{
     codec::{Decode as _, Encode as _},
     digest::{BodyId, TxId},
@@ -18,7 +17,7 @@ use weft_formats::history::{HistoryPage, HistoryPosition};
 use super::{NodeClient, OCTETS, SUBMIT_TIMEOUT, paging};
 use crate::{
     ClientError, Commit, Cursor, LogLine, LogPage, Page, Submitted, SubmittedBodies, Tips,
-    TipsAnswer, TxDetails,
+    TipsAnswer, TxDetails, lookups::IdPage,
 };
 
 impl NodeClient {
@@ -118,22 +117,12 @@ impl NodeClient {
     /// Returns ids that begin with the hexadecimal digits `prefix`: none, the only one, or at least
     /// two. `kind` is `agreement`, `grant`, `offer`, `channel` or `transaction`.
     pub async fn ids(&self, kind: &str, prefix: &str) -> Result<BTreeSet<String>, ClientError> {
-        #[derive(Deserialize)]
-        struct Found {
-            id: String,
-        }
-        #[derive(Deserialize)]
-        struct Answer {
-            ids: Vec<Found>,
-            next: String,
-            more: bool,
-        }
         let mut found = BTreeSet::new();
         let mut after = None;
         loop {
             let mut query = vec![("kind", kind.to_owned()), ("prefix", prefix.to_owned())];
             query.extend(after.map(|after| ("after", after)));
-            let Answer { ids, next, more } = self.json(&["v1", "ids"], &query).await?;
+            let IdPage { ids, next, more } = self.json(&["v1", "ids"], &query).await?;
             found.extend(ids.into_iter().map(|one| one.id));
             if !more || found.len() > 1 {
                 return Ok(found);

@@ -5,7 +5,8 @@ use std::{assert_matches, sync::Arc};
 use futures_util::{Stream, StreamExt as _};
 use serde_json::json;
 use tokio::sync::Notify;
-use weft_api::{ClientError, Cursor, EventFilter, NodeEvent};
+use weft_api::{ClientError, Cursor, EventFilter, NodeEvent, status::Status};
+use weft_core::digest::GenesisId;
 use weft_scripted::{Reply, ScriptedNode};
 
 fn attached(cursor: u64) -> String {
@@ -17,12 +18,13 @@ fn attached(cursor: u64) -> String {
 }
 
 pub(crate) fn status(position: u64) -> Reply {
-    Reply::Json(
-        200,
-        json!({ "node": "n", "version": "0", "network": "abcdef01", "genesis": "ab".repeat(32),
-            "label": "x", "uptime_ms": 1, "position": position.to_string(), "tips": 1, "peers": 0,
-            "syncing": false, "live": { "count": 1, "bytes": 2 } }),
-    )
+    let status = Status {
+        version: "0".to_owned(),
+        genesis: GenesisId([0xab; 32]),
+        position: Cursor(position),
+        ..Status::default()
+    };
+    Reply::Json(200, json!(status))
 }
 
 async fn cursors(

@@ -10,7 +10,6 @@ use std::{
 };
 
 use bytes::Bytes;
-use serde_json::Value;
 use tokio::time::sleep;
 use weft_api::NodeClient;
 use weft_cli::{failure::Failure, network::Network};
@@ -118,8 +117,7 @@ impl Node {
         let mut by: Option<String> = None;
         WAIT.try_until_async(self.failed("is not ready"), async || {
             let status = self.member.client.status().await?;
-            let seen = status.more.get("sync").and_then(|sync| sync.get("by"));
-            by = seen.and_then(Value::as_str).map(str::to_owned).or(by.take());
+            by = status.sync.map(|sync| sync.by).or(by.take());
             Ok(status.finality.committed >= commit && self.member.client.readiness().await?.ready)
         })
         .await?;

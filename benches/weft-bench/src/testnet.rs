@@ -274,11 +274,9 @@ impl Testnet {
     }
 
     async fn wire_bytes(&self, node: &ClusterNode) -> Result<u64, Failure> {
-        let is_cluster_node =
-            |id: &str| self.nodes.iter().any(|node| node.address.id.to_string() == id);
-        let peers = node.client.peers().await?.into_iter().filter(|peer| is_cluster_node(&peer.id));
-        let sent = peers.filter_map(|peer| peer.more.get("udp_sent_bytes")?.as_u64());
-        Ok(sent.sum())
+        let mut peers = node.client.peers().await?;
+        peers.retain(|peer| self.nodes.iter().any(|node| node.address.id == peer.id));
+        Ok(peers.iter().map(|peer| peer.udp_sent_bytes).sum())
     }
 
     /// Resident memory of each node, in bytes.

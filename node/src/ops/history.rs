@@ -12,7 +12,7 @@ use std::{
 
 use data_encoding::HEXLOWER;
 use serde::Serialize;
-use weft_api::machine_time;
+use weft_api::{machine_time, status::SecondHistoryView};
 use weft_core::{
     codec::Encode as _,
     commit::Signer,
@@ -31,20 +31,6 @@ const STORE: &str = "store";
 
 /// The cache of a store that is read once.
 const CACHE_BYTES: u64 = 8 << 20;
-
-/// A history of the committee that contradicts the chain of this node.
-#[derive(Debug, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = SecondHistory))]
-pub(crate) struct SecondHistoryView {
-    /// Index of a commit of this node that the other history lacks, or does not continue.
-    commit: u64,
-    /// Id of that commit.
-    id: String,
-    /// Time of the discovery, in ms since the Unix epoch.
-    seen_at: u64,
-    /// Whether the node has stopped. A validator goes on if its own history is the one that grows.
-    stopped: bool,
-}
 
 /// The signed votes of two histories.
 #[derive(Debug, Serialize)]
@@ -65,14 +51,12 @@ pub struct StoppedStore {
     is_cut: bool,
 }
 
-impl From<SecondHistory> for SecondHistoryView {
-    fn from(history: SecondHistory) -> Self {
-        Self {
-            commit: history.commit.index.0,
-            id: history.commit.id.to_string(),
-            seen_at: history.seen_at.as_millis(),
-            stopped: history.is_stopped,
-        }
+pub(crate) fn describe_discovery(history: SecondHistory) -> SecondHistoryView {
+    SecondHistoryView {
+        commit: history.commit.index.0,
+        id: history.commit.id,
+        seen_at: history.seen_at.as_millis(),
+        stopped: history.is_stopped,
     }
 }
 
@@ -81,7 +65,7 @@ impl From<&HistoryEvidence> for HistoryEvidenceView {
         let encode = |signers: &[Signer]| {
             signers.iter().map(|signer| HEXLOWER.encode(&signer.to_bytes())).collect()
         };
-        let history = evidence.history.into();
+        let history = describe_discovery(evidence.history);
         Self { history, own: encode(&evidence.own), other: encode(&evidence.other) }
     }
 }

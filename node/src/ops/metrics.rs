@@ -23,6 +23,7 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::Registry;
+use weft_api::status::ThroughputView;
 use weft_core::commit::Leaf;
 use weft_core::digest::TxId;
 use weft_core::machine::{Fault, Input, Signing, Source};
@@ -30,7 +31,7 @@ use weft_core::message::Message;
 use weft_core::time::Time;
 
 use self::gauges::GaugeMetrics;
-use crate::ops::throughput::{Throughput, ThroughputSample, ThroughputView};
+use crate::ops::throughput::{Throughput, ThroughputSample};
 use crate::recent::Recent;
 
 pub(crate) use self::gauges::Gauges;

@@ -20,6 +20,7 @@ use std::time::{Duration, Instant};
 use hdrhistogram::Histogram;
 use parking_lot::Mutex;
 use serde::Serialize;
+use weft_api::status::ThroughputView;
 use weft_core::time::Time;
 
 /// Window of the latency percentiles, in seconds.
@@ -52,25 +53,6 @@ struct Slot {
     attached: u64,
     ordered: u64,
     times: Histogram<u32>,
-}
-
-/// Throughput and commit latency.
-#[derive(Clone, Debug, PartialEq, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = PaceShown))]
-pub(crate) struct ThroughputView {
-    /// Transactions attached per second, over the last 10 complete seconds.
-    attached_per_second: f64,
-    /// Transactions ordered by commits per second, over the last 10 complete seconds.
-    ordered_per_second: f64,
-    /// Median commit latency of the last minute, in ms: from the attachment at this node to the
-    /// commit.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    final_p50_ms: Option<u64>,
-    /// 99th percentile of the commit latency in the last minute, in ms.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    final_p99_ms: Option<u64>,
-    /// Transactions behind the two percentiles.
-    final_count: u64,
 }
 
 fn times() -> Histogram<u32> {

@@ -59,7 +59,7 @@ fn url(node: &Node, host: &str) -> String {
 /// The response of the node at `url` to a client that trusts the authorities in `ca`.
 async fn ask(url: &str, ca: &Path) -> Result<String, ClientError> {
     let client = NodeClient::with_authorities(url, Authorities::load(ca).unwrap())?;
-    Ok(client.status().await?.node)
+    Ok(client.status().await?.node.to_string())
 }
 
 /// The error chain of a failed request.

@@ -56,7 +56,7 @@ async fn await_current(site: &Site) {
             && !site.history.is_rejoining()
             && let Ok(status) = site.node_client().status().await
             && status.finality.committed > *first_commit.get_or_insert(status.finality.committed)
-            && !status.more.contains_key("sync")
+            && status.sync.is_none()
             && (status.finality.time > start
                 || advancing_since.get_or_insert_with(Instant::now).elapsed() > CATCH_UP_TIME)
         {

@@ -1,12 +1,15 @@
 //! `weft status`: shows the state of a node and its peers.
 
 use serde_json::{Value, json};
-use weft_api::{Peer, ReadinessCheck, Status, codes};
+use weft_api::{
+    ReadinessCheck, codes,
+    status::{Peer, Status},
+};
 
 use crate::{
     failure::Failure,
     output::Output,
-    print::{retention::RetentionStatus, waiting_text},
+    print::{retention, waiting_text},
     target::Target,
     time::now_ms,
 };
@@ -15,6 +18,24 @@ use crate::{
 const STOPPED_AFTER_S: u64 = 60;
 const STOPPED: &str =
     "stopped    start the missing validators, or else run `weft committee recover` on the others\n";
+
+/// Fields that have no line of their own. `pace` repeats `throughput`, and a failed check has the
+/// facts of `second_history`.
+const SHOWN_ELSEWHERE: [&str; 13] = [
+    "node",
+    "version",
+    "network",
+    "genesis",
+    "label",
+    "uptime_ms",
+    "position",
+    "tips",
+    "peers",
+    "syncing",
+    "finality",
+    "pace",
+    "second_history",
+];
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
@@ -75,20 +96,14 @@ fn text(status: &Status, peers: &[Peer], failed: Option<&[ReadinessCheck]>) -> S
         text.push_str(&format!("health     check {name} fails: {detail}\n"));
     }
     text.push_str(&finality(status));
-    for (name, value) in &status.more {
-        // Nodes also report `throughput` under its earlier name.
-        if name == "pace" {
+    let fields = json!(status);
+    for (name, value) in fields.as_object().into_iter().flatten() {
+        if SHOWN_ELSEWHERE.contains(&name.as_str()) {
             continue;
         }
-        // The failed check has the same facts.
-        if name == "second_history" {
-            continue;
-        }
-        if name == "retention"
-            && let Some(retention) = RetentionStatus::of(status)
-        {
-            let policy = retention.policy();
-            let usage = retention.usage();
+        if name == "retention" {
+            let policy = retention::policy(&status.retention);
+            let usage = retention::usage(&status.retention);
             text.push_str(&format!("retention  {policy}\nusage      {usage}\n"));
             continue;
         }
@@ -105,8 +120,7 @@ fn text(status: &Status, peers: &[Peer], failed: Option<&[ReadinessCheck]>) -> S
 }
 
 fn has_second_history(status: &Status) -> bool {
-    let stopped = status.more.get("second_history").and_then(|history| history.get("stopped"));
-    stopped.and_then(Value::as_bool).unwrap_or(false)
+    status.second_history.as_ref().is_some_and(|history| history.stopped)
 }
 
 fn finality(status: &Status) -> String {

@@ -8,7 +8,6 @@ use std::{
     time::{Duration, Instant},
 };
 
-use serde_json::Value;
 use tokio::time::sleep;
 use weft_core::digest::TxId;
 
@@ -137,8 +136,5 @@ async fn idle_share(node: &Node, time: Duration) -> Result<f64, Failure> {
 }
 
 async fn disk_bytes(node: &Node) -> Result<u64, Failure> {
-    let status = node.client().status().await?;
-    let bytes = status.more.get("store").and_then(|store| store.get("disk_bytes"));
-    let bytes = bytes.and_then(Value::as_u64);
-    bytes.ok_or_else(|| Failure::failed("the node does not report the size of its store"))
+    Ok(node.client().status().await?.store.disk_bytes)
 }

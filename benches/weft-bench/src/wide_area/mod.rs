@@ -209,9 +209,8 @@ async fn check_links(net: &Testnet, relay: &Relay) -> Result<(), Failure> {
         let peers = node.client.peers().await?;
         for (to, other) in net.nodes.iter().enumerate() {
             let Some(link) = relay.link(from, to) else { continue };
-            let peer = peers.iter().find(|peer| peer.id == other.address.id.to_string());
-            let rtt_ms = peer.and_then(|peer| peer.more.get("rtt_ms")?.as_f64());
-            if rtt_ms.is_none_or(|ms| ms < 2e3 * link.delay.as_secs_f64()) {
+            let peer = peers.iter().find(|peer| peer.id == other.address.id);
+            if peer.is_none_or(|peer| peer.rtt_ms < 2e3 * link.delay.as_secs_f64()) {
                 let cause = format!("node {from} does not reach node {to} through the relay");
                 return Err(net.failure(&cause));
             }

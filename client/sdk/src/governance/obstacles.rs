@@ -25,7 +25,7 @@ pub(super) async fn of_config(
     let is_absent = |id: &&NodeId| {
         **id != info.node
             && info.config.decoded().committee.author_of(id).is_none()
-            && peers.iter().all(|peer| peer.id != id.to_string())
+            && peers.iter().all(|peer| peer.id != **id)
     };
     let running = sites.before_renewals(&info.config.decoded().committee, &next.committee);
     let absent = running.nodes().iter().filter(is_absent).map(|id| sites.name(id));

@@ -396,7 +396,7 @@ impl Query {
     /// The URL of the tables that the node names. Only the user may decide to open it.
     pub async fn history_url(&self) -> Option<String> {
         let status = self.selector.node.status().await.ok()?;
-        Some(foreign::line(status.more.get("history")?.as_str()?).to_string())
+        Some(foreign::line(status.history.as_deref()?).to_string())
     }
 
     /// Whether the filter passes a reading. A sealed batch passes, so that the user learns of it.

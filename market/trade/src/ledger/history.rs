@@ -7,8 +7,8 @@ use std::{ops::Range, time::Duration};
 
 use tokio::time::{Instant, sleep};
 use weft_api::{
-    BodyView, ClientError, Cursor, HistoryEntry, NodeClient, Status, TimeQuery, TxOutcome,
-    machine_time,
+    BodyView, ClientError, Cursor, HistoryEntry, NodeClient, TimeQuery, TxOutcome, machine_time,
+    status::Status,
 };
 use weft_core::{codec::Decode as _, market::batch::SealedBatch, time::Time, tx::ContentType};
 use weft_readings::ledger_error;
@@ -203,7 +203,7 @@ fn of_issuer(address: &str) -> TimeQuery {
 
 /// Whether the node fetches a snapshot or commits that it has missed.
 pub(crate) fn is_syncing(status: &Status) -> bool {
-    status.more.contains_key("sync")
+    status.sync.is_some()
 }
 
 pub(crate) fn behind(node: &NodeClient) -> LedgerError {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use data_encoding::HEXLOWER;
 use serde_json::{Value, json};
-use weft_api::{Attach, Poster};
+use weft_api::{Attach, Poster, status::Status};
 use weft_core::{
     address::Address,
     codec::Encode as _,
@@ -37,8 +37,7 @@ async fn a_collision_under_one_key_stops_the_seller() {
 
 /// Resumes chunk 7 with sequence 1, which has `outcome`. A node without `history` withholds it.
 async fn resume(outcome: &'static str, history: Option<Vec<Value>>) -> Option<Resumption> {
-    let status = json!({ "node": "", "version": "", "network": "", "genesis": "00".repeat(32),
-        "label": "", "uptime_ms": 0, "position": "0", "tips": 1, "peers": 0, "syncing": false });
+    let status = json!(Status::default());
     let account = account_with(3, 3, &json!([]));
     let other = batch(1, 8).attach(Attachment::new([TxId::ZERO; 2], CommitRef::NONE));
     let node = ScriptedNode::start(move |request, _| match request.route().as_str() {

@@ -3,8 +3,7 @@
 use std::time::Duration;
 
 use axum::http::StatusCode;
-use serde::Serialize;
-use weft_api::codes;
+use weft_api::{codes, status::RetentionStatus};
 use weft_core::{
     time::Span,
     tx::{Body, ContentType},
@@ -23,38 +22,15 @@ use crate::{
 /// Pause that a client should make after a refusal for lack of space.
 const RETRY_AFTER: Duration = Duration::from_secs(5);
 
-/// Limits of the history, and disk use.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-pub(crate) struct RetentionStatus {
-    /// Whether the node deletes nothing and refuses new readings at the limit.
-    archive: bool,
-    /// `node.retention` in ms; null without an age limit.
-    max_age_ms: Option<u64>,
-    /// `node.disk_max` in bytes; null if it is not set.
-    disk_max_bytes: Option<u64>,
-    /// Size of the store with its indexes, in bytes.
-    used_bytes: u64,
-    /// Size that the store may reach, in bytes: the lower of `node.disk_max` and the disk's limit.
-    limit_bytes: u64,
-    /// Free space of the disk, in bytes.
-    free_bytes: u64,
-    /// Size of the disk, in bytes; 0 if the system does not report it.
-    total_bytes: u64,
-    /// `used_bytes` per stored transaction; a batch counts once. Null below 100 transactions.
-    bytes_per_reading: Option<u64>,
-    /// Estimated days until the limit; null if the growth is unknown or the age limit ends it.
-    days_until_full: Option<f64>,
-    /// Ledger time before which data is missing, in ms since the Unix epoch; null if none is.
-    pruned_before: Option<u64>,
-    /// Reaction to the limit.
-    state: RetentionState,
-}
-
 impl Api {
     pub(crate) fn retention(&self) -> RetentionStatus {
         let usage = self.disk.usage();
         let days = |seconds: u64| (seconds as f64 / 86_400.0 * 100.0).round() / 100.0;
+        let state = match usage.state {
+            RetentionState::Keeping => "keeping",
+            RetentionState::Pruning => "pruning",
+            RetentionState::Refusing => "refusing",
+        };
         RetentionStatus {
             archive: usage.policy.archive,
             max_age_ms: usage.policy.max_age.map(Span::as_millis),
@@ -66,7 +42,7 @@ impl Api {
             bytes_per_reading: usage.bytes_per_reading,
             days_until_full: usage.seconds_until_full.map(days),
             pruned_before: self.history_start_ms(),
-            state: usage.state,
+            state: state.to_owned(),
         }
     }
 

@@ -3,8 +3,10 @@
 //! Left out on purpose: payouts of channels and agreements, which the statement lists.
 
 use axum::{Json, extract::State};
-use serde::Serialize;
-use weft_api::{HistoryEntry, IncomingTransfer, TxStatus};
+use weft_api::{
+    HistoryEntry, IncomingTransfer, TxStatus,
+    lookups::{HistoryPage, ReceivedPage},
+};
 use weft_core::{
     address::{Address, NetworkKind},
     codec::Decode as _,
@@ -68,17 +70,6 @@ fn describe_entry(
     }
 }
 
-/// Page of an account's history.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-struct HistoryPage {
-    /// Transactions ordered by sequence.
-    bodies: Vec<HistoryEntry>,
-    /// Cursor of the next page.
-    #[cfg_attr(test, schema(value_type = String))]
-    next: Cursor,
-}
-
 async fn history(
     State(api): State<SharedApi>,
     Segment(text): Segment<String>,
@@ -95,20 +86,9 @@ async fn history(
             let (body_id, body) = stored(store, id)?;
             Some(describe_entry(*id, body_id, &body, kind, as_of.tx_status(store, id)))
         });
-        HistoryPage { bodies, next }
+        HistoryPage { bodies, next: next.into() }
     });
     Ok(Json(page.await?))
-}
-
-/// Page of received transfers.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-struct ReceivedPage {
-    /// Transfers in ledger order.
-    transfers: Vec<IncomingTransfer>,
-    /// Cursor of the next page.
-    #[cfg_attr(test, schema(value_type = String))]
-    next: Cursor,
 }
 
 async fn received(
@@ -133,7 +113,7 @@ async fn received(
                 Some(IncomingTransfer { from: body.issuer.text(kind), amount, done })
             },
         );
-        ReceivedPage { transfers, next }
+        ReceivedPage { transfers, next: next.into() }
     });
     Ok(Json(page.await?))
 }

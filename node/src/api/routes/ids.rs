@@ -8,7 +8,8 @@ use std::{collections::BTreeSet, iter::successors};
 
 use axum::{Extension, Json, extract::State};
 use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
+use weft_api::lookups::{FoundId, IdKind, IdPage};
 use weft_core::{
     codec::Decode as _,
     digest::{DIGEST_BYTES, TxId},
@@ -47,18 +48,6 @@ pub(super) fn routes() -> Routes {
     }
 }
 
-/// Kind of the item that an id names.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-#[serde(rename_all = "snake_case")]
-enum IdKind {
-    Agreement,
-    Grant,
-    Offer,
-    Channel,
-    Transaction,
-}
-
 /// Each kind with a table whose keys end with its ids, in the order of the search.
 const INDEXES: [(IdKind, Table); 5] = [
     (IdKind::Agreement, Table::Agreements),
@@ -76,28 +65,6 @@ struct IdParams {
     /// Kind of the items. Default: all kinds.
     #[cfg_attr(test, param(inline))]
     kind: Option<IdKind>,
-}
-
-/// Id that begins with the prefix.
-#[derive(PartialEq, Eq, PartialOrd, Ord, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-struct FoundId {
-    /// Kind of the item.
-    kind: IdKind,
-    /// The whole id.
-    id: String,
-}
-
-/// Page of a search by short id.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-struct IdPage {
-    /// Found ids. An agreement or a channel can be on several pages.
-    ids: BTreeSet<FoundId>,
-    /// Cursor of the next page, if `more` is true.
-    next: String,
-    /// Whether the search continues, also after an empty page.
-    more: bool,
 }
 
 async fn ids(

@@ -2,8 +2,7 @@
 
 use axum::{Json, extract::State, http::StatusCode};
 use data_encoding::HEXLOWER;
-use serde::Serialize;
-use weft_api::codes;
+use weft_api::{codes, lookups::KeyView};
 use weft_core::{codec::Decode as _, digest::KeyId, keys::PublicKey};
 use weft_routes::{
     audiences::{POSTING, PURCHASES},
@@ -57,18 +56,6 @@ pub(super) fn routes() -> Routes {
     }
 }
 
-/// Public key. Its id is its digest, so a client can check the answer.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = KeyShown))]
-struct KeyView {
-    /// Key id.
-    id: String,
-    /// Signature scheme.
-    scheme: &'static str,
-    /// Public key in hexadecimal.
-    key: String,
-}
-
 async fn key(
     State(api): State<SharedApi>,
     Segment(id): Segment<KeyId>,
@@ -81,7 +68,7 @@ async fn key(
              snapshot at which this node began; ask another node"
         ))
     })?;
-    Ok(Json(KeyView::of(&found)))
+    Ok(Json(describe(&found)))
 }
 
 async fn supply_key(
@@ -95,7 +82,7 @@ async fn supply_key(
         Problem::new(StatusCode::BAD_REQUEST, "malformed", detail)
     })?;
     api.submitter.joined().await?;
-    let view = KeyView::of(&key);
+    let view = describe(&key);
     if api.accept_key(account, key).await? {
         return Ok(Json(view));
     }
@@ -107,10 +94,6 @@ async fn supply_key(
     Err(Problem::new(StatusCode::UNPROCESSABLE_ENTITY, codes::UNKNOWN_KEY, detail))
 }
 
-impl KeyView {
-    fn of(key: &PublicKey) -> Self {
-        let id = key.id().to_string();
-        let scheme = key.scheme().name();
-        Self { id, scheme, key: HEXLOWER.encode(key.as_bytes()) }
-    }
+fn describe(key: &PublicKey) -> KeyView {
+    KeyView { id: key.id(), scheme: key.scheme(), key: HEXLOWER.encode(key.as_bytes()) }
 }

@@ -8,8 +8,7 @@ use axum::{
     http::{HeaderValue, StatusCode, header},
     response::{IntoResponse, Response},
 };
-use serde::Serialize;
-use weft_api::{Readiness, expiry::ExpiryKind};
+use weft_api::{Readiness, expiry::ExpiryKind, status::Health};
 use weft_routes::{
     audiences::{HEALTH, METRICS, PAGE_FILES},
     routes,
@@ -50,19 +49,9 @@ pub(super) fn routes() -> Routes {
     }
 }
 
-/// Liveness of the process.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-struct Health {
-    /// Always `ok`.
-    status: &'static str,
-    /// Duration of the running step of the machine, in ms. Seconds mean that disk or key hang.
-    busy_ms: u64,
-}
-
 async fn healthz(State(api): State<SharedApi>) -> impl IntoResponse {
     let busy = api.activity.busy_since().map(|since| api.clock.now().since(since));
-    let health = Health { status: "ok", busy_ms: busy.unwrap_or_default().as_millis() };
+    let health = Health { status: "ok".to_owned(), busy_ms: busy.unwrap_or_default().as_millis() };
     ([(header::DATE, api.date_header())], Json(health))
 }
 

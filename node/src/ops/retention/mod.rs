@@ -24,7 +24,6 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use serde::Serialize;
 use tokio::{
     task::spawn_blocking,
     time::{sleep, timeout},
@@ -52,9 +51,7 @@ const PAUSE_FACTOR: u32 = 50;
 const PAUSE_MAX: Duration = Duration::from_secs(10);
 
 /// Reaction of a node to its disk limit.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-#[serde(rename_all = "snake_case")]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum RetentionState {
     /// The node deletes nothing for lack of space.
     #[default]

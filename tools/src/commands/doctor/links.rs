@@ -1,26 +1,14 @@
 //! Check of the links to peers for `weft doctor`: names each link that limits the node.
 
-use serde::Deserialize;
-use weft_api::{NodeClient, Peer};
+use weft_api::{
+    NodeClient,
+    status::{Peer, PeerLink},
+};
 use weft_text::ids::short;
 
 use super::Finding;
 
 pub(super) const NAME: &str = "links";
-
-/// The part of the field `link` of a peer that this check reads.
-#[derive(Deserialize)]
-struct Link {
-    loss_ratio: f64,
-    waiting_ratio: f64,
-    limit: Option<Limit>,
-}
-
-#[derive(Deserialize)]
-struct Limit {
-    cause: String,
-    bytes_per_second: f64,
-}
 
 /// Checks the links of a running node. A node that hides its peers gets no finding.
 pub(super) async fn look(node: &NodeClient) -> Vec<Finding> {
@@ -28,8 +16,7 @@ pub(super) async fn look(node: &NodeClient) -> Vec<Finding> {
 }
 
 fn findings(peers: &[Peer]) -> Vec<Finding> {
-    let link = |peer: &Peer| Link::deserialize(peer.more.get("link")?).ok();
-    let links: Vec<_> = peers.iter().filter_map(|peer| Some((peer, link(peer)?))).collect();
+    let links: Vec<_> = peers.iter().filter_map(|peer| Some((peer, peer.link.as_ref()?))).collect();
     let warnings: Vec<_> = links.iter().filter_map(|(peer, link)| warning(peer, link)).collect();
     if warnings.is_empty() && !links.is_empty() {
         return vec![Finding::fine(NAME, "no link to a peer limits this node")];
@@ -38,7 +25,7 @@ fn findings(peers: &[Peer]) -> Vec<Finding> {
 }
 
 /// A limit is a warning and no failure, because a state sync or a burst fills any link.
-fn warning(peer: &Peer, link: &Link) -> Option<Finding> {
+fn warning(peer: &Peer, link: &PeerLink) -> Option<Finding> {
     let limit = link.limit.as_ref()?;
     let loss = link.loss_ratio * 100.0;
     let waiting = link.waiting_ratio * 100.0;
@@ -58,34 +45,36 @@ fn warning(peer: &Peer, link: &Link) -> Option<Finding> {
              load, for example with larger batches at the gateways",
         )
     };
-    let remote = peer.more.get("remote").and_then(serde_json::Value::as_str);
-    let place = remote.map(|remote| format!(" at {remote}")).unwrap_or_default();
-    let id = short(&peer.id);
-    let detail = format!("the link to {id}{place} {cause}; data waits {waiting:.0} % of the time");
+    let remote = &peer.remote;
+    let id = short(peer.id);
+    let detail =
+        format!("the link to {id} at {remote} {cause}; data waits {waiting:.0} % of the time");
     Some(Finding { next: Some(next.into()), ..Finding::fine(NAME, detail) })
 }
 
 #[cfg(test)]
 mod tests {
-    use serde_json::{Value, json};
+    use weft_api::status::LinkLimit;
+    use weft_core::digest::NodeId;
 
     use super::{super::text, *};
 
-    fn report(links: &[Value]) -> String {
-        let peer = |link| {
-            let id = "ab".repeat(32);
-            json!({ "id": id, "fixed": true, "remote": "192.0.2.1:4810", "link": link })
+    fn report(links: &[Option<PeerLink>]) -> String {
+        let peer = |link: &Option<PeerLink>| Peer {
+            id: NodeId([0xab; 32]),
+            remote: "192.0.2.1:4810".to_owned(),
+            link: link.clone(),
+            ..Peer::default()
         };
-        let peers = serde_json::from_value::<Vec<_>>(links.iter().map(peer).collect());
-        text(&findings(&peers.unwrap()))
+        text(&findings(&Vec::from_iter(links.iter().map(peer))))
     }
 
     #[test]
     fn names_the_peer_the_cause_and_the_next_step() {
-        let free = json!({ "loss_ratio": 0.02, "waiting_ratio": 0.1 });
-        let limited = |cause, loss| {
-            let limit = json!({ "cause": cause, "bytes_per_second": 240_000 });
-            json!({ "loss_ratio": loss, "waiting_ratio": 0.9, "limit": limit })
+        let free = Some(PeerLink { loss_ratio: 0.02, waiting_ratio: 0.1, ..PeerLink::default() });
+        let limited = |cause: &str, loss_ratio| {
+            let limit = Some(LinkLimit { cause: cause.to_owned(), bytes_per_second: 240_000.0 });
+            Some(PeerLink { loss_ratio, waiting_ratio: 0.9, limit, ..PeerLink::default() })
         };
         let found = report(&[limited("bandwidth", 0.01), free.clone(), limited("loss", 0.2)]);
         let link = "WARN   links      the link to abababab at 192.0.2.1:4810";
@@ -99,6 +88,6 @@ mod tests {
         }
         assert_eq!(found.lines().count(), 4, "{found}");
         assert!(report(&[free]).starts_with("ok     links      no link"));
-        assert_eq!(report(&[Value::Null]), "", "a peer without figures");
+        assert_eq!(report(&[None]), "", "a peer without figures");
     }
 }

@@ -165,7 +165,7 @@ async fn running_node(config: &Config, own: Option<&str>) -> Option<NodeClient> 
     let node = local_client(config).ok()?;
     // Another program at this address may accept the connection and never answer.
     let status = timeout(ANSWER_TIME, node.status()).await.ok()?.ok()?;
-    (Some(status.node.as_str()) == own).then_some(node)
+    (own == Some(status.node.to_string().as_str())).then_some(node)
 }
 
 #[cfg(test)]

@@ -55,7 +55,7 @@ pub(super) async fn missing(node: &NodeClient, peers: &[FixedPeer]) -> Vec<Findi
         Ok(connected) => connected,
         Err(error) => return vec![Finding::failure("named", &Failure::from(error))],
     };
-    let is_here = |peer: &&FixedPeer| connected.iter().any(|one| one.id == peer.id.to_string());
+    let is_here = |peer: &&FixedPeer| connected.iter().any(|one| one.id == peer.id);
     let missing: Vec<_> = peers.iter().filter(|peer| !is_here(peer)).collect();
     if missing.is_empty() {
         let detail = format!("connected to all {} configured peers", peers.len());

@@ -2,11 +2,14 @@
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use weft_api::{ClientError, Finality, NodeClient};
+use weft_api::{
+    ClientError, Finality, NodeClient,
+    status::{RetentionStatus, StoreStatus},
+};
 use weft_text::{format::span, ids::short};
 
 use super::{Finding, expiry, links};
-use crate::{failure::Failure, governance::overview::NodeNames, print::retention::RetentionStatus};
+use crate::{failure::Failure, governance::overview::NodeNames, print::retention};
 
 /// Tolerated difference between two clocks, in ms.
 const CLOCK_APART_MS: u64 = 2_000;
@@ -19,7 +22,7 @@ pub(super) async fn look(node: &NodeClient) -> Vec<Finding> {
         }
         Err(error) => return vec![Finding::failure("node", &Failure::from(error))],
     };
-    let id = short(&status.node);
+    let id = short(status.node);
     let version = &status.version;
     let label = &status.label;
     let seconds = status.uptime_ms / 1_000;
@@ -28,13 +31,13 @@ pub(super) async fn look(node: &NodeClient) -> Vec<Finding> {
     let sites = NodeNames::load(node).await;
     findings.extend(readiness(node, &sites).await);
     findings.extend(links::look(node).await);
-    findings.extend(missing_keys(&status.more));
+    findings.extend(missing_keys(status.missing_keys));
     findings.extend(epoch(node, &sites).await);
-    let lost = lost(&status.more);
-    let damage = damage(&status.more);
+    let lost = lost(&status.store);
+    let damage = damage(&status.store);
     findings.extend(Some(lost).filter(|lost| !lost.ok || damage.is_empty()));
     findings.extend(damage);
-    findings.extend(RetentionStatus::of(&status).iter().flat_map(retention));
+    findings.extend(disk_limit(&status.retention));
     findings.push(clock(node).await);
     findings.extend(committee_clock(&status.finality));
     // A proxy can hide the metrics, which is no fault of the node.
@@ -121,8 +124,10 @@ pub(super) fn from_node(name: &'static str, detail: &str) -> Finding {
 }
 
 /// Reports accounts whose keys the node lacks since a snapshot.
-fn missing_keys(more: &serde_json::Map<String, serde_json::Value>) -> Option<Finding> {
-    let count = more.get("missing_keys")?.as_u64().filter(|count| *count > 0)?;
+fn missing_keys(count: u64) -> Option<Finding> {
+    if count == 0 {
+        return None;
+    }
     let detail = format!("the node lacks the public keys of accounts: {count}");
     let next = "wait while the node fetches them, and replace no other store; if the number stays, \
                 upgrade the peers, or let these accounts post once with a current program";
@@ -130,16 +135,13 @@ fn missing_keys(more: &serde_json::Map<String, serde_json::Value>) -> Option<Fin
 }
 
 /// Damaged data that the node's store found and that does not stop the node.
-fn damage(more: &serde_json::Map<String, serde_json::Value>) -> Vec<Finding> {
-    let warnings = more.get("store").and_then(|store| store.get("warnings")?.as_array());
-    let warnings = warnings.into_iter().flatten().filter_map(serde_json::Value::as_str);
-    warnings.map(|warning| from_node("disk", warning)).collect()
+fn damage(store: &StoreStatus) -> Vec<Finding> {
+    store.warnings.iter().map(|warning| from_node("disk", warning)).collect()
 }
 
 /// Checks whether the disk lost data that it had confirmed as written.
-fn lost(more: &serde_json::Map<String, serde_json::Value>) -> Finding {
-    let lost = more.get("store").and_then(|store| store.get("lost"));
-    match lost.and_then(serde_json::Value::as_u64).unwrap_or(0) {
+fn lost(store: &StoreStatus) -> Finding {
+    match store.lost {
         0 => Finding::fine("disk", "no lost writes"),
         lost => Finding::wrong(
             "disk",
@@ -149,12 +151,12 @@ fn lost(more: &serde_json::Map<String, serde_json::Value>) -> Finding {
     }
 }
 
-fn retention(status: &RetentionStatus) -> [Finding; 2] {
-    let policy = match status.next_step() {
-        Some(next) => Finding::wrong("retention", status.policy(), next),
-        None => Finding::fine("retention", status.policy()),
+fn disk_limit(status: &RetentionStatus) -> [Finding; 2] {
+    let policy = match retention::next_step(status) {
+        Some(next) => Finding::wrong("retention", retention::policy(status), next),
+        None => Finding::fine("retention", retention::policy(status)),
     };
-    [policy, Finding::fine("usage", status.usage())]
+    [policy, Finding::fine("usage", retention::usage(status))]
 }
 
 async fn clock(node: &NodeClient) -> Finding {
@@ -221,15 +223,12 @@ mod tests {
 
     #[test]
     fn reports_lost_and_damaged_data() {
-        let more = |lost: u64| {
-            serde_json::json!({ "store": { "lost": lost } }).as_object().cloned().unwrap()
-        };
-        assert!(lost(&more(0)).ok && lost(&serde_json::Map::new()).ok);
-        assert!(!lost(&more(3)).ok);
+        assert!(lost(&StoreStatus::default()).ok);
+        assert!(!lost(&StoreStatus { lost: 3, ..StoreStatus::default() }).ok);
         assert_eq!(short("0123456789"), "01234567");
 
-        let more = serde_json::json!({ "store": { "warnings": ["a bit flipped; buy a disk"] } });
-        let found = damage(more.as_object().unwrap());
+        let warnings = vec!["a bit flipped; buy a disk".to_owned()];
+        let found = damage(&StoreStatus { warnings, ..StoreStatus::default() });
         let [Finding { ok: false, detail, next: Some(next), .. }] = found.as_slice() else {
             panic!("{found:?}");
         };

@@ -9,7 +9,7 @@ use std::{collections::BTreeSet, time::Duration};
 
 use serde::Serialize;
 use tokio::time::timeout;
-use weft_api::{ClientError, NodeClient, Status, codes};
+use weft_api::{ClientError, NodeClient, codes, status::Status};
 use weft_core::{
     checkpoint::Vote, codec::Decode as _, count::RangeProof, digest::GenesisId,
     epoch::InclusionProof,
@@ -185,10 +185,9 @@ async fn compare_commit(
     index: u64,
     id: &str,
 ) -> Result<Option<Witness>, ClientError> {
-    let field = |object: &str, name: &str| status.more.get(object)?.get(name);
     let last = status.finality.committed;
     if index > last {
-        let is_stopped = field("second_history", "stopped").is_some_and(|it| *it == true);
+        let is_stopped = status.second_history.as_ref().is_some_and(|history| history.stopped);
         return Ok(Some(if is_stopped {
             Witness::Contradicts(format!(
                 "it rests on commit {index}, but the history of this site ends at commit {last}"
@@ -209,7 +208,7 @@ async fn compare_commit(
         let cause = format!("its commit {index} is {id}, but that of this site is {}", own.id);
         return Ok(Some(Witness::Contradicts(cause)));
     }
-    let Some(adopted) = field("adopted", "last").and_then(serde_json::Value::as_u64) else {
+    let Some(adopted) = status.adopted.as_ref().map(|adopted| adopted.last) else {
         let cause = "its version does not record which commits came from a snapshot".to_owned();
         return Ok(Some(Witness::Unknown(Reason::Adopted, cause)));
     };

@@ -9,7 +9,7 @@ use axum::{
     response::{IntoResponse as _, Response},
 };
 use data_encoding::BASE64URL_NOPAD;
-use serde_json::{Value, json};
+use serde::Serialize;
 use weft_core::{
     address::Address,
     device::DeviceState,
@@ -55,6 +55,40 @@ pub(super) fn routes() -> Routes {
     }
 }
 
+/// DID Core allows no empty list.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct DidDocument {
+    #[serde(rename = "@context")]
+    context: [&'static str; 2],
+    id: String,
+    controller: String,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    verification_method: Vec<VerificationMethod>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    authentication: Vec<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    assertion_method: Vec<String>,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct VerificationMethod {
+    id: String,
+    #[serde(rename = "type")]
+    kind: &'static str,
+    controller: String,
+    public_key_jwk: JsonWebKey,
+}
+
+#[derive(Serialize)]
+struct JsonWebKey {
+    kty: &'static str,
+    alg: &'static str,
+    #[serde(rename = "pub")]
+    bytes: String,
+}
+
 async fn did(State(api): State<SharedApi>, Segment(text): Segment<String>) -> ApiResult<Response> {
     let address = api.address(&text)?;
     let device = api.read_ledger(move |ledger| ledger.device(&address)).await??;
@@ -70,21 +104,22 @@ async fn did(State(api): State<SharedApi>, Segment(text): Segment<String>) -> Ap
                      device post"
                 ))
             })?;
-        methods.extend(json_web_key(&key).map(|jwk| {
-            json!({
-                "id": format!("{}#{id}", did(address)), "type": "JsonWebKey",
-                "controller": did(address), "publicKeyJwk": jwk,
-            })
+        methods.extend(json_web_key(&key).map(|public_key_jwk| VerificationMethod {
+            id: format!("{}#{id}", did(address)),
+            kind: "JsonWebKey",
+            controller: did(address),
+            public_key_jwk,
         }));
     }
-    let ids = Vec::from_iter(methods.iter().filter_map(|method| method.get("id")));
-    let mut document =
-        json!({ "@context": CONTEXT, "id": did(address), "controller": did(device.owner) });
-    // DID Core allows no empty relationship.
-    if let Some(fields) = document.as_object_mut().filter(|_| !methods.is_empty()) {
-        fields.insert("verificationMethod".to_owned(), json!(methods));
-        fields.extend(["authentication", "assertionMethod"].map(|it| (it.to_owned(), json!(ids))));
-    }
+    let ids = Vec::from_iter(methods.iter().map(|method| method.id.clone()));
+    let document = DidDocument {
+        context: CONTEXT,
+        id: did(address),
+        controller: did(device.owner),
+        verification_method: methods,
+        authentication: ids.clone(),
+        assertion_method: ids,
+    };
     Ok(([(header::CONTENT_TYPE, "application/did+ld+json")], Json(document)).into_response())
 }
 
@@ -101,12 +136,12 @@ fn find_key(store: &dyn Store, device: &Address, id: &KeyId) -> Option<PublicKey
 }
 
 /// `None` for the scheme that precedes the standard, which has no algorithm name.
-fn json_web_key(key: &PublicKey) -> Option<Value> {
+fn json_web_key(key: &PublicKey) -> Option<JsonWebKey> {
     let algorithm = match key.scheme() {
         Scheme::MlDsa44 => "ML-DSA-44",
         Scheme::MlDsa65 => "ML-DSA-65",
         Scheme::Dilithium2 => return None,
     };
     let bytes = BASE64URL_NOPAD.encode(key.as_bytes());
-    Some(json!({ "kty": "AKP", "alg": algorithm, "pub": bytes }))
+    Some(JsonWebKey { kty: "AKP", alg: algorithm, bytes })
 }

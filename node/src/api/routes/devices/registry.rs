@@ -2,7 +2,7 @@
 
 use axum::{Json, extract::State, http::StatusCode};
 use serde::{Deserialize, Serialize};
-use weft_api::{codes, devices::DeviceEvent, names::PublishedName};
+use weft_api::{codes, lookups::DeviceHistoryPage, names::PublishedName};
 use weft_core::{
     address::Address,
     device::Device,
@@ -154,17 +154,6 @@ async fn all_devices(api: &SharedApi, paging: &Paging) -> ApiResult<DevicePage> 
     .await
 }
 
-/// Page of the history of a device.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-struct DeviceHistoryPage {
-    /// Changes in ledger order.
-    changes: Vec<DeviceEvent>,
-    /// Cursor of the next page, valid at every node.
-    #[cfg_attr(test, schema(value_type = String))]
-    next: Cursor,
-}
-
 async fn changes(
     State(api): State<SharedApi>,
     Segment(text): Segment<String>,
@@ -181,7 +170,7 @@ async fn changes(
             |(place, _)| behind(*place),
             |(place, id)| posted_event(store, *place, id, kind),
         );
-        DeviceHistoryPage { changes, next }
+        DeviceHistoryPage { changes, next: next.into() }
     });
     Ok(Json(found.await?))
 }

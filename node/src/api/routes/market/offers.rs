@@ -7,6 +7,7 @@ use data_encoding::HEXLOWER;
 use serde::{Deserialize, Serialize};
 use weft_api::{
     DetailedOffer, ListedOffer,
+    lookups::OfferPage,
     offer_search::{OfferSearch, words},
 };
 use weft_core::{
@@ -97,16 +98,6 @@ struct OfferParams {
 struct ActivityParam {
     /// Any value adds the field `activity`.
     activity: Option<String>,
-}
-
-/// Page of offers.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-struct OfferPage {
-    /// Offers, grouped by stream name.
-    offers: Vec<DetailedOffer>,
-    /// Cursor of the next page.
-    next: String,
 }
 
 /// Filter and page of a request.
