@@ -355,8 +355,9 @@ pub struct TxDetails {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub member: Option<u16>,
     /// Transaction id of the bundle, for a member.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub bundle: Option<String>,
+    #[serde(default, with = "text::optional", skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "openapi", schema(value_type = Option<String>))]
+    pub bundle: Option<TxId>,
     /// Payload of the body.
     pub content: BodyView,
     /// Id of the signing key.

@@ -69,8 +69,9 @@ pub struct DecodedContent {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub decoded: Vec<Decoded>,
     /// Id of the agreement to which the issuer reports the reading.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub agreement: Option<String>,
+    #[serde(default, with = "text::optional", skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "openapi", schema(value_type = Option<String>))]
+    pub agreement: Option<BodyId>,
 }
 
 /// Payload of a body.

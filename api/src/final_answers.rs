@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use weft_core::{
     codec::Decode as _,
-    digest::{BodyId, TxId},
+    digest::{BodyId, CommitId, TxId},
     outcome::Outcome,
     tx::CommitRef,
     units::Sequence,
@@ -47,8 +47,9 @@ pub struct TxStatus {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub stale: bool,
     /// The transaction that consumed the sequence, for outcome `seq_used` and if known.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub winner: Option<String>,
+    #[serde(default, with = "text::optional", skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "openapi", schema(value_type = Option<String>))]
+    pub winner: Option<TxId>,
 }
 
 impl LedgerAccount {
@@ -197,9 +198,13 @@ pub struct Commit {
     /// Index of the commit. The first commit has index 1.
     pub index: u64,
     /// Commit id.
-    pub id: String,
+    #[serde(with = "text")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
+    pub id: CommitId,
     /// Id of the previous commit.
-    pub previous: String,
+    #[serde(with = "text")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
+    pub previous: CommitId,
     /// Epoch whose committee made the commit.
     pub epoch: u32,
     /// Round of the leader.
@@ -251,7 +256,9 @@ pub struct Finality {
     /// Index of the last commit; 0 is the genesis.
     pub committed: u64,
     /// Id of the last commit; without one, the id of the genesis.
-    pub commit: String,
+    #[serde(with = "text")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
+    pub commit: CommitId,
     /// Ledger time of the last commit, in ms since the Unix epoch.
     pub time: u64,
     /// Time at which this node made the last commit, or started, in ms since the Unix epoch.

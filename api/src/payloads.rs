@@ -1,7 +1,7 @@
 //! Fields of the payloads in a [`BodyView`](super::BodyView).
 
 use serde::{Deserialize, Serialize};
-use weft_core::digest::BodyId;
+use weft_core::digest::{BodyId, ModuleId, NodeId, TxId};
 
 use super::{DecodedContent, OfferTerms, text};
 
@@ -45,7 +45,9 @@ pub struct ProposalPayload {
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct ApprovalPayload {
     /// Id of the body that made the proposal.
-    pub proposal: String,
+    #[serde(with = "text")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
+    pub proposal: BodyId,
 }
 
 /// Operation on a module or an agreement.
@@ -55,11 +57,13 @@ pub struct AgreementPayload {
     /// The operation in one line, for people.
     pub summary: String,
     /// Id of the agreement.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub agreement: Option<String>,
+    #[serde(default, with = "text::optional", skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "openapi", schema(value_type = Option<String>))]
+    pub agreement: Option<BodyId>,
     /// Id of the published or proposed module.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub module: Option<String>,
+    #[serde(default, with = "text::optional", skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "openapi", schema(value_type = Option<String>))]
+    pub module: Option<ModuleId>,
     /// Declared fuel.
     pub fuel: u32,
 }
@@ -82,9 +86,13 @@ pub struct BundlePayload {
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct MemberView {
     /// Transaction id of the member.
-    pub id: String,
+    #[serde(with = "text")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
+    pub id: TxId,
     /// Body id of the member.
-    pub body: String,
+    #[serde(with = "text")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
+    pub body: BodyId,
     /// Clock of the device, in ms since the Unix epoch; 0 if it has no clock.
     pub time: u64,
     /// Content of the reading.
@@ -125,7 +133,9 @@ pub struct OfferUpdatePayload {
     /// The operation in one line, for people.
     pub summary: String,
     /// Offer id.
-    pub offer: String,
+    #[serde(with = "text")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
+    pub offer: BodyId,
     /// The revision that the update replaces.
     pub revision: u32,
     /// Title for people.
@@ -135,7 +145,9 @@ pub struct OfferUpdatePayload {
     /// Minimum age of the samples, in seconds.
     pub sample_delay_s: u32,
     /// Node id that the seller proves.
-    pub endpoint: String,
+    #[serde(with = "text")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
+    pub endpoint: NodeId,
     /// Addresses of the seller, best first.
     pub addresses: Vec<String>,
     /// Time until which the offer is listed.

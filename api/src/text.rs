@@ -18,6 +18,32 @@ where
     Cow::<'de, str>::deserialize(from)?.parse().map_err(D::Error::custom)
 }
 
+/// The same functions for values that can be missing or null.
+pub mod optional {
+    use super::*;
+
+    /// Serializes a value with its `Display` form.
+    pub fn serialize<T: Display, S: Serializer>(
+        value: &Option<T>,
+        to: S,
+    ) -> Result<S::Ok, S::Error> {
+        match value {
+            Some(value) => to.collect_str(value),
+            None => to.serialize_none(),
+        }
+    }
+
+    /// Parses a value from text.
+    pub fn deserialize<'de, T, D>(from: D) -> Result<Option<T>, D::Error>
+    where
+        T: FromStr<Err: Display>,
+        D: Deserializer<'de>,
+    {
+        let text = Option::<Cow<'de, str>>::deserialize(from)?;
+        text.map(|text| text.parse().map_err(D::Error::custom)).transpose()
+    }
+}
+
 /// The same functions for lists.
 pub(crate) mod list {
     use super::*;

@@ -88,7 +88,9 @@ pub struct LiveReading {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub data: Option<String>,
     /// Body with the batch of the chunk; `/v1/proofs/{id}` returns its proof.
-    pub batch: String,
+    #[serde(with = "weft_api::text")]
+    #[cfg_attr(test, schema(value_type = String))]
+    pub batch: BodyId,
     /// Ticks that the channel of the node has paid, this chunk included.
     pub ticks: u32,
 }

@@ -72,7 +72,7 @@ fn decode_content(body: &Body, reading: &BodyReading<'_>) -> DecodedContent {
         },
         decoded,
         agreement: match &body.payload {
-            Payload::AgreementCall(call) => Some(call.agreement.to_string()),
+            Payload::AgreementCall(call) => Some(call.agreement),
             _ => None,
         },
     }
@@ -95,8 +95,9 @@ pub(crate) struct Reading {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     decoded: Vec<Decoded>,
     /// Id of the agreement to which the issuer reports the reading.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    agreement: Option<String>,
+    #[serde(with = "weft_api::text::optional", skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, schema(value_type = Option<String>))]
+    agreement: Option<BodyId>,
 }
 
 impl Reading {
@@ -183,8 +184,8 @@ pub(crate) fn describe_transaction(
     };
     if let BodyView::Bundle(bundle) = &mut content {
         bundle.members.extend(body.readings().map(|reading| MemberView {
-            id: entry.id.member(reading.member).to_string(),
-            body: entry.body.member(reading.member).to_string(),
+            id: entry.id.member(reading.member),
+            body: entry.body.member(reading.member),
             time: reading.time.as_millis(),
             content: decode_content(body, &reading),
         }));
@@ -203,7 +204,7 @@ pub(crate) fn describe_transaction(
         expires: body.expires.as_millis(),
         size: size(entry, body, member),
         member,
-        bundle: member.map(|_| entry.id.to_string()),
+        bundle: member.map(|_| entry.id),
         content,
         key: body.signing_key(),
         scheme: seal.scheme(),

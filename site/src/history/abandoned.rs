@@ -89,9 +89,9 @@ impl AbandonedLedger {
         while low <= high {
             let middle = low.midpoint(high);
             let own = self.read(move |reads| Archive::new(reads).record(CommitIndex(middle)));
-            let own = own.await?.map(|record| record.id().to_string());
+            let own = own.await?.map(|record| record.id());
             match node.commit(Some(middle)).await {
-                Ok(other) if Some(&other.id) == own.as_ref() => {
+                Ok(other) if Some(other.id) == own => {
                     first = middle + 1;
                     low = middle + 1;
                 }

@@ -5,7 +5,7 @@
 
 use serde::{Deserialize, Serialize};
 use weft_api::{ClientError, Finality, NodeClient};
-use weft_core::commit::CommitRecord;
+use weft_core::{commit::CommitRecord, digest::CommitId};
 
 /// Hexadecimal digits of an id that a mark keeps. As a number, they stay exact in any JSON tool.
 const ID_DIGITS: usize = 13;
@@ -40,12 +40,12 @@ impl CommitMark {
 
     /// The mark of a commit.
     pub fn of(record: &CommitRecord) -> Self {
-        Self::new(record.index.0, id_prefix(&record.id().to_string()), record.time.as_millis())
+        Self::new(record.index.0, id_prefix(record.id()), record.time.as_millis())
     }
 
     /// The mark of the last commit of a node.
     pub fn of_last(finality: &Finality) -> Self {
-        Self::new(finality.committed, id_prefix(&finality.commit), finality.time)
+        Self::new(finality.committed, id_prefix(finality.commit), finality.time)
     }
 
     /// The mark of the last certified commit, which no committee recovery drops. `None` if the node
@@ -58,8 +58,7 @@ impl CommitMark {
     /// Whether one history can have this commit and that of `record`.
     pub fn admits(self, record: &CommitRecord) -> bool {
         let is_next = record.index.0.checked_sub(1) == Some(self.index);
-        self.fits(Self::of(record))
-            && (!is_next || id_prefix(&record.previous.to_string()) == self.id)
+        self.fits(Self::of(record)) && (!is_next || id_prefix(record.previous) == self.id)
     }
 
     /// Compares the mark with the history of a node.
@@ -95,7 +94,7 @@ impl CommitMark {
             return Ok(None);
         }
         match node.commit(Some(index)).await {
-            Ok(commit) => Ok(Some(Self::new(index, id_prefix(&commit.id), commit.time))),
+            Ok(commit) => Ok(Some(Self::new(index, id_prefix(commit.id), commit.time))),
             Err(error) if error.problem().is_some_and(|it| (401..=404).contains(&it.status)) => {
                 Ok(None)
             }
@@ -112,6 +111,7 @@ impl CommitMark {
     }
 }
 
-fn id_prefix(id: &str) -> u64 {
+fn id_prefix(id: CommitId) -> u64 {
+    let id = id.to_string();
     id.get(..ID_DIGITS).and_then(|digits| u64::from_str_radix(digits, 16).ok()).unwrap_or(0)
 }

@@ -194,8 +194,8 @@ fn code(fate: &TxStatus) -> &str {
 }
 
 /// The part of a status that must be the same on all nodes: everything except the certificate.
-fn verdict(fate: &TxStatus) -> (&str, Option<u64>, Option<u32>, Option<&str>) {
-    (code(fate), fate.commit, fate.leaf, fate.winner.as_deref())
+fn verdict(fate: &TxStatus) -> (&str, Option<u64>, Option<u32>, Option<TxId>) {
+    (code(fate), fate.commit, fate.leaf, fate.winner)
 }
 
 impl Ended {
@@ -252,13 +252,13 @@ async fn one_of_two_transactions_with_the_same_sequence_takes_effect() {
     for pair in &ended {
         let winner = pair.winner("seq_used");
         assert_eq!(pair.fates[winner].winner, None);
-        let named: TxId = pair.fates[1 - winner].winner.as_deref().unwrap().parse().unwrap();
+        let named = pair.fates[1 - winner].winner.unwrap();
         assert_eq!(client.transaction(named).await.unwrap().body, pair.bodies[winner]);
     }
     // The command line shows the winner.
     let (lost, url) = (ended[0].bodies[1 - ended[0].winner("seq_used")], test.nodes.url(3));
     let text = run(test.nodes.dir(), &["get", &lost.to_string(), "--node", &url]).ok();
-    let named = ended[0].fates.iter().find_map(|fate| fate.winner.as_deref()).unwrap();
+    let named = ended[0].fates.iter().find_map(|fate| fate.winner).unwrap();
     assert!(text.contains(&format!("winner       {named}")), "{text}");
     test.check_supply(&touched).await;
     report("of one sequence", started, &ended, "seq_used", &commit);

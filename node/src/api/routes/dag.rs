@@ -20,6 +20,7 @@ use axum::{
 };
 use futures_util::{Stream, stream};
 use serde::{Deserialize, Serialize};
+use weft_core::digest::TxId;
 use weft_routes::{audiences::WHOLE_LEDGER, routes};
 
 use self::watcher::Watcher;
@@ -101,7 +102,9 @@ struct Vertex {
     /// Number that other fields refer to: the position at this node.
     number: u64,
     /// Transaction id.
-    id: String,
+    #[serde(with = "weft_api::text")]
+    #[cfg_attr(test, schema(value_type = String))]
+    id: TxId,
     /// Numbers of the parents in the sample.
     parents: Vec<u64>,
     /// Address of the issuer. Empty, with the kind `foreign`, if the signing key is not in force.

@@ -120,8 +120,8 @@ impl Api {
             };
             Some(Commit {
                 index: index.0,
-                id: record.id().to_string(),
-                previous: record.previous.to_string(),
+                id: record.id(),
+                previous: record.previous,
                 epoch: record.leader.round.epoch(),
                 round: record.leader.round.count(),
                 leader: record.leader.author.0,

@@ -24,7 +24,7 @@ use futures_util::{Stream, stream};
 use serde::Serialize;
 use tokio::sync::{OwnedSemaphorePermit, broadcast};
 use weft_core::{
-    digest::BodyId,
+    digest::{BodyId, NodeId},
     machine::Archive,
     market::{details::OfferDetails, objects::Listing, terms::GRACE_MIN},
 };
@@ -143,7 +143,9 @@ struct Requirement {
 #[serde(rename_all = "camelCase")]
 struct Extra {
     /// Offer id.
-    offer: String,
+    #[serde(with = "weft_api::text")]
+    #[cfg_attr(test, schema(value_type = String))]
+    offer: BodyId,
     /// Unit of a tick.
     unit: &'static str,
     /// Minimum deposit: the minimum account balance, and at least one tick.
@@ -153,7 +155,9 @@ struct Extra {
     /// Session protocol: its ALPN over QUIC.
     protocol: &'static str,
     /// Node id that the seller proves.
-    endpoint: String,
+    #[serde(with = "weft_api::text")]
+    #[cfg_attr(test, schema(value_type = String))]
+    endpoint: NodeId,
     /// Addresses of the seller, best first.
     addresses: Vec<String>,
     /// Command that opens the channel and buys the stream.
@@ -248,14 +252,14 @@ fn required(api: &SharedApi, listing: &Listing, unit: &'static str, cause: &str)
         pay_to: listing.seller.text(api.genesis.kind),
         max_timeout_seconds: PAYMENT_TIME.as_secs(),
         extra: Extra {
-            offer: id.to_string(),
+            offer: id,
             unit,
             min_deposit: price
                 .max(api.status.borrow().epoch.current.config.params.dust)
                 .to_string(),
             min_grace_ms: GRACE_MIN.as_millis(),
             protocol: "weft-market/1",
-            endpoint: offer.endpoint.to_string(),
+            endpoint: offer.endpoint,
             addresses: offer.addresses.iter().map(ToString::to_string).collect(),
             command: command.clone(),
         },

@@ -96,7 +96,7 @@ async fn status(State(api): State<SharedApi>) -> Json<Status> {
         rest_lag_ms: submissions.rest.time_lag.as_millis(),
         finality: Finality {
             committed: status.anchor.index.0,
-            commit: status.committed.0.to_string(),
+            commit: status.committed.0,
             time: status.committed.1.as_millis(),
             made_at: api.wall.now().before(commit_age).as_millis(),
             certified: status.certified.0,

@@ -60,9 +60,9 @@ pub(crate) fn describe_payload(body: &Body, kind: NetworkKind) -> BodyView {
             changes: proposal.changes.iter().map(|change| change.describe(kind)).collect(),
             deadline: proposal.deadline.as_millis(),
         }),
-        Payload::GovernanceApproval(approval) => BodyView::GovernanceApproval(ApprovalPayload {
-            proposal: approval.proposal.to_string(),
-        }),
+        Payload::GovernanceApproval(approval) => {
+            BodyView::GovernanceApproval(ApprovalPayload { proposal: approval.proposal })
+        }
         Payload::DeviceClaim(_) => BodyView::DeviceClaim(device()),
         Payload::DeviceUpdate(_) => BodyView::DeviceUpdate(device()),
         Payload::DevicePurchase(_) => BodyView::DevicePurchase(device()),
@@ -130,8 +130,8 @@ fn describe_agreement_operation(body: &Body, kind: NetworkKind) -> AgreementPayl
     };
     AgreementPayload {
         summary: body.payload.describe_agreement(kind).unwrap_or_default(),
-        agreement: agreement.map(|id| id.to_string()),
-        module: module.map(|id| id.to_string()),
+        agreement,
+        module,
         fuel: body.payload.fuel(),
     }
 }
@@ -160,12 +160,12 @@ fn describe_protocol_8(payload: &Payload, kind: NetworkKind) -> BodyView {
         }),
         Payload::OfferUpdate(update) => BodyView::OfferUpdate(OfferUpdatePayload {
             summary,
-            offer: update.offer.to_string(),
+            offer: update.offer,
             revision: update.revision,
             title: update.title.as_str().to_owned(),
             sample_readings: update.sample.readings,
             sample_delay_s: update.sample.delay_s,
-            endpoint: update.endpoint.to_string(),
+            endpoint: update.endpoint,
             addresses: update.addresses.iter().map(ToString::to_string).collect(),
             expiry: update.expiry.as_millis(),
             description: show_description(&update.description),

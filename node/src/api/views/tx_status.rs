@@ -74,7 +74,7 @@ impl AsOf {
             leaf: Some(place.number),
             outcome: Some(describe_outcome(outcome)),
             stale: false,
-            winner: winner.map(|winner| winner.to_string()),
+            winner,
         }
     }
 

@@ -11,7 +11,10 @@ use serde::Serialize;
 use tokio::time::timeout;
 use weft_api::{ClientError, NodeClient, codes, status::Status};
 use weft_core::{
-    checkpoint::Vote, codec::Decode as _, count::RangeProof, digest::GenesisId,
+    checkpoint::Vote,
+    codec::Decode as _,
+    count::RangeProof,
+    digest::{CommitId, GenesisId},
     epoch::InclusionProof,
 };
 use weft_sdk::{Settings, site::finder};
@@ -162,7 +165,7 @@ async fn compare(
     }
     let mut unknown = None;
     for (index, id) in &commits {
-        match compare_commit(node, &status, *index, &id.to_string()).await? {
+        match compare_commit(node, &status, *index, *id).await? {
             Some(found @ Witness::Contradicts(_)) => return Ok(found),
             found => unknown = unknown.or(found),
         }
@@ -183,7 +186,7 @@ async fn compare_commit(
     node: &NodeClient,
     status: &Status,
     index: u64,
-    id: &str,
+    id: CommitId,
 ) -> Result<Option<Witness>, ClientError> {
     let last = status.finality.committed;
     if index > last {

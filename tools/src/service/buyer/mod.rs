@@ -251,7 +251,7 @@ fn live_reading(bought: &PurchasedReading) -> LiveReading {
         content_type: reading.content_type.0,
         data: text.is_none().then(|| HEXLOWER.encode(&reading.bytes)),
         text,
-        batch: bought.batch.to_string(),
+        batch: bought.batch,
         ticks: bought.ticks.unwrap_or_default(),
     }
 }

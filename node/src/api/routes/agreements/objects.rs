@@ -6,7 +6,7 @@ use serde::Serialize;
 use weft_core::{
     address::NetworkKind,
     agreement::{Agreement, Party, Pledge, Source, Status},
-    digest::BodyId,
+    digest::{BodyId, ModuleId},
     machine::Table,
     time::Time,
     units::Amount,
@@ -66,9 +66,13 @@ pub(super) fn routes() -> Routes {
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 struct AgreementView {
     /// Id of the body that proposed the agreement.
-    id: String,
+    #[serde(with = "weft_api::text")]
+    #[cfg_attr(test, schema(value_type = String))]
+    id: BodyId,
     /// Id of the module.
-    module: String,
+    #[serde(with = "weft_api::text")]
+    #[cfg_attr(test, schema(value_type = String))]
+    module: ModuleId,
     /// Template of the module; null for another module.
     template: Option<TemplateView>,
     /// `proposed`, `active` or `ended`.
@@ -172,8 +176,8 @@ impl AgreementView {
             selector: stored_selector(archive, stream).map(|it| it.selector.as_str().to_owned()),
         };
         Self {
-            id: agreement.id.to_string(),
-            module: spec.module.to_string(),
+            id: agreement.id,
+            module: spec.module,
             template: TemplateView::of(agreement, archive),
             status,
             result,

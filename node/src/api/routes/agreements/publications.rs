@@ -54,7 +54,9 @@ pub(super) fn routes() -> Routes {
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 struct ModuleView {
     /// Id of the published code.
-    id: String,
+    #[serde(with = "weft_api::text")]
+    #[cfg_attr(test, schema(value_type = String))]
+    id: ModuleId,
     /// Address of the account that paid the bond.
     holder: String,
     /// Locked value in base units, as a decimal string.
@@ -76,7 +78,7 @@ async fn module(
     let found = api.read_ledger(move |ledger| {
         let module = ledger.archive.module(&id)?;
         Some(ModuleView {
-            id: module.id.to_string(),
+            id: module.id,
             holder: module.holder.text(ledger.kind),
             bond: module.bond.to_string(),
             expiry: module.expiry.as_millis(),

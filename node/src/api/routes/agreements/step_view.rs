@@ -19,7 +19,9 @@ use crate::api::views::text_or_hex;
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct StepView {
     /// Id of the agreement.
-    agreement: String,
+    #[serde(with = "weft_api::text")]
+    #[cfg_attr(test, schema(value_type = String))]
+    agreement: BodyId,
     /// Number of the step; the proposal has 0.
     number: u64,
     /// Index of the commit.
@@ -27,7 +29,9 @@ pub(crate) struct StepView {
     /// Ledger time of the commit, in ms since the Unix epoch.
     time: u64,
     /// Id of the body that caused the step; null for timers, halts and the expiry.
-    body: Option<String>,
+    #[serde(with = "weft_api::text::optional")]
+    #[cfg_attr(test, schema(value_type = Option<String>))]
+    body: Option<BodyId>,
     /// `propose`, `accept`, `start`, `timer`, `statement`, `readings`, `evidence`, `timer_failed`,
     /// `vote`, `withdraw_vote`, `top_up`, `halt`, `decline` or `expire`.
     action: &'static str,
@@ -167,11 +171,11 @@ impl StepView {
             _ => Self::named("other"),
         };
         Self {
-            agreement: agreement.to_string(),
+            agreement: *agreement,
             number,
             commit: step.commit.0,
             time: step.time.as_millis(),
-            body: step.body.map(|body| body.to_string()),
+            body: step.body,
             history_before: archive
                 .history_before(agreement, number, step.commit)
                 .map(|digest| HEXLOWER.encode(&digest)),

@@ -182,7 +182,7 @@ impl Picture {
     ) {
         self.beat.vertices.push(Vertex {
             number: position.0,
-            id: id.to_string(),
+            id,
             parents,
             issuer: body.map(|body| body.issuer.text(self.network)).unwrap_or_default(),
             kind: body.map_or("foreign", |body| kind(&body.payload)),

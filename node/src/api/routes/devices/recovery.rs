@@ -2,7 +2,7 @@
 
 use axum::{Json, extract::State};
 use serde::Serialize;
-use weft_core::{recovery::RecoveryPolicy, time::Time};
+use weft_core::{digest::KeyId, recovery::RecoveryPolicy, time::Time};
 use weft_routes::{audiences::LEDGER_OBJECTS, routes};
 
 use super::LedgerState;
@@ -46,7 +46,9 @@ struct RecoveryView {
     /// The guardians.
     guardians: Vec<GuardianView>,
     /// Id of the key that has the required approvals.
-    pending_key: Option<String>,
+    #[serde(with = "weft_api::text::optional")]
+    #[cfg_attr(test, schema(value_type = Option<String>))]
+    pending_key: Option<KeyId>,
     /// First ledger time at which the pending key can be activated, in ms since the Unix epoch.
     pending_from: Option<u64>,
     /// Last ledger time of the policy, in ms since the Unix epoch; null unless the account has
@@ -67,21 +69,23 @@ struct GuardianView {
     /// Address of the guardian.
     address: String,
     /// Id of the key that the guardian approves.
-    approves: Option<String>,
+    #[serde(with = "weft_api::text::optional")]
+    #[cfg_attr(test, schema(value_type = Option<String>))]
+    approves: Option<KeyId>,
 }
 
 impl RecoveryView {
     fn of(policy: &RecoveryPolicy, ledger: LedgerState<'_>) -> Self {
         let guardians = policy.approvals().map(|(guardian, key)| GuardianView {
             address: guardian.text(ledger.kind),
-            approves: key.map(|key| key.to_string()),
+            approves: key,
         });
         Self {
             required: policy.terms.required(),
             delay_ms: policy.terms.delay().as_millis(),
             may_object: policy.terms.may_object(),
             guardians: guardians.collect(),
-            pending_key: policy.pending().map(|pending| pending.key.to_string()),
+            pending_key: policy.pending().map(|pending| pending.key),
             pending_from: policy.pending().map(|pending| pending.from.as_millis()),
             ends: policy.due().map(Time::as_millis),
             bond: policy.bond.to_string(),

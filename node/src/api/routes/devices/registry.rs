@@ -19,7 +19,7 @@ use super::{LedgerState, posted_event};
 use crate::api::{
     context::{SharedApi, ledger_state::IndexKey},
     http::{
-        params::{Cursor, Paging, Params, Segment, page},
+        params::{Paging, Params, Segment, page},
         problem::{ApiResult, Problem},
     },
     middleware::classes::Rule,

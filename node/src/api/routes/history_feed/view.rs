@@ -2,7 +2,11 @@
 
 use serde::Serialize;
 use weft_api::BodyView;
-use weft_core::{address::NetworkKind, tx::Body};
+use weft_core::{
+    address::NetworkKind,
+    digest::{BodyId, CommitId, TxId},
+    tx::Body,
+};
 use weft_formats::history::{HistoryCommit, HistoryPage, HistoryPosition, HistoryTransaction};
 
 use crate::api::{http::ClientProtocol, views::describe_payload};
@@ -26,7 +30,9 @@ struct LedgerCommit {
     /// Index of the commit.
     index: u64,
     /// Id of the commit.
-    id: String,
+    #[serde(with = "weft_api::text")]
+    #[cfg_attr(test, schema(value_type = String))]
+    id: CommitId,
     /// Ledger time, in ms since the Unix epoch.
     time: u64,
     /// Number of transactions in the whole commit.
@@ -45,9 +51,13 @@ struct LedgerTransaction {
     #[serde(skip_serializing_if = "Option::is_none")]
     member: Option<u16>,
     /// Transaction id.
-    id: String,
+    #[serde(with = "weft_api::text")]
+    #[cfg_attr(test, schema(value_type = String))]
+    id: TxId,
     /// Body id.
-    body: String,
+    #[serde(with = "weft_api::text")]
+    #[cfg_attr(test, schema(value_type = String))]
+    body: BodyId,
     /// Outcome; only `applied` has an effect.
     outcome: String,
     /// The body. Can be null only if the transaction took no effect, as under a foreign key.
@@ -95,8 +105,8 @@ impl LedgerCommit {
         let transaction = |leaf, member, one: &HistoryTransaction| LedgerTransaction {
             leaf,
             member,
-            id: one.leaf.tx.to_string(),
-            body: one.leaf.body.to_string(),
+            id: one.leaf.tx,
+            body: one.leaf.body,
             outcome: one.leaf.outcome.to_string(),
             signed: one.body.as_ref().map(signed),
         };
@@ -112,7 +122,7 @@ impl LedgerCommit {
         let record = &commit.record;
         Self {
             index: record.index.0,
-            id: record.id().to_string(),
+            id: record.id(),
             time: record.time.as_millis(),
             leaves: record.leaves,
             transactions,
