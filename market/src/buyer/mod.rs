@@ -15,7 +15,8 @@
 //! - A chunk is paid only if the ledger has its sealed batch.
 //! - No payment follows a chunk whose readings differ from the signatures of their sensor.
 //!
-//! Left out on purpose: opening a channel (`drive`). [`TermsRequest`] asks for terms and samples.
+//! [`TermsRequest`] asks for terms and samples. Left out on purpose: opening a channel, which
+//! `weft-trade` does.
 
 mod counter;
 mod counter_writer;

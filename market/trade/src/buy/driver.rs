@@ -252,7 +252,7 @@ impl PurchaseDriver {
                 let cause = format!("the deposit of {deposit} is below the minimum of {minimum}");
                 MarketError::Open(LedgerError::refused(Outcome::SmallDeposit.code(), cause))
             }
-            End::Repeated(repeat) => LedgerError::refused(Repeat::CODE, &repeat.to_string()).into(),
+            End::Repeated(repeat) => LedgerError::refused(Repeat::CODE, repeat.to_string()).into(),
             End::Scattered => MarketError::invalid(
                 "period",
                 format!("its readings lie in more than {RUNS_MAX} runs of chunks; split it"),

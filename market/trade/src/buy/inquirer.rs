@@ -24,8 +24,10 @@ use weft_sealed::{
     link::{EitherFrame, LinkError, Receiver},
 };
 
-use super::requests::MarketError;
-use crate::ledger::{Ledger, retry_transient};
+use crate::{
+    MarketError,
+    ledger::{Ledger, retry_transient},
+};
 
 /// Timeout for one answer. Below the time in which a seller awaits the payment of a chunk.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(20);

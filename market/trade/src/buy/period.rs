@@ -332,8 +332,8 @@ impl OfferBuyer {
                 match result {
                     Ok(()) => closed.push(channel),
                     Err(error) => self.notes.note(&format!(
-                        "note: the seller has not closed channel {channel}: {error}; `weft balance` \
-                         shows when the rest of the deposit returns"
+                        "note: the seller has not closed channel {channel}: {error}; `weft \
+                         balance` shows when the rest of the deposit returns"
                     )),
                 }
             }

@@ -112,8 +112,8 @@ impl OfferBuyer {
             let mut trust = None;
             if !options.trust_node {
                 let stored = market.genesis_file(offer);
-                trust =
-                    Some(load_trust(&market.node, options.committee.as_deref(), &stored).await?);
+                let named = options.committee.as_deref();
+                trust = Some(load_trust(&market.node, named, &stored).await?);
             }
             restores::warn_buyer(&market.dir, notes);
             let buyer = Self::with_trust(offer, trust, &market, account, notes).await?;
@@ -338,9 +338,8 @@ impl Purchase {
                 }
                 Err(error) => {
                     let offer = self.stream.listing().id;
-                    return Err(
-                        describe_failure(error, &self.stream.buyer, offer, self.notes).await
-                    );
+                    let buyer = &self.stream.buyer;
+                    return Err(describe_failure(error, buyer, offer, self.notes).await);
                 }
             }
         }

@@ -179,10 +179,8 @@ impl StreamPurchase {
                     let signer = sensor.as_ref().and_then(Sensor::account);
                     let reason =
                         buyer.demand.map_or(fault.to_string(), |it| it.explain(fault, signer));
-                    LedgerError::refused(
-                        SignatureFault::CODE,
-                        format!("{reason}; nothing was locked"),
-                    )
+                    let cause = format!("{reason}; nothing was locked");
+                    LedgerError::refused(SignatureFault::CODE, cause)
                 })?;
             let limit = Amount(budget.max);
             let guard = mem::take(&mut buyer.guard);

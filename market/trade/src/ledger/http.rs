@@ -349,7 +349,7 @@ impl Ledger for HttpLedger {
                      program, or choose another offer",
                     shown.offer.unit
                 );
-                return Err(LedgerError::refused("unknown_unit", &cause));
+                return Err(LedgerError::refused("unknown_unit", cause));
             }
             convert::listing(shown, self.kind).map(Some).map_err(ledger_error)
         })

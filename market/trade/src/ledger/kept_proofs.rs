@@ -88,7 +88,7 @@ impl KeptProofVerifier {
         match followed.await {
             Ok(()) => Ok(trust),
             Err(TrustError::Client(error)) => Err(ledger_error(error)),
-            Err(error) => Err(LedgerError::refused("untrusted_committee", &error.to_string())),
+            Err(error) => Err(LedgerError::refused("untrusted_committee", error.to_string())),
         }
     }
 }

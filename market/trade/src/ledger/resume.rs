@@ -34,9 +34,8 @@ impl HttpLedger {
 }
 
 fn refuse(obstacle: Option<Obstacle>) -> Result<(), LedgerError> {
-    obstacle.map_or(Ok(()), |obstacle| {
-        Err(LedgerError::refused(obstacle.code(), &obstacle.to_string()))
-    })
+    obstacle
+        .map_or(Ok(()), |obstacle| Err(LedgerError::refused(obstacle.code(), obstacle.to_string())))
 }
 
 /// Implements [`super::Ledger::resume`].

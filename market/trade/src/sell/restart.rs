@@ -224,7 +224,7 @@ fn describe_unknown_sales(stream: &str) -> MarketError {
         "customers could pay again for readings of {stream}: another directory has sold this \
          stream, and the node does not show how far"
     );
-    LedgerError::refused(UNKNOWN_SALES, &cause).into()
+    LedgerError::refused(UNKNOWN_SALES, cause).into()
 }
 
 /// The warning for a directory that shows no sign of a copy.
