@@ -1,20 +1,17 @@
 //! Committee: the validators by name, their connections, and the approvals of this site.
 //!
-//! The rules are those of `weft committee`, in `weft_sdk::governance`.
+//! The rules are those of `weft committee`, in `crate::governance`.
 
 use weft_api::FixedPeer;
 use weft_core::{codec::Encode as _, digest::NodeId, keys::Sign as _};
-use weft_sdk::{
-    Error,
+use weft_sdk::{Error, network::fetch};
+use weft_text::format::hex;
+
+use crate::{
     governance::{
         GovernorKey, NetworkView, SiteNode, Sites,
         connections::{Connection, Pairs, PresentTolerance},
     },
-    network::fetch,
-};
-use weft_text::format::hex;
-
-use crate::{
     members::{self, Pair, PairState},
     site::Site,
 };

@@ -31,6 +31,7 @@ mod disk;
 mod first_start;
 mod folder;
 mod front;
+pub mod governance;
 mod guest_accounts;
 mod history;
 mod hosts;

@@ -96,8 +96,6 @@ pub mod devices;
 #[doc(hidden)]
 pub mod files;
 #[doc(hidden)]
-pub mod governance;
-#[doc(hidden)]
 pub mod grants;
 #[doc(hidden)]
 pub mod ids;

@@ -12,20 +12,18 @@ use serde::Serialize;
 use weft_api::network::ProposalInfo;
 use weft_core::digest::{BodyId, NodeId};
 use weft_routes::routes;
-use weft_sdk::{
-    Error, Notes,
+use weft_sdk::{Error, Notes};
+
+use super::{Answer, JsonBody, Routes};
+use crate::{
+    access::audiences::{MEMBERS, VIEWING},
+    committee,
     governance::{
         NetworkView, Preview, ProposalText, SiteNode,
         connections::{ConnectionRequest, ListedPair, PresentTolerance},
         effect::{differences, tolerance},
         obstacles,
     },
-};
-
-use super::{Answer, JsonBody, Routes};
-use crate::{
-    access::audiences::{MEMBERS, VIEWING},
-    committee,
     journal::Effect,
     site::Site,
 };

@@ -14,10 +14,10 @@ use weft_core::{
     epoch::{ConfigChange, Governors, NetworkConfig, NodePolicy, PROPOSAL_LIFETIME},
     params::RoundTime,
 };
+use weft_sdk::{Error, ErrorKind};
 use weft_text::ids::short;
 
 use super::effect::{list, settings};
-use crate::{Error, ErrorKind};
 
 /// Epochs that one search reads at most.
 const EPOCHS_MAX: usize = 256;

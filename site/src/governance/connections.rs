@@ -11,20 +11,20 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use weft_api::{NodeClient, network::NetworkInfo};
 use weft_core::{committee::Committee, digest::NodeId};
+use weft_sdk::{Error, ErrorKind};
 
 use super::{
     Sites,
     effect::{list, weight_of},
     obstacles::state,
 };
-use crate::{Error, ErrorKind};
 
 /// Pairs that a text names. It counts the others.
 const NAMED_MAX: usize = 6;
 
 /// Request of `POST /connections`.
 #[derive(Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ConnectionRequest {
     /// At most 256 whole node ids.
@@ -36,19 +36,19 @@ pub struct ConnectionRequest {
 
 /// An entry of the answer of `POST /connections`.
 #[derive(Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct ListedPair {
     #[serde(with = "weft_api::text")]
-    #[cfg_attr(feature = "openapi", schema(value_type = String))]
+    #[cfg_attr(test, schema(value_type = String))]
     pub one: NodeId,
     #[serde(with = "weft_api::text")]
-    #[cfg_attr(feature = "openapi", schema(value_type = String))]
+    #[cfg_attr(test, schema(value_type = String))]
     pub other: NodeId,
     pub state: Connection,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum Connection {
     /// The nodes are connected, or one has reached the other.

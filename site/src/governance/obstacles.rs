@@ -5,10 +5,10 @@ use weft_api::{
     network::{NetworkInfo, ValidatorInfo},
 };
 use weft_core::{digest::NodeId, epoch::NetworkConfig};
+use weft_sdk::Error;
 use weft_text::format::date;
 
 use super::{Sites, effect::list};
-use crate::Error;
 
 /// Obstacles for the config `next`.
 pub(super) async fn of_config(

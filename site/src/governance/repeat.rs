@@ -10,10 +10,10 @@ use weft_core::{
     epoch::{ConfigChange, NetworkConfig, PROPOSAL_LIFETIME},
     tx::{GovernanceProposal, Payload, Transaction},
 };
+use weft_sdk::Error;
 use weft_text::ids::find_by_prefix;
 
 use super::{conflict::earlier_epochs, effect::weight_of};
-use crate::Error;
 
 /// Transactions of each governor in which an applied proposal is searched.
 const SEARCHED_MAX: u16 = 100;

@@ -7,18 +7,17 @@ use data_encoding::HEXLOWER;
 use serde::{Deserialize, Serialize};
 use weft_api::{FixedPeer, NodeClient};
 use weft_core::{codec::Decode as _, committee::Committee, digest::NodeId, keys::PublicKey};
+use weft_sdk::{Error, Settings, site::finder};
 use weft_site_api::SiteClient;
 use weft_text::ids::short;
 
-use crate::{Error, Settings, site::finder};
-
 /// An entry of `GET /nodes`: the node of a member, or of the site itself.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct SiteNode {
     pub name: String,
     /// As `ID@HOST:PORT`.
-    #[cfg_attr(feature = "openapi", schema(value_type = String))]
+    #[cfg_attr(test, schema(value_type = String))]
     pub node: FixedPeer,
     /// The encoded public key of the node, in hexadecimal.
     pub node_key: String,

@@ -17,6 +17,14 @@ use weft_core::{
     time::Time,
     tx::{GovernanceApproval, GovernanceProposal, Payload},
 };
+use weft_sdk::{
+    Error, ErrorKind, Notes,
+    account::{Account, address_of},
+    key_source,
+    network::watch,
+    session::change,
+    site::{NODE_KEY, OWNER_KEY},
+};
 use weft_site_api::changes::Order;
 use weft_text::{format::date, ids::short};
 
@@ -27,14 +35,6 @@ use super::{
     effect::{differences, governor, list, warnings},
     obstacles,
     repeat::{holds, past_proposal},
-};
-use crate::{
-    Error, ErrorKind, Notes,
-    account::{Account, address_of},
-    key_source,
-    network::watch,
-    session::change,
-    site::{NODE_KEY, OWNER_KEY},
 };
 
 /// Time in which the status of a node shows its last commit, and the signals of started validators.
@@ -51,7 +51,7 @@ pub struct NetworkView {
 
 /// The lines that a governor reads before a confirmation.
 #[derive(Default, Serialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Preview {
     pub effects: Vec<String>,
     pub warnings: Vec<String>,
@@ -62,7 +62,7 @@ pub struct Preview {
 
 /// The lines on an open proposal in a list.
 #[derive(Serialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct ProposalText {
     pub changes: Vec<String>,
     pub effects: Vec<String>,

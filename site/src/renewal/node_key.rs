@@ -18,7 +18,7 @@ use weft_core::{
     time::Time,
     tx::{GovernanceProposal, Payload},
 };
-use weft_sdk::{Error, ErrorKind, Notes, governance::NetworkView};
+use weft_sdk::{Error, ErrorKind, Notes};
 use weft_text::ids::short;
 
 use super::{
@@ -26,7 +26,7 @@ use super::{
     files::{key_id, new_keys},
     needs_people, require_current,
 };
-use crate::{committee, members::Member, site::Site};
+use crate::{committee, governance::NetworkView, members::Member, site::Site};
 
 /// Time after a start in which each running member has connected again.
 const RECONNECT_TIME: Duration = Duration::from_secs(15);

@@ -11,9 +11,9 @@ use weft_core::{
 };
 use weft_sdk::{
     Error, addresses,
-    governance::{NetworkView, Sites, obstacles::too_old},
     network::{UPGRADE_STEP, fetch_started},
 };
+use weft_site::governance::{NetworkView, Sites, obstacles::too_old};
 use weft_text::labels;
 
 use crate::{

@@ -6,17 +6,14 @@ use serde::Serialize;
 use tokio::time::Instant;
 use weft_api::{NodeClient, network::NetworkInfo};
 use weft_core::epoch::NodePolicy;
-use weft_sdk::{
-    governance::{
-        NetworkView, Sites,
-        connections::{Pairs, PresentTolerance},
-        effect::{differences, governors, settings, tolerance},
-        obstacles,
-    },
-    network::{fetch, watch},
+use weft_sdk::network::{fetch, watch};
+use weft_site::governance::{
+    NetworkView, Sites,
+    connections::{Pairs, PresentTolerance},
+    effect::{differences, governors, settings, tolerance},
+    obstacles,
 };
-use weft_text::format::rows;
-use weft_text::ids::short;
+use weft_text::{format::rows, ids::short};
 
 use crate::{
     failure::{Exit, Failure},

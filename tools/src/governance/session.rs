@@ -12,11 +12,8 @@ use weft_core::{
     time::{Span, Time},
     tx::{GovernanceProposal, Payload},
 };
-use weft_sdk::{
-    account::default_key_file,
-    governance::{GovernorKey, NetworkView, Sites, connections::Pairs, repeat::holds},
-    network::fetch_started,
-};
+use weft_sdk::{account::default_key_file, network::fetch_started};
+use weft_site::governance::{GovernorKey, NetworkView, Sites, connections::Pairs, repeat::holds};
 use weft_text::{
     format::{date, rows},
     ids::{find_by_prefix, short},

@@ -360,11 +360,7 @@ impl Account {
     }
 
     /// Lets the site sign `order` under the id of the running call. `None` without such a site.
-    pub(crate) async fn order(
-        &self,
-        poster: &Poster,
-        mut order: Order,
-    ) -> Result<Option<Signed>, Error> {
+    pub async fn order(&self, poster: &Poster, mut order: Order) -> Result<Option<Signed>, Error> {
         let Some(site) = &self.site else { return Ok(None) };
         order.once = once::id().filter(|_| once::summary(&order.payload, poster.kind()).is_some());
         order.confirm_unpaid = once::is_confirmed_unpaid();

@@ -21,7 +21,6 @@ pub mod source;
 mod source_names;
 pub(crate) mod statement;
 pub(crate) mod step_text;
-pub(crate) mod stored_steps;
 pub(crate) mod summary;
 pub(crate) mod tally;
 pub mod term_values;

@@ -139,7 +139,8 @@ impl Client {
     }
 
     /// Opens the sealed batches of the streams that `filter` selects.
-    pub(super) async fn opener(
+    #[doc(hidden)]
+    pub async fn opener(
         &self,
         filter: &mut FollowFilter,
         share: Option<Share>,

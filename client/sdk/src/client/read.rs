@@ -61,7 +61,9 @@ impl Client {
         Ok(self.internal().series(stream, every, options, None).await?.page)
     }
 
-    pub(super) async fn query(&self, stream: &str, options: &ReadOptions) -> Result<Query, Error> {
+    /// The query of [`Self::read`], before its first request for readings.
+    #[doc(hidden)]
+    pub async fn query(&self, stream: &str, options: &ReadOptions) -> Result<Query, Error> {
         let mut query =
             Query::new(self.node.clone(), stream, options, self.settings.key.clone()).await?;
         query.private.registry = self.registry_path();

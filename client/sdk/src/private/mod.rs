@@ -3,7 +3,7 @@
 pub(crate) mod access;
 pub mod gateway;
 pub(crate) mod lookup;
-pub(crate) mod opener;
+pub mod opener;
 pub(crate) mod page;
 pub(crate) mod share;
 pub(crate) mod sorted;

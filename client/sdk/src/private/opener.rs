@@ -23,7 +23,7 @@ const STREAMS_MAX: usize = 256;
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
 /// Opens the sealed batches of the private streams that a user may read.
-pub(crate) struct BatchOpener {
+pub struct BatchOpener {
     node: NodeClient,
     key: Option<PathBuf>,
     share: Option<Share>,
@@ -38,11 +38,11 @@ pub(crate) struct BatchOpener {
 
 /// The public record of a chunk.
 #[derive(Clone, Copy)]
-pub(crate) struct SealedRecord<'a> {
-    pub(crate) stream: &'a str,
-    pub(crate) issuer: &'a str,
-    pub(crate) body: BodyId,
-    pub(crate) decoded: &'a Decoded,
+pub struct SealedRecord<'a> {
+    pub stream: &'a str,
+    pub issuer: &'a str,
+    pub body: BodyId,
+    pub decoded: &'a Decoded,
 }
 
 struct OpenStream {
@@ -95,10 +95,7 @@ impl BatchOpener {
 
     /// The readings of a batch. A stream without access has none, and gives one note. Waits for a
     /// lost node or gateway. Cancel safe.
-    pub(crate) async fn open(
-        &mut self,
-        record: SealedRecord<'_>,
-    ) -> Result<Vec<OpenedReading>, Error> {
+    pub async fn open(&mut self, record: SealedRecord<'_>) -> Result<Vec<OpenedReading>, Error> {
         loop {
             match self.try_open(record).await {
                 Err(error) if error.kind() == ErrorKind::Unreachable => {
@@ -111,7 +108,7 @@ impl BatchOpener {
     }
 
     /// Whether [`Self::open`] has found that the user has no access to `stream`.
-    pub(crate) fn is_closed(&self, stream: &str) -> bool {
+    pub fn is_closed(&self, stream: &str) -> bool {
         matches!(self.streams.get(stream), Some(None))
     }
 

@@ -19,8 +19,8 @@ const NOTES_MAX: usize = 16;
 const INDEX_DAMAGED: &str = "index";
 
 /// Selects the streams and the issuers of a follower, and of `weft tail`.
-pub(crate) struct FollowFilter {
-    pub(crate) selector: Selector,
+pub struct FollowFilter {
+    pub selector: Selector,
     /// The gateway of the named device, which need not be its published signer.
     pub(crate) gateway: Option<String>,
     pattern: Option<StreamFilter>,
@@ -29,25 +29,25 @@ pub(crate) struct FollowFilter {
 }
 
 impl FollowFilter {
-    pub(crate) fn new(selector: Selector, pattern: Option<StreamFilter>) -> Self {
+    pub fn new(selector: Selector, pattern: Option<StreamFilter>) -> Self {
         let signers = SignerCache::default();
         Self { selector, gateway: None, pattern, signers, reported: BTreeSet::new() }
     }
 
     /// The name of the stream, unless it is a pattern.
-    pub(crate) fn single(&self) -> Option<String> {
+    pub fn single(&self) -> Option<String> {
         self.pattern.is_none().then(|| self.selector.name.clone())
     }
 
     /// The parameter `issuer` of the feed. This filter selects the sensor itself, because only it
     /// knows the gateway of a private device, and names the accounts that it omits.
-    pub(crate) fn feed_issuer(&self) -> Option<String> {
+    pub fn feed_issuer(&self) -> Option<String> {
         let all = self.pattern.is_none().then(|| ALL_ISSUERS.to_owned());
         self.selector.account().or(all)
     }
 
     /// Selects the sensor of a single stream before its first reading. Refuses an ambiguous name.
-    pub(crate) async fn begin(&mut self) -> Result<(), Error> {
+    pub async fn begin(&mut self) -> Result<(), Error> {
         if self.pattern.is_some() || !self.selector.needs_resolution() {
             return Ok(());
         }
@@ -61,7 +61,7 @@ impl FollowFilter {
     }
 
     /// Whether a sealed batch has private readings of the named device.
-    pub(crate) fn admits_batch(&self, stream: &str, issuer: &str) -> bool {
+    pub fn admits_batch(&self, stream: &str, issuer: &str) -> bool {
         self.gateway.as_deref() == Some(issuer) && self.matches(stream)
     }
 
@@ -70,7 +70,7 @@ impl FollowFilter {
     }
 
     /// As [`Self::admit`], for a reading that can lack its commit.
-    pub(crate) async fn admit_attached(&mut self, reading: &Reading, notes: Notes) -> bool {
+    pub async fn admit_attached(&mut self, reading: &Reading, notes: Notes) -> bool {
         let stream = &reading.content.stream;
         let issuer = &reading.issuer;
         if !self.admit(stream, issuer, 0, notes).await {

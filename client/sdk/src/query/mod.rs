@@ -7,7 +7,7 @@
 //! Invariant: a stream takes its part of a shared answer only if its own query gives the same.
 
 pub(crate) mod bought;
-pub(crate) mod issuers;
+pub mod issuers;
 mod merge;
 mod mixed;
 pub(crate) mod newest;
@@ -27,7 +27,6 @@ use std::{
     time::{Duration, Instant},
 };
 
-use newest::{NewestRows, group_of};
 use parking_lot::Mutex;
 use weft_api::{
     ClientError, CsvDownload, NodeClient, SeriesFilter, StreamSummary, TimePage, TimeQuery, codes,
@@ -60,6 +59,7 @@ use crate::{
     private::{page::PrivateAccess, sorted::SortedReadings},
     signatures::parse_demand,
 };
+use newest::{NewestRows, group_of};
 
 pub use self::{
     merge::{MergedQuery, STREAMS_MAX},

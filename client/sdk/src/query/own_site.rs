@@ -51,7 +51,7 @@ impl Query {
 
     /// The site and its name for the owner of the named device, if that owner is away and the site
     /// has a copy. The ledger and the owner's gateway report their own failures.
-    pub(crate) async fn site_with_copy(&self) -> Option<(&SiteClient, String)> {
+    pub async fn site_with_copy(&self) -> Option<(&SiteClient, String)> {
         let site = self.trusted_site()?;
         let issuer = self.selector.issuer.as_ref()?;
         let owner = issuer.owner.as_ref()?;

@@ -9,6 +9,7 @@ mod propose;
 mod reading_file;
 mod report;
 mod show;
+mod stored_steps;
 mod terms;
 mod trial;
 mod watch;

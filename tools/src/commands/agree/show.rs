@@ -18,7 +18,7 @@ use weft_text::{
     format::missing_text,
 };
 
-use super::AgreementId;
+use super::{AgreementId, stored_steps};
 use crate::{
     devices::SignerArgs,
     failure::{Exit, Failure},
@@ -80,7 +80,7 @@ pub(super) async fn show(
     let client = signer.client(output)?;
     let id = &args.agreement.id;
     if args.steps {
-        return client.internal().steps(id, |line| output.show(line, || line.dated())).await;
+        return stored_steps::lines(&client, id, |line| output.show(line, || line.dated())).await;
     }
     let summary = client.agreement(id).await?;
     output.show(&summary, || format!("agreement  {}\n{}", summary.id, summary.text))
@@ -143,7 +143,7 @@ pub(super) async fn door_code(
         });
         parts.ok_or("ask the landlord for the file whose name ends with .sealed")
     })?;
-    let key = signer.client(output)?.internal().door_key(&args.agreement.id).await?;
+    let key = stored_steps::door_key(&signer.client(output)?, &args.agreement.id).await?;
     let chunk = seal::open(&batch, &key, &ciphertext).map_err(|error| {
         Failure::new(Exit::Refused, format!("cannot decrypt {}: {error}", args.file.display()))
             .next("check the file; `weft agree say ID object` stops the payment")

@@ -15,13 +15,10 @@ use weft_core::{
     epoch::ConfigChange,
     keys::PublicKey,
 };
-use weft_sdk::{
-    Error, ErrorKind,
-    governance::{
-        NetworkView, Sites,
-        repeat::{former_validator, holds},
-    },
-    network::fetch,
+use weft_sdk::{Error, ErrorKind, network::fetch};
+use weft_site::governance::{
+    NetworkView, Sites,
+    repeat::{former_validator, holds},
 };
 use weft_text::ids::{find_by_prefix, parse_prefix};
 

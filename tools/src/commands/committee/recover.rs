@@ -29,13 +29,11 @@ use weft_core::{
 };
 use weft_keys::Key;
 use weft_node::Config;
-use weft_sdk::{
-    governance::{
-        Sites,
-        effect::{differences, dominance, list},
-        obstacles::{self, state},
-    },
-    network::{fetch, watch},
+use weft_sdk::network::{fetch, watch};
+use weft_site::governance::{
+    Sites,
+    effect::{differences, dominance, list},
+    obstacles::{self, state},
 };
 use weft_text::{
     format::{exact_span, rows, span},

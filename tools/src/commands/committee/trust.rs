@@ -19,11 +19,10 @@ use weft_readings::trusted;
 use weft_sdk::{
     devices::names::is_url,
     files::{committee_file, contexts},
-    governance::effect::list,
     network::fetch,
     site::finder,
 };
-use weft_site::Folder;
+use weft_site::{Folder, governance::effect::list};
 use weft_text::{
     files::{create_file, is_taken, replace_file},
     format::rows,

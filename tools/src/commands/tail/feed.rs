@@ -4,11 +4,16 @@
 //! second one starts after the last cursor of the first. The readings of a batch or a bundle share
 //! one cursor and are returned together.
 
-use std::pin::pin;
+use std::{
+    cell::{Cell, RefCell},
+    future::pending,
+    pin::pin,
+};
 
 use futures_util::StreamExt as _;
 use serde::Serialize;
 use serde_json::Value;
+use tokio::sync::Notify;
 use weft_api::{
     Cursor, EventFilter, NodeEvent, Reading, ReadingView,
     content::{
@@ -21,145 +26,193 @@ use weft_core::{
     market::batch::{self, Chunk},
     tx::ContentType,
 };
+use weft_sdk::{
+    ALL_ISSUERS, Client, Error, ErrorKind, Notes, ReadOptions, SeriesSelector, Share,
+    devices::resolver::{Issuer, full_name},
+    private::opener::{BatchOpener, SealedRecord},
+    query::{Selector, issuers::FollowFilter},
+};
+use weft_site_api::api::SiteReading;
 use weft_text::{
     format::{date, text_or_hex},
     labels,
 };
 
-use super::Internal;
-use crate::{
-    ALL_ISSUERS, Error, ErrorKind, ReadOptions, SeriesSelector, Share,
-    devices::resolver::Issuer,
-    private::opener::{BatchOpener, SealedRecord},
-    query::{Selector, issuers::FollowFilter},
-};
+use crate::failure::Failure;
 
 /// The readings of a tail.
-pub struct TailOptions {
+pub(super) struct TailOptions {
     /// A cursor of the same node. `None` selects new readings.
-    pub after: Option<Cursor>,
+    pub(super) after: Option<Cursor>,
     /// An address, a label, a device, or [`ALL_ISSUERS`].
-    pub issuer: Option<String>,
+    pub(super) issuer: Option<String>,
     /// Reads the name as a pattern, even if a stream has exactly this name.
-    pub is_pattern: bool,
+    pub(super) is_pattern: bool,
     /// Ends after this number of readings, and the rest of their transaction.
-    pub limit: Option<u64>,
-    pub share: Option<Share>,
+    pub(super) limit: Option<u64>,
+    pub(super) share: Option<Share>,
     /// Returns sealed batches unopened.
-    pub is_sealed: bool,
-    pub series: SeriesSelector,
+    pub(super) is_sealed: bool,
+    pub(super) series: SeriesSelector,
     /// An account whose sealed batches are left out, because their readings arrive another way.
-    pub skips_sealed_of: Option<String>,
+    pub(super) skips_sealed_of: Option<String>,
 }
 
 /// A reading with its selected values.
 #[derive(Serialize)]
-pub struct TailReading {
+pub(super) struct TailReading {
     #[serde(flatten)]
-    pub reading: Reading,
-    pub decoded: Vec<Decoded>,
+    pub(super) reading: Reading,
+    pub(super) decoded: Vec<Decoded>,
     /// Records as stored, if the reading is SenML in CBOR.
     #[serde(skip_serializing_if = "Option::is_none")]
     senml: Option<Value>,
 }
 
-impl Internal<'_> {
-    /// Passes each reading of a stream or a pattern to `visit`.
-    pub async fn tail<E: From<Error>>(
-        &self,
-        stream: &str,
-        options: &TailOptions,
-        mut visit: impl FnMut(TailReading) -> Result<(), E>,
-    ) -> Result<(), E> {
-        let notes = self.client.notes;
-        let mut selected = self.tail_filter(stream, options).await?;
-        if selected.selector.issuer.is_some()
-            && let Ok(query) = self.client.query(stream, &ReadOptions::default()).await
-            && let Some((_, partner)) = query.site_with_copy().await
-        {
-            notes.note(&format!(
-                "warning: {partner} is away, so the tail waits for it; `weft read` has your copy"
-            ));
-        }
-        let stream = selected.single();
-        let mut opener = None;
-        if !options.is_sealed {
-            opener = Some(self.client.opener(&mut selected, options.share.clone()).await?);
-        }
-        let issuer = selected.feed_issuer();
-        let filter = EventFilter { stream, issuer, after: options.after, ..EventFilter::default() };
-        let mut events = pin!(self.client.node.events_with_continuation(filter));
-        let mut left = options.limit.unwrap_or(u64::MAX);
-        let mut is_inside_bundle = false;
-        let seen = SeenReadings::default();
-        while (left > 0 || is_inside_bundle)
-            && let Some(followed) = events.next().await
-        {
-            let (event, continues) = followed.map_err(Error::from)?;
-            match event {
-                NodeEvent::Reading(reading) => {
-                    is_inside_bundle = continues;
-                    let is_sealed = reading.content.content_type == ContentType::SEALED_BATCH.0;
-                    if is_sealed && options.skips_sealed_of.as_ref() == Some(&reading.issuer) {
-                        continue;
-                    }
-                    let name = &reading.content.stream;
-                    let is_batch = is_sealed && selected.admits_batch(name, &reading.issuer);
-                    if !is_batch && !selected.admit_attached(&reading, notes).await {
-                        continue;
-                    }
-                    for (reading, copy) in unseal(*reading, opener.as_mut()).await? {
-                        let mut reading = TailReading::new(reading);
-                        reading.decoded.retain(|decoded| options.series.matches(decoded));
-                        let is_selected = options.series.is_all() || !reading.decoded.is_empty();
-                        let stream = &reading.reading.content.stream;
-                        if is_selected && seen.admit_rows(copy, stream, &mut reading.decoded) {
-                            visit(reading)?;
-                            left = left.saturating_sub(1);
-                        }
-                    }
+/// Passes each reading of a stream or a pattern to `visit`.
+pub(super) async fn tail(
+    client: &Client,
+    stream: &str,
+    options: &TailOptions,
+    notes: Notes,
+    mut visit: impl FnMut(TailReading) -> Result<(), Failure>,
+) -> Result<(), Failure> {
+    let mut selected = select(client, stream, options, notes).await?;
+    if selected.selector.issuer.is_some()
+        && let Ok(query) = client.query(stream, &ReadOptions::default()).await
+        && let Some((_, partner)) = query.site_with_copy().await
+    {
+        notes.note(&format!(
+            "warning: {partner} is away, so the tail waits for it; `weft read` has your copy"
+        ));
+    }
+    let stream = selected.single();
+    let mut opener = None;
+    if !options.is_sealed {
+        opener = Some(client.opener(&mut selected, options.share.clone()).await?);
+    }
+    let issuer = selected.feed_issuer();
+    let filter = EventFilter { stream, issuer, after: options.after, ..EventFilter::default() };
+    let mut events = pin!(client.node().events_with_continuation(filter));
+    let mut left = options.limit.unwrap_or(u64::MAX);
+    let mut is_inside_bundle = false;
+    let seen = SeenReadings::default();
+    while (left > 0 || is_inside_bundle)
+        && let Some(followed) = events.next().await
+    {
+        let (event, continues) = followed?;
+        match event {
+            NodeEvent::Reading(reading) => {
+                is_inside_bundle = continues;
+                let is_sealed = reading.content.content_type == ContentType::SEALED_BATCH.0;
+                if is_sealed && options.skips_sealed_of.as_ref() == Some(&reading.issuer) {
+                    continue;
                 }
-                NodeEvent::Committed(_) | NodeEvent::Certified(_) => {}
-                NodeEvent::Cut { reason, pause, .. } => {
-                    let pause = pause.as_millis();
-                    notes.note(&format!("connection lost: {reason}; reconnecting in {pause} ms"));
+                let name = &reading.content.stream;
+                let is_batch = is_sealed && selected.admits_batch(name, &reading.issuer);
+                if !is_batch && !selected.admit_attached(&reading, notes).await {
+                    continue;
+                }
+                for (reading, copy) in unseal(*reading, opener.as_mut()).await? {
+                    let mut reading = TailReading::new(reading);
+                    reading.decoded.retain(|decoded| options.series.matches(decoded));
+                    let is_selected = options.series.is_all() || !reading.decoded.is_empty();
+                    let stream = &reading.reading.content.stream;
+                    if is_selected && seen.admit_rows(copy, stream, &mut reading.decoded) {
+                        visit(reading)?;
+                        left = left.saturating_sub(1);
+                    }
                 }
             }
+            NodeEvent::Committed(_) | NodeEvent::Certified(_) => {}
+            NodeEvent::Cut { reason, pause, .. } => {
+                let pause = pause.as_millis();
+                notes.note(&format!("connection lost: {reason}; reconnecting in {pause} ms"));
+            }
+        }
+    }
+    Ok(())
+}
+
+/// As [`tail`], with the private readings of a site at their arrival.
+pub(super) async fn tail_live(
+    client: &Client,
+    stream: &str,
+    mut options: TailOptions,
+    notes: Notes,
+    visit: impl FnMut(SiteReading) -> Result<(), Failure>,
+) -> Result<(), Failure> {
+    let site = client.internal().require_site()?;
+    // The feed knows only short names. The ledger leads to the device of any owner.
+    let mut feed = None;
+    if full_name(client.node(), stream).await?.is_none() {
+        options.skips_sealed_of = Some(site.status().await?.gateway);
+        feed = Some(site.feed(stream, notes).await?);
+    }
+    let left = Cell::new(options.limit.take().unwrap_or(u64::MAX));
+    let visit = RefCell::new(visit);
+    let done = Notify::new();
+    let pass = |reading: SiteReading| {
+        if left.get() > 0 && options.series.matches(&reading.decoded) {
+            visit.borrow_mut()(reading)?;
+            left.set(left.get() - 1);
+        }
+        if left.get() == 0 {
+            done.notify_one();
+        }
+        Ok::<_, Failure>(())
+    };
+    let seen = feed.as_ref().map(|feed| feed.seen.clone()).unwrap_or_default();
+    let of_ledger = |TailReading { reading, mut decoded, .. }: TailReading| {
+        let stream = &reading.content.stream;
+        let copy = MessageCopy::parse(Route::Ledger, &reading.issuer, reading.sequence);
+        decoded.retain(|row| seen.admit(copy, stream, row));
+        // A tail has readings before their commit.
+        let convert = |decoded| SiteReading { decoded, stream: stream.clone(), proved: false };
+        decoded.into_iter().map(convert).try_for_each(&pass)
+    };
+    let of_site = async {
+        let Some(feed) = &mut feed else { return pending().await };
+        while left.get() > 0 {
+            feed.next().await?.into_iter().try_for_each(&pass)?;
         }
         Ok(())
+    };
+    tokio::select! {
+        ended = tail(client, stream, &options, notes, of_ledger) => ended,
+        ended = of_site => ended,
+        () = done.notified() => Ok(()),
     }
+}
 
-    async fn tail_filter(
-        &self,
-        stream: &str,
-        options: &TailOptions,
-    ) -> Result<FollowFilter, Error> {
-        let node = &self.client.node;
-        let notes = self.client.notes;
-        let key = self.client.key();
-        let issuer = options.issuer.as_deref();
-        let selector = match (Selector::new(node, stream, issuer, key).await, issuer) {
-            // The node refuses an unknown name, with the released exit code.
-            (Err(unknown), Some(text))
-                if unknown.kind() == ErrorKind::Usage && text != ALL_ISSUERS =>
-            {
-                notes.note(&format!("note: {}", unknown.cause()));
-                let issuer = Issuer::of_address(labels::resolve(text)?);
-                Selector::of_issuer(node, stream, Some(issuer), key)
-            }
-            (selector, _) => selector?,
-        };
-        if options.after == Some(Cursor::START)
-            && let Ok(page) = selector.look_up(&selector.name).await
-            && let Some(before) = page.pruned_before
-        {
-            notes.note(&format!("note: this node deleted readings before {}", date(before)));
+async fn select(
+    client: &Client,
+    stream: &str,
+    options: &TailOptions,
+    notes: Notes,
+) -> Result<FollowFilter, Error> {
+    let node = client.node();
+    let key = client.settings().key.as_deref();
+    let issuer = options.issuer.as_deref();
+    let selector = match (Selector::new(node, stream, issuer, key).await, issuer) {
+        // The node refuses an unknown name, with the released exit code.
+        (Err(unknown), Some(text)) if unknown.kind() == ErrorKind::Usage && text != ALL_ISSUERS => {
+            notes.note(&format!("note: {}", unknown.cause()));
+            let issuer = Issuer::of_address(labels::resolve(text)?);
+            Selector::of_issuer(node, stream, Some(issuer), key)
         }
-        let pattern = selector.pattern(options.is_pattern, notes).await;
-        let mut filter = FollowFilter::new(selector, pattern);
-        filter.begin().await?;
-        Ok(filter)
+        (selector, _) => selector?,
+    };
+    if options.after == Some(Cursor::START)
+        && let Ok(page) = selector.look_up(&selector.name).await
+        && let Some(before) = page.pruned_before
+    {
+        notes.note(&format!("note: this node deleted readings before {}", date(before)));
     }
+    let pattern = selector.pattern(options.is_pattern, notes).await;
+    let mut filter = FollowFilter::new(selector, pattern);
+    filter.begin().await?;
+    Ok(filter)
 }
 
 /// As [`members`], and for a sealed batch the readings that `opener` gets. Each comes with its

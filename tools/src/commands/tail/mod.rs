@@ -1,5 +1,7 @@
 //! `weft tail`: follows streams. A terminal gets the lines of `weft read`, and a program gets JSON.
 
+mod feed;
+
 use std::path::PathBuf;
 
 use weft_api::{
@@ -8,13 +10,11 @@ use weft_api::{
     time_text::{self, TimeZone},
 };
 use weft_core::time::Time;
-use weft_sdk::{
-    ALL_ISSUERS, Share,
-    internal::tail::{TailOptions, TailReading},
-};
+use weft_sdk::{ALL_ISSUERS, Share};
 use weft_site_api::api::SiteReading;
 use weft_text::{format::selected_values, labels::labelled, parse::time_zone};
 
+use self::feed::{TailOptions, TailReading, tail, tail_live};
 use crate::{args::series::SeriesArgs, failure::Failure, output::Output, target::Target};
 
 #[derive(Debug, clap::Args)]
@@ -90,7 +90,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
             let values = selected_values(&reading.decoded, &series);
             output.line(&format!("{time}  {}  {values}", foreign::line(&reading.stream)))
         };
-        return client.internal().tail_live(&args.stream, options, show).await;
+        return tail_live(&client, &args.stream, options, output.notes(), show).await;
     }
     let show = |reading: TailReading| {
         if !output.is_for_terminal() {
@@ -98,7 +98,7 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
         }
         lines(&reading, &options, &zone).iter().try_for_each(|line| output.line(line))
     };
-    client.internal().tail(&args.stream, &options, show).await
+    tail(&client, &args.stream, &options, output.notes(), show).await
 }
 
 /// One line per time of the reading.

@@ -1,29 +1,25 @@
-//! Internal operations on agreements: own modules, reviewed acceptances, and stored steps.
+//! Internal operations on agreements: own modules, reviewed acceptances, and statements.
 
-use data_encoding::HEXLOWER_PERMISSIVE;
 use tokio::sync::MutexGuard;
-use weft_api::codes;
 use weft_core::{
     address::{Address, NetworkKind},
-    agreement::{Action, Agreement, Event},
+    agreement::Agreement,
     digest::ModuleId,
     time::Time,
     units::Amount,
 };
-use weft_text::{argument::parse_required, format::missing_text};
+use weft_text::argument::parse_required;
 
 use super::Internal;
 use crate::{
-    AgreementChange, AgreementSummary, Applied, Error, ErrorKind, ListedAgreement, Proposal,
-    ProposedAgreement, StepLine, Terms,
+    AgreementChange, AgreementSummary, Applied, Error, ListedAgreement, Proposal,
+    ProposedAgreement, Terms,
     account::address_of,
     agreements::{
         accept::Acceptance,
         draft::Draft,
         propose::{next_commit_time, publish},
-        rules::Rules,
-        session::{AgreementSession, apply, find, missing_step},
-        stored_steps::{self, Stored},
+        session::{AgreementSession, find},
         summary::list,
     },
     client::post::PostState,
@@ -171,68 +167,6 @@ impl<'a> Internal<'a> {
         Ok((ledger.named(&account), list(&account, &ledger).await?))
     }
 
-    /// Passes the lines of the stored steps to `visit`, and one for each range of pruned steps.
-    pub async fn steps<E: From<Error>>(
-        &self,
-        id: &str,
-        mut visit: impl FnMut(&StepLine) -> Result<(), E>,
-    ) -> Result<(), E> {
-        let node = &self.client.node;
-        let agreement = &self.find_agreement(id).await?;
-        let rules = Rules::fetch(node, &agreement.spec.module).await?;
-        let mut replayed = None;
-        stored_steps::visit(node, agreement, |entry| {
-            let lines = match (entry, &mut replayed) {
-                (Stored::Pruned(numbers), _) => {
-                    replayed = None;
-                    vec![StepLine::pruned(&numbers, agreement)]
-                }
-                (Stored::Step(0, step), _) => {
-                    let proposal = Agreement::proposed(&step).ok_or_else(|| missing_step(0))?;
-                    rules.lines(&step, &[], replayed.insert(proposal))
-                }
-                (Stored::Step(number, step), Some(state)) => {
-                    let effects = apply(state, number, &step)?;
-                    rules.lines(&step, &effects, state)
-                }
-                (Stored::Step(number, step), None) => {
-                    rules.lines_without_replay(&step, agreement, number + 1 == agreement.steps)
-                }
-            };
-            lines.iter().try_for_each(&mut visit)
-        })
-        .await
-    }
-
-    /// The key of a door code, which the landlord has stated.
-    pub async fn door_key(&self, id: &str) -> Result<[u8; 32], Error> {
-        let agreement = self.find_agreement(id).await?;
-        let mut key = None;
-        let mut pruned = None;
-        stored_steps::visit(&self.client.node, &agreement, |entry| {
-            match entry {
-                Stored::Pruned(numbers) => pruned = Some(numbers),
-                Stored::Step(_, step) => {
-                    if let Action::Run { event: Event::Statement { text, .. }, .. } = &step.action {
-                        key = key.or_else(|| stated_key(text));
-                    }
-                }
-            }
-            Ok::<_, Error>(())
-        })
-        .await?;
-        key.ok_or_else(|| {
-            if let Some(numbers) = &pruned {
-                let cause = format!("no stored step states the key, and {}", missing_text(numbers));
-                return Error::new(ErrorKind::NotFound, cause)
-                    .with_code(codes::PRUNED)
-                    .next("ask an archive node, or retry at the start of the lease");
-            }
-            Error::new(ErrorKind::NotFound, "the landlord has not stated the key")
-                .next("retry at the start of the lease; `weft agree show` has the deadline")
-        })
-    }
-
     async fn agreement_account(&self) -> Result<(MutexGuard<'a, PostState>, Session), Error> {
         let ledger = self.client.agreement_ledger().await?;
         let turn = self.client.posts.lock().await;
@@ -244,10 +178,4 @@ impl Review<'_> {
     pub async fn accept(mut self) -> Result<AgreementChange, Error> {
         self.open.post(self.acceptance.payload).await
     }
-}
-
-/// The argument of the statement `key HEX`. The module has compared the key with the terms.
-fn stated_key(statement: &[u8]) -> Option<[u8; 32]> {
-    let digits = statement.trim_ascii().rsplit(u8::is_ascii_whitespace).next()?;
-    HEXLOWER_PERMISSIVE.decode(digits).ok()?.try_into().ok()
 }

@@ -3,31 +3,16 @@
 //! Invariant: each reading has one feed. The site supplies its own private readings, and the ledger
 //! all others, so the sealed batches of the site's gateway are left out.
 
-use std::{
-    cell::{Cell, RefCell},
-    future::pending,
-};
-
-use tokio::sync::Notify;
-use weft_api::{
-    SeriesRequest,
-    content::signed::{MessageCopy, Route},
-    series::SeriesPage,
-};
+use weft_api::{SeriesRequest, series::SeriesPage};
 use weft_site_api::{
     SiteClient, SiteFeed,
-    api::{ReadingsPage, ReadingsRequest, SiteReading, SiteStatus},
+    api::{ReadingsPage, ReadingsRequest, SiteReading},
 };
 use weft_text::parse::wildcard_filter;
 
-use super::{
-    Internal,
-    read::SeriesTable,
-    tail::{TailOptions, TailReading},
-};
+use super::{Internal, read::SeriesTable};
 use crate::{
     Error, FollowOptions, Follower, ReadOptions,
-    devices::resolver::full_name,
     query::{Query, own_site::unproved_note},
 };
 
@@ -94,57 +79,6 @@ impl Internal<'_> {
         }
     }
 
-    /// As [`Self::tail`], with the private readings of a site at their arrival.
-    pub async fn tail_live<E: From<Error>>(
-        &self,
-        stream: &str,
-        mut options: TailOptions,
-        visit: impl FnMut(SiteReading) -> Result<(), E>,
-    ) -> Result<(), E> {
-        let site = self.require_site()?;
-        // The feed knows only short names. The ledger leads to the device of any owner.
-        let mut feed = None;
-        if full_name(self.client.node(), stream).await?.is_none() {
-            let status: SiteStatus = site.get(&["status"]).await?;
-            options.skips_sealed_of = Some(status.gateway);
-            feed = Some(site.feed(stream, self.client.notes).await?);
-        }
-        let left = Cell::new(options.limit.take().unwrap_or(u64::MAX));
-        let visit = RefCell::new(visit);
-        let done = Notify::new();
-        let pass = |reading: SiteReading| {
-            if left.get() > 0 && options.series.matches(&reading.decoded) {
-                visit.borrow_mut()(reading)?;
-                left.set(left.get() - 1);
-            }
-            if left.get() == 0 {
-                done.notify_one();
-            }
-            Ok::<_, E>(())
-        };
-        let seen = feed.as_ref().map(|feed| feed.seen.clone()).unwrap_or_default();
-        let of_ledger = |TailReading { reading, mut decoded, .. }: TailReading| {
-            let stream = &reading.content.stream;
-            let copy = MessageCopy::parse(Route::Ledger, &reading.issuer, reading.sequence);
-            decoded.retain(|row| seen.admit(copy, stream, row));
-            // A tail has readings before their commit.
-            let convert = |decoded| SiteReading { decoded, stream: stream.clone(), proved: false };
-            decoded.into_iter().map(convert).try_for_each(&pass)
-        };
-        let of_site = async {
-            let Some(feed) = &mut feed else { return pending().await };
-            while left.get() > 0 {
-                feed.next().await?.into_iter().try_for_each(&pass)?;
-            }
-            Ok(())
-        };
-        tokio::select! {
-            ended = self.tail(stream, &options, of_ledger) => ended,
-            ended = of_site => ended,
-            () = done.notified() => Ok(()),
-        }
-    }
-
     /// Follows the ledger, and beside it the private readings of a site, after the position
     /// `site_after` or from now on. Without a feed, the follower has all readings.
     pub async fn follow_live(
@@ -162,8 +96,7 @@ impl Internal<'_> {
         let Some((site, query)) = self.live_query(stream, &selection).await? else {
             return Ok((follower, None));
         };
-        let status: SiteStatus = site.get(&["status"]).await?;
-        follower.skips_sealed_of = Some(status.gateway);
+        follower.skips_sealed_of = Some(site.status().await?.gateway);
         let feed = site.feed_after(query.stream.as_str(), site_after, self.client.notes).await?;
         follower.seen = feed.seen.clone();
         Ok((follower, Some(feed)))

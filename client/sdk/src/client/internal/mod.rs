@@ -17,7 +17,6 @@ pub mod sales;
 pub mod selling;
 pub mod shop;
 mod site;
-pub mod tail;
 pub mod wallet;
 
 use std::sync::OnceLock;
