@@ -14,7 +14,6 @@ use crate::shell::{Command, Shell};
 use crate::steps::Passed;
 
 mod commits;
-mod hidden;
 mod layers;
 mod modules;
 mod packages;
@@ -37,7 +36,6 @@ const RULES: &[Rule] = &[
     words::machine_paths,
     layers::machine,
     layers::commands,
-    hidden::imports,
     packages::directions,
     packages::folders,
     packages::versions,
