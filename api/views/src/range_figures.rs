@@ -3,7 +3,7 @@
 //! The content of one reading can have several times, as a SenML pack has. So these figures can
 //! differ from [`ProvenRange::summary`], which decodes no content.
 
-use alloc::vec::Vec;
+use std::vec::Vec;
 
 use weft_core::{
     count::ProvenRange,
