@@ -68,15 +68,10 @@ pub(crate) fn body(tokens: &[Token<'_>]) -> Option<(usize, usize)> {
 
 /// All imports, and all other paths from `crate`, `self` or `super`.
 pub(super) fn paths<'a>(tokens: &[Token<'a>]) -> Vec<Path<'a>> {
-    paths_from(tokens, &["crate", "self", "super"])
-}
-
-/// All imports, and all other paths that begin with one of `roots`.
-pub(super) fn paths_from<'a>(tokens: &[Token<'a>], roots: &[&str]) -> Vec<Path<'a>> {
     let mut reader = Reader { tokens, at: 0, paths: Vec::new() };
     while let Some(token) = reader.peek() {
         let follows = |text| reader.at.checked_sub(1).is_some_and(|at| reader.is(at, text));
-        let is_start = roots.contains(&token) && !follows("::");
+        let is_start = matches!(token, "crate" | "self" | "super") && !follows("::");
         if is_start || follows("use") {
             reader.tree(&[]);
         } else {
