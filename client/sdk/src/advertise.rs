@@ -53,7 +53,7 @@ pub struct Advertiser {
 }
 
 /// The text of the variable, or else of the context.
-pub fn saved_host() -> Result<Option<String>, Error> {
+pub(crate) fn saved_host() -> Result<Option<String>, Error> {
     match env::var(VARIABLE) {
         Ok(text) if !text.is_empty() => Ok(Some(text)),
         _ => Ok(contexts::active()?.advertise.clone()),
@@ -187,7 +187,7 @@ impl Advertiser {
 
     /// Opens the socket of a seller. Its offer gets `addresses`, or else those of the advertised
     /// host, because an offer cannot contain a name.
-    pub async fn open_seller(
+    pub(crate) async fn open_seller(
         &self,
         listen: Option<SocketAddr>,
         addresses: &[SocketAddr],

@@ -63,25 +63,25 @@ pub struct SharedStreams {
 }
 
 /// A Grant whose names are not resolved yet.
-pub struct GrantDraft {
+pub(crate) struct GrantDraft {
     /// An account, or the word `anyone`.
-    pub to: String,
+    pub(crate) to: String,
     /// `None` for all devices of the owner.
-    pub device: Option<String>,
-    pub actions: Actions,
-    pub scope: Scope,
-    pub purpose: Option<Purpose>,
-    pub terms: Option<[u8; 32]>,
+    pub(crate) device: Option<String>,
+    pub(crate) actions: Actions,
+    pub(crate) scope: Scope,
+    pub(crate) purpose: Option<Purpose>,
+    pub(crate) terms: Option<[u8; 32]>,
     /// The earliest reading time; `None` for now, and [`Time::ZERO`] for all history.
-    pub since: Option<Time>,
-    pub until: Option<Time>,
-    pub may_delegate: bool,
-    pub parent: Option<ShortId>,
+    pub(crate) since: Option<Time>,
+    pub(crate) until: Option<Time>,
+    pub(crate) may_delegate: bool,
+    pub(crate) parent: Option<ShortId>,
 }
 
 impl GrantDraft {
     /// Posts the Grant, and waits until it took effect.
-    pub async fn give(
+    pub(crate) async fn give(
         self,
         session: &mut Session,
         settings: &Settings,
@@ -219,7 +219,7 @@ pub fn streams_of(rights: &Rights) -> Scope {
 }
 
 /// The actions and the one scope of a Grant.
-pub fn select_actions(
+pub(crate) fn select_actions(
     read: Option<Scope>,
     command: Option<Scope>,
     disable: bool,
@@ -243,7 +243,7 @@ pub fn select_actions(
 }
 
 /// The Grants and requests from `own`, then those to it. Published names are left out.
-pub async fn list(ledger: &Ledger, own: Address) -> Result<Vec<GrantInfo>, Error> {
+pub(crate) async fn list(ledger: &Ledger, own: Address) -> Result<Vec<GrantInfo>, Error> {
     let node = &ledger.node;
     let address = &own.text(ledger.kind);
     let mut grants = Vec::new();
@@ -265,7 +265,10 @@ pub async fn list(ledger: &Ledger, own: Address) -> Result<Vec<GrantInfo>, Error
 
 /// The whole ids of existing Grants. The ledger skips an unknown id, which would hide a typing
 /// error.
-pub async fn find_all(ledger: &Ledger, grants: &[ShortId]) -> Result<BTreeSet<BodyId>, Error> {
+pub(crate) async fn find_all(
+    ledger: &Ledger,
+    grants: &[ShortId],
+) -> Result<BTreeSet<BodyId>, Error> {
     let mut ids = BTreeSet::new();
     for id in grants {
         let id = IdKind::Grant.resolve(id, &ledger.node).await?;

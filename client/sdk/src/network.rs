@@ -17,7 +17,7 @@ pub async fn fetch(node: &NodeClient) -> Result<NetworkInfo, Error> {
 }
 
 /// Requests the parameters of the current epoch.
-pub async fn params_in_force(node: &NodeClient) -> Result<Params, ClientError> {
+pub(crate) async fn params_in_force(node: &NodeClient) -> Result<Params, ClientError> {
     Ok(node.network().await?.config.decoded().params.clone())
 }
 

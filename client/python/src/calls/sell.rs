@@ -7,10 +7,8 @@ use std::{
 
 use serde::Deserialize;
 use serde_json::{Value, json};
-use weft_sdk::{
-    ClaimResult, Client, Error, ErrorKind, Sale, SaleSummary, SellOptions,
-    internal::sales::SaleTerms,
-};
+use weft_sdk::{ClaimResult, Client, Error, ErrorKind, Sale, SaleSummary, SellOptions};
+use weft_site_api::sales::SaleTerms;
 
 use super::{
     caller::{Caller, parse_some},

@@ -168,7 +168,7 @@ impl LocalStep {
 }
 
 /// The agreement that a proposal of `spec` creates, without id and bond.
-pub fn proposed(spec: Spec, now: Time) -> Agreement {
+pub(crate) fn proposed(spec: Spec, now: Time) -> Agreement {
     let step = unposted(now, Action::Propose { spec: spec.into(), bond: Amount::ZERO });
     Agreement::proposed(&step).expect("the step is a proposal with a body")
 }
@@ -199,6 +199,6 @@ fn columns(line: &str) -> Vec<String> {
 }
 
 /// Text of a module or a party as one line.
-pub fn clean(text: &str) -> String {
+pub(crate) fn clean(text: &str) -> String {
     foreign::line(text).into()
 }

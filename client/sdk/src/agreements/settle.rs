@@ -76,7 +76,7 @@ impl AgreementSession {
     }
 
     /// The effects of `vote` in words.
-    pub fn describe_vote(&self, vote: &Settlement) -> Result<String, Error> {
+    pub(crate) fn describe_vote(&self, vote: &Settlement) -> Result<String, Error> {
         let role = |party: &u8| self.rules.role(Member::Party(*party));
         let effects = parse_effects(vote, self)?;
         let parts = effects.iter().filter_map(|effect| match effect {

@@ -162,7 +162,7 @@ impl GatewaySensor {
     }
 
     /// Whether the gateway reports to an agreement with `spec` without a command.
-    pub fn reports_to(&self, spec: &Spec) -> bool {
+    pub(crate) fn reports_to(&self, spec: &Spec) -> bool {
         let owner = self.device.as_ref().map(|device| device.owner);
         spec.parties.iter().any(|party| party.must_accept && Some(party.address) == owner)
     }

@@ -8,7 +8,7 @@ use weft_text::parse::parse_amount;
 use crate::Error;
 
 /// The limits of terms that state none, in thousandths of a °C.
-pub const OPEN_RANGE: (i32, i32) = (-273_150, 1_000_000);
+pub(crate) const OPEN_RANGE: (i32, i32) = (-273_150, 1_000_000);
 
 /// Parses °C to thousandths. Readings are rounded to odd, so a limit must be even.
 pub fn parse_degrees(text: &str) -> Result<i32, &'static str> {
@@ -45,7 +45,7 @@ pub fn parse_band(text: &str) -> Result<Band, String> {
     Ok(Band { from: parse_thousandths(from)?, price })
 }
 
-pub fn parse_profile(name: &str) -> Result<Profile, String> {
+pub(crate) fn parse_profile(name: &str) -> Result<Profile, String> {
     let expected = || format!("expected one of {}", Profile::ALL.map(Profile::name).join(", "));
     Profile::from_name(name).ok_or_else(expected)
 }

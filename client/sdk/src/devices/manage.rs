@@ -18,14 +18,14 @@ use weft_registry::{DeviceName, DeviceNameError};
 use super::{Feature, Ledger, Session, registry::RegistryAccess};
 use crate::{Error, session::Applied};
 
-pub(crate) use self::naming::NameState;
 pub use self::{
-    entry::{NewDevice, replace_token},
+    entry::NewDevice,
     list::ListedDevice,
     naming::{NamedDevice, claim_id, name_payload},
     replace::Replacement,
-    retire::{Holdings, Retirement},
+    retire::Holdings,
 };
+pub(crate) use self::{entry::replace_token, naming::NameState};
 
 /// The devices of one gateway, with a node and the key of their owner.
 pub struct Manager {
@@ -69,6 +69,6 @@ impl ChangedDevice {
     }
 }
 
-pub fn parse_name(text: &str) -> Result<DeviceName, Error> {
+pub(crate) fn parse_name(text: &str) -> Result<DeviceName, Error> {
     text.parse().map_err(|error: DeviceNameError| Error::usage(error))
 }

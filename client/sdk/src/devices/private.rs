@@ -30,7 +30,7 @@ pub fn socket(registry: &Path) -> Result<PeerAddress, Error> {
 }
 
 /// Moves the reader endpoint to another socket. Its id stays.
-pub fn listen_at(registry: &Path, listen: SocketAddr) -> Result<(), Error> {
+pub(crate) fn listen_at(registry: &Path, listen: SocketAddr) -> Result<(), Error> {
     // Before the lock, which would create files.
     existing(registry)?;
     let registrar = Registrar::open(registry)?;

@@ -257,7 +257,7 @@ impl RegistryAccess {
 
     /// The socket for readers if it must change: the default follows the advertised host, and any
     /// other socket is the choice of the operator.
-    pub async fn advertised_listen(
+    pub(crate) async fn advertised_listen(
         &self,
         advertiser: &Advertiser,
     ) -> Result<Option<SocketAddr>, Error> {
@@ -273,7 +273,7 @@ impl RegistryAccess {
     }
 
     /// Fails if [`Self::add`] would refuse the name, so that the caller can stop before a claim.
-    pub async fn check_new(&self, name: &DeviceName) -> Result<(), Error> {
+    pub(crate) async fn check_new(&self, name: &DeviceName) -> Result<(), Error> {
         self.conflict.clone().map_or(Ok(()), Err)?;
         if !self.is_listed(name).await? {
             return Ok(());

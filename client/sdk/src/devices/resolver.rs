@@ -68,7 +68,7 @@ impl Issuer {
 }
 
 /// Resolves `--issuer` for a stream or pattern. An address or a label needs no request.
-pub async fn issuer(
+pub(crate) async fn issuer(
     node: &NodeClient,
     text: &str,
     stream: &str,
@@ -106,7 +106,11 @@ pub async fn full_name<'a>(
 }
 
 /// The address of an address, a label or a device. The node validates all other text.
-pub async fn account(node: &NodeClient, text: &str, key: Option<&Path>) -> Result<String, Error> {
+pub(crate) async fn account(
+    node: &NodeClient,
+    text: &str,
+    key: Option<&Path>,
+) -> Result<String, Error> {
     if let Some(address) = labels::find(text)? {
         return Ok(address);
     }
@@ -123,7 +127,11 @@ pub async fn account(node: &NodeClient, text: &str, key: Option<&Path>) -> Resul
 
 /// As [`account`]. A visitor knows a shop only by the name that its node states, so that name
 /// counts too. An own label takes precedence.
-pub async fn seller(node: &NodeClient, text: &str, key: Option<&Path>) -> Result<String, Error> {
+pub(crate) async fn seller(
+    node: &NodeClient,
+    text: &str,
+    key: Option<&Path>,
+) -> Result<String, Error> {
     if let Some(address) = labels::find(text)? {
         return Ok(address);
     }
@@ -160,7 +168,7 @@ impl Sensor {
     }
 
     /// Whether `stream` begins with the name of the device.
-    pub fn has_stream(&self, stream: &str) -> bool {
+    pub(crate) fn has_stream(&self, stream: &str) -> bool {
         stream.split_once('/').is_some_and(|(first, _)| first == self.name.as_str())
     }
 
@@ -201,12 +209,12 @@ impl Resolver {
     }
 
     /// The key of the user; `None` for the default key file.
-    pub fn into_key(self) -> Option<PathBuf> {
+    pub(crate) fn into_key(self) -> Option<PathBuf> {
         self.key
     }
 
     /// Also searches the devices of `owners`, which the user must have written.
-    pub fn with_owners(mut self, owners: &[Address]) -> Self {
+    pub(crate) fn with_owners(mut self, owners: &[Address]) -> Self {
         self.owners.extend(owners);
         self
     }

@@ -146,7 +146,7 @@ impl Ledger {
     }
 
     /// The Device of an account; `None` if no owner has claimed the account.
-    pub async fn claimed_device(&self, address: &Address) -> Result<Option<Device>, Error> {
+    pub(crate) async fn claimed_device(&self, address: &Address) -> Result<Option<Device>, Error> {
         match self.node.device(&address.text(self.kind)).await {
             Ok(device) => Ok(Some(device)),
             Err(error) if error.has_code(codes::NOT_FOUND) => Ok(None),

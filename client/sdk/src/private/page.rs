@@ -88,7 +88,7 @@ struct Locator<'a> {
 
 impl PrivateAccess {
     /// The defaults, for a user who has only a key.
-    pub fn of_key(key: Option<PathBuf>) -> Self {
+    pub(crate) fn of_key(key: Option<PathBuf>) -> Self {
         Self {
             share: None,
             sealed: false,

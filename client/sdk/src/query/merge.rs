@@ -19,7 +19,7 @@ use super::{PAGE_READINGS, Query, own_site::SiteRows};
 use crate::{Error, ErrorKind, Notes};
 
 /// Maximum number of streams of a pattern. A wider pattern is refused.
-pub const STREAMS_MAX: usize = 10_000;
+const STREAMS_MAX: usize = 10_000;
 
 /// Number of readings in the pages of all streams together.
 const BUFFERED_READINGS: usize = 4 * STREAMS_MAX;
@@ -156,7 +156,7 @@ impl MergedQuery {
     }
 
     /// Whether the user's site answers for one of the streams.
-    pub const fn has_site_streams(&self) -> bool {
+    pub(crate) const fn has_site_streams(&self) -> bool {
         self.site.is_some()
     }
 
@@ -185,7 +185,7 @@ impl MergedQuery {
         self.site.is_none() && !self.has_omissions
     }
 
-    pub fn stream_count(&self) -> usize {
+    pub(crate) fn stream_count(&self) -> usize {
         self.streams.len() + self.site.as_deref().map_or(0, |(_, rows)| rows.streams.len())
     }
 
@@ -195,7 +195,7 @@ impl MergedQuery {
     }
 
     /// As [`Self::next_reading`], with the mark of a reading that is not proved yet.
-    pub async fn next_row(&mut self, notes: Notes) -> Result<Option<SiteRow>, Error> {
+    pub(crate) async fn next_row(&mut self, notes: Notes) -> Result<Option<SiteRow>, Error> {
         let is_live = self.site.as_deref().is_some_and(|(query, _)| query.with_unproved);
         while let Err(error) = self.fill_heads(notes).await {
             if !is_live {

@@ -62,13 +62,13 @@ use crate::{
 use newest::{NewestRows, group_of};
 
 pub use self::{
-    merge::{MergedQuery, STREAMS_MAX},
+    merge::MergedQuery,
     options::{ALL_ISSUERS, ReadOptions},
     selector::Selector,
 };
 
 /// Maximum number of readings in a page of a node.
-pub const PAGE_READINGS: u16 = 1_000;
+pub(crate) const PAGE_READINGS: u16 = 1_000;
 
 /// Time for which a query that has begun waits for a node, such as a node that restarts.
 const OUTAGE_MAX: Duration = Duration::from_secs(60);
@@ -173,7 +173,7 @@ impl Query {
 
     /// Checks each page against proofs of the committee in `file`. The last page gives a note with
     /// the statement that is proved.
-    pub async fn with_proofs(mut self, file: Option<&Path>) -> Result<Self, Error> {
+    pub(crate) async fn with_proofs(mut self, file: Option<&Path>) -> Result<Self, Error> {
         let Some(file) = file else { return Ok(self) };
         self.selector.node = self.selector.node.with_committee_file(Some(file.to_owned()));
         let trust = trusted::select_or_genesis(&self.selector.node, None).await?;
@@ -386,7 +386,7 @@ impl Query {
     }
 
     /// Gives a note if the node has deleted a part of the range.
-    pub fn report_pruning(&self, pruned_before: Option<u64>, notes: Notes) {
+    pub(crate) fn report_pruning(&self, pruned_before: Option<u64>, notes: Notes) {
         let start = self.selection.since.unwrap_or_default().as_millis();
         if let Some(before) = pruned_before.filter(|before| start < *before) {
             notes.note(&format!("note: {}", self.describe_pruning(before)));

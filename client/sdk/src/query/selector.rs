@@ -129,7 +129,7 @@ impl Selector {
     }
 
     /// Whether the node selects the signers, because the user has named no account.
-    pub fn needs_resolution(&self) -> bool {
+    pub(crate) fn needs_resolution(&self) -> bool {
         self.issuer.as_ref().is_none_or(|issuer| issuer.owner.is_some())
     }
 

@@ -85,7 +85,7 @@ impl Journal {
     }
 
     /// Copies all records to the journal of the account's next key, which keeps the call ids.
-    pub fn copy_to(&self, next: &Self) -> Result<(), Error> {
+    pub(crate) fn copy_to(&self, next: &Self) -> Result<(), Error> {
         for state in [OPEN, DONE] {
             for (_, path) in self.list(state) {
                 next.write(state, &read(&path)?.ok_or_else(|| unusable(&path, &"it vanished"))?)?;

@@ -20,7 +20,7 @@ pub mod key_check;
 pub mod once;
 pub mod owner;
 pub mod payment;
-pub mod readings;
+pub(crate) mod readings;
 pub mod refill;
 pub mod sender;
 pub(crate) mod shared_key;

@@ -138,7 +138,7 @@ pub(crate) fn is_confirmed_unpaid() -> bool {
 }
 
 /// Whether an earlier call has signed the body of this one. Checks of the ledger then mislead.
-pub fn is_repeat() -> bool {
+pub(crate) fn is_repeat() -> bool {
     let is_recalled = CALL.try_with(|call| call.id.is_some() && call.change.get().is_some());
     is_recalled.unwrap_or(false) || unanswered::continued_payload().is_some()
 }

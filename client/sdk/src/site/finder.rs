@@ -157,7 +157,7 @@ pub fn selected_site(settings: &Settings) -> Option<SiteClient> {
 }
 
 /// As [`selected_site`], for an operation that only a site has.
-pub fn require_site(settings: &Settings) -> Result<SiteClient, Error> {
+pub(crate) fn require_site(settings: &Settings) -> Result<SiteClient, Error> {
     selected_site(settings).ok_or_else(missing)
 }
 

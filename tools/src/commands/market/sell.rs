@@ -46,12 +46,9 @@ use weft_import::{
 use weft_input::Item;
 use weft_sdk::{
     Client, Error, Measurement, Place, Sale, SaleEvent, SaleSummary, SellOptions, Seller, Share,
-    advertise::Advertiser,
-    internal::{
-        sales::{ListedSale, SaleTerms},
-        selling::OwnStreams,
-    },
+    advertise::Advertiser, internal::selling::OwnStreams,
 };
+use weft_site_api::sales::{ListedSale, SaleTerms};
 use weft_text::{
     format::{price_unit, quote, url_host},
     parse::{parse_content_type, parse_start, wildcard_filter},

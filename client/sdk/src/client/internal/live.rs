@@ -1,4 +1,4 @@
-//! Live readings: summaries and feeds with the private readings that a site has not proved yet.
+//! Live readings: summaries and followers with the private readings that a site has not proved yet.
 //!
 //! Invariant: each reading has one feed. The site supplies its own private readings, and the ledger
 //! all others, so the sealed batches of the site's gateway are left out.

@@ -1,23 +1,24 @@
-//! Internal interface: the operations that only the program `weft` needs.
+//! Internal interface: the operations that only commands and sites call.
 //!
-//! Some have no public method. Others are the full form of a public method, which calls them with
-//! its defaults. A released signature cannot grow, and these can change in each release.
+//! Some are the full form of a public method, which calls them with its defaults. Others need the
+//! client's turn of the key, or its queries. A released signature cannot grow, and these can change
+//! in each release. Logic that needs neither belongs to its command or to the site.
 //!
 //! Invariant: an operation prints nothing. It returns values, and passes warnings to the notes of
 //! its client.
 
-pub mod agreements;
+mod agreements;
 mod devices;
 mod grants;
 mod live;
 mod market;
 mod publishing;
-pub mod read;
-pub mod sales;
+pub(super) mod read;
+mod sales;
 pub mod selling;
-pub mod shop;
+pub(super) mod shop;
 mod site;
-pub mod wallet;
+mod wallet;
 
 use std::sync::OnceLock;
 

@@ -6,15 +6,13 @@ use weft_api::{ListedOffer, StreamFilter};
 use weft_site_api::{
     SiteClient,
     api::Changed,
-    sales::{ConfirmedSales, device_of},
+    sales::{ConfirmedSales, EndedSales, ListedSale, SaleTerms, device_of},
 };
 use weft_text::{argument::KEY, format::quote};
 use weft_trade::sell::PaidTicks;
 
 use super::{Internal, market::select_offers};
 use crate::{Error, ErrorKind, OfferSearch, site::OWNER_KEY};
-
-pub use weft_site_api::sales::{EndedSales, ListedSale, SaleTerms, SoldStream};
 
 impl Internal<'_> {
     /// Stores a sale, and waits for a limited time until the site serves its offers.

@@ -124,7 +124,7 @@ impl Manager {
 }
 
 /// Gives the device a new token, which ends the old one.
-pub async fn replace_token(
+pub(crate) async fn replace_token(
     registry: &RegistryAccess,
     name: &DeviceName,
 ) -> Result<DeviceToken, Error> {

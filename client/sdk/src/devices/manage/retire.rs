@@ -17,12 +17,12 @@ use crate::{
 };
 
 /// A retirement that has passed its checks.
-pub struct Retirement {
+pub(crate) struct Retirement {
     session: Session,
-    pub device: Device,
+    pub(crate) device: Device,
     /// The address of the device for people.
-    pub named: String,
-    pub balance: String,
+    pub(crate) named: String,
+    pub(crate) balance: String,
 }
 
 /// The value of the account of a device.
@@ -33,7 +33,7 @@ pub struct Holdings {
 }
 
 impl Manager {
-    pub async fn check_retirement(&self, device: &str) -> Result<Retirement, Error> {
+    pub(crate) async fn check_retirement(&self, device: &str) -> Result<Retirement, Error> {
         let session = self.session().await?;
         let ledger = &session.ledger;
         let device = ledger.device(device).await?;
@@ -62,7 +62,7 @@ impl Retirement {
     }
 
     /// Retires the device, and ends its published name.
-    pub async fn apply(self) -> Result<ChangedDevice, Error> {
+    pub(crate) async fn apply(self) -> Result<ChangedDevice, Error> {
         let Self { mut session, device, .. } = self;
         let names = session.ledger.node.name_grants(&device.id.text(session.ledger.kind)).await?;
         let applied = session.apply(update(&device, None, DeviceOperation::Retire)).await?;
