@@ -140,31 +140,24 @@ async fn change(
 ) -> Answer<()> {
     let record = find_record(&site, &name).await?;
     login.may_change(&site, &record)?;
+    let client = site.client.internal();
     match update {
         DeviceUpdate::Enabled(true) => enable(&site, &record).await?,
         DeviceUpdate::Enabled(false) => disable(&site, &record).await?,
         DeviceUpdate::ShownName(shown) => {
-            site.client.internal().manager()?.rename(&record.name, &shown).await?;
+            client.manager()?.rename(&record.name, &shown).await?;
         }
         DeviceUpdate::Quota(change) => {
-            site.client.internal().set_device_quota(&record.name, change).await?;
+            client.set_device_quota(&record.name, change).await?;
         }
         DeviceUpdate::Erase(span) => {
             login.require(LoginRole::Owner, "an erasure")?;
             let change = RetentionChange::erasing(span);
-            site.client
-                .internal()
-                .registry()?
-                .send(&record.name, Request::Retention(change))
-                .await?;
+            client.registry()?.send(&record.name, Request::Retention(change)).await?;
         }
         DeviceUpdate::Commands(commands) => {
             let change = CommandChange { commands, ..CommandChange::default() };
-            site.client
-                .internal()
-                .registry()?
-                .send(&record.name, Request::Commands(change))
-                .await?;
+            client.registry()?.send(&record.name, Request::Commands(change)).await?;
         }
     }
     Ok(Json(()))

@@ -32,8 +32,8 @@ struct Balance {
 pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     let client = args.account.client(&args.target, output)?;
     let node = client.node();
-    let account =
-        node.account(&client.internal().selected_account(args.account.named()).await?).await?;
+    let address = client.internal().selected_account(args.account.named()).await?;
+    let account = node.account(&address).await?;
     if args.account.named().is_none() {
         report_open(client.settings().key.as_deref(), node, output.notes()).await?;
     }

@@ -131,7 +131,7 @@ pub fn folder_at(url: &str) -> Option<PathBuf> {
 
 /// The status of the site that runs in `folder`, whatever the context is.
 pub async fn status_of(folder: &Path) -> Result<SiteStatus, Error> {
-    client_of(folder)?.get(&["status"]).await
+    client_of(folder)?.status().await
 }
 
 /// The client of the site that runs in `folder`, whatever the context is.

@@ -3,7 +3,6 @@
 use std::{path::Path, sync::Arc};
 
 use data_encoding::HEXLOWER;
-use finder::OWNER_KEY_FILE;
 use weft_core::{
     codec::{Decode as _, Encode as _},
     digest::GenesisId,
@@ -17,7 +16,7 @@ use weft_site_api::{
     changes::{Delivered, Delivery, Order, Record, Reservation, Reserved, Signed},
 };
 
-use super::finder;
+use super::finder::{self, OWNER_KEY_FILE};
 use crate::{
     Error, ErrorKind, Settings,
     session::owner::{OwnerSigner, Reply},
