@@ -48,6 +48,9 @@ pub enum MarketError {
     /// The store in the directory cannot be used.
     #[error(transparent)]
     Store(#[from] StoreError),
+    /// The store failed while a channel was opened, surveyed or paid. A new session can resume.
+    #[error(transparent)]
+    ChannelStore(StoreError),
     /// The purchase ended early.
     #[error(transparent)]
     Ended(EndReason),
@@ -84,6 +87,14 @@ impl MarketError {
             | Self::Open(LedgerError::Key(error))
             | Self::Ended(EndReason::Unsigned(error)) => Some(error),
             _ => None,
+        }
+    }
+
+    /// Marks a failure of the store as one during the work on a channel.
+    pub(crate) fn in_channel(self) -> Self {
+        match self {
+            Self::Store(error) => Self::ChannelStore(error),
+            other => other,
         }
     }
 
@@ -144,7 +155,7 @@ impl From<MarketError> for Error {
         let cause = error.to_string();
         match error {
             MarketError::Ledger(error) | MarketError::Open(error) => from_ledger(&error),
-            MarketError::Store(error) => from_store(&error),
+            MarketError::Store(error) | MarketError::ChannelStore(error) => from_store(&error),
             MarketError::Ended(reason) | MarketError::Refused(reason) => from_end(&reason),
             MarketError::Unanswered(_) => Self::new(ErrorKind::Unreachable, cause)
                 .next("the seller may be offline: retry later, or choose another offer"),

@@ -9,7 +9,8 @@ use aws_lc_rs::hmac;
 use weft_core::digest::Salt;
 use weft_market::store::BuyerRecords;
 
-use crate::{MarketError, blocking, random_secret};
+use super::channel::use_records;
+use crate::{MarketError, random_secret};
 
 /// Length of the random part of a salt, in bytes.
 const RANDOM_BYTES: usize = 20;
@@ -21,7 +22,7 @@ impl ChainSeed {
     /// Reads the seed of `records`, which is created when first needed.
     pub(super) async fn load(records: &BuyerRecords) -> Result<Self, MarketError> {
         let fresh = random_secret()?;
-        let seed = blocking(records, move |records| records.seed(fresh)).await?;
+        let seed = use_records(records, move |records| records.seed(fresh)).await?;
         Ok(Self(hmac::Key::new(hmac::HMAC_SHA256, &seed)))
     }
 

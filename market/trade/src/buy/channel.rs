@@ -23,7 +23,7 @@ use weft_core::{
 };
 use weft_market::{
     buyer::Counter,
-    store::{BuyerRecords, Purchase, StoredChannel},
+    store::{BuyerRecords, Purchase, StoreError, StoredChannel},
 };
 use weft_sealed::ledger_error::LedgerError;
 
@@ -111,7 +111,7 @@ pub async fn open_channel(
     let purchase = Purchase { secret, sealed: sealed.map_err(MarketError::Open)? };
     let counter = Counter::starting_at(first);
     let stored = (purchase.clone(), counter.clone());
-    blocking(records, move |records| records.put(&stored.0, &stored.1)).await?;
+    use_records(records, move |records| records.put(&stored.0, &stored.1)).await?;
     let posted = post_sealed(ledger, &purchase.sealed).await;
     // The ledger's state decides, because the node may have pruned the outcome.
     let found = retry_transient(|| ledger.channel(purchase.channel())).await;
@@ -124,7 +124,7 @@ pub async fn open_channel(
         (None, Err(error)) => {
             // After any other error the deposit can be locked, and the next run needs the secret.
             if error.has_outcome(FINAL_REFUSALS) {
-                blocking(records, move |records| records.remove_rejected(&purchase)).await?;
+                use_records(records, move |records| records.remove_rejected(&purchase)).await?;
             }
             Err(MarketError::Open(error))
         }
@@ -144,7 +144,7 @@ pub async fn survey_channels(
     let offer = listing.id;
     let is_per_chunk = listing.offer.unit == Unit::Chunk;
     let seed = ChainSeed::load(records).await?;
-    let stored = blocking(records, move |records| records.channels_of(&offer)).await?;
+    let stored = use_records(records, move |records| records.channels_of(&offer)).await?;
     let mut found = Vec::new();
     for stored in stored.into_iter().filter(|stored| stored.payer == ledger.account()) {
         match find(ledger, &stored).await {
@@ -158,14 +158,14 @@ pub async fn survey_channels(
         }
         let claimed = retry_transient(|| ledger.settled_ticks(stored.id)).await;
         let claimed = claimed.map_err(MarketError::Open)?;
-        blocking(records, move |records| records.settle(&stored, claimed, is_per_chunk)).await?;
+        use_records(records, move |records| records.settle(&stored, claimed, is_per_chunk)).await?;
     }
     let listed = retry_transient(|| ledger.channels_for(offer)).await;
     for channel in listed.map_err(MarketError::Open)? {
         let is_known = found.iter().any(|(known, _)| known.id == channel.id);
         if !is_known && seed.has_created(&channel.terms.salt) {
             found.push((channel.clone(), None));
-            blocking(records, move |records| {
+            use_records(records, move |records| {
                 let next = records.position(&offer)?.map_or(0, |position| position.next);
                 records.put_found(&channel, next)
             })
@@ -177,7 +177,7 @@ pub async fn survey_channels(
         let id = channel.id;
         let salt = channel.terms.salt;
         let secret = secret.unwrap_or_else(|| seed.secret(&salt));
-        let counter = blocking(records, move |records| records.counter(&id)).await?;
+        let counter = use_records(records, move |records| records.counter(&id)).await?;
         let chain = PayChain::new(salt, secret, channel.terms.length);
         open.extend(chain.map(|chain| BuyerChannel { channel, chain, counter }));
     }
@@ -234,6 +234,14 @@ fn create_terms(
         grace: span(settings.grace).min(GRACE_MAX),
     };
     Ok((terms, chain))
+}
+
+/// Runs blocking `work` on the records of channels.
+pub(super) async fn use_records<T: Send + 'static>(
+    records: &BuyerRecords,
+    work: impl FnOnce(BuyerRecords) -> Result<T, StoreError> + Send + 'static,
+) -> Result<T, MarketError> {
+    blocking(records, work).await.map_err(MarketError::in_channel)
 }
 
 fn span(time: Duration) -> Span {

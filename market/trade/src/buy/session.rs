@@ -210,7 +210,7 @@ impl BuyerSession {
         self.has_ended = true;
         self.next_write = None;
         self.current_write = None;
-        error
+        error.in_channel()
     }
 
     /// Waits for one event and handles it. All outputs are processed or started on return.

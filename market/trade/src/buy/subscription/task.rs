@@ -527,3 +527,15 @@ impl From<Error> for TaskError {
         if is_fatal { Self::Fatal(error) } else { Self::Passing(error) }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_failure_of_the_store_within_a_channel_does_not_end_the_subscription() {
+        let failure = || MarketError::from(StoreError::Damaged { what: "a counter" });
+        assert!(matches!(TaskError::from(failure().in_channel()), TaskError::Passing(_)));
+        assert!(matches!(TaskError::from(failure()), TaskError::Fatal(_)));
+    }
+}
