@@ -74,7 +74,7 @@ impl Client {
         let seller = addresses::parse(&seller, kind, |error| Error::usage(error).during(SELLER))?;
         let demand = parse_demand(options.sensor_signature.as_deref())?;
         let streams = SubscribedStreams { pattern, seller: seller.text(kind), demand };
-        let account = self.market_account().await?;
+        let account = Box::pin(self.market_account());
         let proofs = ProofSaver::start(self, &options.directory);
         subscribe(streams, options, market, account, Box::new(proofs), self.notes).await
     }

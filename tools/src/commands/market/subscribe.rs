@@ -72,8 +72,8 @@ pub(crate) async fn run(args: Args, output: Output) -> Result<(), Failure> {
     options.sensor_signature = args.sensor_signature;
     options.committee = args.committee;
     options.trust_node = args.trust_node;
-    let kind = client.node().kind().await?;
     let mut subscription = client.subscribe(&args.pattern, &options).await?;
+    let kind = client.node().kind().await?;
     let mut signal = pin!(shutdown_signal());
     let mut is_stopping = false;
     loop {

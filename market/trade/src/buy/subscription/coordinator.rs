@@ -4,7 +4,7 @@
 
 use std::{collections::HashMap, pin::pin, sync::Arc, time::Duration};
 
-use futures_util::StreamExt as _;
+use futures_util::{StreamExt as _, future::BoxFuture};
 use tokio::{
     sync::{Mutex, Semaphore, mpsc, watch},
     task::JoinSet,
@@ -74,7 +74,7 @@ impl Coordinator {
         streams: SubscribedStreams,
         options: &SubscribeOptions,
         market: MarketContext,
-        account: MarketAccount,
+        account: BoxFuture<'_, Result<MarketAccount, Error>>,
         deliveries: mpsc::Sender<DeliveredChunk>,
         reports: Reports,
         notes: Notes,
@@ -94,6 +94,10 @@ impl Coordinator {
                 .next(format!("raise {BUDGET} to at least {}, or narrow the pattern", low.needed))
         })?;
 
+        let account = account.await?;
+        account.ledger.require_key().await.map_err(MarketError::from)?;
+        // A subscription runs for months, and must not keep other commands from the key.
+        account.lock.share().await?;
         let buyer = account.ledger.poster().address();
         let store_in = |it: &MarketContext| it.subscription_dir(&buyer, &catalogue.seller, pattern);
         let market = market.continuing(|it| store_in(it).exists());

@@ -51,7 +51,7 @@ use super::{
     readings::{BoughtReading, PaymentProofs},
     stream_purchase::PurchasedReading,
 };
-use crate::{MarketAccount, MarketContext, MarketError};
+use crate::{MarketAccount, MarketContext};
 
 /// The seller and the limits of a subscription.
 #[derive(Clone, Debug)]
@@ -141,19 +141,17 @@ impl SubscribeOptions {
 }
 
 /// Buys `streams` within the limits of `options`, and follows new streams and new prices.
-pub fn subscribe(
+/// `account` locks the key, and runs only after the limits have passed their checks.
+pub fn subscribe<'a>(
     streams: SubscribedStreams,
-    options: &SubscribeOptions,
+    options: &'a SubscribeOptions,
     market: MarketContext,
-    account: MarketAccount,
+    account: BoxFuture<'a, Result<MarketAccount, Error>>,
     proofs: Box<dyn PaymentProofs>,
     notes: Notes,
-) -> BoxFuture<'_, Result<Subscription, Error>> {
+) -> BoxFuture<'a, Result<Subscription, Error>> {
     Box::pin(async move {
-        account.ledger.require_key().await.map_err(MarketError::from)?;
-        // A subscription runs for months, and must not keep other commands from the key.
-        account.lock.share().await?;
-        let kind = account.ledger.kind();
+        let kind = market.node.kind().await?;
         // Each purchase waits until its chunk is processed, so a longer queue would not help.
         let (deliveries, chunks) = mpsc::channel(1);
         let left = options.limit.unwrap_or(u64::MAX);
