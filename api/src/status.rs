@@ -60,8 +60,8 @@ pub struct Status {
     /// Present once the committee has signed a history that contradicts the chain of this node.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub second_history: Option<SecondHistoryView>,
-    /// The commits that the node has taken from a snapshot, without executing them. A node of 0.4.0
-    /// omits it.
+    /// The commits that the node has taken from a snapshot, without executing them. Only builds
+    /// from before the release of 0.4.0 omit it.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "openapi", schema(value_type = AdoptedCommits, required = true))]
     pub adopted: Option<AdoptedCommits>,
