@@ -15,7 +15,7 @@ mod delivery;
 mod filter;
 mod json;
 mod key;
-#[path = "../../../keys/src/key_file/content.rs"]
+#[path = "../../../../api/keys/src/key_file/content.rs"]
 mod key_file;
 #[cfg(feature = "market")]
 mod market;

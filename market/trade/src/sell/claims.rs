@@ -41,7 +41,7 @@ pub async fn claim(
         let before = ledger.channel(channel).await?;
         let after = match before {
             Some(found) if found.channel.claimed < index => {
-                crate::post(ledger, Payload::ChannelClaim(claim)).await?;
+                crate::ledger::post(ledger, Payload::ChannelClaim(claim)).await?;
                 ledger.channel(channel).await?
             }
             before => before,
@@ -56,7 +56,7 @@ pub async fn claim(
 /// returns to the buyer.
 pub async fn close(dir: &Path, channel: BodyId, ledger: &HttpLedger) -> Result<(), MarketError> {
     let claim = unclaimed(dir, Some(channel)).await?.pop().map(|claim| claim.claim);
-    crate::post(ledger, Payload::ChannelClose(ChannelClose { channel, claim })).await
+    crate::ledger::post(ledger, Payload::ChannelClose(ChannelClose { channel, claim })).await
 }
 
 async fn unclaimed(dir: &Path, only: Option<BodyId>) -> Result<Vec<ChannelClaim>, MarketError> {
