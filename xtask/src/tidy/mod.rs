@@ -37,7 +37,6 @@ const RULES: &[Rule] = &[
     layers::machine,
     layers::commands,
     packages::directions,
-    packages::folders,
     packages::versions,
     packages::doctests,
     modules::dead_files,

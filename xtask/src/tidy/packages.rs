@@ -1,193 +1,91 @@
-//! Rules for manifests: adapters use `core`, not each other, versions agree, and examples run.
+//! Rules for manifests: what may use what, versions agree, and examples run.
+//!
+//! Only direct dependencies are checked, and tests may use any package.
+
+use std::collections::BTreeMap;
+use std::path::Path;
 
 use super::source::numbered;
 use super::{Finding, Repo};
 
-/// The top folders, from the lowest. The map in docs/ARCHITECTURE.md shows this order.
-const FOLDERS: &[&str] = &[
-    "modules",
-    "core",
-    "data",
-    "storage",
-    "net",
-    "sealed",
-    "market",
-    "client",
-    "node",
-    "gateway",
-    "site",
-    "tools",
-    "simulations",
-    "testing",
-    "benches",
-    "xtask",
+/// Each top folder with the other folders that it may use. docs/ARCHITECTURE.md has the same table.
+const MAY_USE: &[(&str, &str)] = &[
+    ("modules", ""),
+    ("core", "modules"),
+    ("data", "core"),
+    ("storage", "data core"),
+    ("net", "storage/durable core"),
+    ("api", "net storage/durable data core"),
+    ("readings", "api net storage data core"),
+    ("market", "readings api net storage/durable data core"),
+    ("node", "api net storage data core modules"),
+    ("gateway", "readings api net storage data core modules"),
+    ("client", "market readings api storage/durable data core modules"),
+    ("site", "client gateway node market readings api net storage data core modules"),
+    ("tools", "site client gateway node market readings api net storage data core modules"),
+    ("simulations", "market storage core modules"),
 ];
 
-/// Allowed dependencies inside of the workspace. Packages that are not listed may use any.
-const ALLOWED: &[(&str, &[&str])] = &[
-    ("core/mldsa", &[]),
-    ("core/pow", &[]),
-    ("modules/sdk", &[]),
-    ("modules/templates", &["weft-module"]),
-    ("modules/vm", &[]),
-    // Only its features `host`, `simd` and `machine`.
-    ("core", &["weft-mldsa", "weft-pow", "weft-vm"]),
-    ("data/formats", &["weft-core"]),
-    ("data/series", &["weft-core", "weft-formats"]),
-    ("data/influxql", &["weft-series"]),
-    ("data/report", &["weft-core", "weft-formats"]),
-    ("data/stamp", &["weft-core", "weft-report"]),
-    ("data/trace", &["weft-core"]),
-    ("api/delivery", &["weft-core"]),
-    ("api/keys", &["weft-core", "weft-durable"]),
-    ("net", &["weft-core"]),
-    ("storage/durable", &[]),
-    ("storage", &["weft-core", "weft-durable", "weft-series"]),
-    ("sealed", &["weft-core", "weft-formats"]),
-    ("market", &["weft-core", "weft-durable", "weft-formats", "weft-sealed"]),
-    // Its feature `market` puts sockets and sessions together; devices build it without.
-    (
-        "client",
-        &[
-            "weft-core",
-            "weft-delivery",
-            "weft-formats",
-            "weft-market",
-            "weft-net",
-            "weft-sealed",
-            "weft-series",
-            "weft-tls",
-        ],
-    ),
-    // Only the module `offline` of the client, which devices run too, and the numbers of modules.
-    ("client/verifier", &["weft-core", "weft-client", "weft-module", "weft-report", "weft-trace"]),
-    // No server: an application links neither node nor gateway.
-    (
-        "client/sdk",
-        &[
-            "weft-core",
-            "weft-delivery",
-            "weft-client",
-            "weft-durable",
-            "weft-keys",
-            "weft-market",
-            "weft-registry",
-            "weft-report",
-            "weft-sealed",
-            "weft-stamp",
-            "weft-templates",
-            "weft-text",
-            "weft-vm",
-        ],
-    ),
-    (
-        "client/python",
-        &[
-            "weft-core",
-            "weft-client",
-            "weft-durable",
-            "weft-ffi",
-            "weft-keys",
-            "weft-sdk",
-            "weft-text",
-            "weft-verifier",
-        ],
-    ),
-    ("api/text", &["weft-core", "weft-client", "weft-durable", "weft-keys"]),
-    ("site/watch", &["weft-client", "weft-formats", "weft-text"]),
-    (
-        "client/import",
-        &["weft-core", "weft-client", "weft-influxql", "weft-sdk", "weft-series", "weft-text"],
-    ),
-    ("client/ffi", &["weft-core", "weft-client", "weft-signer"]),
-    ("client/signer", &["weft-core"]),
-    (
-        "client/js/wasm",
-        &["weft-core", "weft-delivery", "weft-client", "weft-formats", "weft-market"],
-    ),
-    ("net/tls", &["weft-durable"]),
-    (
-        "node",
-        &[
-            "weft-core",
-            "weft-formats",
-            "weft-influxql",
-            "weft-keys",
-            "weft-mldsa",
-            "weft-net",
-            "weft-durable",
-            "weft-sealed",
-            "weft-series",
-            "weft-storage",
-            "weft-client",
-            "weft-market",
-            "weft-templates",
-            "weft-tls",
-        ],
-    ),
-    (
-        "gateway",
-        &[
-            "weft-core",
-            "weft-delivery",
-            "weft-durable",
-            "weft-client",
-            "weft-formats",
-            "weft-influxql",
-            "weft-keys",
-            "weft-market",
-            "weft-registry",
-            "weft-sealed",
-            "weft-series",
-            "weft-templates",
-            "weft-text",
-            "weft-tls",
-            "weft-trace",
-        ],
-    ),
-    (
-        "site",
-        &[
-            "weft-core",
-            "weft-client",
-            "weft-durable",
-            "weft-gateway",
-            "weft-import",
-            "weft-keys",
-            "weft-market",
-            "weft-node",
-            "weft-registry",
-            "weft-report",
-            "weft-sdk",
-            "weft-sealed",
-            "weft-series",
-            "weft-stamp",
-            "weft-text",
-            "weft-tls",
-            "weft-watch",
-        ],
-    ),
-    ("gateway/registry", &["weft-core", "weft-client", "weft-durable"]),
-    ("simulations/kernel", &["weft-core"]),
-    ("simulations/research", &["weft-sim-kernel"]),
+/// These measure and test all others.
+const UNRESTRICTED: [&str; 2] = ["benches", "testing"];
+
+/// The one exception to [`MAY_USE`]: `Settings::devices` can name the files of a stopped gateway.
+const EXCEPTION: (&str, &str) = ("client/sdk", "weft-registry");
+
+/// Packages that may use less than their top folder, with all that they may use of Weft.
+const ONLY: &[(&str, &str)] = &[
+    // Built without `std`, or for WebAssembly.
+    ("modules/sdk", ""),
+    ("modules/templates", "weft-module"),
+    ("modules/vm", ""),
+    ("core", "weft-mldsa weft-pow weft-vm"),
+    ("data/formats", "weft-core"),
+    ("data/report", "weft-core weft-formats"),
+    ("data/trace", "weft-core"),
+    ("api/delivery", "weft-core"),
+    ("api/device", "weft-core"),
+    ("api/views", "weft-core weft-delivery"),
+    ("client/ffi", "weft-client weft-core weft-signer"),
+    ("client/js/wasm", "weft-core weft-delivery weft-device weft-formats weft-market weft-views"),
+    ("client/signer", "weft-core"),
+    ("client/verifier", "weft-core weft-device weft-module weft-report weft-trace weft-views"),
+    // Only its feature `host` uses `weft-api`.
+    ("client", "weft-api weft-core weft-device"),
+    // Browsers and the simulator run these machines, so they must not use `weft-api`.
+    ("readings/sealed", "weft-core weft-durable weft-formats weft-views"),
+    ("market", "weft-core weft-durable weft-formats weft-sealed"),
+    // Each package with files uses it.
+    ("storage/durable", ""),
+    // The models of published results share no code with a node.
+    ("simulations/kernel", "weft-core"),
+    ("simulations/research", "weft-sim-kernel"),
 ];
+
+/// What a server is made of. No package in `client/` has one.
+const SERVER_LIBRARIES: [&str; 5] = ["axum", "hyper", "hyper-util", "weft-routes", "weft-tls"];
 
 /// The packages in the compiled templates, and their version. Another version reorders the
 /// functions of a template, which would give it a new id on the ledger with each release.
 const IN_TEMPLATES: [&str; 2] = ["modules/sdk/Cargo.toml", "modules/templates/Cargo.toml"];
 const TEMPLATE_VERSION: &str = "version = \"0.2.0\"";
 
-/// Finds dependencies that are not allowed. Tests may use any.
+/// Finds dependencies that are not allowed.
 pub(super) fn directions(repo: &Repo) -> Vec<Finding> {
+    let manifests =
+        Vec::from_iter(repo.texts.iter().filter_map(|(path, manifest)| {
+            Some((path, path.strip_suffix("/Cargo.toml")?, manifest))
+        }));
+    let mut homes = BTreeMap::new();
+    for &(_, folder, manifest) in &manifests {
+        if let Some(name) = package_name(manifest) {
+            homes.insert(name, folder);
+        }
+    }
     let mut findings = Vec::new();
-    for (folder, allowed) in ALLOWED {
-        let path = format!("{folder}/Cargo.toml");
-        let Some(manifest) = repo.texts.get(&path) else {
-            continue;
-        };
+    for (path, folder, manifest) in manifests {
         for (line, name) in dependencies(manifest) {
-            if name.starts_with("weft-") && !allowed.contains(&name) {
-                let text = format!("{folder} must not depend on {name}");
+            if !may_use(folder, name, homes.get(name).copied()) {
+                let text = format!("{folder} must not depend on {name}; see docs/ARCHITECTURE.md");
                 findings.push(Finding { path: path.clone(), line, text });
             }
         }
@@ -195,24 +93,36 @@ pub(super) fn directions(repo: &Repo) -> Vec<Finding> {
     findings
 }
 
-/// Finds dependencies on a higher top folder. Tests may have them.
-pub(super) fn folders(repo: &Repo) -> Vec<Finding> {
-    let manifests = || repo.texts.iter().filter(|(path, _)| path.ends_with("/Cargo.toml"));
-    let level = |path: &str| FOLDERS.iter().position(|it| path.split('/').next() == Some(it));
-    let level_of_package = |name: &str| {
-        let title = format!("[package]\nname = \"{name}\"");
-        level(manifests().find(|(_, manifest)| manifest.contains(&title))?.0)
-    };
-    let mut findings = Vec::new();
-    for (path, manifest) in manifests() {
-        for (line, name) in dependencies(manifest) {
-            if level_of_package(name) > level(path) {
-                let text = format!("{name} is in a higher folder; see docs/ARCHITECTURE.md");
-                findings.push(Finding { path: path.clone(), line, text });
-            }
-        }
+/// Whether the package in `folder` may use the package `name`, whose folder is `home`. A library of
+/// others has no folder.
+fn may_use(folder: &str, name: &str, home: Option<&str>) -> bool {
+    let top = folder.split_once('/').map_or(folder, |(top, _)| top);
+    if top == "client" && SERVER_LIBRARIES.contains(&name) {
+        return false;
     }
-    findings
+    let Some(home) = home else { return true };
+    if UNRESTRICTED.contains(&top) || (folder, name) == EXCEPTION {
+        return true;
+    }
+    if let Some(packages) = row(ONLY, folder)
+        && !packages.contains(&name)
+    {
+        return false;
+    }
+    let others = row(MAY_USE, top).unwrap_or_default();
+    let home = Path::new(home);
+    home.starts_with(top) || others.iter().any(|other| home.starts_with(other))
+}
+
+/// The words in the row of `folder`.
+fn row(table: &[(&str, &'static str)], folder: &str) -> Option<Vec<&'static str>> {
+    let (_, words) = table.iter().find(|(key, _)| *key == folder)?;
+    Some(words.split_whitespace().collect())
+}
+
+fn package_name(manifest: &str) -> Option<&str> {
+    let (_, rest) = manifest.split_once("[package]\nname = \"")?;
+    Some(rest.split_once('"')?.0)
 }
 
 /// Finds versions that differ from that of the workspace. A workspace of its own cannot inherit it.
@@ -286,22 +196,39 @@ mod tests {
     use super::*;
 
     #[test]
-    fn adapters_must_not_know_each_other() {
-        let net = "[dependencies]\nweft-core.workspace = true\nweft-storage = { path = \"..\" }\n";
-        let repo = Repo::of(&[("net/Cargo.toml", net)]);
-        assert_eq!(
-            repo.shown(directions),
-            ["net/Cargo.toml:3: net must not depend on weft-storage"]
-        );
+    fn a_package_uses_only_what_the_tables_allow() {
+        for (folder, name, home, is_allowed) in [
+            ("net/tls", "weft-durable", Some("storage/durable"), true),
+            ("net", "weft-storage", Some("storage"), false),
+            ("node", "weft-views", Some("api/views"), true),
+            ("node", "weft-sealed", Some("readings/sealed"), false),
+            ("gateway", "weft-trade", Some("market/trade"), false),
+            ("gateway", "weft-registry", Some("gateway/registry"), true),
+            ("client/sdk", "weft-registry", Some("gateway/registry"), true),
+            ("client/python", "weft-registry", Some("gateway/registry"), false),
+            ("client/sdk", "weft-gateway", Some("gateway"), false),
+            ("client/sdk", "weft-routes", Some("api/routes"), false),
+            ("client/sdk", "axum", None, false),
+            ("market/trade", "axum", None, true),
+            ("market/trade", "weft-api", Some("api"), true),
+            ("market", "weft-api", Some("api"), false),
+            ("benches/weft-bench", "weft", Some("tools"), true),
+            ("unlisted", "weft-core", Some("core"), false),
+        ] {
+            assert_eq!(may_use(folder, name, home), is_allowed, "{folder} uses {name}");
+        }
     }
 
     #[test]
-    fn a_folder_must_not_depend_on_a_higher_one() {
-        let low = "[package]\nname = \"low\"\n[dependencies]\nhigh = {}\nbytes = {}\n";
-        let high = "[package]\nname = \"high\"\n[dependencies]\nlow = {}\n";
-        let repo = Repo::of(&[("storage/Cargo.toml", low), ("client/a/Cargo.toml", high)]);
-        let says = "storage/Cargo.toml:4: high is in a higher folder; see docs/ARCHITECTURE.md";
-        assert_eq!(repo.shown(folders), [says]);
+    fn a_breach_is_found_unless_only_tests_have_it() {
+        let storage = "[package]\nname = \"weft-storage\"\n";
+        let says =
+            "net/Cargo.toml:3: net must not depend on weft-storage; see docs/ARCHITECTURE.md";
+        for (section, expected) in [("dependencies", vec![says]), ("dev-dependencies", vec![])] {
+            let net = format!("[{section}]\nbytes = \"1\"\nweft-storage.workspace = true\n");
+            let repo = Repo::of(&[("net/Cargo.toml", &net), ("storage/Cargo.toml", storage)]);
+            assert_eq!(repo.shown(directions), expected);
+        }
     }
 
     #[test]
@@ -326,14 +253,5 @@ mod tests {
             let repo = Repo::of(&[("a/Cargo.toml", manifest), ("a/src/lib.rs", source)]);
             assert_eq!(repo.shown(doctests).len(), findings, "{manifest}{source}");
         }
-    }
-
-    #[test]
-    fn tests_and_programs_may_know_all() {
-        let net =
-            "[dependencies]\nbytes = \"1\"\n[dev-dependencies]\nweft-storage.workspace = true\n";
-        let tools = "[dependencies]\nweft-node.workspace = true\n";
-        let repo = Repo::of(&[("net/Cargo.toml", net), ("tools/Cargo.toml", tools)]);
-        assert_eq!(repo.shown(directions), [""; 0]);
     }
 }
