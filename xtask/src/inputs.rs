@@ -38,13 +38,16 @@ pub(crate) const ALL: Inputs = paths(&["."]);
 /// Tests also read data files, so only docs are no input.
 pub(crate) const TESTED: Inputs = paths(&[".", ":!*.md"]);
 pub(crate) const TINY: Inputs = Inputs { packages: &["weft-ffi"], paths: &[] };
-pub(crate) const WASM: Inputs =
-    Inputs { packages: &["weft-js", "weft-templates", "weft-verifier"], paths: &["web/explorer"] };
+/// `weft-js` includes a file of `api/keys` by its path.
+pub(crate) const WASM: Inputs = Inputs {
+    packages: &["weft-js", "weft-templates", "weft-verifier"],
+    paths: &["api/keys", "client/js", "web/explorer"],
+};
 
-// The folder of `weft-client` also has the packages for C, Python and TypeScript, and the folder of
-// `weft` has `weft-data`. Its tests depend on `testing/support`, which has the launchers.
+// The folder of `weft` also has `weft-data`. Its tests depend on `testing/support`, which has the
+// launchers.
 pub(crate) const CLIENTS: Inputs =
-    program_and(&["testing/behaviours", "testing/js", "testing/python", "deploy/*.sh"]);
+    program_and(&["client", "testing/behaviours", "testing/js", "testing/python", "deploy/*.sh"]);
 pub(crate) const CONSOLE: Inputs = program_and(&["testing/browser"]);
 pub(crate) const YEAR: Inputs = program_and(&["testing/year"]);
 pub(crate) const STORIES: Inputs = program_and(&["testing/stories", "testing/year"]);
@@ -71,6 +74,10 @@ impl Inputs {
             let folders = Vec::from_iter(folders.map(|(folder, _)| folder.to_owned()));
             ensure!(!folders.is_empty(), "cargo tree names no folder of {package}");
             own.extend(folders);
+        }
+        // Node and site embed the pages, which Cargo does not know.
+        if own.contains("node") {
+            own.insert("web".to_owned());
         }
         let pathspecs = [SHARED.join(" "), Vec::from_iter(own).join(" ")];
         Ok(Sources { root: root.to_owned(), pathspecs })
@@ -158,7 +165,8 @@ mod tests {
             own.split(' ').any(|path| path == folder)
         };
         assert!(has(TINY, "client/ffi") && has(TINY, "core") && !has(TINY, "gateway"));
-        assert!(has(YEAR, "testing/support") && has(YEAR, "client"));
+        assert!(has(TINY, "api/device") && !has(TINY, "web"));
+        assert!(has(CONSOLE, "testing/support") && has(CONSOLE, "web"));
         Ok(())
     }
 

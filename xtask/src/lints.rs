@@ -9,6 +9,7 @@ use crate::steps::Passed;
 /// `weft-core` with `alloc` and with `machine`.
 const FEATURE_SETS: &[&str] = &[
     "--package weft-core --no-default-features",
+    "--package weft-device --no-default-features",
     "--package weft-client --no-default-features",
     "--package weft-client --features peer",
 ];

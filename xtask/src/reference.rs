@@ -20,7 +20,7 @@ fn run(shell: &Shell, option: &str) -> Result<()> {
     shell.run(&python(&format!("{PAGES} {option}")))
 }
 
-/// Writes the OpenAPI document of the node and the table of a site's routes, and then the pages.
+/// Writes the three OpenAPI documents and the table of a site's routes, and then the pages.
 pub(crate) fn write() -> Result<()> {
     let shell = Shell::streaming()?;
     let openapi = format!(

@@ -27,7 +27,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         name: "gateway-pairing-mode-ignored",
         invariant: "a device signs one request per press of its button",
-        package: "client",
+        package: "api/device",
         function: "PairingResponder::may_sign",
         change: Body("true"),
         tests: CONTROL,

@@ -9,7 +9,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         name: "peer-signature-unchecked",
         invariant: "D11 the peer signed this handshake",
-        package: "client",
+        package: "api/device",
         function: "Statement::verify",
         change: Without("verify"),
         tests: HANDSHAKE,
@@ -17,7 +17,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         name: "peer-transcript-unsigned",
         invariant: "D11 a signature is valid for one handshake",
-        package: "client",
+        package: "api/device",
         function: "Context::message",
         change: Swap("self.transcript.with(statement).0", "statement"),
         tests: HANDSHAKE,
@@ -25,7 +25,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         name: "peer-key-unchecked",
         invariant: "D11 the key that signed is the key of the Device",
-        package: "client",
+        package: "api/device",
         function: "Decision::signer",
         change: Swap("device.key != Some(key)", "key.is_zero()"),
         tests: HANDSHAKE,
@@ -33,7 +33,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         name: "peer-one-key-for-both-directions",
         invariant: "D11 a reflected frame is discarded",
-        package: "client",
+        package: "api/device",
         function: "Transcript::derive",
         change: Swap("label as u8", "(label as u8 + 1) / 2"),
         tests: HANDSHAKE,
@@ -41,7 +41,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         name: "peer-time-decreases",
         invariant: "an old proof does not move time backwards",
-        package: "client",
+        package: "api/device",
         function: "Verifier::raise_time",
         change: Swap("self.now(uptime).max(time)", "self.now(uptime).min(Time::ZERO).max(time)"),
         tests: HANDSHAKE,
@@ -49,7 +49,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         name: "token-giver-unchecked",
         invariant: "D3 a token ends with the key of its giver",
-        package: "client",
+        package: "api/device",
         function: "Decision::token_chain",
         change: Swap("is_within && is_from_giver", "is_within"),
         tests: HANDSHAKE,
@@ -57,7 +57,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         name: "token-exceeds-parent",
         invariant: "D4 a token allows no more than its parent",
-        package: "client",
+        package: "api/device",
         function: "Decision::token_chain",
         change: Swap("is_within && is_from_giver", "is_from_giver"),
         tests: HANDSHAKE,

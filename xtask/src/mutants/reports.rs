@@ -26,7 +26,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     Mutant {
         name: "webhook-redirect-accepted",
         invariant: "a step is delivered until its receiver accepts it",
-        package: "client",
+        package: "api",
         function: "WebhookEndpoint::outcome",
         change: Swap("200..300", "200..308"),
         tests: REPORTS,
