@@ -1,4 +1,4 @@
-//! The API of Weft: its JSON types, an HTTP client for nodes, parallel proof of work, and a poster with retries.
+//! The API of Weft: JSON types, HTTP clients, parallel proof of work, and a poster with retries.
 //!
 //! Input: the URL of a node's API and a key. Output: acknowledgements of durable storage, pages of
 //! stored readings, and a stream of new ones.

@@ -315,7 +315,7 @@ async fn sweep_and_retention_pass_many_pages() {
 /// 1, 2, 4 to 6, and 8; then 2 and 5 were erased and swept, and the first chunk expired.
 #[tokio::test]
 async fn the_sample_of_a_store_with_erasures_is_read() {
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../testing/compat/files/erasures.records");
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../testing/compat/files/erasures.records");
     let sample = fs::read(path).unwrap();
     let (mut reader, mut writes) = (Reader::new(&sample), WriteBatch::default());
     while reader.remaining() > 0 {
