@@ -5,7 +5,7 @@
 //!
 //! Invariant: the event stream begins at a commit from before the reads, so no change is missed.
 //!
-//! Left out on purpose: readings and outcomes, whose streams `weft-client` resumes by itself.
+//! Left out on purpose: readings and outcomes, whose streams `weft-api` resumes by itself.
 
 use std::{fmt::Display, future::pending, time::Duration};
 

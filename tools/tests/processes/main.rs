@@ -11,7 +11,7 @@
 //! devices    owners, grants and members on a network of protocol 4
 //! digests    large files from their digests to the check of a folder
 //! epochs     changes of committee, parameters and protocol; recovery
-//! examples   the examples of `weft-client`
+//! examples   the examples of `weft-sdk`
 //! expiry     warnings of certificates and tokens that expire
 //! firmware   a firmware release from its publication to its withdrawal
 //! first_run  the way of a new user through `weft dev`
