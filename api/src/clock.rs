@@ -106,7 +106,7 @@ impl NodeClient {
 
     /// Makes a site at rest commit at its usual rate for some seconds. Each wait for a ledger time
     /// needs this, because the polls of a site's own parts leave it at rest.
-    pub(crate) async fn end_rest(&self) {
+    pub async fn end_rest(&self) {
         let _ = self.commit(None).await;
     }
 

@@ -110,7 +110,7 @@ impl NodeClient {
     }
 
     /// Returns the index of the oldest commit that the node keeps; 1 for a complete history.
-    pub(crate) async fn lowest_commit(&self) -> Result<u64, ClientError> {
+    pub async fn lowest_commit(&self) -> Result<u64, ClientError> {
         let status: serde_json::Value = self.json(&["v1", "status"], &[]).await?;
         Ok(status.pointer("/finality/lowest").and_then(serde_json::Value::as_u64).unwrap_or(1))
     }

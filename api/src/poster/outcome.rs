@@ -166,7 +166,7 @@ impl Poster {
     }
 
     /// Whether the sequence of `body` is still open for that body.
-    pub(crate) async fn is_unused(&self, body: &Body) -> Result<bool, ClientError> {
+    pub async fn is_unused(&self, body: &Body) -> Result<bool, ClientError> {
         let account = self.node.account(&body.issuer.text(self.kind)).await?;
         Ok(account.view(body).sequence == SequenceState::Unused)
     }

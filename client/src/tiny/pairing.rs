@@ -8,10 +8,10 @@
 
 use weft_core::{
     address::Address,
-    codec::{DecodeError, Reader, Sink as _, SliceSink},
-    digest::{DIGEST_BYTES, Hasher},
+    codec::{Sink as _, SliceSink},
+    digest::DIGEST_BYTES,
     keys::{Scheme, Signer},
-    time::{Span, Time},
+    time::Time,
 };
 
 pub use weft_device::{PAIRING_TIME, PairingTopic};

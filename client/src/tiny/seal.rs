@@ -8,7 +8,6 @@ use weft_core::{
     digest::{BodyId, Domain, Hasher},
     keys::{KeyError, Scheme, Signer},
     tx::{Head, Reading, put_seal, seal_bytes},
-    units::Sequence,
 };
 
 use super::{FlashError, Sealed};

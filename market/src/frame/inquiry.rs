@@ -11,7 +11,7 @@ use weft_core::{
 use super::{PeriodQuote, PeriodRequest, SEALED_BYTES_MAX, encode_sized, sized, tag};
 
 /// Maximum length of a proof in a frame, in bytes.
-pub(crate) const PROOF_BYTES_MAX: usize = SEALED_BYTES_MAX;
+pub const PROOF_BYTES_MAX: usize = SEALED_BYTES_MAX;
 
 /// Request of a buyer.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -51,7 +51,7 @@ use weft_sealed::frame::{
 
 pub use error::{Code, Refusal};
 #[cfg(not(target_family = "wasm"))]
-pub(crate) use inquiry::PROOF_BYTES_MAX;
+pub use inquiry::PROOF_BYTES_MAX;
 #[cfg(not(target_family = "wasm"))]
 pub use inquiry::{Inquiry, InquiryAnswer, Supply};
 pub use period::{PeriodQuote, PeriodRequest};

@@ -6,10 +6,10 @@
 mod check;
 
 #[cfg(not(target_family = "wasm"))]
+pub(crate) use weft_sealed::seal::random;
+#[cfg(not(target_family = "wasm"))]
 pub use weft_sealed::seal::{ChunkLimits, Chunker, ChunkerError, Sealed, StreamSecret, seal};
 pub use weft_sealed::seal::{OpenError, TAG_BYTES, open};
-#[cfg(not(target_family = "wasm"))]
-pub(crate) use weft_sealed::seal::{blind, blind_with_signatures, random};
 
 pub(crate) use self::check::check_price;
 pub use self::check::{BatchMismatch, check_chunk, check_ciphertext, ticks};

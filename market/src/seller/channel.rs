@@ -38,11 +38,11 @@ pub(super) struct ServedChannel {
 
 /// The claims of a channel, as last seen on the ledger. They outlast the node's record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Collected {
+pub struct Collected {
     /// Highest claimed index.
-    pub(crate) index: u32,
+    pub index: u32,
     /// Price of one tick.
-    pub(crate) price: Amount,
+    pub price: Amount,
 }
 
 impl ServedChannel {

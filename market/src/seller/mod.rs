@@ -61,7 +61,7 @@ use crate::{
     ledger::OpenChannel,
 };
 
-pub(crate) use self::{channel::Collected, sample::SampleRoom};
+pub use self::{channel::Collected, sample::SampleRoom};
 pub use self::{
     input::{Connection, Input, ListedChunk, Ticket},
     out::{Close, LedgerRequest, Out, OutboundFrame, Write, Writes},
@@ -70,7 +70,7 @@ pub use self::{
 };
 
 /// Retry delay in a refusal that reports a reached limit.
-pub(crate) const RETRY: Span = Span::from_secs(5);
+pub const RETRY: Span = Span::from_secs(5);
 
 /// State machine that sells one stream.
 pub struct Seller {
@@ -173,7 +173,7 @@ impl Seller {
     }
 
     /// States the times of the measurements in a chunk whose readings have other times.
-    pub(crate) fn set_measured(&mut self, sequence: u64, times: RangeInclusive<Time>) {
+    pub fn set_measured(&mut self, sequence: u64, times: RangeInclusive<Time>) {
         self.catalogue.set_measured(sequence, times);
     }
 
@@ -183,7 +183,7 @@ impl Seller {
     }
 
     /// As [`Self::quote_period`], by the times of the measurements instead of those of the batches.
-    pub(crate) fn quote_measured(&self, request: &PeriodRequest) -> PeriodQuote {
+    pub fn quote_measured(&self, request: &PeriodRequest) -> PeriodQuote {
         self.catalogue.quote_measured(request)
     }
 
@@ -242,12 +242,12 @@ impl Seller {
     }
 
     /// The paid ticks of a channel, and its claimed ones if it was looked up.
-    pub(crate) fn earnings(&self, channel: &BodyId) -> Option<(u32, Option<Collected>)> {
+    pub fn earnings(&self, channel: &BodyId) -> Option<(u32, Option<Collected>)> {
         self.channels.get(channel).map(|served| (served.counter.index, served.collected()))
     }
 
     /// The entries of the bill that belong to the write of `counter`.
-    pub(crate) fn bill_entries(&self, counter: &Counter, is_net: bool) -> Vec<Entry> {
+    pub fn bill_entries(&self, counter: &Counter, is_net: bool) -> Vec<Entry> {
         let Settings { network, listing, .. } = &self.settings;
         let month = Month::of(self.system_time());
         let mut entries = Vec::new();
@@ -267,12 +267,12 @@ impl Seller {
     }
 
     /// Whether `counter` has a payment that is not on disk yet.
-    pub(crate) fn has_new_payment(&self, counter: &Counter) -> bool {
+    pub fn has_new_payment(&self, counter: &Counter) -> bool {
         self.channels.get(&counter.channel).is_none_or(|served| served.durable < counter.index)
     }
 
     /// Whether all changes are on disk.
-    pub(crate) const fn is_written(&self) -> bool {
+    pub const fn is_written(&self) -> bool {
         self.writer.is_idle()
     }
 

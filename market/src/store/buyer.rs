@@ -77,13 +77,13 @@ impl Purchase {
 
 /// Channel that is not known to be settled.
 #[derive(Clone)]
-pub(crate) struct StoredChannel {
-    pub(crate) id: BodyId,
-    pub(crate) payer: Address,
+pub struct StoredChannel {
+    pub id: BodyId,
+    pub payer: Address,
     /// Terms at the time of the record.
-    pub(crate) terms: ChannelOpen,
+    pub terms: ChannelOpen,
     /// `None` if a newer copy of this store opened the channel.
-    pub(crate) purchase: Option<Purchase>,
+    pub purchase: Option<Purchase>,
 }
 
 impl StoredChannel {
@@ -140,7 +140,7 @@ impl BuyerRecords {
     }
 
     /// Reads the channels of `offer`, oldest first.
-    pub(crate) fn channels_of(&self, offer: &BodyId) -> Result<Vec<StoredChannel>, StoreError> {
+    pub fn channels_of(&self, offer: &BodyId) -> Result<Vec<StoredChannel>, StoreError> {
         let mut all: Vec<_> = self.purchases()?.into_iter().filter_map(StoredChannel::of).collect();
         for (_, value) in self.records_below(Table::Single, FOUND)? {
             let Channel { id, payer, terms, .. } = Channel::from_bytes(&value)
@@ -154,7 +154,7 @@ impl BuyerRecords {
 
     /// Writes a channel that a newer copy of this store has opened. `next` is the first chunk that
     /// this copy lacks.
-    pub(crate) fn put_found(&self, channel: &Channel, next: u64) -> Result<(), StoreError> {
+    pub fn put_found(&self, channel: &Channel, next: u64) -> Result<(), StoreError> {
         let mut batch = progress(&channel.id, &Counter::starting_at(next));
         batch.put(Table::Single, &found_key(&channel.id), channel.to_bytes());
         start_range(&mut batch, &channel.terms.offer, &channel.id, next);
@@ -162,7 +162,7 @@ impl BuyerRecords {
     }
 
     /// Reads the seed of pay chains, or stores `fresh` as the seed.
-    pub(crate) fn seed(&self, fresh: [u8; 32]) -> Result<[u8; 32], StoreError> {
+    pub fn seed(&self, fresh: [u8; 32]) -> Result<[u8; 32], StoreError> {
         if let Some(seed) = self.store.read(Table::Single, b"seed")? {
             let invalid = StoreError::Damaged { what: "the seed of pay chains" };
             return seed[..].try_into().map_err(|_| invalid);
@@ -231,7 +231,7 @@ impl BuyerRecords {
     }
 
     /// Deletes a channel that never opened. The position stays as it was.
-    pub(crate) fn remove_rejected(&self, purchase: &Purchase) -> Result<(), StoreError> {
+    pub fn remove_rejected(&self, purchase: &Purchase) -> Result<(), StoreError> {
         let id = purchase.channel();
         let mut batch = WriteBatch::default();
         if let Some(terms) = purchase.terms() {
@@ -243,7 +243,7 @@ impl BuyerRecords {
     }
 
     /// As [`Self::forget`], by the rule of [`Settled::of`].
-    pub(crate) fn settle(
+    pub fn settle(
         &self,
         channel: &StoredChannel,
         claimed: Option<u32>,
@@ -517,14 +517,14 @@ impl BuyerRecords {
 }
 
 /// Creates the batch that writes the payment counter of a channel.
-pub(crate) fn progress(channel: &BodyId, counter: &Counter) -> WriteBatch {
+pub fn progress(channel: &BodyId, counter: &Counter) -> WriteBatch {
     let mut batch = WriteBatch::default();
     batch.put(Table::Progress, channel.as_bytes(), counter.to_bytes());
     batch
 }
 
 /// Adds the highest index that was taken back to the write of a counter.
-pub(crate) fn put_released(batch: &mut WriteBatch, channel: &BodyId, index: u32) {
+pub fn put_released(batch: &mut WriteBatch, channel: &BodyId, index: u32) {
     if index > 0 {
         batch.put(Table::Single, &released_key(channel), index.to_le_bytes().to_vec());
     }

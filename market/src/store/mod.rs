@@ -15,26 +15,20 @@ mod shared;
 mod subscription;
 
 use bytes::Bytes;
-pub(crate) use weft_sealed::store::Scope;
+use weft_sealed::store::Scope;
 pub use weft_sealed::store::{MemoryStore, Store, StoreError, Table, WriteBatch};
 
-pub use self::bill::StoredBill;
 pub use self::{
-    buyer::{BuyerRecords, Position, Purchase},
+    bill::StoredBill,
+    buyer::{BuyerRecords, Position, Purchase, StoredChannel, progress, put_released},
     disk::MarketStore,
-    seller::{ListingState, SellerRecords, StoredChunk},
-};
-pub(crate) use self::{
-    buyer::{StoredChannel, progress, put_released},
     seller::{
-        MeasuredChunk, drop_chunk, erase_chunk, finish_chunk, put_chunk, put_closing,
-        put_collected, put_dropped, put_examined, put_times, replace_body, write_items,
+        ListingState, MeasuredChunk, SellerRecords, StoredChunk, drop_chunk, erase_chunk,
+        finish_chunk, put_chunk, put_closing, put_collected, put_dropped, put_examined, put_times,
+        replace_body, write_items,
     },
-    shared::SharedRecords,
-};
-
-pub use self::{
     seller_repeats::RepeatFilter,
+    shared::SharedRecords,
     subscription::{SubscriptionRecords, SubscriptionState},
 };
 

@@ -127,12 +127,12 @@ impl StoredChunk {
     }
 
     /// Whether an erasure has deleted the ciphertext.
-    pub(crate) const fn is_erased(&self) -> bool {
+    pub const fn is_erased(&self) -> bool {
         self.length == 0
     }
 
     /// Sequence, and length of the ciphertext in bytes.
-    pub(crate) fn extent(&self) -> (u64, u64) {
+    pub fn extent(&self) -> (u64, u64) {
         (self.batch.chunk, self.length.into())
     }
 
@@ -262,7 +262,7 @@ impl SellerRecords {
     }
 
     /// Reads the sequence below which no chunk is for sale.
-    pub(crate) fn dropped_below(&self) -> Result<u64, StoreError> {
+    pub fn dropped_below(&self) -> Result<u64, StoreError> {
         Ok(self.number(b"dropped", "the deleted chunks")?.unwrap_or(0))
     }
 
@@ -312,7 +312,7 @@ impl SellerRecords {
     }
 
     /// Reads the sequence below which the chunks were compared with exactly these erased `spans`.
-    pub(crate) fn examined_below(&self, spans: &[Range<Time>]) -> Result<u64, StoreError> {
+    pub fn examined_below(&self, spans: &[Range<Time>]) -> Result<u64, StoreError> {
         let bytes = self.store.read(Table::Single, EXAMINED)?.unwrap_or_default();
         Ok(match bytes.split_first_chunk() {
             Some((below, earlier)) if earlier == encode_spans(spans) => u64::from_le_bytes(*below),
@@ -321,16 +321,12 @@ impl SellerRecords {
     }
 
     /// Reads a limited number of chunks at or above `from`, ascending.
-    pub(crate) fn page_of_chunks(&self, from: u64) -> Result<Vec<StoredChunk>, StoreError> {
+    pub fn page_of_chunks(&self, from: u64) -> Result<Vec<StoredChunk>, StoreError> {
         self.chunks_from(from, PAGE)
     }
 
     /// Reads at most `limit` chunks at or above `from`, ascending.
-    pub(crate) fn chunks_from(
-        &self,
-        from: u64,
-        limit: usize,
-    ) -> Result<Vec<StoredChunk>, StoreError> {
+    pub fn chunks_from(&self, from: u64, limit: usize) -> Result<Vec<StoredChunk>, StoreError> {
         let page = self.store.list(Table::Chunk, &from.to_be_bytes(), limit)?;
         let decoded = page.iter().map(|(_, value)| StoredChunk::from_bytes(value));
         decoded.collect::<Option<_>>().ok_or(StoreError::Damaged { what: "a chunk" })
@@ -366,14 +362,14 @@ impl SellerRecords {
     }
 
     /// Reads the channels whose close may be in flight.
-    pub(crate) fn closing(&self) -> Result<Vec<BodyId>, StoreError> {
+    pub fn closing(&self) -> Result<Vec<BodyId>, StoreError> {
         let records = records_below(&*self.store, Table::Single, CLOSING)?;
         let ids = records.iter().map(|(key, _)| key.last_chunk().copied().map(BodyId));
         ids.collect::<Option<_>>().ok_or(StoreError::Damaged { what: "a channel" })
     }
 
     /// Reads the claimed ticks of a channel; `None` without payments, and for an older program.
-    pub(crate) fn collected(&self, channel: &BodyId) -> Result<Option<Collected>, StoreError> {
+    pub fn collected(&self, channel: &BodyId) -> Result<Option<Collected>, StoreError> {
         let found = self.store.read(Table::Single, &[CLAIMED, channel.as_bytes()].concat())?;
         let decode = |bytes: Bytes| {
             let mut reader = Reader::new(&bytes);
@@ -482,27 +478,27 @@ pub(crate) struct ProofCursor {
     /// No deleted chunk below this sequence has a proof.
     pub(crate) swept: u64,
     /// First chunk whose proof was not requested yet.
-    pub(crate) next: u64,
+    pub next: u64,
     /// Length of all proofs, in bytes.
-    pub(crate) bytes: u64,
+    pub bytes: u64,
 }
 
 impl ProofCursor {
     /// Adds the proof of chunk `sequence` to `writes`.
-    pub(crate) fn put_proof(&mut self, writes: &mut WriteBatch, sequence: u64, proof: Vec<u8>) {
+    pub fn put_proof(&mut self, writes: &mut WriteBatch, sequence: u64, proof: Vec<u8>) {
         self.bytes = self.bytes.saturating_add(proof.len() as u64);
         writes.put(PROOFS, &sequence.to_be_bytes(), proof);
     }
 
     /// Adds the cursor to `writes`.
-    pub(crate) fn put(self, writes: &mut WriteBatch) {
+    pub fn put(self, writes: &mut WriteBatch) {
         let value = [self.swept, self.next, self.bytes].map(u64::to_le_bytes).concat();
         writes.put(Table::Single, CURSOR, value);
     }
 }
 
 impl SellerRecords {
-    pub(crate) fn proof_cursor(&self) -> Result<ProofCursor, StoreError> {
+    pub fn proof_cursor(&self) -> Result<ProofCursor, StoreError> {
         let Some(value) = self.store().read(Table::Single, CURSOR)? else {
             return Ok(ProofCursor::default());
         };
@@ -514,7 +510,7 @@ impl SellerRecords {
     }
 
     /// Reads the first proof of a chunk at or after `from`, with the sequence of that chunk.
-    pub(crate) fn proof_from(&self, from: u64) -> Result<Option<(u64, Bytes)>, StoreError> {
+    pub fn proof_from(&self, from: u64) -> Result<Option<(u64, Bytes)>, StoreError> {
         let Some((key, proof)) = self.store().list(PROOFS, &from.to_be_bytes(), 1)?.pop() else {
             return Ok(None);
         };
@@ -524,7 +520,7 @@ impl SellerRecords {
 
     /// Adds the removal of some proofs of deleted chunks to `writes`. The free sample keeps its
     /// chunks, and so its proofs.
-    pub(crate) fn sweep_proofs(
+    pub fn sweep_proofs(
         &self,
         cursor: &mut ProofCursor,
         writes: &mut WriteBatch,
@@ -551,11 +547,11 @@ impl SellerRecords {
 }
 
 /// The sequence of a chunk, and the times of its first and its last measurement.
-pub(crate) type MeasuredChunk = (u64, RangeInclusive<Time>);
+pub type MeasuredChunk = (u64, RangeInclusive<Time>);
 
 impl SellerRecords {
     /// Whether the records show that no measurement of the chunk with `batch` lies in `spans`.
-    pub(crate) fn is_measured_outside(
+    pub fn is_measured_outside(
         &self,
         batch: &SealedBatch,
         spans: &[Range<Time>],
@@ -573,7 +569,7 @@ impl SellerRecords {
 
     /// Reads the times that differ from those of the batches. First adds the times of those
     /// `chunks` that an earlier program has stored.
-    pub(crate) fn measured(
+    pub fn measured(
         &self,
         chunks: &[StoredChunk],
         secret: &StreamSecret,
@@ -600,7 +596,7 @@ impl SellerRecords {
 }
 
 /// Writes a sealed chunk. `body` is the signed body with its batch, which is not sent yet.
-pub(crate) fn put_chunk(batch: &mut WriteBatch, sealed: &Sealed, body: SealedBody) -> StoredChunk {
+pub fn put_chunk(batch: &mut WriteBatch, sealed: &Sealed, body: SealedBody) -> StoredChunk {
     let length = u32::try_from(sealed.ciphertext.len()).unwrap_or(u32::MAX);
     put_number(batch, KNOWN, body.body.sequence.0.saturating_add(1));
     let id = body.body.id();
@@ -613,59 +609,59 @@ pub(crate) fn put_chunk(batch: &mut WriteBatch, sealed: &Sealed, body: SealedBod
 }
 
 /// Replaces the body of a chunk by another one with the same batch, which is not sent yet.
-pub(crate) fn replace_body(batch: &mut WriteBatch, chunk: &mut StoredChunk, body: Box<SealedBody>) {
+pub fn replace_body(batch: &mut WriteBatch, chunk: &mut StoredChunk, body: Box<SealedBody>) {
     chunk.body = body.body.id();
     chunk.waiting = Some(body);
     batch.put(Table::Chunk, &chunk.batch.chunk.to_be_bytes(), chunk.to_bytes());
 }
 
 /// Marks the batch of a chunk as final.
-pub(crate) fn finish_chunk(batch: &mut WriteBatch, chunk: &mut StoredChunk) {
+pub fn finish_chunk(batch: &mut WriteBatch, chunk: &mut StoredChunk) {
     chunk.waiting = None;
     batch.put(Table::Chunk, &chunk.batch.chunk.to_be_bytes(), chunk.to_bytes());
 }
 
 /// Deletes a chunk.
-pub(crate) fn drop_chunk(batch: &mut WriteBatch, sequence: u64) {
+pub fn drop_chunk(batch: &mut WriteBatch, sequence: u64) {
     drop_times(batch, sequence);
     batch.remove(Table::Chunk, &sequence.to_be_bytes());
     batch.remove(Table::Ciphertext, &sequence.to_be_bytes());
 }
 
 /// Deletes the ciphertext of a chunk, and keeps its record.
-pub(crate) fn erase_chunk(batch: &mut WriteBatch, chunk: StoredChunk) {
+pub fn erase_chunk(batch: &mut WriteBatch, chunk: StoredChunk) {
     let key = chunk.batch.chunk.to_be_bytes();
     batch.put(Table::Chunk, &key, StoredChunk { length: 0, ..chunk }.to_bytes());
     batch.remove(Table::Ciphertext, &key);
 }
 
 /// Notes that the chunks below `sequence` were compared with the erased `spans`.
-pub(crate) fn put_examined(batch: &mut WriteBatch, sequence: u64, spans: &[Range<Time>]) {
+pub fn put_examined(batch: &mut WriteBatch, sequence: u64, spans: &[Range<Time>]) {
     let mut bytes = sequence.to_le_bytes().to_vec();
     bytes.extend(encode_spans(spans));
     batch.put(Table::Single, EXAMINED, bytes);
 }
 
 /// Notes that no chunk below `sequence` is for sale.
-pub(crate) fn put_dropped(batch: &mut WriteBatch, sequence: u64) {
+pub fn put_dropped(batch: &mut WriteBatch, sequence: u64) {
     put_number(batch, b"dropped", sequence);
 }
 
 /// Creates the write that precedes the close of a channel.
-pub(crate) fn put_closing(channel: &BodyId) -> WriteBatch {
+pub fn put_closing(channel: &BodyId) -> WriteBatch {
     let mut batch = WriteBatch::default();
     batch.put(Table::Single, &[CLOSING, channel.as_bytes()].concat(), Vec::new());
     batch
 }
 
 /// Adds the claimed ticks of a channel to the write of its counter.
-pub(crate) fn put_collected(batch: &mut WriteBatch, channel: &BodyId, collected: Collected) {
+pub fn put_collected(batch: &mut WriteBatch, channel: &BodyId, collected: Collected) {
     let value = [&collected.index.to_le_bytes()[..], &collected.price.0.to_le_bytes()].concat();
     batch.put(Table::Single, &[CLAIMED, channel.as_bytes()].concat(), value);
 }
 
 /// Converts the writes of the seller state machine.
-pub(crate) fn write_items(items: &[Write]) -> WriteBatch {
+pub fn write_items(items: &[Write]) -> WriteBatch {
     let mut batch = WriteBatch::default();
     for item in items {
         match item {
@@ -691,7 +687,7 @@ pub(super) fn put_number(batch: &mut WriteBatch, key: &[u8], number: u64) {
 }
 
 /// Writes the times of a chunk. Returns them if they differ from those of its batch.
-pub(crate) fn put_times(
+pub fn put_times(
     writes: &mut WriteBatch,
     batch: &SealedBatch,
     chunk: &Chunk,

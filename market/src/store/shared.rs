@@ -28,15 +28,15 @@ const SERVED: &[u8] = b"served";
 
 /// Typed access to a store with many streams. All methods block.
 #[derive(Clone)]
-pub(crate) struct SharedRecords(pub(crate) Arc<dyn Store>);
+pub struct SharedRecords(pub Arc<dyn Store>);
 
 impl SharedRecords {
-    pub(crate) fn of_stream(&self, stream: &StreamName) -> SellerRecords {
+    pub fn of_stream(&self, stream: &StreamName) -> SellerRecords {
         SellerRecords::in_shared(self.0.clone(), stream)
     }
 
     /// The names of all streams that the store has ever had.
-    pub(crate) fn streams(&self) -> Result<Vec<StreamName>, StoreError> {
+    pub fn streams(&self) -> Result<Vec<StreamName>, StoreError> {
         let mut names = Vec::new();
         let mut from = Vec::new();
         loop {
@@ -50,13 +50,13 @@ impl SharedRecords {
     }
 
     /// Notes that the stream knows all its batches, also those of the following bodies.
-    pub(crate) fn mark_served(batch: &mut WriteBatch, scope: Scope) {
+    pub fn mark_served(batch: &mut WriteBatch, scope: Scope) {
         batch.put(Table::Single, &[SERVED, &scope.0].concat(), Vec::new());
     }
 
     /// Passes the known sequences of the last run on to its streams. No other stream may take them
     /// over: a newer copy of the store can have sealed chunks of a stream that has not started.
-    pub(crate) fn end_run(&self) -> Result<(), StoreError> {
+    pub fn end_run(&self) -> Result<(), StoreError> {
         let known = SellerRecords::new(self.0.clone()).known_until()?;
         let mut batch = WriteBatch::default();
         for (key, _) in records_below(&*self.0, Table::Single, SERVED)? {
@@ -74,18 +74,14 @@ impl SharedRecords {
     }
 
     /// Reads the bodies that are not known to be final, in the order of their sequences.
-    pub(crate) fn open_bodies(&self) -> Result<Vec<SealedBody>, StoreError> {
+    pub fn open_bodies(&self) -> Result<Vec<SealedBody>, StoreError> {
         let found = records_below(&*self.0, Table::Single, BUNDLE)?;
         let bodies = found.iter().map(|(_, bytes)| SealedBody::from_bytes(bytes).ok());
         bodies.collect::<Option<_>>().ok_or(StoreError::Damaged { what: "a bundle" })
     }
 
     /// Writes a body before it is sent, in place of the `earlier` one with the same batches.
-    pub(crate) fn put_body(
-        batch: &mut WriteBatch,
-        body: &SealedBody,
-        earlier: Option<&SealedBody>,
-    ) {
+    pub fn put_body(batch: &mut WriteBatch, body: &SealedBody, earlier: Option<&SealedBody>) {
         match earlier {
             Some(earlier) => batch.remove(Table::Single, &body_key(earlier)),
             None => put_number(batch, KNOWN, body.body.sequence.0.saturating_add(1)),
@@ -95,7 +91,7 @@ impl SharedRecords {
 
     /// Creates the write that ends an open body, and returns its chunks. `applied` is the version
     /// of the body that took effect. Without one, the chunks are deleted.
-    pub(crate) fn end_body(
+    pub fn end_body(
         &self,
         sealed: &SealedBody,
         applied: Option<BodyId>,

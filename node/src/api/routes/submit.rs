@@ -161,7 +161,7 @@ async fn post_body(
 /// State of a checked body on this node.
 enum Attachable {
     /// Attached and on disk.
-    OnDisk(TxId, Submitted),
+    OnDisk(TxId, Box<Submitted>),
     /// Attached by a peer. The machine reports when it keeps the body on disk.
     Attached(Box<Candidate>),
     /// Not attached. The proof of work needs this many zero bits.
@@ -215,7 +215,7 @@ impl Api {
         // A second request with the same body finds the attachment of the first.
         let _lock = self.body_locks.lock(sealed.body.id()).await;
         match self.known_or_due(sealed).await? {
-            Attachable::OnDisk(_, submitted) => Ok((StatusCode::OK, Json(submitted))),
+            Attachable::OnDisk(_, submitted) => Ok((StatusCode::OK, Json(*submitted))),
             Attachable::Attached(candidate) => self.acknowledged(*candidate, true).await,
             Attachable::Due(bits) => {
                 let charged = self.check_issuer(sealed).await?;
@@ -246,7 +246,7 @@ impl Api {
                 && self.activity.is_synced(entry.position)
             {
                 let submitted = Submitted::new(entry.id, body, entry.position);
-                return Ok(Attachable::OnDisk(entry.id, submitted));
+                return Ok(Attachable::OnDisk(entry.id, Box::new(submitted)));
             }
             let candidate = self.checks.parse(bytes)?;
             return Ok(Attachable::Attached(candidate.into()));

@@ -18,11 +18,9 @@ use weft_core::{
     digest::BodyId,
     tx::{Bundle, BundleMember, Data, Payload, SealedBody},
 };
-use weft_market::{
-    seal::random,
-    store::{SharedRecords, StoreError, StoredChunk, WriteBatch},
-};
+use weft_market::store::{SharedRecords, StoreError, StoredChunk, WriteBatch};
 use weft_sealed::ledger_error::LedgerError;
+use weft_sealed::seal::random;
 
 use super::{batch_publisher::BatchPublisher, shared_store::KeyFailure};
 use crate::{MarketError, clock, ledger::retry_transient};

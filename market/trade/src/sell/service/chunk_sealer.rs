@@ -24,10 +24,11 @@ use weft_formats::signed::{Message, Signatures};
 use weft_market::{
     seal::{self, Chunker, ChunkerError, Sealed, StreamSecret},
     store::{
-        MeasuredChunk, Scope, StoreError, StoredChunk, Table, WriteBatch, finish_chunk, put_chunk,
+        MeasuredChunk, StoreError, StoredChunk, Table, WriteBatch, finish_chunk, put_chunk,
         put_times, replace_body,
     },
 };
+use weft_sealed::store::Scope;
 use weft_sealed::store::group_commit::GroupCommitWriter;
 use weft_text::Error;
 
@@ -247,10 +248,10 @@ impl ChunkSealer {
         out: &mpsc::Sender<SealerEvent>,
     ) -> Result<Publication, MarketError> {
         if !signatures.is_empty() {
-            chunk = seal::blind_with_signatures(chunk.into_readings(), &signatures)
+            chunk = weft_sealed::seal::blind_with_signatures(chunk.into_readings(), &signatures)
                 .expect("the count leaves room");
         } else if self.blinds {
-            chunk = seal::blind(chunk.into_readings(), ContentType::BLINDING)
+            chunk = weft_sealed::seal::blind(chunk.into_readings(), ContentType::BLINDING)
                 .expect("the chunker leaves room");
         }
         let sealed = seal::seal(&self.secret, self.next, SealLevel::Gateway, &chunk);

@@ -44,10 +44,9 @@ use weft_formats::signed::{Message, Signatures};
 use weft_market::{
     seal::{ChunkLimits, Chunker, StreamSecret},
     seller::{self, Input, Limits, Out, Revenue, Seller},
-    store::{
-        MeasuredChunk, Scope, SellerRecords, SharedRecords, StoreError, StoredChunk, WriteBatch,
-    },
+    store::{MeasuredChunk, SellerRecords, SharedRecords, StoreError, StoredChunk, WriteBatch},
 };
+use weft_sealed::store::Scope;
 use weft_sealed::{ledger_error::LedgerError, store::group_commit::GroupCommitWriter};
 use weft_text::Error;
 

@@ -217,7 +217,7 @@ impl Api {
         let body = sealed.body.id();
         let (candidate, charged) = match state? {
             Attachable::OnDisk(id, submitted) => {
-                return Ok((id, Queued::OnDisk(submitted)));
+                return Ok((id, Queued::OnDisk(*submitted)));
             }
             Attachable::Attached(candidate) => (*candidate, None),
             Attachable::Due(bits) => {
