@@ -14,6 +14,7 @@ pub struct SampleRoom {
 }
 
 impl SampleRoom {
+    /// The room of an empty sample.
     pub const fn new(policy: Sample) -> Self {
         Self { readings: policy.readings, chunks: WINDOW_MAX }
     }

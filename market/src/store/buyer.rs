@@ -78,7 +78,9 @@ impl Purchase {
 /// Channel that is not known to be settled.
 #[derive(Clone)]
 pub struct StoredChannel {
+    /// The body that opened the channel.
     pub id: BodyId,
+    /// The account that deposited.
     pub payer: Address,
     /// Terms at the time of the record.
     pub terms: ChannelOpen,

@@ -23,9 +23,9 @@ pub use self::{
     buyer::{BuyerRecords, Position, Purchase, StoredChannel, progress, put_released},
     disk::MarketStore,
     seller::{
-        ListingState, MeasuredChunk, SellerRecords, StoredChunk, drop_chunk, erase_chunk,
-        finish_chunk, put_chunk, put_closing, put_collected, put_dropped, put_examined, put_times,
-        replace_body, write_items,
+        ListingState, MeasuredChunk, ProofCursor, SellerRecords, StoredChunk, drop_chunk,
+        erase_chunk, finish_chunk, put_chunk, put_closing, put_collected, put_dropped,
+        put_examined, put_times, replace_body, write_items,
     },
     seller_repeats::RepeatFilter,
     shared::SharedRecords,

@@ -474,7 +474,7 @@ impl SellerRecords {
 
 /// Progress of the stored proofs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct ProofCursor {
+pub struct ProofCursor {
     /// No deleted chunk below this sequence has a proof.
     pub(crate) swept: u64,
     /// First chunk whose proof was not requested yet.
@@ -498,6 +498,7 @@ impl ProofCursor {
 }
 
 impl SellerRecords {
+    /// Reads the progress of keeping proofs.
     pub fn proof_cursor(&self) -> Result<ProofCursor, StoreError> {
         let Some(value) = self.store().read(Table::Single, CURSOR)? else {
             return Ok(ProofCursor::default());

@@ -31,6 +31,7 @@ const SERVED: &[u8] = b"served";
 pub struct SharedRecords(pub Arc<dyn Store>);
 
 impl SharedRecords {
+    /// The records of one stream.
     pub fn of_stream(&self, stream: &StreamName) -> SellerRecords {
         SellerRecords::in_shared(self.0.clone(), stream)
     }

@@ -54,7 +54,7 @@ fn store(directory: &Path, months: &RangeInclusive<Month>) -> Result<(), Error> 
         .and_then(|()| weft_durable::sync_parent(&folder))
         .map_err(|error| Error::failed(error).during(folder.display()))?;
     let name = format!("{}_{}", months.start(), months.end());
-    Ok(replace_private_file(&folder.join(name), "")?)
+    replace_private_file(&folder.join(name), "")
 }
 
 fn lacks_trades(directory: &Path, month: Option<Month>) -> bool {

@@ -36,7 +36,7 @@ impl TermsFile {
         if self.load()?.as_ref() == Some(&terms) {
             return Ok(());
         }
-        Ok(replace_private_file(&self.0, &serde_json::to_string(&terms).map_err(Error::failed)?)?)
+        replace_private_file(&self.0, &serde_json::to_string(&terms).map_err(Error::failed)?)
     }
 
     fn load(&self) -> Result<Option<SaleTerms>, Error> {

@@ -446,10 +446,7 @@ impl PrivateSource {
     }
 
     fn save(&self, cursor: &Cursor) -> Result<(), Error> {
-        Ok(replace_private_file(
-            &self.file,
-            &serde_json::to_string(cursor).map_err(Error::failed)?,
-        )?)
+        replace_private_file(&self.file, &serde_json::to_string(cursor).map_err(Error::failed)?)
     }
 }
 

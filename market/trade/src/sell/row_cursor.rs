@@ -214,7 +214,7 @@ fn short_digest(row: &[u8]) -> u64 {
 }
 
 fn save(path: &Path, stored: &Stored) -> Result<(), Error> {
-    Ok(replace_private_file(path, &serde_json::to_string(stored).map_err(Error::failed)?)?)
+    replace_private_file(path, &serde_json::to_string(stored).map_err(Error::failed)?)
 }
 
 #[cfg(test)]
