@@ -96,9 +96,9 @@ pub struct Reserved {
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = CallRecord))]
 pub struct Record {
     pub body: String,
-    sequence: u64,
+    pub sequence: u64,
     /// In ms since the Unix epoch; 0 = never.
-    expires: u64,
+    pub expires: u64,
     /// Receivers and amounts, if the body moves money.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub summary: Option<String>,

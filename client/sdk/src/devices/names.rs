@@ -47,7 +47,7 @@ pub fn resolve_offline(text: &str) -> Result<String, Error> {
     if let Some(address) = labels::find(text)? {
         return Ok(address);
     }
-    Ok(labels::resolve(DeviceNames::load(&default_registry())?.address(text).unwrap_or(text))?)
+    labels::resolve(DeviceNames::load(&default_registry())?.address(text).unwrap_or(text))
 }
 
 /// The account of the gateway that reads `registry`; `None` before its first start.

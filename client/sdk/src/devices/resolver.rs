@@ -120,7 +120,7 @@ pub(crate) async fn account(
         Err(_) => text.contains('/'),
     };
     if !is_device {
-        return Ok(labels::resolve(text)?);
+        return labels::resolve(text);
     }
     Ok(resolver.account(text).await?.text(resolver.kind))
 }

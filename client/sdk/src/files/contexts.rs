@@ -148,7 +148,7 @@ pub fn path(variable: &str) -> Option<PathBuf> {
 
 impl Contexts {
     pub fn load() -> Result<Self, Error> {
-        Ok(FILE.load()?)
+        FILE.load()
     }
 
     /// Applies `change` to the file atomically.
