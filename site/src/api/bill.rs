@@ -7,6 +7,7 @@ use axum::{
     extract::{Query, State, rejection::QueryRejection},
 };
 use serde::Deserialize;
+use weft_routes::routes;
 use weft_sdk::{Bill, Error};
 use weft_trade::bill::read_bill;
 
