@@ -181,7 +181,10 @@ fn share(site: &Site, lab: &str, owner: &str) {
 /// A backlog arrives newest first, and each range still has exactly its readings.
 fn read_backlog(site: &Site, yard: &str) {
     let line = |second| format!("load w={second} {}\n", site.start + second);
-    site.write(yard, &String::from_iter((0..BACKLOG).rev().map(line)));
+    // In pieces, so that an unoptimised gateway on a busy machine answers each within the deadline.
+    for piece in Vec::from_iter((0..BACKLOG).rev().map(line)).chunks(1_000) {
+        site.write(yard, &piece.concat());
+    }
     let token = site.token(&format!("--private yard/load {ANN}"));
     let select = |function: &str, since: u64, until: u64| {
         let [since, until] = [since, until].map(|second| site.start + second);
