@@ -283,7 +283,8 @@ mod tests {
             let name = entry?.file_name().display().to_string();
             let is_run = sources.contains(&format!("{name}/run.sh"))
                 || sources.contains(&format!("python3 testing/{name} "));
-            assert!(name == "support" || is_run, "add testing/{name} to a step");
+            let is_library = ["scripted", "support"].contains(&name.as_str());
+            assert!(is_library || is_run, "add testing/{name} to a step");
         }
         Ok(())
     }

@@ -1,6 +1,6 @@
 //! Rules of an agreement: its module, run on this machine, and the roles of a known template.
 //!
-//! Invariant: any account can publish a module, so each text of a module passes [`clean`].
+//! Invariant: any account can publish a module, so each text of a module passes `clean`.
 
 use serde_json::{Value, json};
 use weft_api::{NodeClient, content::foreign};
