@@ -11,9 +11,9 @@ import sys
 import tempfile
 from pathlib import Path
 
-import api
 import cli
 import metrics
+import openapi
 import settings
 from program import StepError, Weft, ask
 
@@ -34,7 +34,7 @@ def pages(program: Path) -> dict[str, str]:
             document = ask(url, "GET", "/openapi.json").body
             levels = ask(url, "GET", "/metrics").body.decode()
         return {
-            **api.pages(document),
+            **openapi.pages(document),
             **cli.pages(weft),
             "config.md": settings.page(ROOT),
             "metrics.md": metrics.page(ROOT, levels),

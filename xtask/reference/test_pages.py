@@ -5,8 +5,8 @@ from __future__ import annotations
 import json
 import unittest
 
-import api
 import cli
+import openapi
 import settings
 import source
 
@@ -67,7 +67,7 @@ class Pages(unittest.TestCase):
             "paths": {"/offer": route("market", "Offer"), "/id": route("node", "Id")},
             "components": {"schemas": {"Offer": offer, "Id": {"type": "string"}}},
         }
-        made = api.pages(json.dumps(document).encode())
+        made = openapi.pages(json.dumps(document).encode())
         for heading, home in (("### Offer", "api/market.md"), ("### Id", "api/objects.md")):
             self.assertEqual([name for name, text in made.items() if heading in text], [home])
         self.assertIn("[Id](objects.md#id)", made["api/market.md"])
@@ -98,8 +98,8 @@ class Pages(unittest.TestCase):
 | `gift`, `loan` | `to` | string | Receiver. |
 |  | `memo` (optional) | string | Reference. |
 """
-        self.assertEqual("\n".join(api.component("Said", {"oneOf": options})), expected)
-        untagged = api.component("Id", {"oneOf": [{"type": "string"}, {"type": "integer"}]})
+        self.assertEqual("\n".join(openapi.component("Said", {"oneOf": options})), expected)
+        untagged = openapi.component("Id", {"oneOf": [{"type": "string"}, {"type": "integer"}]})
         self.assertIn("Values: string or integer.", untagged)
 
     def test_settings(self) -> None:
@@ -115,10 +115,10 @@ class Pages(unittest.TestCase):
     def test_schemas(self) -> None:
         """Types of fields."""
         many = {"type": "array", "items": {"$ref": "#/components/schemas/Leaf"}}
-        self.assertEqual(api.kind(many), "list of [Leaf](#leaf)")
-        self.assertEqual(api.kind({"type": ["string", "null"]}), "string or null")
+        self.assertEqual(openapi.kind(many), "list of [Leaf](#leaf)")
+        self.assertEqual(openapi.kind({"type": ["string", "null"]}), "string or null")
         number = {"type": "integer", "minimum": 1, "maximum": 1000}
-        self.assertEqual(api.kind(number), "integer, 1 to 1,000")
+        self.assertEqual(openapi.kind(number), "integer, 1 to 1,000")
 
 
 if __name__ == "__main__":
