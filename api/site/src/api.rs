@@ -352,7 +352,7 @@ impl IssuedCode {
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct LoginRequest {
-    /// The secret inside the login code.
+    /// The secret of a login code: the text after `#login=` in one of its links.
     pub secret: String,
 }
 

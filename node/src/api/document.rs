@@ -35,10 +35,10 @@ const ANYWHERE: [StatusCode; 2] = [StatusCode::SERVICE_UNAVAILABLE, StatusCode::
 const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/src/api/openapi.json");
 
 fn generate() -> Value {
-    let info = InfoBuilder::new()
-        .title("Weft node")
-        .version(crate::VERSION)
-        .description(Some("Positions and cursors are valid at the answering node only."));
+    let info = InfoBuilder::new().title("Weft node").version(crate::VERSION).description(Some(
+        "Positions and cursors are valid at the answering node only. A site answers with 401 \
+             or 403 to a caller that is not among the `x-principals` of an operation.",
+    ));
     let mut base = OpenApi::new(info.build(), Paths::new());
     access::add_schemes(base.components.get_or_insert_default());
     document::generate(base, &super::routes::all(), |route, operation| {
