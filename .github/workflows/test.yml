@@ -30,6 +30,7 @@ jobs:
       # As root, because the script installs Debian packages.
       - run: sudo --preserve-env env "PATH=$PATH" .ci/run
         env:
+          CHECK_MINUTES: ""
           CI_BASE: ${{ github.event.pull_request.base.sha }}
 
   others:

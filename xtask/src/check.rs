@@ -1,11 +1,12 @@
 //! Run of a check: selects the steps, runs them side by side, and names each omitted check.
 
+use std::env;
 use std::panic::catch_unwind;
 use std::sync::mpsc::sync_channel;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use anyhow::{Result, anyhow, bail};
+use anyhow::{Context as _, Result, anyhow, bail};
 
 use crate::progress::{Progress, WHOLE};
 use crate::report::tail;
@@ -14,6 +15,7 @@ use crate::shell::Shell;
 use crate::steps::{Passed, STEPS, Step, Tier, with_artefacts};
 
 const PASSED_EARLIER: &str = "passed with these inputs; delete target/check/passed to repeat";
+const POSTPONED: &str = "CHECK_MINUTES had passed; the next run continues with them";
 
 /// Extent of a check. Each scope includes the commit tier.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -22,7 +24,7 @@ pub(crate) enum Scope<'a> {
     Commit,
     /// The steps of the submission tier whose inputs differ from this commit.
     Since(&'a str),
-    /// The whole submission tier.
+    /// The steps of the submission tier that have not passed with their present inputs.
     All,
     /// Every step that has not passed with its present inputs. From the start, that takes hours.
     Release,
@@ -31,12 +33,13 @@ pub(crate) enum Scope<'a> {
 /// Runs the steps of `scope`.
 pub(crate) fn run(scope: Scope<'_>) -> Result<()> {
     let start = Instant::now();
+    let last_start = last_start()?;
     let mut summary = Summary::default();
     let mut selected = Vec::new();
     for step in STEPS.iter().filter(|step| !step.is_artefact()) {
         match omission(step, scope)? {
             Some(reason) => summary.omit(step, reason),
-            None if scope == Scope::Release => match progress(step)?.passed(WHOLE) {
+            None if remembers(step, scope) => match progress(step)?.passed(WHOLE) {
                 Some(unchecked) => {
                     summary.omit(step, PASSED_EARLIER);
                     summary.unchecked.extend(unchecked.lines().map(str::to_owned));
@@ -55,7 +58,7 @@ pub(crate) fn run(scope: Scope<'_>) -> Result<()> {
         loop {
             while let Some(step) = schedule.next_start() {
                 let progress = progress(step)?;
-                if scope != Scope::Release {
+                if !remembers(step, scope) {
                     progress.forget()?;
                 }
                 let shell = Shell::logging(step.name, step.load)?.recording(progress);
@@ -70,6 +73,11 @@ pub(crate) fn run(scope: Scope<'_>) -> Result<()> {
             if run.result.is_err() && (scope == Scope::Commit || step.is_artefact()) {
                 for cancelled in schedule.cancel() {
                     summary.omit(cancelled, "an earlier step failed");
+                }
+            }
+            if last_start.is_some_and(|last| start.elapsed() > last) {
+                for postponed in schedule.cancel_submission_tier() {
+                    summary.omit(postponed, POSTPONED);
                 }
             }
             summary.report(step, run, start);
@@ -92,6 +100,23 @@ pub(crate) fn one(step: &Step) -> Result<()> {
         }
     }
     Ok(())
+}
+
+/// The time after which no step of the submission tier starts.
+fn last_start() -> Result<Option<Duration>> {
+    let minutes = env::var("CHECK_MINUTES").unwrap_or_default();
+    if minutes.is_empty() {
+        return Ok(None);
+    }
+    let parsed = minutes.parse::<u16>();
+    let parsed = parsed.with_context(|| format!("CHECK_MINUTES={minutes} is no whole number"))?;
+    Ok(Some(Duration::from_mins(parsed.into())))
+}
+
+/// Whether an earlier success with the same inputs counts. Below a release, the commit tier always
+/// runs.
+fn remembers(step: &Step, scope: Scope<'_>) -> bool {
+    scope == Scope::Release || matches!(step.tier, Tier::Submission)
 }
 
 fn progress(step: &Step) -> Result<Progress> {

@@ -54,7 +54,8 @@ usage: cargo xtask <command>
   check          run the steps of the commit tier, and start no step after a failure
   check --since <commit>
                  also the steps of the submission tier whose inputs differ from that commit
-  check --all    also the whole submission tier
+  check --all    also each step of the submission tier that has not passed with its present inputs;
+                 with CHECK_MINUTES, no such step starts after that many minutes
   check --release
                  run each step that has not passed with its present inputs (hours)
   check --list   name the steps

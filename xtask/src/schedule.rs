@@ -6,7 +6,7 @@
 //!
 //! Invariant: while a step is waiting, at least one step runs.
 
-use crate::steps::Step;
+use crate::steps::{Step, Tier};
 
 /// Use of the processor by a step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -57,6 +57,11 @@ impl<'a> Schedule<'a> {
     /// Removes and returns the steps that have not started.
     pub(crate) fn cancel(&mut self) -> Vec<&'a Step> {
         std::mem::take(&mut self.waiting)
+    }
+
+    /// Removes and returns the steps of the submission tier that have not started.
+    pub(crate) fn cancel_submission_tier(&mut self) -> Vec<&'a Step> {
+        self.waiting.extract_if(.., |step| matches!(step.tier, Tier::Submission)).collect()
     }
 
     pub(crate) const fn is_running(&self) -> bool {
@@ -114,6 +119,25 @@ mod tests {
                 ended.push(step.name);
             }
             assert!(!schedule.is_running() && schedule.cancel().is_empty());
+        }
+    }
+
+    #[test]
+    fn the_commit_tier_runs_whenever_the_submission_tier_is_cancelled() {
+        let selected = STEPS.iter().filter(|step| !matches!(step.tier, Tier::Release));
+        let steps = with_artefacts(&Vec::from_iter(selected.filter(|step| !step.is_artefact())));
+        for ended_before in 0..steps.len() {
+            let mut schedule = Schedule::new(steps.clone());
+            let (mut ended, mut cancelled) = (0, Vec::new());
+            while let Some(step) = schedule.next_start() {
+                schedule.handle_end(step);
+                if ended == ended_before {
+                    cancelled = schedule.cancel_submission_tier();
+                }
+                ended += 1;
+            }
+            assert!(cancelled.iter().all(|step| matches!(step.tier, Tier::Submission)));
+            assert_eq!(ended + cancelled.len(), steps.len());
         }
     }
 }

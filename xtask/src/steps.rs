@@ -157,7 +157,7 @@ pub(crate) const STEPS: &[Step] = &[
         .after(&["programs", "test"])
         .share(40)
         .locking_target(),
-    commit("long", "long tests, and those of the other packages", &[nextest::long_step])
+    submission("long", "long tests, and those of the other packages", &[nextest::long_step])
         .after(&["test-build", "c-library", "test"])
         .share(60),
     submission("stories", "sites keep their promises", &[stories::step])
