@@ -145,7 +145,7 @@ impl Purchase {
         let listing = &offers.first().ok_or(MarketError::NoOffer)?.0.listing;
         let store = MarketStore::open(&order.dir).map_err(MarketError::from)?;
         let store: Arc<dyn Store> = Arc::new(store);
-        let endpoint = BuyerEndpoint::open().await.map_err(weft_trade::MarketError::from)?;
+        let endpoint = BuyerEndpoint::open().await.map_err(MarketError::from)?;
 
         let quote = request_terms(&*ledger, &*endpoint, listing, SealLevel::Gateway, false).await;
         let quote = quote?.quote;
